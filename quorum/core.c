@@ -1,6 +1,5 @@
 /* The raft library (cowsql/raft 0.22.1) works correctly only with the following rules. Without rules 1 to 5, simulated clusters lost
- * committed entries or stayed without a leader. tests/unit/quorum/test_core.c has rules 1, 4 and 7. tests/sim/canaries.def removes others,
- * to test that the simulator notices.
+ * committed entries or stayed without a leader. tests/sim/canaries.def takes each rule away, to show that a test notices.
  *
  *  1. The answer to an append of an older epoch has index 0. The library would send a random index and report a success.
  *  2. An append may begin before this server's snapshot. It is trimmed to what follows the snapshot: the library would put the
@@ -25,7 +24,7 @@
  * 12. A leader ignores appends of its own epoch. Only a faulty server sends them, and the library would overwrite the leader's state.
  *
  * The library of a follower never hears of the leader's snapshot: the files are replaced, and this server starts again from them
- * (snapshots.c). */
+ * (quorum.c). */
 #include "quorum/core.h"
 #include "base/check.h"
 #include "proto/batch.h"
@@ -100,11 +99,6 @@ int32_t core_leader(const struct core *c)
 uint64_t core_last(const struct core *c)
 {
     return entries_next(&c->log) - 1;
-}
-
-uint64_t core_stored(const struct core *c)
-{
-    return c->stored;
 }
 
 uint64_t core_committed(const struct core *c)
@@ -236,14 +230,10 @@ static void entries_give(struct core *c, struct call *call, struct entry *entrie
         if (e->kind == ENTRY_BARRIER)
             call->v[i].type = RAFT_BARRIER;
         if (e->kind == ENTRY_VOTERS) {
-            struct raft_configuration conf;
-            struct voters voters;
-            enum err err = voters_of_batch(e->batch, c->heap, &voters);
-            int rv;
+            struct voters voters = entry_voters(e, c->heap);
+            struct raft_configuration conf = configuration(c, &voters);
+            int rv = raft_configuration_encode(&conf, &call->v[i].buf);
 
-            ASSERT(!err); /* it was read when it came */
-            conf = configuration(c, &voters);
-            rv = raft_configuration_encode(&conf, &call->v[i].buf);
             ASSERT(rv == 0);
             raft_configuration_close(&conf);
             call->v[i].type = RAFT_CHANGE;
@@ -528,10 +518,8 @@ static void entries_take(struct core *c, const struct call *call, const struct r
         e.write = c->writes;
         entries_add(&c->log, &e);
         if (e.kind == ENTRY_VOTERS) {
-            struct voters voters;
-            enum err err = voters_of_batch(e.batch, c->heap, &voters);
+            struct voters voters = entry_voters(&e, c->heap);
 
-            ASSERT(!err);
             voters_log_take(&c->voters, &voters, first + i);
         }
         if (e.kind == ENTRY_BARRIER && core_leads(c)) {
@@ -601,7 +589,13 @@ void core_give(struct core *c, const struct core_event *e, struct core_now now)
 
 /* ---- begin and end ---- */
 
-void core_start(struct core *c, struct heap *h, const struct core_settings *s, const struct core_disk *disk,
+void core_load(struct core *c, const struct core_disk *disk)
+{
+    *c = (struct core){
+        .log = disk->log, .voters = disk->voters, .server_id = disk->server_id, .observes = disk->observes};
+}
+
+void core_start(struct core *c, const struct core_settings *s, const struct core_disk *disk,
                 struct core_now now)
 {
     struct call call = {.event = {.time = (raft_time)now.ms, .type = RAFT_START}};
@@ -610,17 +604,15 @@ void core_start(struct core *c, struct heap *h, const struct core_settings *s, c
     char address[16];
     int rv;
 
-    *c = (struct core){.heap = h, .server_id = s->server_id, .now = now};
-    c->raft_heap = (struct raft_heap){.data = h,
+    c->heap = c->log.heap;
+    c->raft_heap = (struct raft_heap){.data = c->heap,
                                       .malloc = heap_malloc,
                                       .free = heap_release,
                                       .calloc = heap_calloc,
                                       .realloc = heap_realloc};
-    c->log = disk->log;
-    c->voters = disk->voters;
     raft_heap_set(&c->raft_heap);
-    snprintf(address, sizeof(address), "%d", s->server_id);
-    rv = raft_init(&c->raft, NULL, NULL, (raft_id)s->server_id, address);
+    snprintf(address, sizeof(address), "%d", c->server_id);
+    rv = raft_init(&c->raft, NULL, NULL, (raft_id)c->server_id, address);
     ASSERT(rv == 0);
     c->raft.tracer = NULL; /* otherwise every step formats a trace line */
     raft_seed(&c->raft, s->chance);
@@ -651,6 +643,9 @@ void core_start(struct core *c, struct heap *h, const struct core_settings *s, c
 
 void core_close(struct core *c)
 {
+    if (!c->heap)
+        return;
     raft_heap_set(&c->raft_heap);
     raft_close(&c->raft, NULL);
+    c->heap = NULL;
 }

@@ -27,7 +27,6 @@ struct core_snapshot {
 };
 
 struct core_settings {
-    int32_t server_id;
     int32_t election_ms, heartbeat_ms;
     uint32_t chance; /* a random seed, so that servers don't all stand for election at the same time */
 };
@@ -76,16 +75,18 @@ struct core_effects {
 struct core {
     struct entries log;
     struct voters_log voters;
+    int32_t server_id;
+    bool observes;   /* the library doesn't run, and the caller adds to `log` and `voters` */
+    uint64_t stored; /* the last entry on this server's disk */
 
     /* ---- core.c's own ---- */
-    struct heap *heap;
+    struct heap *heap; /* NULL: the library doesn't run */
     struct raft_heap raft_heap;
     struct raft raft;
-    int32_t server_id;
     struct snapshot_id snapshot; /* the library's: its index, its epoch and offset */
     uint64_t snapshot_index;
-    uint64_t commit, stored,
-        settled; /* settled: the last configuration that the library knows to be committed */
+    uint64_t commit;
+    uint64_t settled; /* the last configuration that the library knows to be committed */
     uint64_t writes;
     int32_t led; /* epoch of `barrier` */
     uint64_t barrier;
@@ -95,15 +96,18 @@ struct core {
     bool begun;
 };
 
-/* The state on disk with which a server starts: epoch and vote (0: none), a snapshot (or only its position), and the entries after it,
- * which core_start() takes over. Call core_step() afterwards, and carry out the effects. */
+/* The state on disk with which a server starts. */
 struct core_disk {
-    int32_t epoch, voted;
+    int32_t server_id;
+    bool observes;        /* this node doesn't vote, or not yet */
+    int32_t epoch, voted; /* 0: none */
     struct core_snapshot snapshot;
-    struct entries log;
+    struct entries log; /* after the snapshot */
     struct voters_log voters;
 };
-void core_start(struct core *c, struct heap *h, const struct core_settings *s, const struct core_disk *disk,
+void core_load(struct core *c, const struct core_disk *disk); /* takes over the entries */
+/* A voter goes on with this. Call core_step() afterwards, and carry out the effects. */
+void core_start(struct core *c, const struct core_settings *s, const struct core_disk *disk,
                 struct core_now now);
 void core_close(struct core *c); /* `log` is the caller's to drop */
 
@@ -116,7 +120,6 @@ int32_t core_voted(const struct core *c); /* server id; 0: nobody */
 bool core_leads(const struct core *c);
 int32_t core_leader(const struct core *c); /* server id, as this follower last heard; 0: unknown */
 uint64_t core_last(const struct core *c);  /* index of the last entry */
-uint64_t core_stored(const struct core *c);
 uint64_t core_committed(const struct core *c);
 bool core_may_configure(const struct core *c); /* this leader may begin a new configuration now (rule 6a) */
 /* Index of the barrier, the first entry of this leader's epoch. When it

@@ -119,6 +119,15 @@ int64_t entries_offset(const struct entries *b, uint64_t index)
 
 /* ---- configurations ---- */
 
+struct voters entry_voters(const struct entry *e, struct heap *h)
+{
+    struct voters voters;
+    enum err err = voters_of_batch(e->batch, h, &voters);
+
+    ASSERT(!err); /* kind_read() has read it */
+    return voters;
+}
+
 void voters_log_take(struct voters_log *l, const struct voters *v, uint64_t index)
 {
     ASSERT(index > l->index);

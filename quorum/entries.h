@@ -18,6 +18,8 @@ struct entry {
     uint64_t write; /* the write that stores it (core.h) */
 };
 
+struct voters entry_voters(const struct entry *e, struct heap *h); /* of an ENTRY_VOTERS */
+
 struct entries {
     struct heap *heap;
     struct entry *v;

@@ -1,181 +1,179 @@
-/* Sends and receives the messages between voters: one byte for the version, then proto/schema/RaftMessage.msg, which says what each
- * kind of message means. Incoming bytes are checked here, before the core sees them. */
+#include "quorum/messages.h"
 #include "proto/batch.h"
-#include "proto_gen.h"
-#include "quorum/internal.h"
-#include "quorum/message_kinds.h"
 
 enum {
     VERSION = 0,
     LIBRARY_VERSION = 2,        /* of the library's messages: the one that has pre-votes */
     APPEND_BYTES_MAX = 1 << 20, /* the library's longer appends are split into several messages */
-    BULK_BYTES = 1 << 16,       /* after an append of that size to a lagging follower, … */
-    BULK_WAIT_MS = 2000,        /* … the next one waits for the answer, but no longer than this */
     TERM_JUMP_MAX = 1 << 20
 };
 
 /* ---- out ---- */
 
-/* Of `to`, only the server id and the node are used; node -1: not known. Returns false if the message was dropped: the library and the
- * timers of this node repeat what is still needed. */
-bool message_to(struct quorum *q, const struct voter *to, struct RaftMessage m)
+/* node -1: not known. Returns false if the message was dropped. */
+static bool send_to(struct messages *m, int32_t node, int32_t server, struct RaftMessage out)
 {
-    struct bytes out;
+    struct bytes bytes;
     bool sent;
 
-    m.from = q->server_id;
-    m.to = to->server_id;
-    bytes_init(&out, q->heap);
-    bytes_add(&out, (const uint8_t[]){VERSION}, 1);
-    ASSERT(!proto_encode(&RaftMessage_type, VERSION, &m, &out, NULL));
-    sent = to->node >= 0 && q->ops.send(q->ops.arg, to->node, bytes_slice(&out));
-    bytes_drop(&out);
+    out.from = m->core->server_id;
+    out.to = server;
+    bytes_init(&bytes, m->env->heap);
+    bytes_add(&bytes, (const uint8_t[]){VERSION}, 1);
+    ASSERT(!proto_encode(&RaftMessage_type, VERSION, &out, &bytes, NULL));
+    sent = node >= 0 && m->env->ops.send(m->env->ops.arg, node, bytes_slice(&bytes));
+    bytes_drop(&bytes);
     return sent;
 }
 
-/* Returns the index behind the last entry that an append should have. The library sends all missing entries, and repeats them with each
- * heartbeat. But a voter gets only one entry while the library doesn't know up to where the voter's log agrees, or if an append was lost:
- * on a slow connection, the answers would always be about older appends, and the library would never find the position. A long entry is
- * repeated only after a while, so that copies don't pile up. */
-static uint64_t append_end(struct quorum *q, struct peer *peer, uint64_t first, uint64_t end)
+/* Sends the entries from `at` to `end`, in several messages if they are too long for one. */
+static void send_append(struct messages *m, int32_t server, uint64_t at, uint64_t end, struct RaftMessage out)
 {
-    bool again = peer->probed == first || core_match(&q->core, peer->server) == 0;
-    int64_t now = loop_now(q->control);
-
-    peer->probed = first;
-    if (!again)
-        return end;
-    if (entries_at(&q->core.log, first)->batch.len < BULK_BYTES)
-        return first + 1;
-    if (now < peer->bulk_until)
-        return first; /* a heartbeat is sent instead */
-    peer->bulk_until = now + (int64_t)BULK_WAIT_MS * MS;
-    return first + 1;
-}
-
-/* Adds the entries to the append `m`, and splits it if they are too long for one message. */
-static void send_append(struct quorum *q, const struct voter *to, struct RaftMessage m, unsigned n_entries)
-{
-    const int voter = voters_of_server(&q->voters->now, to->server_id);
-    uint64_t at = (uint64_t)m.index + 1, end = at + n_entries;
+    const int voter = voters_of_server(&m->core->voters.now, server);
     struct bytes records;
     bool sent;
 
-    if (n_entries > 0 && voter >= 0)
-        end = append_end(q, &q->peers[voter], at, end);
-    bytes_init(&records, q->heap);
+    if (at < end && voter >= 0)
+        end = peers_limit_append(m->peers, voter, at, end);
+    out.round = m->peers->round;
+    bytes_init(&records, m->env->heap);
     do {
         records.len = 0;
-        m.index = (int64_t)at - 1;
+        out.index = (int64_t)at - 1;
         for (; at < end; at++) {
-            struct slice b = entries_at(&q->core.log, at)->batch;
+            struct slice b = entries_at(&m->core->log, at)->batch;
 
             if (records.len > 0 && records.len + b.len > APPEND_BYTES_MAX)
                 break;
             bytes_add(&records, b.p, b.len);
         }
-        m.records = bytes_slice(&records);
-        sent = message_to(q, to, m);
-        m.epoch = core_place(&q->core, at - 1).epoch;
+        out.records = bytes_slice(&records);
+        sent = send_to(m, peers_node(m->peers, server), server, out);
+        out.epoch = core_place(m->core, at - 1).epoch;
     } while (sent && at < end);
     bytes_drop(&records);
 }
 
-void message_send(struct quorum *q, const struct raft_message *m)
+void messages_send(struct messages *m, const struct raft_message *message)
 {
-    const struct core_snapshot *newest = &q->disk.newest;
-    const int32_t server = (int32_t)m->server_id;
-    const struct voter to = {.server_id = server, .node = member_node(q, server)};
+    const struct raft_append_entries *append = &message->append_entries;
+    const struct core_snapshot *newest = &m->storage->newest;
+    const int32_t server = (int32_t)message->server_id;
     /* All messages of the library begin with a version and the term. */
-    struct RaftMessage out = {.kind = (int8_t)m->type, .term = (int32_t)m->request_vote.term};
+    struct RaftMessage out = {.kind = (int8_t)message->type, .term = (int32_t)message->request_vote.term};
 
-    switch (m->type) {
+    switch (message->type) {
     case RAFT_APPEND_ENTRIES:
-        out.index = (int64_t)m->append_entries.prev_log_index;
-        out.epoch = (int32_t)m->append_entries.prev_log_term;
-        out.commit_index = (int64_t)m->append_entries.leader_commit;
-        out.round = q->round;
-        send_append(q, &to, out, m->append_entries.n_entries);
+        out.epoch = (int32_t)append->prev_log_term;
+        out.commit_index = (int64_t)append->leader_commit;
+        send_append(m, server, append->prev_log_index + 1, append->prev_log_index + 1 + append->n_entries,
+                    out);
         return;
     case RAFT_APPEND_ENTRIES_RESULT:
-        out.index = (int64_t)m->append_entries_result.last_log_index;
-        out.rejected_index = (int64_t)m->append_entries_result.rejected;
-        out.on_reserve = q->disk.space.on_reserve;
-        out.round = q->target_epoch == core_epoch(&q->core) ? q->round_heard : 0;
+        out.index = (int64_t)message->append_entries_result.last_log_index;
+        out.rejected_index = (int64_t)message->append_entries_result.rejected;
+        out.on_reserve = m->storage->space.on_reserve;
+        out.round = m->peers->leader.epoch == core_epoch(m->core) ? m->peers->leader.round : 0;
         break;
     case RAFT_REQUEST_VOTE:
-        out.index = (int64_t)m->request_vote.last_log_index;
-        out.epoch = (int32_t)m->request_vote.last_log_term;
-        out.disrupt_leader = m->request_vote.disrupt_leader;
-        out.pre_vote = m->request_vote.pre_vote;
+        out.index = (int64_t)message->request_vote.last_log_index;
+        out.epoch = (int32_t)message->request_vote.last_log_term;
+        out.disrupt_leader = message->request_vote.disrupt_leader;
+        out.pre_vote = message->request_vote.pre_vote;
         break;
     case RAFT_REQUEST_VOTE_RESULT:
-        out.granted = m->request_vote_result.vote_granted;
-        out.pre_vote = m->request_vote_result.pre_vote;
+        out.granted = message->request_vote_result.vote_granted;
+        out.pre_vote = message->request_vote_result.pre_vote;
         break;
     case RAFT_INSTALL_SNAPSHOT:
-        if ((uint64_t)newest->voters.index != m->install_snapshot.last_index)
+        if ((uint64_t)newest->voters.index != message->install_snapshot.last_index)
             return; /* a newer file has been written, and the library will hear of it */
         out.index = newest->voters.index;
         out.epoch = newest->id.epoch;
         out.offset = newest->id.offset;
         break;
     case RAFT_TIMEOUT_NOW:
-        out.index = (int64_t)m->timeout_now.last_log_index;
-        out.epoch = (int32_t)m->timeout_now.last_log_term;
+        out.index = (int64_t)message->timeout_now.last_log_index;
+        out.epoch = (int32_t)message->timeout_now.last_log_term;
         break;
     }
-    message_to(q, &to, out);
+    send_to(m, peers_node(m->peers, server), server, out);
+}
+
+void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
+{
+    const struct core *c = m->core;
+    const struct RaftMessage out = {.kind = MESSAGE_APPEND,
+                                    .term = core_epoch(c),
+                                    .epoch = core_place(c, at).epoch,
+                                    .commit_index =
+                                        (int64_t)(core_committed(c) < at ? core_committed(c) : at)};
+
+    for (const struct voter *v = c->voters.now.v; v < c->voters.now.v + c->voters.now.n; v++)
+        if (v->server_id != c->server_id && core_match(c, v->server_id) >= least)
+            send_append(m, v->server_id, at + 1, at + 1, out);
+}
+
+void messages_send_empty(struct messages *m, int32_t node, bool asks)
+{
+    send_to(m, node, voter_server_first(node), (struct RaftMessage){.kind = MESSAGE_EMPTY, .asks = asks});
+}
+
+void messages_ask_if_removed(struct messages *m)
+{
+    const struct RaftMessage out = {.kind = MESSAGE_VOTE, .term = core_epoch(m->core), .pre_vote = true};
+    const struct voters *v = &m->core->voters.now;
+
+    for (int i = 0; i < v->n; i++)
+        send_to(m, v->v[i].node, v->v[i].server_id, out);
 }
 
 /* ---- in ---- */
 
 /* Checks all that can be checked without this node's log. */
-static bool is_valid(const struct quorum *q, const struct RaftMessage *m)
+static bool is_valid(const struct RaftMessage *in, int64_t our_epoch)
 {
-    const int64_t term_max = (int64_t)core_epoch(&q->core) + TERM_JUMP_MAX;
-
-    if (m->term < 0 || m->term > term_max || m->term == INT32_MAX || m->epoch < 0 || m->epoch > m->term ||
-        m->index < 0 || m->commit_index < 0 || m->rejected_index < 0)
+    if (in->term < 0 || in->term > our_epoch + TERM_JUMP_MAX || in->term == INT32_MAX || in->epoch < 0 ||
+        in->epoch > in->term || in->index < 0 || in->commit_index < 0 || in->rejected_index < 0)
         return false;
-    if (m->kind == MESSAGE_APPEND && (m->index == 0) != (m->epoch == 0))
+    if (in->kind == MESSAGE_APPEND && (in->index == 0) != (in->epoch == 0))
         return false;
-    if (m->kind == MESSAGE_INSTALL)
-        return m->index > 0 && m->epoch > 0 && m->offset > 0;
-    if (m->kind == MESSAGE_REMOVED)
-        return m->index > 0;
-    return m->kind >= MESSAGE_APPEND && m->kind <= MESSAGE_EMPTY;
+    if (in->kind == MESSAGE_INSTALL)
+        return in->index > 0 && in->epoch > 0 && in->offset > 0;
+    if (in->kind == MESSAGE_REMOVED)
+        return in->index > 0;
+    return in->kind >= MESSAGE_APPEND && in->kind <= MESSAGE_EMPTY;
 }
 
 /* Tells a candidate that it was removed, if the newest committed configuration doesn't have it. */
-static void answer_removed(struct quorum *q, const struct voter *candidate)
+static void answer_removed(struct messages *m, int32_t node, int32_t server)
 {
     uint64_t at;
-    const struct voters *v = voters_log_at(q->voters, q->applied, &at);
-    const struct RaftMessage m = {.kind = MESSAGE_REMOVED, .term = q->applied_epoch, .index = (int64_t)at};
+    const struct voters *v = voters_log_at(&m->core->voters, m->delivery->index, &at);
+    struct RaftMessage out = {
+        .kind = MESSAGE_REMOVED, .term = m->delivery->barrier_epoch, .index = (int64_t)at};
 
-    if (q->applied_epoch > 0 && at > 0 && v->n > 0 && voters_of_server(v, candidate->server_id) < 0)
-        message_to(q, candidate, m);
+    if (out.term > 0 && at > 0 && v->n > 0 && voters_of_server(v, server) < 0)
+        send_to(m, node, server, out);
 }
 
-/* Returns true if the message is for this server, and from a server that may send it. *voter: the sender's index in `voters`, or -1.
- * A node that doesn't vote accepts only MESSAGE_EMPTY. */
-static bool is_accepted(struct quorum *q, int32_t node, const struct RaftMessage *m, int *voter)
+/* Returns true if the message is for this server, and from a server that may send it. An observer accepts only MESSAGE_EMPTY. */
+static bool is_accepted(struct messages *m, int32_t node, const struct RaftMessage *in)
 {
-    if (!member_speaks(q, node, m->from, voter))
+    if (!peers_accept(m->peers, node, in->from))
         return false;
-    if (*voter < 0 && m->kind == MESSAGE_VOTE)
-        answer_removed(q, &(struct voter){.server_id = m->from, .node = node});
-    if (m->to != q->server_id)
+    if (in->kind == MESSAGE_VOTE && voters_of_server(&m->core->voters.now, in->from) < 0)
+        answer_removed(m, node, in->from);
+    if (in->to != m->core->server_id)
         return false;
-    return m->kind == MESSAGE_EMPTY || (!q->observes && member_believed(q, m->from));
+    return in->kind == MESSAGE_EMPTY || (!m->core->observes && peers_believe(m->peers, in->from));
 }
 
 /* Reads the entries of an append. Returns false unless they are complete and valid
  * batches that can continue this node's log, and no epoch is above the sender's. */
-static bool read_entries(struct quorum *q, const struct RaftMessage *in, struct entries *out)
+static bool read_entries(const struct core *c, const struct RaftMessage *in, struct entries *out)
 {
-    struct snapshot_id prev = core_place(&q->core, (uint64_t)in->index);
+    struct snapshot_id prev = core_place(c, (uint64_t)in->index);
     struct batch_view v;
 
     if (in->records.len == 0)
@@ -187,93 +185,69 @@ static bool read_entries(struct quorum *q, const struct RaftMessage *in, struct 
     return entries_read(out, in->records, in->epoch) == E_EOF && out->v[out->n - 1].epoch <= in->term;
 }
 
-/* Takes a message of another server's message_send(). */
-static void take_library_message(struct quorum *q, int32_t node, int voter, const struct RaftMessage *in,
-                                 const struct entries *entries)
+/* The reverse of messages_send(). Also notes what the message says of its sender. */
+static void translate(struct messages *m, int32_t node, const struct RaftMessage *in, struct received *out)
 {
-    const int32_t epoch = core_epoch(&q->core);
-    struct raft_message m = {.type = (enum raft_message_type)in->kind, .server_id = (raft_id)in->from};
+    const int voter = voters_of_server(&m->core->voters.now, in->from);
+    struct raft_message *r = &out->raft;
 
-    /* Every kind begins with these two, see message_send(). */
-    m.request_vote.version = LIBRARY_VERSION;
-    m.request_vote.term = (raft_term)in->term;
-    switch (m.type) {
-    case RAFT_APPEND_ENTRIES:
-        m.append_entries.prev_log_index = (raft_index)in->index;
-        m.append_entries.prev_log_term = (raft_term)in->epoch;
-        m.append_entries.leader_commit = (raft_index)in->commit_index;
-        m.append_entries.n_entries = (unsigned)entries->n;
-        if (in->term >= epoch) {
-            quorum_hear_leader(q, node, in->term, (uint64_t)in->commit_index);
-            q->round_heard = in->round;
-        }
+    r->type = (enum raft_message_type)in->kind;
+    r->server_id = (raft_id)in->from;
+    r->request_vote.version = LIBRARY_VERSION; /* every kind begins with these two */
+    r->request_vote.term = (raft_term)in->term;
+    switch (in->kind) {
+    case MESSAGE_APPEND:
+        r->append_entries.prev_log_index = (raft_index)in->index;
+        r->append_entries.prev_log_term = (raft_term)in->epoch;
+        r->append_entries.leader_commit = (raft_index)in->commit_index;
+        r->append_entries.n_entries = (unsigned)out->entries.n;
+        if (in->term >= core_epoch(m->core))
+            peers_leader_heard(m->peers, node, in->term, (uint64_t)in->commit_index, in->round);
         break;
-    case RAFT_APPEND_ENTRIES_RESULT:
-        m.append_entries_result.last_log_index = (raft_index)in->index;
-        m.append_entries_result.rejected = (raft_index)in->rejected_index;
-        if (voter >= 0 && core_leads(&q->core) && in->term == epoch)
-            peer_answered(q, voter, in);
+    case MESSAGE_APPEND_RESULT:
+        r->append_entries_result.last_log_index = (raft_index)in->index;
+        r->append_entries_result.rejected = (raft_index)in->rejected_index;
+        if (voter >= 0 && core_leads(m->core) && in->term == core_epoch(m->core))
+            peers_answered(m->peers, voter, &r->append_entries_result, in->on_reserve, in->round);
         break;
-    case RAFT_REQUEST_VOTE:
-        m.request_vote.candidate_id = m.server_id;
-        m.request_vote.last_log_index = (raft_index)in->index;
-        m.request_vote.last_log_term = (raft_term)in->epoch;
-        m.request_vote.disrupt_leader = in->disrupt_leader;
-        m.request_vote.pre_vote = in->pre_vote;
+    case MESSAGE_VOTE:
+        r->request_vote.candidate_id = r->server_id;
+        r->request_vote.last_log_index = (raft_index)in->index;
+        r->request_vote.last_log_term = (raft_term)in->epoch;
+        r->request_vote.disrupt_leader = in->disrupt_leader;
+        r->request_vote.pre_vote = in->pre_vote;
         break;
-    case RAFT_REQUEST_VOTE_RESULT:
-        m.request_vote_result.vote_granted = in->granted;
-        m.request_vote_result.pre_vote = in->pre_vote;
+    case MESSAGE_VOTE_RESULT:
+        r->request_vote_result.vote_granted = in->granted;
+        r->request_vote_result.pre_vote = in->pre_vote;
         break;
-    case RAFT_INSTALL_SNAPSHOT: /* not for the core: the files are replaced, and it starts again from them */
-        if (in->term == epoch)
-            (void)install_begin(q, node, (uint64_t)in->index, (struct snapshot_id){in->offset, in->epoch});
-        return;
-    case RAFT_TIMEOUT_NOW:
-        m.timeout_now.last_log_index = (raft_index)in->index;
-        m.timeout_now.last_log_term = (raft_term)in->epoch;
+    case MESSAGE_TIMEOUT_NOW:
+        r->timeout_now.last_log_index = (raft_index)in->index;
+        r->timeout_now.last_log_term = (raft_term)in->epoch;
         break;
     }
-    quorum_event(q, &(struct core_event){.type = CORE_MESSAGE, .message = &m, .entries = entries->v});
-    if (m.type == RAFT_REQUEST_VOTE)
-        early_election_vote_requested(q, &m);
+    out->fields = *in;
 }
 
-/* voter: the sender's index in `voters`, or -1. */
-static void take_message(struct quorum *q, int32_t node, int voter, const struct RaftMessage *in,
-                         const struct entries *entries)
+bool messages_receive(struct messages *m, int32_t node, struct slice bytes, struct received *out)
 {
-    if (in->kind == MESSAGE_REMOVED)
-        member_removed(q, in->term, (uint64_t)in->index);
-    else if (in->kind == MESSAGE_EMPTY)
-        initial_voters_reported(q, node, in->asks);
-    else
-        take_library_message(q, node, voter, in, entries);
-}
-
-bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
-{
-    struct RaftMessage m;
-    struct entries entries;
+    struct RaftMessage in;
     struct arena a;
-    int voter;
     bool ok;
 
-    if (q->phase != QUORUM_RUNNING || q->view.failed)
-        return true;
-    arena_init(&a, q->heap, SIZE_MAX);
-    entries_init(&entries, q->heap);
-    ok = node != q->settings.node_id && bytes.len > 0 &&
-         !proto_decode(&RaftMessage_type, bytes.p[0], slice_of(bytes.p + 1, bytes.len - 1), &a, &m) &&
-         is_valid(q, &m);
-    if (ok && is_accepted(q, node, &m, &voter)) {
-        ok = read_entries(q, &m, &entries);
+    *out = (struct received){0};
+    entries_init(&out->entries, m->env->heap);
+    arena_init(&a, m->env->heap, SIZE_MAX);
+    ok = node != m->env->settings.node_id && bytes.len > 0 &&
+         !proto_decode(&RaftMessage_type, bytes.p[0], slice_of(bytes.p + 1, bytes.len - 1), &a, &in) &&
+         is_valid(&in, m->core->observes ? m->delivery->barrier_epoch : core_epoch(m->core));
+    if (ok && is_accepted(m, node, &in)) {
+        ok = read_entries(m->core, &in, &out->entries);
         if (ok)
-            take_message(q, node, voter, &m, &entries);
+            translate(m, node, &in, out);
     }
-    entries_drop(&entries);
     arena_drop(&a);
     if (!ok)
-        TRACE(q->io, quorum_message_bad, node);
+        TRACE(m->env->io, quorum_message_bad, node);
     return ok;
 }

@@ -4,22 +4,6 @@
 
 /* ---- reading ---- */
 
-/* Finds the newest configuration in the log, and the one before it. */
-static void voters_find(struct opened *o)
-{
-    for (size_t i = 0; i < o->disk.log.n; i++) {
-        const struct entry *e = &o->disk.log.v[i];
-        struct voters voters;
-        enum err err;
-
-        if (e->kind != ENTRY_VOTERS)
-            continue;
-        err = voters_of_batch(e->batch, o->disk.log.heap, &voters);
-        ASSERT(!err); /* entries_read() has read it */
-        voters_log_take(&o->disk.voters, &voters, o->disk.log.first + i);
-    }
-}
-
 enum err opening_read(struct quorum_files *d, const struct voters *first, struct opened *o)
 {
     const struct voters *v = &d->voters;
@@ -34,7 +18,13 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     entries_restart(log, (uint64_t)v->index + 1, d->newest.offset);
     if (quorum_files_entries(d, d->newest.epoch, log))
         return d->err;
-    voters_find(o);
+    for (size_t i = 0; i < log->n; i++) {
+        if (log->v[i].kind == ENTRY_VOTERS) {
+            struct voters voters = entry_voters(&log->v[i], log->heap);
+
+            voters_log_take(&o->disk.voters, &voters, log->first + i);
+        }
+    }
     d->voters = o->disk.voters.now;
     o->last = entries_next(log) - 1;
     o->epoch = log->n > 0 ? log->v[log->n - 1].epoch : d->newest.epoch;
@@ -54,7 +44,10 @@ void opened_drop(struct opened *o, struct grave *g)
 
 /* ---- whether this node is a voter ---- */
 
-int opening_named(const struct quorum_settings *s, const struct quorum_state *state, const struct voters *v)
+/* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed voter isn't recorded yet,
+ * the voter counts only if this disk began the log, because the disk may have been emptied since. */
+static int own_voter(const struct quorum_settings *s, const struct quorum_state *state,
+                     const struct voters *v)
 {
     int at = voters_of_directory(v, s->node_id, &s->directory_id);
     bool any = s->fixed || s->joins || v->kraft_version == 0;
@@ -62,6 +55,12 @@ int opening_named(const struct quorum_settings *s, const struct quorum_state *st
     if (at >= 0 && any && v->n > 1 && uuid_is_zero(v->v[at].directory_id) && !state->founder)
         return -1;
     return at;
+}
+
+bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
+                             const struct voters_log *l)
+{
+    return !s->observes && own_voter(s, state, &l->now) >= 0 && (int64_t)l->index > state->removed_index;
 }
 
 static enum err not_ours(struct quorum_files *d, const char *what)
@@ -81,7 +80,7 @@ static bool setting_fits(const struct quorum_settings *s, const struct voters *v
 }
 
 /* Returns true if this node is one of several fixed voters that don't know each
- * other's directories. They begin a log only when all agree (initial_voters.c). */
+ * other's directories. They begin a log only when all agree (initial_voters.h). */
 static bool waits_for_all(const struct quorum_settings *s)
 {
     bool named = false, known = false;
@@ -99,26 +98,26 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
 {
     const struct quorum_settings *s = d->settings;
     const struct voters *v = &o->disk.voters.now;
-    int at = opening_named(s, &o->state, v);
+    int at = own_voter(s, &o->state, v);
     bool clean = o->state.leader_epoch == 0 || o->state.removed_index > 0;
-    bool named = at >= 0 && (int64_t)o->disk.voters.index > o->state.removed_index;
+    bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
     bool elsewhere = at < 0 && voters_of_node(v, s->node_id) >= 0;
 
-    o->observes = s->observes || (clean && !named);
+    o->disk.observes = s->observes || (clean && !named);
     if (s->observes && !clean)
         return not_ours(d, "following the log as a broker alone: this node votes, and must be removed first");
-    if (o->observes && !fetches)
+    if (o->disk.observes ? !fetches : elsewhere)
         return not_ours(d, "looking for this node's directory among the voters");
-    if (o->observes && elsewhere)
+    if (elsewhere)
         TRACE(d->io, quorum_other_disk, s->node_id);
-    if (!o->observes && elsewhere)
-        return not_ours(d, "looking for this node's directory among the voters");
-    if (!o->observes && !setting_fits(s, v))
+    if (!o->disk.observes && !setting_fits(s, v))
         return not_ours(d, "looking for the voters of the configuration");
-    o->empty = o->observes && o->state.leader_epoch == 0 && waits_for_all(s) && o->last <= 1 &&
+    o->empty = o->disk.observes && o->state.leader_epoch == 0 && waits_for_all(s) && o->last <= 1 &&
                d->newest.offset == 0;
     /* If no voter is found, this server was removed, or the batch that added it was truncated. A leader will tell which. */
-    o->server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
+    o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
+    if (o->empty)
+        o->disk.server_id = voter_server_first(s->node_id);
     return E_OK;
 }
 
@@ -128,10 +127,10 @@ static enum err state_begin(struct quorum_files *d, struct opened *o)
 {
     struct quorum_state *now = &o->state;
 
-    if (voters_alone(&o->disk.voters.now, o->server_id))
-        *now = (struct quorum_state){.leader_id = o->server_id,
+    if (voters_alone(&o->disk.voters.now, o->disk.server_id))
+        *now = (struct quorum_state){.leader_id = o->disk.server_id,
                                      .leader_epoch = o->epoch + 1, /* rule 11 of core.c */
-                                     .voted_id = o->server_id,
+                                     .voted_id = o->disk.server_id,
                                      .voted_directory_id = d->settings->directory_id,
                                      .founder = now->founder};
     else if (now->leader_epoch > 0 && now->removed_index == 0)
@@ -185,8 +184,10 @@ enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct o
     }
     if (!err)
         err = role_find(d, fetches, o);
-    if (!err && !o->observes)
+    if (!err && !o->disk.observes)
         err = state_begin(d, o);
+    o->disk.epoch = o->state.leader_epoch;
+    o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
     if (err)
         opened_drop(o, &d->grave);
     if (!err && !o->image) {

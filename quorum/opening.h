@@ -11,9 +11,7 @@ struct opened {
     uint64_t last;      /* index of the log's last entry */
     uint64_t committed; /* of a voter: this entry and all before have certainly committed */
     int32_t epoch;      /* the newest in the log and in quorum-state; 0: there is none */
-    int32_t server_id;
-    bool observes; /* this node doesn't vote, or not yet */
-    bool empty;    /* … and may begin the log with the other fixed voters (initial_voters.c) */
+    bool empty; /* this node observes, and may begin the log with the other fixed voters (initial_voters.h) */
     int64_t log_start;
 };
 
@@ -26,6 +24,6 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
 enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
 /* Frees everything in `o` that hasn't been taken over. */
 void opened_drop(struct opened *o, struct grave *g);
-/* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed voter isn't recorded yet,
- * the voter counts only if this disk began the log, because the disk may have been emptied since. */
-int opening_named(const struct quorum_settings *s, const struct quorum_state *state, const struct voters *v);
+/* True if the newest configuration makes an observer a voter. */
+bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
+                             const struct voters_log *l);

@@ -1,617 +1,697 @@
-/* Implements quorum.h: drives the core, gives the broker what has committed, and starts and stops everything. */
-#include "metadata/image_check.h"
-#include "quorum/internal.h"
+/* Implements quorum.h by connecting the modules. It gives events to the core and carries out the effects; after each event, advance() lets
+ * the other modules react. It also opens and closes the files:
+ *
+ *     OPENING ── opened() ──► RUNNING ── halt() ──► CLOSED ── continue_closing() ──► gone
+ *        ▲                                             │
+ *        └────────────── after reopen() ───────────────┘
+ *
+ *  1. No entry is delivered before it has certainly committed.
+ *  2. The broker hears that this node leads only when the barrier of its epoch has been delivered. When this node stops leading, the broker
+ *     hears that before anything else. */
+#include "quorum/initial_voters.h"
+#include "quorum/membership.h"
+#include "quorum/observer.h"
 #include <stdio.h>
 
 enum {
-    IMAGE_STEP_BYTES = 1 << 16 /* bytes that one callback replays into the image before `loaded` */
+    DRAFT_STEP_BYTES = 1 << 16, /* that one callback replays before the broker has its first image */
+    HANG_ELECTIONS = 5          /* election timeouts without an answer of the disk: it hangs */
 };
 
-/* ---- submitted entries ---- */
+struct quorum {
+    struct quorum_env env;
+    struct core core;
+    struct storage storage;
+    struct delivery delivery;
+    struct peers peers;
+    struct messages messages;
+    struct membership membership;
+    struct initial_voters initial_voters;
+    struct snapshots snapshots;
+    struct observer observer;
 
-static void submitted_end(struct quorum *q, enum err err)
+    enum { OPENING, RUNNING, CLOSED } phase;
+    struct quorum_view view;    /* leader, epoch and failed */
+    uint64_t committed_at_open; /* the last entry that had certainly committed when the files were opened */
+    uint64_t voters_reported;   /* index of the configuration that the broker has */
+    uint64_t commit_sent;       /* commit index of the last extra heartbeat */
+    enum err effect_err;        /* an effect could not be carried out: no more messages are sent */
+    const char *effect_what;
+    struct timer core_timer, ticker, commit_timer;
+    struct msg later, gone;
+    bool later_posted;
+    bool confirm_asked; /* `later` begins a round */
+    int posted;         /* requests of the broker that are on their way to this loop */
+    bool reopens;       /* as soon as all writes have ended, with these changes: */
+    struct storage_changes changes;
+    struct msg *stopped; /* quorum_stop() was called */
+    bool storage_stops;
+};
+
+static void advance(struct quorum *q);
+
+/* Calls advance() in a callback of its own. */
+static void advance_later(struct quorum *q)
 {
-    struct msg *m = q->first;
-
-    q->first = NULL;
-    q->last = &q->first;
-    while (m) {
-        struct quorum_entry *e = container_of(m, struct quorum_entry, msg);
-
-        m = m->next;
-        e->done(e, err); /* last touch */
-    }
+    if (!q->later_posted)
+        loop_post(q->env.control, &q->later);
+    q->later_posted = true;
 }
 
-static void refused(struct msg *msg)
-{
-    struct quorum_entry *e = container_of(msg, struct quorum_entry, msg);
-    struct quorum *q = e->owner;
+/* ---- closing ---- */
 
-    q->posted--;
-    e->done(e, q->view.failed ? q->view.failed : E_NOT_CONTROLLER);
-    quorum_drained(q);
+/* Of requests that can't be served. */
+static enum err refusal(const struct quorum *q)
+{
+    return q->view.failed ? q->view.failed : E_NOT_CONTROLLER;
 }
 
-void quorum_submit(struct quorum *q, struct quorum_entry *e)
+static void halt(struct quorum *q)
 {
-    ASSERT(!q->stopped);
-    e->owner = q;
-    if (q->phase == QUORUM_RUNNING && q->reported_self) {
-        e->msg.next = NULL;
-        *q->last = &e->msg;
-        q->last = &e->msg.next;
-        quorum_run(q, &(struct core_event){.type = CORE_SUBMIT, .batch = e->bytes});
-        return;
-    }
-    q->posted++;
-    e->msg.run = refused;
-    loop_post(q->control, &e->msg);
-}
-
-/* ---- what the broker is told ---- */
-
-/* The leader that is reported to the broker. This node counts only when its barrier has been
- * applied. Another node counts only in the epoch in which it has sent an append: after a
- * candidate has raised the epoch, the library still returns the leader of the epoch before. */
-int32_t quorum_leads(const struct quorum *q)
-{
-    if (q->phase != QUORUM_RUNNING)
-        return -1;
-    if (core_leads(&q->core)) {
-        uint64_t barrier = core_barrier(&q->core);
-        bool ready = barrier > 0 && q->applied >= barrier && !q->transfers;
-
-        return ready ? q->settings.node_id : -1;
-    }
-    return core_leader(&q->core) > 0 && q->target_epoch == core_epoch(&q->core) ? q->heard : -1;
-}
-
-void quorum_report(struct quorum *q, bool caught_up, int32_t leader, int32_t epoch, bool self)
-{
-    bool led = q->reported_self;
-
-    q->view.leader = leader;
-    q->view.epoch = epoch;
-    if (!q->loaded && caught_up) {
-        image_seal(q->image);
-        q->loaded = true;
-        q->ops.loaded(q->ops.arg, q->image);
-        q->image = NULL;
-    }
-    if (!q->loaded || (leader == q->reported_leader && epoch == q->reported_epoch && self == led))
-        return;
-    if (led && self) { /* in another epoch */
-        quorum_report_lost(q);
-        led = false;
-    }
-    q->reported_leader = leader;
-    q->reported_epoch = epoch;
-    q->reported_self = self;
-    if (leader >= 0)
-        q->leader_epoch = epoch;
-    if (led)
-        confirms_end(q, E_NOT_CONTROLLER);
-    q->ops.leader(q->ops.arg, leader, epoch, self, self ? entries_end(&q->core.log) : -1);
-    if (led)
-        submitted_end(q, E_NOT_CONTROLLER);
-}
-
-void quorum_report_lost(struct quorum *q)
-{
-    quorum_report(q, false, -1, core_epoch(&q->core), false);
-}
-
-/* ---- committed batches: into an image of this node's own before `loaded`, to the broker afterwards ---- */
-
-static void draft_take(struct quorum *q, struct slice batch)
-{
-    struct batch_content c;
-    struct arena a;
-    size_t used;
-    enum err err;
-
-    arena_init(&a, q->heap, SIZE_MAX);
-    err = batches_read(batch, &a, &c, &used);
-    if (!err && image_follow(q->image, q->grave, &c, &a))
-        err = E_MALFORMED;
-    arena_drop(&a);
-    if (err)
-        quorum_fail(q, err, "reading a committed batch");
-}
-
-void quorum_read(struct quorum *q, struct quorum_read *r)
-{
-    r->committed = q->reached.offset;
-    r->err = E_OK;
-    r->diverges = false;
-    r->leader = q->view.leader;
-    r->epoch = q->view.epoch;
-    r->range = (struct log_range){0};
-    storage_read(&q->disk, r);
-}
-
-static void apply_next(struct quorum *q)
-{
-    const struct entry *e = entries_at(&q->core.log, q->applied + 1);
-    struct quorum_entry *own = q->first ? container_of(q->first, struct quorum_entry, msg) : NULL;
-    struct slice batch;
-
-    ASSERT(e);
-    batch = e->batch;
-    q->applied++;
-    q->reached = (struct snapshot_id){e->last_offset + 1, e->epoch};
-    q->applied_bytes += (int64_t)batch.len;
-    if (e->kind == ENTRY_BARRIER)
-        q->applied_epoch = e->epoch;
-    if (q->observes)
-        observer_applies(q, e);
-    if (own && own->last_offset == e->last_offset) {
-        q->first = own->msg.next;
-        if (!q->first)
-            q->last = &q->first;
-        own->done(own, E_OK); /* last touch */
-        return;
-    }
-    q->step_bytes += batch.len;
-    if (q->loaded)
-        q->ops.committed(q->ops.arg, batch);
-    else
-        draft_take(q, batch);
-}
-
-/* The last entry that may be passed on. What an observer receives has committed. */
-static uint64_t committed(const struct quorum *q)
-{
-    return !q->observes ? core_committed(&q->core) : q->disk.writes > 0 ? q->applied : core_last(&q->core);
-}
-
-/* Passes on committed entries in steps, so that no callback takes long. Many may
- * have committed at once: the whole log after a start, or 1 MB from a leader. */
-static void apply(struct quorum *q)
-{
-    size_t most = q->loaded ? QUORUM_STEP_BYTES : IMAGE_STEP_BYTES;
-
-    q->step_bytes = 0;
-    while (!q->apply_posted && q->phase == QUORUM_RUNNING && q->applied < committed(q)) {
-        if (q->step_bytes < most) {
-            apply_next(q);
-        } else {
-            q->apply_posted = true;
-            loop_post(q->control, &q->apply);
-        }
-    }
-}
-
-static void apply_run(struct msg *msg)
-{
-    struct quorum *q = container_of(msg, struct quorum, apply);
-
-    q->apply_posted = false;
-    quorum_observe(q);
-    quorum_drained(q);
-}
-
-/* ---- after each event ---- */
-
-void quorum_hear_leader(struct quorum *q, int32_t node, int32_t epoch, uint64_t committed)
-{
-    q->leader_ns = loop_now(q->control);
-    if (epoch == q->target_epoch)
-        return;
-    q->target_epoch = epoch;
-    q->target = committed > q->target_least ? committed : q->target_least;
-    q->heard = node;
-}
-
-void quorum_observe(struct quorum *q)
-{
-    int32_t leader, epoch;
-    bool self;
-
-    if (q->phase == QUORUM_RUNNING && q->run_err)
-        quorum_fail(q, q->run_err, q->run_what);
-    if (q->phase != QUORUM_RUNNING)
-        return;
-    if (q->reported_self && !core_leads(&q->core))
-        quorum_report_lost(q);
-    ASSERT(q->applied <= committed(q) || q->applied <= q->target_least);
-    apply(q);
-    if (q->observes && !q->apply_posted && q->phase == QUORUM_RUNNING)
-        observer_continue(q);
-    if (q->observes || q->phase != QUORUM_RUNNING)
-        return;
-    leader = quorum_leads(q);
-    self = leader == q->settings.node_id;
-    epoch = core_epoch(&q->core);
-    quorum_report(q,
-                  self || (leader >= 0 && q->target_epoch == epoch && q->applied >= q->target &&
-                           q->applied_epoch == epoch),
-                  leader, epoch, self);
-    commits_send_soon(q);
-    snapshot_look(q);
-    change_look(q);
-}
-
-/* ---- effects ---- */
-
-static enum err vote(struct quorum *q)
-{
-    int32_t voted = core_voted(&q->core);
-    int at = voters_of_server(&q->voters->now, voted);
-    struct quorum_state s = {.leader_id = -1,
-                             .leader_epoch = core_epoch(&q->core),
-                             .voted_id = voted > 0 ? voted : -1,
-                             .founder = q->disk.state.founder};
-
-    if (at >= 0)
-        s.voted_directory_id = q->voters->now.v[at].directory_id;
-    return storage_vote(&q->disk, &s);
-}
-
-static void stored(struct storage_write *w)
-{
-    struct quorum *q = container_of(w->storage, struct quorum, disk);
-
-    if (!w->err && q->phase == QUORUM_RUNNING) { /* after an error, storage.failed() follows */
-        quorum_event(q, &(struct core_event){.type = CORE_STORED, .write = w->id});
-        early_election_replace_leader(q);
-    }
-    quorum_drained(q);
-}
-
-void quorum_store(struct quorum *q, uint64_t first, void (*done)(struct storage_write *w))
-{
-    const struct entries *log = &q->core.log;
-    struct storage_write w = {
-        .id = entries_at(log, first)->write, .offset = entries_offset(log, first), .done = done};
-    const struct entry *e;
-    struct bytes out;
-
-    bytes_init(&out, q->heap);
-    for (uint64_t i = first; (e = entries_at(log, i)); i++)
-        bytes_add(&out, e->batch.p, e->batch.len);
-    w.bytes = bytes_slice(&out);
-    storage_write(&q->disk, &w);
-}
-
-static void carry_out(struct quorum *q, const struct core_effects *fx)
-{
-    const struct entries *log = &q->core.log;
-
-    if (fx->failed && !q->run_err) {
-        q->run_err = E_CORRUPT_MESSAGE;
-        q->run_what = "following the leader's log";
-    }
-    if (fx->vote && !q->run_err) {
-        q->run_err = vote(q);
-        q->run_what = "writing quorum-state";
-    }
-    if (q->run_err) /* no more messages are sent; quorum_observe() stops the quorum */
-        return;
-    peers_follow(q);
-    if (fx->n > 0) {
-        if (fx->cut)
-            TRACE(q->io, quorum_truncated, (long long)entries_offset(log, fx->first));
-        quorum_store(q, fx->first, stored);
-        if (entries_at(log, fx->first)->kind != ENTRY_DATA && q->reported_self && core_leads(&q->core))
-            q->ops.skipped(q->ops.arg, entries_end(log));
-    }
-    for (unsigned i = 0; i < fx->n_messages; i++)
-        message_send(q, &fx->messages[i]);
-}
-
-void quorum_run(struct quorum *q, const struct core_event *e)
-{
-    int64_t now = loop_now(q->control), due;
-    struct core_effects fx;
-
-    ASSERT(q->phase == QUORUM_RUNNING);
-    core_give(&q->core, e, (struct core_now){now / MS, io_wall_ms(q->io)});
-    while (core_step(&q->core, &fx))
-        carry_out(q, &fx);
-    due = core_deadline(&q->core) * MS;
-    timer_set(q->control, &q->timer, due > now ? due : now + MS);
-}
-
-void quorum_event(struct quorum *q, const struct core_event *e)
-{
-    quorum_run(q, e);
-    quorum_observe(q);
-}
-
-static void timer_fired(struct timer *timer)
-{
-    quorum_event(container_of(timer, struct quorum, timer), &(struct core_event){.type = CORE_TIMEOUT});
-}
-
-static void ticker_fired(struct timer *timer)
-{
-    struct quorum *q = container_of(timer, struct quorum, ticker);
-    int64_t now = loop_now(q->control);
-
-    timer_set(q->control, &q->ticker, now + (int64_t)q->settings.heartbeat_ms * MS);
-    if (core_leads(&q->core) || q->leader_ns == 0)
-        q->leader_ns = now;
-    member_check_place(q);
-    member_check_disk(q);
-    quorum_observe(q);
-}
-
-/* ---- the end of the work ---- */
-
-static void rest(struct quorum *q)
-{
-    timer_stop(&q->timer);
+    timer_stop(&q->core_timer);
     timer_stop(&q->ticker);
-    timer_stop(&q->commits_timer);
-    if (q->observes)
-        observer_rest(q);
-    q->phase = QUORUM_CLOSED;
-    install_cancel(q);
-    change_end_all(q);
+    timer_stop(&q->commit_timer);
+    q->phase = CLOSED;
     q->view.leader = -1;
-    q->reported_self = false;
-    confirms_end(q, E_NOT_CONTROLLER);
+    observer_stop(&q->observer);
+    snapshots_cancel_fetch(&q->snapshots);
+    delivery_stop_leading(&q->delivery);
+    membership_end(&q->membership, refusal(q));
 }
-
-static void fail(struct quorum *q, enum err err, const char *what)
-{
-    if (q->view.failed)
-        return;
-    q->view.failed = err;
-    if (q->phase == QUORUM_RUNNING)
-        rest(q);
-    q->ops.failed(q->ops.arg, err, what);
-    quorum_drained(q);
-}
-
-void quorum_fail(struct quorum *q, enum err err, const char *what)
-{
-    char text[600];
-
-    snprintf(text, sizeof(text), "%s: %s", q->settings.dir, what);
-    fail(q, err, text);
-}
-
-void quorum_reopen(struct quorum *q)
-{
-    rest(q);
-    q->reopens = true;
-    quorum_drained(q);
-}
-
-/* ---- opening ---- */
-
-static void core_begin(struct quorum *q, struct opened *o)
-{
-    struct core_settings s = {.server_id = q->server_id,
-                              .election_ms = q->settings.election_ms,
-                              .heartbeat_ms = q->settings.heartbeat_ms};
-    int64_t now = loop_now(q->control);
-
-    q->target_least = o->committed;
-    io_random(q->io, &s.chance, sizeof(s.chance));
-    o->disk.epoch = o->state.leader_epoch;
-    o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
-    core_start(&q->core, q->heap, &s, &o->disk, (struct core_now){now / MS, io_wall_ms(q->io)});
-    timer_set(q->control, &q->ticker, now + (int64_t)q->settings.heartbeat_ms * MS);
-    quorum_event(q, NULL);
-}
-
-/* Finds out which entry of the opened log is the last that the broker has, or the image before `loaded`. If the snapshot has more, it
- * replaces the image. */
-static void applied_find(struct quorum *q, struct opened *o)
-{
-    const struct entries *log = &q->core.log;
-    struct image *image = o->image;
-
-    o->image = NULL;
-    q->applied = log->first - 1;
-    if ((q->loaded || q->image) && log->base <= q->reached.offset) {
-        image_unref(image, q->grave);
-        while (entries_offset(log, q->applied + 1) < q->reached.offset)
-            q->applied++;
-        return;
-    }
-    q->applied_epoch = q->applied > 0 ? o->disk.snapshot.id.epoch : 0;
-    q->reached = (struct snapshot_id){log->base, q->applied_epoch};
-    if (q->loaded) {
-        q->ops.installed(q->ops.arg, image);
-        return;
-    }
-    if (q->image)
-        image_unref(q->image, q->grave);
-    q->image = image_draft(image, q->grave);
-    image_unref(image, q->grave);
-}
-
-static void opened(struct storage *s)
-{
-    struct quorum *q = container_of(s, struct quorum, disk);
-    struct opened *o = &s->found;
-    bool observed = q->observes;
-
-    entries_drop(&q->core.log);
-    if (q->stopped) {
-        opened_drop(o, q->grave);
-        q->phase = QUORUM_CLOSED;
-        quorum_drained(q);
-        return;
-    }
-    q->observes = o->observes;
-    q->server_id = o->server_id;
-    q->view.removed = o->state.removed_index > 0;
-    q->core.voters = o->disk.voters;
-    q->core.log = o->disk.log;
-    applied_find(q, o);
-    peers_follow(q);
-    member_report(q);
-    q->phase = QUORUM_RUNNING;
-    if (!q->observes) {
-        core_begin(q, o);
-        return;
-    }
-    observer_begin(q, observed);
-    if (o->empty)
-        initial_voters_begin(q);
-}
-
-/* ---- what the disk says ---- */
-
-static void failed(struct storage *s, enum err err, const char *what)
-{
-    fail(container_of(s, struct quorum, disk), err, what);
-}
-
-static void reserve(struct storage *s)
-{
-    const struct quorum *q = container_of(s, struct quorum, disk);
-
-    if (q->ops.on_reserve)
-        q->ops.on_reserve(q->ops.arg, s->space.on_reserve);
-}
-
-/* ---- the end ---- */
 
 /* No callback and no write is under way any more. */
 static void gone_run(struct msg *msg)
 {
     struct quorum *q = container_of(msg, struct quorum, gone);
-    struct msg *stopped = q->stopped;
-    struct loop *control = q->control;
 
-    ASSERT(!snapshots_busy(q) && !q->first && q->disk.writes == 0);
-    if (q->image)
-        image_unref(q->image, q->grave);
-    if (q->core.heap)
-        core_close(&q->core);
+    ASSERT(!snapshots_busy(&q->snapshots) && !q->delivery.submitted && q->storage.writes == 0);
+    delivery_drop(&q->delivery);
+    core_close(&q->core);
     entries_drop(&q->core.log);
-    heap_free(q->heap, (char *)q->settings.dir);
-    heap_free(q->heap, q);
-    loop_post(control, stopped);
+    loop_post(q->env.control, q->stopped);
+    heap_free(q->env.heap, (char *)q->env.settings.dir);
+    heap_free(q->env.heap, q);
 }
 
-static void files_reopen(struct quorum *q)
+/* Some work has ended. A stop goes in steps, each when the one before has ended: what was submitted, the core, a last snapshot, the disk.
+ * The same steps come before the files are opened again. */
+static void continue_closing(struct quorum *q)
 {
-    q->reopens = false;
-    q->phase = QUORUM_OPENING;
-    if (q->core.heap)
-        core_close(&q->core);
-    q->core.heap = NULL;
-    storage_open(&q->disk);
-}
-
-/* The end in steps, each when the one before has ended: what was submitted, the core, a last snapshot, the disk. The same steps come
- * before the files are opened again. */
-void quorum_drained(struct quorum *q)
-{
-    if (q->stopped && q->phase == QUORUM_RUNNING &&
-        (!voters_alone(&q->voters->now, q->server_id) || !q->first))
-        rest(q);
-    if (q->phase == QUORUM_CLOSED)
-        submitted_end(q, q->view.failed ? q->view.failed : E_NOT_CONTROLLER);
-    if (q->stopping || (q->phase != QUORUM_CLOSED && !q->view.failed) || q->disk.writes > 0 ||
-        q->apply_posted || snapshots_busy(q))
+    if (q->stopped && q->phase == RUNNING &&
+        (!voters_alone(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
+        halt(q);
+    if (q->phase == CLOSED)
+        delivery_end_entries(&q->delivery, refusal(q));
+    if (q->storage_stops || q->phase != CLOSED || q->storage.writes > 0 || q->later_posted ||
+        snapshots_busy(&q->snapshots))
         return;
     if (q->reopens && !q->view.failed) {
-        files_reopen(q);
-        return;
+        q->reopens = false;
+        q->phase = OPENING;
+        core_close(&q->core);
+        storage_open(&q->storage, q->changes);
+    } else if (q->stopped && q->posted == 0 && (q->view.failed || !snapshots_take_last(&q->snapshots))) {
+        q->storage_stops = true;
+        storage_stop(&q->storage, &q->gone);
     }
-    if (!q->stopped || q->posted > 0 || (q->loaded && !q->view.failed && snapshot_last(q)))
-        return;
-    q->stopping = true;
-    storage_stop(&q->disk, &q->gone);
 }
 
-/* Runs in a message of its own, because quorum_stop() may be called from a callback. */
-static void leave_run(struct msg *msg)
+/* Closes the files and opens them again, as at a start: this node is to be a voter or an observer from now on, or the leader's snapshot
+ * replaces the log. */
+static void reopen(struct quorum *q, struct storage_changes changes)
 {
-    struct quorum *q = container_of(msg, struct quorum, leave);
+    halt(q);
+    q->reopens = true;
+    q->changes = changes;
+    continue_closing(q);
+}
 
-    q->posted--;
-    if (q->phase != QUORUM_OPENING || q->view.failed)
-        quorum_drained(q);
+static void storage_failed(struct storage *s, enum err err, const char *what)
+{
+    struct quorum *q = container_of(s, struct quorum, storage);
+
+    if (q->view.failed)
+        return;
+    q->view.failed = err;
+    halt(q);
+    q->env.ops.failed(q->env.ops.arg, err, what);
+    continue_closing(q);
+}
+
+static void fail(struct quorum *q, enum err err, const char *what)
+{
+    char text[600];
+
+    snprintf(text, sizeof(text), "%s: %s", q->env.settings.dir, what);
+    storage_failed(&q->storage, err, text);
 }
 
 void quorum_stop(struct quorum *q, struct msg *stopped)
 {
     ASSERT(!q->stopped && stopped);
     q->stopped = stopped;
-    install_cancel(q);
-    storage_end_waits(&q->disk);
+    observer_stop(&q->observer);
+    snapshots_cancel_fetch(&q->snapshots);
+    storage_end_waits(&q->storage);
+    advance_later(q);
+}
+
+/* ---- events and their effects ---- */
+
+static void entries_stored(struct storage_write *w);
+
+static void carry_out(struct quorum *q, const struct core_effects *fx)
+{
+    const struct entries *log = &q->core.log;
+
+    if (fx->failed && !q->effect_err) {
+        q->effect_err = E_CORRUPT_MESSAGE;
+        q->effect_what = "following the leader's log";
+    }
+    if (fx->vote && !q->effect_err) {
+        q->effect_err =
+            storage_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core), &q->core.voters.now);
+        q->effect_what = "writing quorum-state";
+    }
+    if (q->effect_err) /* advance() stops the quorum */
+        return;
+    /* A new leader sends a heartbeat at once, because followers answer its first entry only when that is on their disks. */
+    if (peers_update(&q->peers))
+        messages_send_heartbeats(&q->messages, core_last(&q->core) - (core_barrier(&q->core) > 0), 0);
+    if (fx->n > 0) {
+        if (fx->cut)
+            TRACE(q->env.io, quorum_truncated, (long long)entries_offset(log, fx->first));
+        storage_write(&q->storage, log, fx->first, entries_stored);
+        if (entries_at(log, fx->first)->kind != ENTRY_DATA && q->delivery.leads && core_leads(&q->core))
+            q->env.ops.skipped(q->env.ops.arg, entries_end(log));
+    }
+    for (unsigned i = 0; i < fx->n_messages; i++)
+        messages_send(&q->messages, &fx->messages[i]);
+}
+
+static void run_core(struct quorum *q, const struct core_event *e)
+{
+    int64_t now = loop_now(q->env.control), due;
+    struct core_effects fx;
+
+    ASSERT(q->phase == RUNNING);
+    core_give(&q->core, e, (struct core_now){now / MS, io_wall_ms(q->env.io)});
+    while (core_step(&q->core, &fx))
+        carry_out(q, &fx);
+    due = core_deadline(&q->core) * MS;
+    timer_set(q->env.control, &q->core_timer, due > now ? due : now + MS);
+}
+
+static void handle(struct quorum *q, const struct core_event *e)
+{
+    run_core(q, e);
+    advance(q);
+}
+
+static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool self)
+{
+    q->view.leader = leader;
+    q->view.epoch = epoch;
+    delivery_report_leader(&q->delivery, leader, epoch, self ? entries_end(&q->core.log) : -1);
+}
+
+/* Carries out what membership.c has decided, if anything. */
+static void handle_decision(struct quorum *q, const struct core_event *e)
+{
+    if (e && e->type == CORE_TRANSFER) /* submitted entries are given up */
+        report_leader(q, -1, core_epoch(&q->core), false);
+    if (e)
+        handle(q, e);
+}
+
+static void replace_dead_leader(struct quorum *q)
+{
+    if (q->phase != RUNNING || !peers_should_replace_leader(&q->peers))
+        return;
+    TRACE(q->env.io, quorum_leader_dead, peers_leader(&q->peers));
+    handle(q, &(struct core_event){.type = CORE_STAND});
+}
+
+static void entries_stored(struct storage_write *w)
+{
+    struct quorum *q = container_of(w->storage, struct quorum, storage);
+
+    if (!w->err && q->phase == RUNNING) { /* after an error, storage_failed() follows */
+        if (!q->core.observes)
+            run_core(q, &(struct core_event){.type = CORE_STORED, .write = w->id});
+        advance(q);
+        replace_dead_leader(q);
+    }
+    continue_closing(q);
+}
+
+/* ---- after each event ---- */
+
+static void report_voters(struct quorum *q)
+{
+    bool changed = q->voters_reported != q->core.voters.index;
+
+    q->voters_reported = q->core.voters.index;
+    if (changed && q->env.ops.voters)
+        q->env.ops.voters(q->env.ops.arg);
+}
+
+/* The last entry that may be delivered. What an observer has stored has committed. */
+static uint64_t deliverable(const struct quorum *q)
+{
+    if (!q->core.observes)
+        return core_committed(&q->core);
+    return q->storage.writes > 0 ? q->delivery.index : core_last(&q->core);
+}
+
+/* Works in steps, so that no callback takes long. Many entries may have committed at once: the whole log after a start, or 1 MB from a
+ * leader. */
+static void deliver(struct quorum *q)
+{
+    size_t replayed = 0, most = q->delivery.loaded ? QUORUM_STEP_BYTES : DRAFT_STEP_BYTES;
+
+    ASSERT(q->delivery.index <= deliverable(q) || q->delivery.index <= q->committed_at_open);
+    while (!q->later_posted && q->phase == RUNNING && q->delivery.index < deliverable(q)) {
+        uint64_t index = q->delivery.index + 1;
+        const struct entry *e = entries_at(&q->core.log, index);
+        enum err err;
+
+        if (replayed >= most) {
+            advance_later(q);
+            return;
+        }
+        if (q->core.observes && e->kind == ENTRY_VOTERS && index > q->core.voters.index) {
+            struct voters voters = entry_voters(e, q->env.heap);
+
+            voters_log_restart(&q->core.voters, &voters, index);
+            peers_update(&q->peers);
+            report_voters(q);
+        }
+        err = delivery_next(&q->delivery, e, &replayed);
+        if (err)
+            fail(q, err, "reading a committed batch");
+    }
+}
+
+static void advance_observer(struct quorum *q)
+{
+    if (opening_names_this_node(&q->env.settings, &q->storage.state, &q->core.voters)) {
+        TRACE(q->env.io, quorum_named);
+        reopen(q, (struct storage_changes){0});
+        return;
+    }
+    entries_forget(&q->core.log, q->delivery.index);
+    if (observer_caught_up(&q->observer))
+        delivery_caught_up(&q->delivery);
+    report_leader(q, q->observer.leader, q->observer.epoch, false);
+    if (!q->stopped)
+        snapshots_take_if_due(&q->snapshots, false);
+    observer_fetch(&q->observer);
+}
+
+static void advance_voter(struct quorum *q)
+{
+    uint64_t delivered = q->delivery.index, barrier = core_barrier(&q->core),
+             committed = core_committed(&q->core);
+    bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers;
+    int32_t leader = leads ? q->env.settings.node_id : peers_leader(&q->peers), epoch = core_epoch(&q->core);
+    bool has_all = delivered >= q->peers.leader.first_commit && delivered >= q->committed_at_open;
+
+    if (leads || (leader >= 0 && has_all && q->delivery.barrier_epoch == epoch))
+        delivery_caught_up(&q->delivery);
+    report_leader(q, leader, epoch, leads);
+    /* The library sends a new commit index with the next append or heartbeat. Without appends that takes long, while brokers wait for it.
+     * So when everything has committed for a moment, voters that have the whole log get an extra heartbeat. */
+    if (committed < core_last(&q->core)) {
+        timer_stop(&q->commit_timer);
+    } else if (committed > q->commit_sent) {
+        q->commit_sent = committed;
+        timer_set(q->env.control, &q->commit_timer, loop_now(q->env.control) + MS);
+    }
+    if (!q->stopped)
+        snapshots_take_if_due(&q->snapshots, false);
+    report_voters(q);
+    handle_decision(q, membership_continue(&q->membership));
+}
+
+static void advance(struct quorum *q)
+{
+    if (q->phase == RUNNING && q->effect_err)
+        fail(q, q->effect_err, q->effect_what);
+    if (q->phase != RUNNING)
+        return;
+    if (q->delivery.leads && !core_leads(&q->core))
+        report_leader(q, -1, core_epoch(&q->core), false);
+    deliver(q);
+    if (q->phase == RUNNING && !q->core.observes)
+        advance_voter(q);
+    else if (q->phase == RUNNING && !q->later_posted)
+        advance_observer(q);
+}
+
+static void later_run(struct msg *msg)
+{
+    struct quorum *q = container_of(msg, struct quorum, later);
+    bool asked = q->confirm_asked;
+
+    q->later_posted = q->confirm_asked = false;
+    if (!q->delivery.leads ||
+        q->storage.waits_ended) { /* a node that stops is about to be disconnected from the voters */
+        delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
+    } else if (asked) {
+        peers_begin_round(&q->peers);
+        messages_send_heartbeats(&q->messages, core_last(&q->core), 0);
+        delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers),
+                              E_OK); /* if this is the only voter */
+    }
+    advance(q);
+    continue_closing(q);
+}
+
+/* ---- timers ---- */
+
+static void core_timer_fired(struct timer *timer)
+{
+    handle(container_of(timer, struct quorum, core_timer), &(struct core_event){.type = CORE_TIMEOUT});
+}
+
+static void commit_timer_fired(struct timer *timer)
+{
+    struct quorum *q = container_of(timer, struct quorum, commit_timer);
+
+    if (core_barrier(&q->core) > 0)
+        messages_send_heartbeats(&q->messages, q->commit_sent, q->commit_sent);
+}
+
+/* True if this node is one of the fixed voters, and its log has at most the first batch. */
+static bool is_empty(const struct quorum *q)
+{
+    return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) &&
+           entries_end(&q->core.log) <= VOTERS_RECORDS;
+}
+
+static void tick_voter(struct quorum *q)
+{
+    bool fails = storage_hangs(&q->storage, (int64_t)HANG_ELECTIONS * q->env.settings.election_ms * MS) ||
+                 q->storage.space.is_full;
+
+    peers_tick(&q->peers);
+    /* The library asks for no votes if this server isn't in the newest configuration, so nobody would tell it that it was removed. */
+    if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_long_leaderless(&q->peers))
+        messages_ask_if_removed(&q->messages);
+    if (fails || q->storage.space.on_reserve)
+        handle_decision(q, membership_disk_lacks(&q->membership, fails));
+    advance(q);
+}
+
+static void ticker_fired(struct timer *timer)
+{
+    struct quorum *q = container_of(timer, struct quorum, ticker);
+
+    if (q->core.observes && !is_empty(q))
+        return;
+    timer_set(q->env.control, timer, loop_now(q->env.control) + (int64_t)q->env.settings.heartbeat_ms * MS);
+    if (!q->core.observes) {
+        tick_voter(q);
+    } else if (initial_voters_agree(&q->initial_voters) && !snapshots_busy(&q->snapshots) && !q->stopped) {
+        TRACE(q->env.io, initial_voters_agreed, q->env.settings.n_voters);
+        reopen(q, (struct storage_changes){.begins = true});
+    }
+}
+
+/* ---- what other nodes say ---- */
+
+bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
+{
+    struct received in;
+    const struct RaftMessage *m = &in.fields;
+    bool ok;
+
+    if (q->phase != RUNNING)
+        return true;
+    ok = messages_receive(&q->messages, node, bytes, &in);
+    if (m->kind == MESSAGE_EMPTY) {
+        initial_voters_reported(&q->initial_voters, node, m->asks && is_empty(q));
+    } else if (m->kind == MESSAGE_REMOVED) {
+        if (membership_is_removed(&q->membership, m->term, (uint64_t)m->index)) {
+            TRACE(q->env.io, quorum_removed);
+            reopen(q,
+                   (struct storage_changes){.removed_by = m->index, .committed = q->delivery.reached.offset});
+        }
+    } else if (m->kind == MESSAGE_INSTALL) {
+        if (m->term == core_epoch(&q->core))
+            snapshots_fetch(&q->snapshots, node, (uint64_t)m->index,
+                            (struct snapshot_id){m->offset, m->epoch});
+    } else if (m->kind != 0) {
+        if (m->kind == MESSAGE_APPEND_RESULT && !list_empty(&q->delivery.confirms))
+            delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK);
+        handle(q, &(struct core_event){.type = CORE_MESSAGE, .message = &in.raft, .entries = in.entries.v});
+    }
+    entries_drop(&in.entries);
+    if (m->kind == MESSAGE_VOTE && q->phase == RUNNING &&
+        peers_should_replace_candidate(&q->peers, &in.raft.request_vote)) {
+        TRACE(q->env.io, candidate_lags);
+        handle(q, &(struct core_event){.type = CORE_STAND});
+    }
+    return ok;
+}
+
+void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id)
+{
+    if (peers_name_directory(&q->peers, node, directory_id))
+        membership_directory_named(&q->membership, node);
+}
+
+void quorum_node_died(struct quorum *q, int32_t node)
+{
+    if (q->core.observes || q->phase != RUNNING || node == q->env.settings.node_id)
+        return;
+    peers_set_dead(&q->peers, node, true);
+    replace_dead_leader(q);
+}
+
+void quorum_node_returned(struct quorum *q, int32_t node)
+{
+    peers_set_dead(&q->peers, node, false);
+}
+
+void quorum_fetched(struct quorum *q, const struct quorum_fetched *f)
+{
+    uint64_t first = entries_next(&q->core.log);
+    enum err err;
+    enum observer_step step = observer_fetched(&q->observer, f, &err);
+
+    if (step == OBSERVER_DIVERGED)
+        fail(q, E_OFFSET_OUT_OF_RANGE, "following the metadata log: this node's copy is of another history");
+    else if (step == OBSERVER_UNREADABLE)
+        fail(q, err, "reading a batch of the metadata log that a voter sent");
+    else if (entries_at(&q->core.log, first))
+        storage_write(&q->storage, &q->core.log, first, entries_stored);
+    else if (step == OBSERVER_CONTINUE)
+        advance(q);
+}
+
+/* ---- snapshots ---- */
+
+void quorum_snapshot(struct quorum *q)
+{
+    if (q->phase == RUNNING && !q->stopped)
+        snapshots_take_if_due(&q->snapshots, true);
+}
+
+static void snapshot_written(struct storage *s, bool good)
+{
+    struct quorum *q = container_of(s, struct quorum, storage);
+
+    if (good && !q->core.observes && q->phase == RUNNING)
+        run_core(q, &(struct core_event){.type = CORE_SNAPSHOT,
+                                         .snapshot = &s->newest,
+                                         .trailing = snapshots_trailing(&q->snapshots)});
+    snapshots_written(&q->snapshots, good);
+    continue_closing(q);
+}
+
+void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,
+                           struct slice bytes, enum err err)
+{
+    snapshots_piece(&q->snapshots, id, at, size, bytes, err);
+}
+
+static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
+{
+    struct quorum *q = container_of(s, struct quorum, snapshots);
+
+    if (id.offset > 0)
+        reopen(q, (struct storage_changes){.installs = id});
+    observer_fetch_later(&q->observer); /* a voter gets another offer instead */
+    continue_closing(q);
+}
+
+/* ---- what the broker asks for ---- */
+
+static void post(struct quorum *q, struct msg *msg, void (*run)(struct msg *msg))
+{
     q->posted++;
-    loop_post(q->control, &q->leave);
+    msg->run = run;
+    loop_post(q->env.control, msg);
+}
+
+static void refuse_run(struct msg *msg)
+{
+    struct quorum_entry *e = container_of(msg, struct quorum_entry, msg);
+    struct quorum *q = e->owner;
+
+    q->posted--;
+    e->done(e, refusal(q));
+    continue_closing(q);
+}
+
+void quorum_submit(struct quorum *q, struct quorum_entry *e)
+{
+    ASSERT(!q->stopped);
+    e->owner = q;
+    if (!q->delivery.leads) {
+        post(q, &e->msg, refuse_run);
+        return;
+    }
+    delivery_await_entry(&q->delivery, e);
+    run_core(q, &(struct core_event){.type = CORE_SUBMIT, .batch = e->bytes});
+}
+
+void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
+{
+    c->round = q->peers.round + 1;
+    delivery_await_confirm(&q->delivery, c);
+    q->confirm_asked = true;
+    advance_later(q);
 }
 
 void quorum_end_waits(struct quorum *q)
 {
     ASSERT(!q->stopped);
-    storage_end_waits(&q->disk);
-    confirms_post(q); /* the voters that would confirm are about to be disconnected */
+    storage_end_waits(&q->storage);
+    advance_later(q);
 }
 
-/* ---- the begin ---- */
+static void change_run(struct msg *msg)
+{
+    struct quorum_change *c = container_of(msg, struct quorum_change, msg);
+    struct quorum *q = c->owner;
+
+    q->posted--;
+    handle_decision(q, membership_change(&q->membership, c));
+    continue_closing(q);
+}
+
+void quorum_change(struct quorum *q, struct quorum_change *c)
+{
+    ASSERT(!q->stopped);
+    c->owner = q;
+    c->why[0] = 0;
+    post(q, &c->msg, change_run);
+}
+
+void quorum_upgrade_kraft_version(struct quorum *q)
+{
+    membership_raise_version(&q->membership);
+}
+
+void quorum_read(struct quorum *q, struct quorum_read *r)
+{
+    r->committed = q->delivery.reached.offset;
+    r->leader = q->view.leader;
+    r->epoch = q->view.epoch;
+    storage_read(&q->storage, r);
+}
+
+struct quorum_view quorum_view(const struct quorum *q)
+{
+    const struct voters *v = &q->core.voters.now;
+    struct quorum_view view = q->view;
+
+    view.committed = q->delivery.reached.offset;
+    view.end = entries_end(&q->core.log);
+    view.log_start = q->storage.log_start;
+    view.snapshot = q->storage.newest.id.offset;
+    view.n_voters = v->n;
+    view.kraft_version = v->kraft_version;
+    view.observes = q->core.observes;
+    view.removed = q->storage.state.removed_index > 0;
+    for (int i = 0; i < v->n; i++) {
+        view.voters[i] = v->v[i].node;
+        view.progress[i] = q->peers.v[i].progress;
+        view.progress[i].directory_id = v->v[i].directory_id;
+        view.progress[i].votes = v->v[i].role == VOTER_VOTES;
+    }
+    return view;
+}
+
+/* ---- opening ---- */
+
+static void opened(struct storage *s)
+{
+    struct quorum *q = container_of(s, struct quorum, storage);
+    struct opened *o = &s->found;
+    struct core_settings settings = {.election_ms = q->env.settings.election_ms,
+                                     .heartbeat_ms = q->env.settings.heartbeat_ms};
+    int64_t now = loop_now(q->env.control);
+    bool observed = q->core.observes;
+
+    entries_drop(&q->core.log);
+    if (q->stopped) {
+        opened_drop(o, q->env.grave);
+        q->phase = CLOSED;
+        continue_closing(q);
+        return;
+    }
+    core_load(&q->core, &o->disk);
+    q->committed_at_open = o->committed;
+    delivery_resume(&q->delivery, &q->core.log, o->image, o->disk.snapshot.id.epoch);
+    peers_update(&q->peers);
+    report_voters(q);
+    q->phase = RUNNING;
+    if (q->core.observes) {
+        observer_start(&q->observer, observed);
+        advance(q);
+        if (q->phase == RUNNING && is_empty(q))
+            timer_set(q->env.control, &q->ticker, now);
+        return;
+    }
+    io_random(q->env.io, &settings.chance, sizeof(settings.chance));
+    core_start(&q->core, &settings, &o->disk, (struct core_now){now / MS, io_wall_ms(q->env.io)});
+    timer_set(q->env.control, &q->ticker, now + (int64_t)settings.heartbeat_ms * MS);
+    handle(q, NULL);
+}
 
 struct quorum *quorum_start(struct io *io, struct loop *control, struct grave *grave,
                             const struct quorum_settings *settings, const struct quorum_ops *ops)
 {
     struct quorum *q = heap_alloc(io_heap(io), sizeof(*q));
+    const struct quorum_env *env = &q->env;
 
     ASSERT(grave->heap == io_heap(io) && settings->n_voters <= QUORUM_VOTERS_MAX);
     ASSERT(settings->heartbeat_ms > 0 && settings->heartbeat_ms < settings->election_ms);
-    q->io = io;
-    q->heap = io_heap(io);
-    q->control = control;
-    q->grave = grave;
-    q->settings = *settings;
-    q->settings.dir = heap_str(q->heap, SLICE(settings->dir));
-    if (q->settings.n_voters == 0) {
-        q->settings.voters[0] = settings->node_id;
-        q->settings.n_voters = 1;
+    *q = (struct quorum){
+        .env = {io, io_heap(io), control, grave, *settings, *ops},
+        .storage = {.env = env, .opened = opened, .failed = storage_failed, .written = snapshot_written},
+        .peers = {env, &q->core},
+        .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},
+        .membership = {env, &q->core, &q->peers, &q->delivery},
+        .initial_voters = {env, &q->messages},
+        .snapshots = {env, &q->core, &q->delivery, &q->storage, snapshot_fetched},
+        .observer = {env, &q->delivery, &q->core.log, &q->snapshots},
+        .view.leader = -1,
+        .later.run = later_run,
+        .gone.run = gone_run,
+        .core_timer.fire = core_timer_fired,
+        .ticker.fire = ticker_fired,
+        .commit_timer.fire = commit_timer_fired};
+    q->env.settings.dir = heap_str(env->heap, SLICE(settings->dir));
+    if (settings->n_voters == 0) {
+        q->env.settings.voters[0] = settings->node_id;
+        q->env.settings.n_voters = 1;
     }
-    q->ops = *ops;
-    q->voters = &q->core.voters;
-    q->last = &q->first;
-    q->view.leader = -1;
-    q->reported_leader = -1;
-    q->reported_epoch = -1;
-    q->leader_epoch = -1;
-    q->timer.fire = timer_fired;
-    q->ticker.fire = ticker_fired;
-    q->apply.run = apply_run;
-    q->gone.run = gone_run;
-    q->leave.run = leave_run;
-    list_init(&q->confirms);
-    q->disk.io = io;
-    q->disk.control = control;
-    q->disk.settings = &q->settings;
-    q->disk.fetches = ops->fetch != NULL;
-    q->disk.opened = opened;
-    q->disk.failed = failed;
-    q->disk.reserve = reserve;
-    q->disk.written = snapshot_written;
-    storage_start(&q->disk);
+    delivery_init(&q->delivery, env);
+    storage_start(&q->storage);
     return q;
-}
-
-struct quorum_view quorum_view(const struct quorum *q)
-{
-    const struct voters *v = &q->voters->now;
-    struct quorum_view view = q->view;
-
-    view.committed = q->reached.offset;
-    view.end = entries_end(&q->core.log);
-    view.log_start = q->disk.log_start;
-    view.snapshot = q->disk.newest.id.offset;
-    view.n_voters = v->n;
-    view.kraft_version = v->kraft_version;
-    view.observes = q->observes;
-    for (int i = 0; i < v->n; i++) {
-        view.voters[i] = v->v[i].node;
-        view.progress[i] = q->peers[i].progress;
-        view.progress[i].directory_id = v->v[i].directory_id;
-        view.progress[i].votes = v->v[i].role == VOTER_VOTES;
-    }
-    return view;
 }

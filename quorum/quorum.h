@@ -193,7 +193,7 @@ void quorum_snapshot(struct quorum *q);
 enum quorum_change_kind { QUORUM_ADD, QUORUM_REMOVE, QUORUM_UPGRADE /* of kraft.version, from 0 to 1 */ };
 enum { QUORUM_WHY_MAX = 160 };
 /* With fixed voters (kraft.version 0), the leader itself replaces a voter whose disk was emptied: membership.c. At the first start, all
- * voters are needed: initial_voters.c. */
+ * voters are needed: initial_voters.h. */
 struct quorum_change {
     struct msg msg; /* the quorum's own */
     void *owner;    /* the quorum's too */

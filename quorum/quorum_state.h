@@ -10,7 +10,7 @@
  *     crc32c         of every byte before its comma
  *     removedIndex   the raft index of the configuration that removed this server from the voters; 0: none did.
  *                    Since then its log holds only committed entries
- *     founder        1: this server began the log together with the other fixed voters (initial_voters.c), and its
+ *     founder        1: this server began the log together with the other fixed voters (initial_voters.h), and its
  *                    disk was never emptied since
  *
  * Loop:   a DISK loop.

@@ -1,232 +1,173 @@
-/* Takes snapshots of the committed image when they are due, and installs those of the leader.
- *
- * A leader offers its snapshot to a voter that lacks entries which aren't in the leader's log any more. An observer learns of one when it
- * fetches the log. The file is fetched in pieces, which the DISK loop writes, and is read as a test. Then it replaces the log and this
- * node's snapshot, and the quorum is opened again.
- *
- *     install_begin()             another node has a snapshot that this one needs
- *     ops.fetch_snapshot()        asks for a piece
- *     quorum_snapshot_piece()     the piece has arrived, and is written; then the next one is fetched
- *     quorum_reopen()             after the last one: the file gets its name, the log restarts after it, and this node starts
- *                                 again from these files
- *
- * One snapshot is installed at a time. If a piece is missing or the file can't be read, the installation ends. Then the leader offers a
- * snapshot again, or the observer asks for one. */
-#include "quorum/internal.h"
+#include "quorum/snapshots.h"
 
 enum {
     STOP_BYTES = 1 << 16,     /* a stop writes a snapshot if the log after the last one is longer than this */
-    PUT_OFF_MS = 60000,       /* after a full disk */
+    POSTPONE_MS = 60000,      /* after a full disk */
     ENTRIES_MAX = 50000,      /* in memory before a snapshot is due */
     ENTRIES_TRAILING = 5000,  /* kept after a snapshot, for followers that lag … */
     BYTES_TRAILING = 16 << 20 /* … or fewer, if they are large */
 };
 
-struct install {
-    struct storage_piece piece; /* the next one */
-    struct quorum *quorum;
-    bool busy;      /* the DISK loop writes a piece */
-    int32_t node;   /* who offers it */
-    uint64_t index; /* of its last entry; 0: this node is an observer */
-    int64_t size;
-};
-
-static void install_free(struct install *in)
+bool snapshots_busy(const struct snapshots *s)
 {
-    struct quorum *q = in->quorum;
-
-    heap_free(q->heap, in->piece.bytes.p);
-    q->install = NULL;
-    heap_free(q->heap, in);
-}
-
-void install_cancel(struct quorum *q)
-{
-    if (q->install && !q->install->busy)
-        install_free(q->install);
+    return s->held || s->fetch.state != FETCH_NONE;
 }
 
 /* ---- of this node ---- */
 
 /* Bytes of log that the newest snapshot doesn't cover. */
-static int64_t since_last(const struct quorum *q)
+static int64_t uncovered_bytes(const struct snapshots *s)
 {
-    return q->applied_bytes - q->covered_bytes;
+    return s->delivery->bytes - s->covered_bytes;
 }
 
-static void snapshot_take(struct quorum *q)
+static void take(struct snapshots *s)
 {
-    uint64_t at;
-    struct core_snapshot s = {q->reached, *voters_log_at(q->voters, q->applied, &at)};
-    /* What a new voter has learned as an observer, its core has yet to hear. Of several configurations, only the last two are known. */
-    bool early = (!q->observes && q->applied > core_committed(&q->core)) || at > q->applied;
-    struct image *image;
+    uint64_t index = s->delivery->index, at;
+    struct core_snapshot place = {s->delivery->reached, *voters_log_at(&s->core->voters, index, &at)};
+    /* The core of a new voter has yet to hear what that node learned as an observer. And only the last two configurations are known. */
+    bool early = (!s->core->observes && index > core_committed(s->core)) || at > index;
 
-    if (q->held || q->install || !q->loaded || since_last(q) == 0 || early)
+    if (snapshots_busy(s) || !s->delivery->loaded || early)
         return;
-    image = q->ops.hold(q->ops.arg);
-    if (!image) /* the next commit tries again */
+    s->held = s->env->ops.hold(s->env->ops.arg);
+    if (!s->held) /* the next commit tries again */
         return;
-    q->covered_bytes = q->applied_bytes;
-    q->held = image;
-    s.voters.index = (int64_t)q->applied;
-    s.voters.configuration_index = (int64_t)at;
-    storage_snapshot(&q->disk, image, &s);
+    s->covered_bytes = s->delivery->bytes;
+    place.voters.index = (int64_t)index;
+    place.voters.configuration_index = (int64_t)at;
+    storage_snapshot(s->storage, s->held, &place);
 }
 
-void snapshot_look(struct quorum *q)
+void snapshots_take_if_due(struct snapshots *s, bool due_now)
 {
-    const struct quorum_settings *s = &q->settings;
-    int64_t now = loop_now(q->control);
+    const struct quorum_settings *settings = &s->env->settings;
+    int64_t now = loop_now(s->env->control);
+    bool log_is_long = (settings->snapshot_bytes > 0 && uncovered_bytes(s) >= settings->snapshot_bytes) ||
+                       s->delivery->index + 1 - s->core->log.first > ENTRIES_MAX;
 
-    if (since_last(q) == 0 || q->stopped)
+    if (due_now)
+        s->due_ns = now;
+    if (uncovered_bytes(s) == 0)
         return;
-    if (q->snapshot_due_ns == 0)
-        q->snapshot_due_ns = s->snapshot_ms > 0 ? now + s->snapshot_ms * MS : INT64_MAX;
-    if (now >= q->snapshot_due_ns ||
-        (!q->postponed && ((s->snapshot_bytes > 0 && since_last(q) >= s->snapshot_bytes) ||
-                           (!q->observes && q->applied + 1 - q->core.log.first > ENTRIES_MAX))))
-        snapshot_take(q);
+    if (s->due_ns == 0)
+        s->due_ns = settings->snapshot_ms > 0 ? now + settings->snapshot_ms * MS : INT64_MAX;
+    if (now >= s->due_ns || (log_is_long && !s->postponed))
+        take(s);
 }
 
-void quorum_snapshot(struct quorum *q)
+bool snapshots_take_last(struct snapshots *s)
 {
-    q->snapshot_due_ns = loop_now(q->control);
-    if (q->phase == QUORUM_RUNNING)
-        snapshot_look(q);
-}
-
-bool snapshot_last(struct quorum *q)
-{
-    if (since_last(q) < STOP_BYTES)
+    if (uncovered_bytes(s) < STOP_BYTES)
         return false;
-    snapshot_take(q);
-    q->covered_bytes = q->applied_bytes; /* that was the only try */
-    return q->held;
+    take(s);
+    s->covered_bytes = s->delivery->bytes; /* that was the only try */
+    return s->held;
 }
 
-bool snapshots_busy(const struct quorum *q)
+void snapshots_written(struct snapshots *s, bool good)
 {
-    return q->held || q->install;
+    struct image *image = s->held;
+
+    s->held = NULL;
+    s->postponed = !good;
+    s->due_ns = good ? 0 : loop_now(s->env->control) + (int64_t)POSTPONE_MS * MS;
+    if (!good)
+        s->covered_bytes--; /* so that another snapshot becomes due */
+    s->env->ops.released(s->env->ops.arg, image);
 }
 
-static unsigned trailing(const struct quorum *q, uint64_t index)
+unsigned snapshots_trailing(const struct snapshots *s)
 {
-    unsigned n = 0, max = q->settings.trailing_entries > 0 ? (unsigned)q->settings.trailing_entries
-                                                           : ENTRIES_TRAILING;
+    int32_t n = 0, max = s->env->settings.trailing_entries > 0 ? s->env->settings.trailing_entries
+                                                               : ENTRIES_TRAILING;
     const struct entry *e;
     size_t bytes = 0;
 
-    while (n < max && bytes < BYTES_TRAILING && (e = entries_at(&q->core.log, index - n))) {
+    while (n < max && bytes < BYTES_TRAILING &&
+           (e = entries_at(&s->core->log, (uint64_t)(s->storage->newest.voters.index - n)))) {
         bytes += e->batch.len;
         n++;
     }
-    return n;
-}
-
-void snapshot_written(struct storage *s, bool good)
-{
-    struct quorum *q = container_of(s, struct quorum, disk);
-    struct image *image = q->held;
-
-    q->held = NULL;
-    q->postponed = !good;
-    if (good) {
-        q->snapshot_due_ns = 0;
-        if (!q->observes && q->phase == QUORUM_RUNNING)
-            quorum_run(q, &(struct core_event){.type = CORE_SNAPSHOT,
-                                               .snapshot = &s->newest,
-                                               .trailing = trailing(q, (uint64_t)s->newest.voters.index)});
-    } else {                /* postponed because the disk is full */
-        q->covered_bytes--; /* so that another snapshot becomes due */
-        q->snapshot_due_ns = loop_now(q->control) + (int64_t)PUT_OFF_MS * MS;
-    }
-    q->ops.released(q->ops.arg, image);
-    quorum_drained(q);
+    return (unsigned)n;
 }
 
 /* ---- of the leader ---- */
 
-/* A leader offers its snapshot to a voter again, but an observer must ask again itself. */
-static void install_failed(struct install *in, enum err err)
+static void ask_for_piece(struct snapshots *s)
 {
-    struct quorum *q = in->quorum;
-
-    TRACE(q->io, quorum_install_failed, (long long)in->piece.id.offset, err_text(err));
-    install_free(in);
-    if (q->observes)
-        observer_again(q);
+    s->fetch.state = FETCH_ASKED;
+    s->env->ops.fetch_snapshot(s->env->ops.arg, s->fetch.node, s->fetch.piece.id, s->fetch.piece.at);
 }
 
-static void install_ask(struct install *in)
+static void give_up(struct snapshots *s, enum err err)
 {
-    in->quorum->ops.fetch_snapshot(in->quorum->ops.arg, in->node, in->piece.id, in->piece.at);
+    if (err)
+        TRACE(s->env->io, quorum_install_failed, (long long)s->fetch.piece.id.offset, err_text(err));
+    s->fetch.state = FETCH_NONE;
+    s->fetched(s, (struct snapshot_id){0});
 }
 
 /* Returns false if this node has got the entries in another way: it may have acknowledged later ones. */
-static bool lacks(const struct quorum *q, uint64_t index, struct snapshot_id id)
+static bool is_needed(const struct snapshots *s, uint64_t index, struct snapshot_id id)
 {
-    struct snapshot_id have = core_place(&q->core, index);
+    struct snapshot_id have = core_place(s->core, index);
 
-    return q->observes || (index > q->applied && (have.offset != id.offset || have.epoch != id.epoch));
+    return s->core->observes ||
+           (index > s->delivery->index && (have.offset != id.offset || have.epoch != id.epoch));
 }
 
 static void piece_written(struct storage_piece *p)
 {
-    struct install *in = container_of(p, struct install, piece);
-    struct quorum *q = in->quorum;
+    struct snapshots *s = container_of(p, struct snapshots, fetch.piece);
 
-    in->busy = false;
     p->at += (int64_t)p->bytes.len;
-    heap_free(q->heap, p->bytes.p);
-    p->bytes = SLICE_NULL;
-    if (q->phase != QUORUM_RUNNING || (p->last && !lacks(q, in->index, p->id))) {
-        install_free(in);
+    heap_free(s->env->heap, p->bytes.p);
+    if (s->fetch.state == FETCH_CANCELLED || (p->last && !is_needed(s, s->fetch.index, p->id))) {
+        give_up(s, E_OK);
     } else if (p->err) {
-        install_failed(in, p->err);
+        give_up(s, p->err);
     } else if (p->last) {
-        q->disk.installs = p->id;
-        q->covered_bytes = q->applied_bytes;
-        quorum_reopen(q); /* frees `in` */
+        s->fetch.state = FETCH_NONE;
+        s->covered_bytes = s->delivery->bytes;
+        s->fetched(s, p->id);
     } else {
-        install_ask(in);
+        ask_for_piece(s);
     }
-    quorum_drained(q);
 }
 
-void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,
-                           struct slice bytes, enum err err)
+void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
+                     enum err err)
 {
-    struct install *in = q->install;
+    struct snapshot_fetch *f = &s->fetch;
 
-    if (!in || in->busy || in->piece.id.offset != id.offset || in->piece.id.epoch != id.epoch ||
-        in->piece.at != at)
+    if (f->state != FETCH_ASKED || f->piece.id.offset != id.offset || f->piece.id.epoch != id.epoch ||
+        f->piece.at != at)
         return;
-    if (!err &&
-        (bytes.len == 0 || size <= at || (int64_t)bytes.len > size - at || (in->size && in->size != size)))
-        err = E_MALFORMED;
-    if (err) {
-        install_failed(in, err);
+    if (err || bytes.len == 0 || size <= at || (int64_t)bytes.len > size - at ||
+        (f->size && f->size != size)) {
+        give_up(s, err ? err : E_MALFORMED);
         return;
     }
-    in->size = size;
-    in->piece.bytes = heap_copy(q->heap, bytes);
-    in->piece.last = at + (int64_t)bytes.len == size;
-    in->busy = true;
-    storage_piece(&q->disk, &in->piece);
+    f->state = FETCH_WRITING;
+    f->size = size;
+    f->piece.bytes = heap_copy(s->env->heap, bytes);
+    f->piece.last = at + (int64_t)bytes.len == size;
+    storage_piece(s->storage, &f->piece);
 }
 
-bool install_begin(struct quorum *q, int32_t node, uint64_t index, struct snapshot_id id)
+bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id)
 {
-    struct install *in;
-
-    if (snapshots_busy(q) || !lacks(q, index, id))
+    if (snapshots_busy(s) || !is_needed(s, index, id))
         return false;
-    in = heap_alloc(q->heap, sizeof(*in));
-    *in = (struct install){
-        .piece = {.id = id, .done = piece_written}, .quorum = q, .node = node, .index = index};
-    q->install = in;
-    TRACE(q->io, quorum_install, (long long)id.offset, id.epoch, node);
-    install_ask(in);
+    s->fetch =
+        (struct snapshot_fetch){.node = node, .index = index, .piece = {.id = id, .done = piece_written}};
+    TRACE(s->env->io, quorum_install, (long long)id.offset, id.epoch, node);
+    ask_for_piece(s);
     return true;
+}
+
+void snapshots_cancel_fetch(struct snapshots *s)
+{
+    s->fetch.state = s->fetch.state >= FETCH_WRITING ? FETCH_CANCELLED : FETCH_NONE;
 }

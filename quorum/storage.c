@@ -1,8 +1,6 @@
 #include "quorum/storage.h"
-#include "base/check.h"
-#include "base/trace.h"
 
-enum { FULL_RETRY_MS = 500, MS = 1000000 };
+enum { FULL_RETRY_MS = 500 };
 
 /* ---- errors ---- */
 
@@ -18,23 +16,23 @@ static void report_failure(struct storage *s)
     if (!s->files.err || s->failure_reported)
         return;
     s->failure_reported = true;
-    loop_post(s->control, &s->fail);
+    loop_post(s->env->control, &s->fail);
 }
 
 /* ---- whether the disk answers and has space ---- */
 
 static void answered(struct storage *s, struct disk_space space)
 {
-    int64_t now = loop_now(s->control);
+    int64_t now = loop_now(s->env->control);
     bool changed = space.on_reserve != s->space.on_reserve;
 
     if (s->silence_ns > 0)
-        TRACE(s->io, metadata_disk_answers, (long long)((now - s->answered_ns) / MS));
+        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->answered_ns) / MS));
     s->silence_ns = 0;
     s->answered_ns = now;
     s->space = space;
-    if (changed)
-        s->reserve(s);
+    if (changed && s->env->ops.on_reserve)
+        s->env->ops.on_reserve(s->env->ops.arg, space.on_reserve);
 }
 
 static struct disk_space space_now(const struct storage *s)
@@ -70,13 +68,13 @@ static void report_run(struct msg *msg)
 
 bool storage_hangs(struct storage *s, int64_t least_ns)
 {
-    int64_t silent = loop_now(s->control) - s->answered_ns;
+    int64_t silent = loop_now(s->env->control) - s->answered_ns;
 
     if (s->writes == 0 || silent < least_ns)
         return false;
     if (silent >= 2 * s->silence_ns) {
         s->silence_ns = silent;
-        TRACE(s->io, metadata_disk_silent, (long long)(silent / MS));
+        TRACE(s->env->io, metadata_disk_silent, (long long)(silent / MS));
     }
     return true;
 }
@@ -87,13 +85,12 @@ static void write_back(struct msg *msg)
 {
     struct storage_write *w = container_of(msg, struct storage_write, msg);
     struct storage *s = w->storage;
-    struct heap *h = io_heap(s->io);
 
     s->writes--;
     answered(s, w->space);
     w->done(w);
-    heap_free(h, w->bytes.p);
-    heap_free(h, w);
+    heap_free(s->env->heap, w->bytes.p);
+    heap_free(s->env->heap, w);
 }
 
 /* After a full disk, a part of the batches may be in the log already. It is cut and written again. */
@@ -113,7 +110,7 @@ static void give_back(struct storage *s, const struct msg *end, enum err err)
         w->err = err;
         w->space = space_now(s);
         w->msg.run = write_back;
-        loop_post(s->control, &w->msg); /* last touch */
+        loop_post(s->env->control, &w->msg); /* last touch */
     }
     if (!s->first)
         s->last = &s->first;
@@ -122,9 +119,9 @@ static void give_back(struct storage *s, const struct msg *end, enum err err)
 static void full_set(struct storage *s, bool is_full)
 {
     if (is_full && !s->is_full)
-        TRACE(s->io, metadata_disk_full);
+        TRACE(s->env->io, metadata_disk_full);
     if (!is_full && s->is_full)
-        TRACE(s->io, metadata_disk_has_space);
+        TRACE(s->env->io, metadata_disk_has_space);
     s->is_full = is_full;
     watch(s);
 }
@@ -166,14 +163,21 @@ static void write_came(struct msg *msg)
     loop_post(s->loop, &s->work);
 }
 
-void storage_write(struct storage *s, const struct storage_write *what)
+void storage_write(struct storage *s, const struct entries *log, uint64_t first,
+                   void (*done)(struct storage_write *w))
 {
-    struct storage_write *w = heap_alloc(io_heap(s->io), sizeof(*w));
+    struct storage_write *w = heap_alloc(s->env->heap, sizeof(*w));
+    const struct entry *e = entries_at(log, first);
+    struct bytes out;
 
-    *w = *what;
-    w->storage = s;
+    *w = (struct storage_write){
+        .id = e->write, .offset = entries_offset(log, first), .done = done, .storage = s};
+    bytes_init(&out, s->env->heap);
+    for (uint64_t i = first; (e = entries_at(log, i)); i++)
+        bytes_add(&out, e->batch.p, e->batch.len);
+    w->bytes = bytes_slice(&out);
     if (s->writes == 0) /* the time without an answer begins now */
-        s->answered_ns = loop_now(s->control);
+        s->answered_ns = loop_now(s->env->control);
     s->writes++;
     w->msg.run = write_came;
     loop_post(s->loop, &w->msg);
@@ -181,12 +185,20 @@ void storage_write(struct storage *s, const struct storage_write *what)
 
 /* ---- epoch and vote ---- */
 
-enum err storage_vote(struct storage *s, const struct quorum_state *now)
+enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted, const struct voters *voters)
 {
-    enum err err = quorum_state_write(s->io, s->files.path, now);
+    int at = voters_of_server(voters, voted);
+    struct quorum_state now = {.leader_id = -1,
+                               .leader_epoch = epoch,
+                               .voted_id = voted > 0 ? voted : -1,
+                               .founder = s->state.founder};
+    enum err err;
 
+    if (at >= 0)
+        now.voted_directory_id = voters->v[at].directory_id;
+    err = quorum_state_write(s->env->io, s->files.path, &now);
     if (!err)
-        s->state = *now;
+        s->state = now;
     return err;
 }
 
@@ -216,7 +228,7 @@ static void put_run(struct msg *msg)
     s->snapshot_log_start = s->files.log ? log_start(s->files.log) : 0;
     report_failure(s);
     msg->run = put_back;
-    loop_post(s->control, msg);
+    loop_post(s->env->control, msg);
 }
 
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place)
@@ -241,14 +253,15 @@ static void piece_run(struct msg *msg)
     struct image *image = NULL;
     struct voters voters;
 
-    p->err = metadata_snapshot_part_write(s->io, s->files.path, p->id, p->at, p->bytes);
+    p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->bytes);
     if (!p->err && p->last)
-        p->err = metadata_snapshot_load(s->io, s->files.path, p->id, true, &s->files.grave, &image, &voters);
+        p->err =
+            metadata_snapshot_load(s->env->io, s->files.path, p->id, true, &s->files.grave, &image, &voters);
     if (image)
         image_unref(image, &s->files.grave);
     grave_empty(&s->files.grave);
     msg->run = piece_back;
-    loop_post(s->control, msg);
+    loop_post(s->env->control, msg);
 }
 
 void storage_piece(struct storage *s, struct storage_piece *p)
@@ -281,6 +294,8 @@ static void read_run(struct msg *msg)
 void storage_read(struct storage *s, struct quorum_read *r)
 {
     r->owner = s;
+    r->diverges = false;
+    r->range = (struct log_range){0};
     r->msg.run = read_run;
     loop_post(s->loop, &r->msg);
 }
@@ -292,7 +307,6 @@ static void opened_run(struct msg *msg)
     struct storage *s = container_of(msg, struct storage, open);
 
     answered(s, s->space_opened);
-    s->begins = false;
     s->state = s->found.state;
     s->log_start = s->found.log_start;
     s->newest = s->found.disk.snapshot;
@@ -303,8 +317,8 @@ static void open_log_dir(struct storage *s)
 {
     enum err err;
 
-    quorum_files_init(&s->files, s->io, s->settings);
-    err = opening_run(&s->files, s->fetches, s->begins, &s->found);
+    quorum_files_init(&s->files, s->env->io, &s->env->settings);
+    err = opening_run(&s->files, s->env->ops.fetch != NULL, s->changes.begins, &s->found);
     s->unopened = err == E_FULL && !s->ending;
     if (s->unopened) { /* tries again when there may be space, so this isn't a failure */
         (void)!quorum_files_close(&s->files);
@@ -313,17 +327,17 @@ static void open_log_dir(struct storage *s)
         return;
     }
     if (err && s->files.lacks && s->files.least > 0)
-        TRACE(s->io, quorum_log_short, s->settings->dir, (long long)s->files.least - 1);
+        TRACE(s->env->io, quorum_log_short, s->env->settings.dir, (long long)s->files.least - 1);
     if (err) {
         report_failure(s);
         return;
     }
     full_set(s, false);
-    TRACE(s->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
+    TRACE(s->env->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
           (long long)s->files.newest.offset);
     s->space_opened = space_now(s);
     s->open.run = opened_run;
-    loop_post(s->control, &s->open);
+    loop_post(s->env->control, &s->open);
 }
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
@@ -332,9 +346,9 @@ static void leave(struct storage *s)
 {
     struct quorum_state now = s->state;
     int64_t start = s->files.log ? log_start(s->files.log) : 0; /* higher after an installed snapshot */
-    int64_t at = s->removed_at > start ? s->removed_at : start;
+    int64_t at = s->changes.committed > start ? s->changes.committed : start;
 
-    now.removed_index = (int64_t)s->removed_by;
+    now.removed_index = s->changes.removed_by;
     now.founder = false;
     if (!quorum_files_cut(&s->files, at))
         (void)!quorum_files_state(&s->files, &now); /* an error is in files.err */
@@ -344,21 +358,20 @@ static void open_run(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, open);
 
-    if (s->removed_by > 0)
+    if (s->changes.removed_by > 0)
         leave(s);
-    if (s->installs.offset > 0 && !quorum_files_install(&s->files, s->installs))
-        TRACE(s->io, quorum_installed, (long long)s->installs.offset, s->installs.epoch);
-    s->removed_by = 0;
-    s->installs = (struct snapshot_id){0};
+    if (s->changes.installs.offset > 0 && !quorum_files_install(&s->files, s->changes.installs))
+        TRACE(s->env->io, quorum_installed, (long long)s->changes.installs.offset, s->changes.installs.epoch);
     if (quorum_files_close(&s->files))
         report_failure(s);
     else
         open_log_dir(s);
 }
 
-void storage_open(struct storage *s)
+void storage_open(struct storage *s, struct storage_changes changes)
 {
     ASSERT(s->writes == 0);
+    s->changes = changes;
     s->open.run = open_run;
     loop_post(s->loop, &s->open);
 }
@@ -380,7 +393,7 @@ static void retry_fired(struct timer *timer)
         work(s);
     s->space_seen = space_now(s);
     s->report.run = report_run;
-    loop_post(s->control, &s->report);
+    loop_post(s->env->control, &s->report);
 }
 
 /* Tries writes that wait for space once more, at once. */
@@ -409,7 +422,7 @@ static void closed_run(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
-    loop_stop(s->loop, s->control, s->stopped);
+    loop_stop(s->loop, s->env->control, s->stopped);
 }
 
 static void stop_run(struct msg *msg)
@@ -419,7 +432,7 @@ static void stop_run(struct msg *msg)
     (void)!quorum_files_close(&s->files); /* an error is in files.err */
     report_failure(s);
     msg->run = closed_run;
-    loop_post(s->control, msg);
+    loop_post(s->env->control, msg);
 }
 
 void storage_stop(struct storage *s, struct msg *stopped)
@@ -437,6 +450,6 @@ void storage_start(struct storage *s)
     s->stop.run = stop_run;
     s->work.run = work_run;
     s->retry.fire = retry_fired;
-    s->loop = loop_start(s->io, LOOP_DISK, "quorum");
-    storage_open(s);
+    s->loop = loop_start(s->env->io, LOOP_DISK, "quorum");
+    storage_open(s, (struct storage_changes){0});
 }

@@ -6,6 +6,7 @@
  * Errors: the first one is reported once, by `failed`, and ends all writes.
  * Full:   on a full disk, writes and the opening wait and keep their order. After storage_end_waits() a full disk is an error. */
 #pragma once
+#include "quorum/env.h"
 #include "quorum/opening.h"
 
 /* What the control loop knows of the disk's space: from each write that ends, and regularly while the disk lacks space. */
@@ -15,7 +16,7 @@ struct disk_space {
 };
 
 struct storage_write {
-    uint64_t id;        /* for the caller */
+    uint64_t id;        /* entry.write of its entries */
     struct slice bytes; /* batches, one after the other; owned */
     int64_t offset;     /* of the first batch; the log is truncated to this offset first */
     void (*done)(struct storage_write *w);
@@ -37,21 +38,19 @@ struct storage_piece {
     enum err err;
 };
 
+/* What an opening does first. */
+struct storage_changes {
+    bool begins;                 /* begins the log, as the fixed voters have agreed */
+    struct snapshot_id installs; /* replaces the log by this snapshot, which was fetched; offset 0: doesn't */
+    int64_t
+        removed_by; /* records that the configuration with this index has removed this server; 0: none has */
+    int64_t committed; /* … and truncates the log to this offset */
+};
+
 struct storage {
-    struct io *io;
-    struct loop *control;
-    struct quorum_settings *settings;
-    bool fetches; /* this node may observe */
-    /* What the next opening does. */
-    bool begins; /* begins the log, as the fixed voters have agreed */
-    struct snapshot_id
-        installs; /* replaces the log by this snapshot of the leader, which was fetched; offset 0: doesn't */
-    uint64_t
-        removed_by; /* index of the configuration that removed this server: truncates the log, and records the removal; 0: none did */
-    int64_t removed_at; /* offset up to which the log has committed then */
+    const struct quorum_env *env;
     void (*opened)(struct storage *s);
     void (*failed)(struct storage *s, enum err err, const char *what);
-    void (*reserve)(struct storage *s);            /* space.on_reserve has changed */
     void (*written)(struct storage *s, bool good); /* the snapshot has ended; !good: postponed, or failed */
     bool waits_ended;                              /* storage_end_waits() */
     struct disk_space space;
@@ -63,6 +62,7 @@ struct storage {
 
     /* ---- storage.c's own ---- */
     struct loop *loop;
+    struct storage_changes changes;
     struct msg open, fail, end_waits, stop, put, report;
     const struct image *image;
     struct core_snapshot snapshot;
@@ -80,18 +80,19 @@ struct storage {
     struct msg work;
 };
 
-/* Opens the files. The caller has set io, control, settings, fetches and the callbacks. */
+/* Opens the files. The caller has set `env` and the callbacks. */
 void storage_start(struct storage *s);
 /* Opens the files, also again, while no write is under way: opened() follows, or failed(). */
-void storage_open(struct storage *s);
+void storage_open(struct storage *s, struct storage_changes changes);
 
-/* Writes these batches, and takes them over. The caller sets the fields up to `done`. */
-void storage_write(struct storage *s, const struct storage_write *what);
+/* Writes copies of the entries from `first` on. */
+void storage_write(struct storage *s, const struct entries *log, uint64_t first,
+                   void (*done)(struct storage_write *w));
 /* Returns true if writes have waited for the disk for that long. Logs it, and again each time that the silence has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores epoch and vote before it returns. The control loop waits for the disk here, and nowhere else. */
-enum err storage_vote(struct storage *s, const struct quorum_state *now);
+enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted, const struct voters *voters);
 /* Writes a snapshot of this image, which is lent until written(). One at a time. */
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece, which is lent until its `done`. */

@@ -12,13 +12,13 @@ unit: ## every unit test, with sanitizers (ONLY=pattern for some)
 
 SEEDS ?= 200
 sim: ## SEEDS=n seeds of every scenario, and one seed twice in different processes (FIRST=n)
-	@$(MAKE) --no-print-directory V=asan build/asan/sim
+	@$(MAKE) --no-print-directory V=asan build/asan/sim build/asan/unit
 	tests/sim/test_repeat.sh build/asan/sim
 	tests/sim/canaries.sh
 	build/asan/sim $(SEEDS) $(FIRST)
 
 sim-full: ## thousands of seeds without sanitizers, then every canary (SEEDS=5000 FIRST=n SCENARIO=name)
-	@$(MAKE) --no-print-directory V=opt build/opt/sim
+	@$(MAKE) --no-print-directory V=opt build/opt/sim build/opt/unit
 	build/opt/sim $(if $(filter file,$(origin SEEDS)),5000,$(SEEDS)) $(or $(FIRST),1) $(SCENARIO)
 	V=opt tests/sim/canaries.sh
 

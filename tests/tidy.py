@@ -115,15 +115,15 @@ def check_seams(root, files):
 
 
 def check_owners(root, files):
-    """A field of struct quorum is used only by the file whose section it is in. The section of quorum.c is for all of them."""
-    text = read(root, "quorum/internal.h") if "quorum/internal.h" in files else ""
-    fields = re.sub(r"/\*(?! ----).*?\*/", "", text.partition("\nstruct quorum {")[2].partition("\n};")[0], flags=re.S)
-    for owner, section in re.findall(r"/\* ---- (\w+\.c) ---- \*/(.*?)(?=/\* ----|\Z)", fields, re.S):
-        names = "|".join(re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", section))
-        for p in sources(files) if owner != "quorum.c" else []:
-            if p.startswith("quorum/") and p != f"quorum/{owner}":
-                for name in sorted(set(re.findall(rf"\bq->({names})\b", read(root, p)))):
-                    yield f"{p} uses {name}, which belongs to {owner}"
+    """Only quorum/NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
+    folder = [p for p in sources(files) if p.startswith("quorum/")]
+    for header in folder:
+        for module, section in re.findall(r"/\* ---- (\w+)\.c's own ---- \*/(.*?)\n};", read(root, header), re.S):
+            names = "|".join(re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", re.sub(r"/\*.*?\*/", "", section, flags=re.S)))
+            for p in folder:
+                used = re.findall(rf"(?:\.|->){module}(?:\.|->)({names})\b", read(root, p))
+                for name in sorted(set(used)) if p != f"quorum/{module}.c" else []:
+                    yield f"{p} uses {name}, which belongs to {module}.c"
 
 
 def check_words(root, files):

@@ -57,10 +57,10 @@ CASES = [
     (tidy.check_broker_order, {"broker/net/a.c": '#include "broker/api/x.h"\n'}, ["broker/net stands below broker/api"]),
     (tidy.check_broker_order, {"broker/a.c": ""}, ["broker/a.c lies in no folder"]),
     (tidy.check_broker_order, {"broker/api/a.c": '#include "broker/api/x.h"\n#include "broker/net/x.h"\n'}, []),
-    (tidy.check_owners, {"quorum/internal.h": "struct x;\nstruct quorum {\n    int all; /* fine */\n    /* ---- quorum.c ---- */\n    int shared;\n"
-                                              "    /* ---- a.c ---- */\n    int one, two; /* int three; */\n    char four[N_MAX];\n};\n",
-                         "quorum/a.c": "q->one = q->four[0];\n", "quorum/b.c": "q->all = q->shared + q->three + q->two + q->four[1];\n"},
-     ["quorum/b.c uses two", "quorum/b.c uses four"]),
+    (tidy.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
+                                       "    char four[N_MAX];\n};\n",
+                         "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},
+     ["quorum/b.c uses four", "quorum/b.c uses two"]),
     (tidy.check_seams, {"broker/a.c": "#include <uv.h>\n"}, ["uv.h"]),
     (tidy.check_seams, {"proto/a.c": "#  include <zstd.h>\n"}, ["zstd.h"]),
     (tidy.check_seams, {"broker/a.c": "#include <raft.h>\n"}, ["raft.h"]),

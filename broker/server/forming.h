@@ -12,7 +12,7 @@
  *     machines never form two clusters, even if some of them are killed meanwhile.
  *  2. A node tells others its cluster id only after it has stored the id on its disk.
  *  3. A node that finds a cluster always joins it, even if its own disk was emptied. It never begins a second one.
- *  4. The cluster id alone doesn't make a node a voter. The quorum decides that (quorum/initial_voters.c,
+ *  4. The cluster id alone doesn't make a node a voter. The quorum decides that (quorum/initial_voters.h,
  *     membership.c).
  *
  * Loop:   two loops of its own. `done` runs on one of them, a DISK loop, after the last connection has closed.

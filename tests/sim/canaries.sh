@@ -1,7 +1,7 @@
 #!/bin/bash
 # Each row of canaries.def: one line of the product is replaced in a copy, its object rebuilt, the simulator relinked, and
 # some seed must fail. A line that doesn't occur exactly once fails; `check` as an argument looks at nothing else, a name
-# runs that one alone. V=opt is faster, without sanitizers.
+# runs that one alone. V=opt is faster, without sanitizers. With the scenario `unit`, the unit test that the row names must fail instead.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 only=${1:-}
@@ -10,16 +10,16 @@ out=build/$v/canary
 failed=0
 mkdir -p $out
 
-build() { # file, copy
+build() { # file, copy, program
     local object=build/$v/${1%.c}.o make="make --no-print-directory V=$v -n"
     local cc ld
     cc=$($make -W "$1" "$object" | grep -o 'gcc .* -c .*' | head -1)
-    ld=$($make -W tests/sim/main.c "build/$v/sim" | grep -o "gcc .* -o build/$v/sim .*" | head -1)
+    ld=$($make -W "build/$v/libweir.a" "build/$v/$3" | grep -o "gcc .* -o build/$v/$3 .*" | head -1)
     cc=${cc/-c $1/-c $2}
     eval "${cc/-o $object/-o $out/canary.o} -iquote $(dirname "$1") -MF $out/canary.d"
     # Before the archive: what the canary defines isn't looked for there.
-    ld=${ld/-o build\/$v\/sim/-o $out\/sim}
-    eval "${ld/build\/$v\/tests\/sim\/main.o/$out\/canary.o build\/$v\/tests\/sim\/main.o}"
+    ld=${ld/-o build\/$v\/$3/-o $out\/$3}
+    eval "${ld/build\/$v\/libweir.a/$out\/canary.o build\/$v\/libweir.a}"
 }
 
 while IFS=$'\t' read -r name file line with scenario seeds; do
@@ -32,7 +32,17 @@ while IFS=$'\t' read -r name file line with scenario seeds; do
     fi
     [ "$only" = check ] && continue
     LINE=$line WITH=$with awk '$0 == ENVIRON["LINE"] {print ENVIRON["WITH"]; next} {print}' "$file" >$out/canary.c
-    build "$file" $out/canary.c
+    if [ "$scenario" = unit ]; then
+        build "$file" $out/canary.c unit
+        if $out/unit "$seeds" >$out/log 2>&1; then
+            echo "FAIL canary $name: not caught by $seeds"
+            failed=1
+        else
+            echo "caught $name: $seeds"
+        fi
+        continue
+    fi
+    build "$file" $out/canary.c sim
     caught=
     for ((seed = 1; seed <= seeds && ! ${#caught}; seed += 10)); do
         $out/sim 10 $seed "$scenario" >$out/log 2>&1 || caught=$(grep -m1 -o "^FAIL $scenario, seed [0-9]*" $out/log || true)

@@ -44,11 +44,10 @@ static void say(struct core_world *w, struct raft_message m)
 /* Three voters whose log has only their configuration. */
 static void begin(struct core_world *w)
 {
-    const struct core_settings s = {
-        .server_id = SELF, .election_ms = ELECTION_MS, .heartbeat_ms = ELECTION_MS / 4, .chance = 1};
+    const struct core_settings s = {.election_ms = ELECTION_MS, .heartbeat_ms = ELECTION_MS / 4, .chance = 1};
     struct batch_place at = {.epoch = 1};
     struct voters v = {.n = 3, .kraft_version = 1};
-    struct core_disk disk = {.epoch = 1};
+    struct core_disk disk = {.server_id = SELF, .epoch = 1};
     struct bytes batch;
     struct arena a;
 
@@ -63,7 +62,8 @@ static void begin(struct core_world *w)
     voters_log_take(&disk.voters, &v, 1);
     arena_drop(&a);
     bytes_drop(&batch);
-    core_start(&w->core, w->heap, &s, &disk, w->now);
+    core_load(&w->core, &disk);
+    core_start(&w->core, &s, &disk, w->now);
     give(w, NULL);
 }
 

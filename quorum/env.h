@@ -1,0 +1,16 @@
+/* What all modules of one quorum share. It doesn't change after quorum_start(). */
+#pragma once
+#include "base/check.h"
+#include "base/trace.h"
+#include "quorum/quorum.h"
+
+enum { MS = 1000000 }; /* nanoseconds */
+
+struct quorum_env {
+    struct io *io;
+    struct heap *heap;
+    struct loop *control;
+    struct grave *grave; /* the control loop's */
+    struct quorum_settings settings;
+    struct quorum_ops ops;
+};

@@ -1,0 +1,277 @@
+#include "quorum/peers.h"
+
+enum {
+    PATIENCE_ELECTIONS = 2, /* election timeouts */
+    BULK_BYTES = 1 << 16,   /* after an append of that size to a lagging follower, … */
+    BULK_WAIT_MS = 2000     /* … the next one waits for the answer, but no longer than this */
+};
+
+/* ---- who they are ---- */
+
+static struct peer peer_new(int32_t server, bool dead)
+{
+    return (struct peer){.server = server,
+                         .dead = dead,
+                         .end_at_last_answer = INT64_MAX,
+                         .progress = {.end = -1, .heard_ms = -1, .caught_up_ms = -1}};
+}
+
+/* If a new voter's node has named another directory here, that is its former one: it may have named the new one to other voters only. */
+static void forget_former_directory(struct peers *p, const struct voter *v)
+{
+    for (int i = 0; i < NODES_MAX && !uuid_is_zero(v->directory_id); i++)
+        if (p->nodes[i].id == v->node && !uuid_eq(p->nodes[i].directory_id, v->directory_id))
+            p->nodes[i].directory_id = (struct uuid){0};
+}
+
+bool peers_update(struct peers *p)
+{
+    const struct voters *v = &p->core->voters.now;
+    bool elected = core_leads(p->core) && p->led != core_epoch(p->core);
+    struct peer was[VOTERS_MAX];
+
+    memcpy(was, p->v, sizeof(was));
+    memset(p->v, 0, sizeof(p->v));
+    for (int i = 0; i < v->n; i++) {
+        int at = 0;
+
+        while (at < VOTERS_MAX && was[at].server != v->v[i].server_id)
+            at++;
+        if (at < VOTERS_MAX && !elected)
+            p->v[i] = was[at];
+        else
+            p->v[i] = peer_new(v->v[i].server_id, at < VOTERS_MAX && was[at].dead);
+        if (at == VOTERS_MAX && was[0].server > 0)
+            forget_former_directory(p, &v->v[i]);
+    }
+    if (elected)
+        p->led = core_epoch(p->core);
+    return elected;
+}
+
+int32_t peers_node(const struct peers *p, int32_t server)
+{
+    const struct voters *known[] = {&p->core->voters.now, &p->core->voters.before};
+
+    for (int i = 0; i < 2; i++) {
+        int at = voters_of_server(known[i], server);
+
+        if (at >= 0)
+            return known[i]->v[at].node;
+    }
+    return p->unknown.server_id == server ? p->unknown.node : -1;
+}
+
+bool peers_name_directory(struct peers *p, int32_t node, const struct uuid *directory_id)
+{
+    int at = 0; /* the node's row, or the first free one */
+
+    while (at < NODES_MAX - 1 && p->nodes[at].id != node && !uuid_is_zero(p->nodes[at].directory_id))
+        at++;
+    if (p->nodes[at].id == node && uuid_eq(p->nodes[at].directory_id, *directory_id))
+        return false;
+    p->nodes[at].id = node;
+    p->nodes[at].directory_id = *directory_id;
+    return true;
+}
+
+struct uuid peers_directory(const struct peers *p, int32_t node)
+{
+    if (node == p->env->settings.node_id)
+        return p->env->settings.directory_id;
+    for (int i = 0; i < NODES_MAX; i++)
+        if (p->nodes[i].id == node)
+            return p->nodes[i].directory_id;
+    return (struct uuid){0};
+}
+
+bool peers_other_disk(const struct peers *p, int voter)
+{
+    const struct voter *v = &p->core->voters.now.v[voter];
+    struct uuid named = peers_directory(p, v->node);
+
+    return !uuid_is_zero(v->directory_id) && !uuid_is_zero(named) && !uuid_eq(v->directory_id, named);
+}
+
+void peers_set_dead(struct peers *p, int32_t node, bool dead)
+{
+    int voter = voters_of_node(&p->core->voters.now, node);
+
+    if (voter >= 0)
+        p->v[voter].dead = dead;
+}
+
+int64_t peers_patience_ns(const struct peers *p)
+{
+    return (int64_t)PATIENCE_ELECTIONS * p->env->settings.election_ms * MS;
+}
+
+/* ---- whose messages count ---- */
+
+bool peers_accept(struct peers *p, int32_t node, int32_t server)
+{
+    int voter = voters_of_server(&p->core->voters.now, server);
+
+    if (voter < 0) {
+        p->unknown = (struct voter){.server_id = server, .node = node};
+        return server > 0;
+    }
+    if (p->core->voters.now.v[voter].node != node || peers_other_disk(p, voter))
+        return false;
+    p->v[voter].dead = false;
+    return true;
+}
+
+/* A server that is in neither of the last two configurations may never have been a voter. But its configuration may not have arrived here
+ * yet, so it is believed if this node follows it, or has had no leader for a while. */
+bool peers_believe(const struct peers *p, int32_t server)
+{
+    const struct voters_log *l = &p->core->voters;
+
+    return voters_of_server(&l->now, server) >= 0 || voters_of_server(&l->before, server) >= 0 ||
+           core_leader(p->core) == server || peers_long_leaderless(p);
+}
+
+/* ---- the leader ---- */
+
+void peers_tick(struct peers *p)
+{
+    if (core_leads(p->core) || p->leader_ns == 0)
+        p->leader_ns = loop_now(p->env->control);
+}
+
+void peers_leader_heard(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round)
+{
+    p->leader_ns = loop_now(p->env->control);
+    p->leader.round = round;
+    if (epoch == p->leader.epoch)
+        return;
+    p->leader.node = node;
+    p->leader.epoch = epoch;
+    p->leader.first_commit = commit;
+}
+
+/* After a candidate has raised the epoch, the library still returns the leader of the epoch before. */
+int32_t peers_leader(const struct peers *p)
+{
+    return core_leader(p->core) > 0 && p->leader.epoch == core_epoch(p->core) ? p->leader.node : -1;
+}
+
+bool peers_long_leaderless(const struct peers *p)
+{
+    return !core_leads(p->core) && p->leader_ns > 0 &&
+           loop_now(p->env->control) - p->leader_ns >= peers_patience_ns(p);
+}
+
+/* True if the leader's process has ended, and this is the live voter with the lowest id. Its log must be on disk first, because a
+ * candidate's log counts only up to there. */
+bool peers_should_replace_leader(const struct peers *p)
+{
+    const struct voters *v = &p->core->voters.now;
+    int leader = voters_of_node(v, peers_leader(p));
+
+    if (leader < 0 || !p->v[leader].dead || p->core->stored < core_last(p->core))
+        return false;
+    for (int i = 0; i < v->n; i++)
+        if (!p->v[i].dead && v->v[i].role == VOTER_VOTES && v->v[i].server_id < p->core->server_id)
+            return false;
+    return true;
+}
+
+/* The core has had this request. True if the candidate's log is shorter than this one, and it can't win without this node's vote. The
+ * former leader wouldn't vote for it either, because its log isn't shorter than this one. */
+bool peers_should_replace_candidate(const struct peers *p, const struct raft_request_vote *request)
+{
+    const struct core *c = p->core;
+    const struct voters *v = &c->voters.now;
+    raft_term last_epoch = (raft_term)core_place(c, core_last(c)).epoch;
+    bool shorter = request->last_log_term < last_epoch ||
+                   (request->last_log_term == last_epoch && request->last_log_index < core_last(c));
+    int others = 0;
+
+    if (!shorter || request->pre_vote || !request->disrupt_leader ||
+        (int32_t)request->term != core_epoch(c) || core_voted(c) != 0 || peers_leader(p) >= 0)
+        return false;
+    for (int i = 0; i < v->n; i++)
+        others += v->v[i].role == VOTER_VOTES && !p->v[i].dead && v->v[i].server_id != c->server_id &&
+                  v->v[i].node != p->leader.node;
+    return others <= voters_voting(v) / 2;
+}
+
+/* ---- the followers ---- */
+
+void peers_answered(struct peers *p, int voter, const struct raft_append_entries_result *r, bool on_reserve,
+                    int64_t round)
+{
+    const struct entries *log = &p->core->log;
+    struct peer *peer = &p->v[voter];
+    struct quorum_progress *progress = &peer->progress;
+    int64_t now_ms = io_wall_ms(p->env->io);
+
+    /* A voter that has everything that this node had at the previous answer was caught up at that moment, even while writes go on. */
+    if (r->rejected == 0 && r->last_log_index + 1 >= log->first && r->last_log_index < entries_next(log)) {
+        progress->end = entries_offset(log, r->last_log_index + 1);
+        if (progress->end >= entries_end(log))
+            progress->caught_up_ms = now_ms;
+        else if (progress->end >= peer->end_at_last_answer && progress->heard_ms > progress->caught_up_ms)
+            progress->caught_up_ms = progress->heard_ms;
+    }
+    progress->heard_ms = now_ms;
+    peer->end_at_last_answer = entries_end(log);
+    peer->answered_ns = loop_now(p->env->control);
+    peer->bulk_until_ns = 0;
+    peer->on_reserve = on_reserve;
+    if (round > peer->confirmed && round <= p->round)
+        peer->confirmed = round;
+}
+
+bool peers_answers(const struct peers *p, int voter)
+{
+    const struct peer *peer = &p->v[voter];
+
+    return peer->server == p->core->server_id ||
+           (!peer->dead && peer->answered_ns > 0 &&
+            loop_now(p->env->control) - peer->answered_ns <= peers_patience_ns(p));
+}
+
+/* The library sends all missing entries, and repeats them with each heartbeat. But a voter gets only one entry while the library doesn't
+ * know up to where the voter's log agrees, or if an append was lost: on a slow connection, the answers would always be about older
+ * appends, and the library would never find the position. A long entry is repeated only after a while, so that copies don't pile up. */
+uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end)
+{
+    struct peer *peer = &p->v[voter];
+    bool again = peer->probed == first || core_match(p->core, peer->server) == 0;
+    int64_t now = loop_now(p->env->control);
+
+    peer->probed = first;
+    if (!again)
+        return end;
+    if (entries_at(&p->core->log, first)->batch.len < BULK_BYTES)
+        return first + 1;
+    if (now < peer->bulk_until_ns)
+        return first; /* a heartbeat is sent instead */
+    peer->bulk_until_ns = now + (int64_t)BULK_WAIT_MS * MS;
+    return first + 1;
+}
+
+void peers_begin_round(struct peers *p)
+{
+    p->round++;
+    p->v[voters_of_server(&p->core->voters.now, p->core->server_id)].confirmed = p->round;
+}
+
+int64_t peers_confirmed_round(const struct peers *p)
+{
+    const struct voters *v = &p->core->voters.now;
+    int64_t last = 0;
+
+    for (int i = 0; i < v->n; i++) {
+        int yes = 0;
+
+        for (int k = 0; k < v->n; k++)
+            yes += v->v[k].role == VOTER_VOTES && p->v[k].confirmed >= p->v[i].confirmed;
+        if (yes > voters_voting(v) / 2 && p->v[i].confirmed > last)
+            last = p->v[i].confirmed;
+    }
+    return last;
+}

@@ -32,11 +32,11 @@ static int answering(const struct membership *m, int without)
     int n = 0;
 
     for (int i = 0; i < m->core->voters.now.n; i++)
-        n += i != without && peers_answers(m->peers, i);
+        n += i != without && peers_is_responsive(m->peers, i);
     return n;
 }
 
-/* Not if this node leads, or has a later configuration that has committed or whose epoch isn't older. */
+/* It is believed unless this node leads, or has a later configuration that has committed or whose epoch isn't older. */
 bool membership_is_removed(const struct membership *m, int32_t epoch, uint64_t index)
 {
     const uint64_t ours = m->core->voters.index;
@@ -95,7 +95,7 @@ static int32_t successor(const struct membership *m, uint64_t least, bool with_s
         int32_t server = v->v[i].server_id;
         uint64_t match = core_match(m->core, server);
 
-        if (v->v[i].role == VOTER_VOTES && server != m->core->server_id && peers_answers(m->peers, i) &&
+        if (v->v[i].role == VOTER_VOTES && server != m->core->server_id && peers_is_responsive(m->peers, i) &&
             match >= least && !(with_space && m->peers->v[i].on_reserve) &&
             (best < 0 || match > core_match(m->core, best)))
             best = server;
@@ -106,7 +106,7 @@ static int32_t successor(const struct membership *m, uint64_t least, bool with_s
 /* A leader commits only what is on its own disk. So if this disk is full or hangs, a voter leads that has stored more; if there is none,
  * the other disks are no better. The reserve is kept for changes that free space: while it is in use, a voter that has space leads. That
  * isn't repeated soon, because two disks that are nearly full may take turns in having space. */
-const struct core_event *membership_disk_lacks(struct membership *m, bool fails)
+const struct core_event *membership_hand_over(struct membership *m, bool fails)
 {
     int64_t now = loop_now(m->env->control);
     bool too_soon = m->handed_over_ns > 0 && now - m->handed_over_ns < (int64_t)HAND_OVER_AGAIN_MS * MS;
@@ -198,7 +198,7 @@ void membership_raise_version(struct membership *m)
     m->raises_version = true;
 }
 
-void membership_end(struct membership *m, enum err err)
+void membership_end_change(struct membership *m, enum err err)
 {
     struct quorum_change *c = m->change;
 
@@ -221,11 +221,11 @@ void membership_directory_named(struct membership *m, int32_t node)
     int voter = voters_of_node(v, node), lost = v->awaited > 0;
 
     m->disk_replace_ns = loop_now(m->env->control) + 2 * peers_patience_ns(m->peers);
-    if (voter < 0 || !peers_other_disk(m->peers, voter))
+    if (voter < 0 || !peers_directory_differs(m->peers, voter))
         return;
     TRACE(m->env->io, quorum_other_disk, node);
     for (int i = 0; i < v->n; i++)
-        lost += v->v[i].role != VOTER_VOTES || peers_other_disk(m->peers, i);
+        lost += v->v[i].role != VOTER_VOTES || peers_directory_differs(m->peers, i);
     if (v->kraft_version == 0 && all_voters(v) - lost <= all_voters(v) / 2)
         TRACE(m->env->io, voter_disks_lost, lost, all_voters(v));
 }
@@ -252,7 +252,7 @@ static const struct core_event *replace_disk(struct membership *m)
 
         return uuid_is_zero(directory) ? NULL : add_voter(m, v->awaited - 1, &directory);
     }
-    while (at < v->n && !peers_other_disk(m->peers, at))
+    while (at < v->n && !peers_directory_differs(m->peers, at))
         at++;
     if (at == v->n)
         return NULL;
@@ -312,7 +312,7 @@ const struct core_event *membership_continue(struct membership *m)
     struct voters next = m->core->voters.now;
 
     if (!core_leads(m->core))
-        membership_end(m, E_NOT_CONTROLLER);
+        membership_end_change(m, E_NOT_CONTROLLER);
     if (m->transfers && !core_transfers(m->core)) /* refused, or the successor wasn't elected in time */
         return decide(m, CORE_STEP_DOWN, 0);
     if (!is_settled(m))
@@ -322,8 +322,8 @@ const struct core_event *membership_continue(struct membership *m)
     if (update_configuration(m, &next))
         return configure(m, next);
     if (c && c->kind == QUORUM_ADD && voters_of_directory(&next, c->node, &c->directory_id) < 0)
-        membership_end(m, E_REQUEST_TIMED_OUT);
+        membership_end_change(m, E_REQUEST_TIMED_OUT);
     else
-        membership_end(m, E_OK);
+        membership_end_change(m, E_OK);
     return replace_disk(m);
 }

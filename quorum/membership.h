@@ -34,13 +34,13 @@ struct membership {
     struct voters next; /* of `decision` */
 };
 
-const struct core_event *membership_change(struct membership *m,
-                                           struct quorum_change *c); /* may end `c` at once */
+/* Begins the change, or calls its `done` with the reason why not. */
+const struct core_event *membership_change(struct membership *m, struct quorum_change *c);
 /* The next step of a change, if the last one has ended. Call it after each event. */
 const struct core_event *membership_continue(struct membership *m);
-/* This node's disk is full or hangs (`fails`), or only its reserve is left. */
-const struct core_event *membership_disk_lacks(struct membership *m, bool fails);
-void membership_end(struct membership *m, enum err err); /* this node doesn't lead: ends the change */
+/* Call it while this node's disk lacks space or hangs. fails: it can't store at all; else it still has its reserve. */
+const struct core_event *membership_hand_over(struct membership *m, bool fails);
+void membership_end_change(struct membership *m, enum err err); /* and a hand-over */
 void membership_raise_version(struct membership *m);
 void membership_directory_named(struct membership *m, int32_t node);
 /* A node says that this server isn't in configuration `index`, and that an entry of `epoch` has committed. True if that is believed. */

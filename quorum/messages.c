@@ -114,7 +114,7 @@ void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
             send_append(m, v->server_id, at + 1, at + 1, out);
 }
 
-void messages_send_empty(struct messages *m, int32_t node, bool asks)
+void messages_say_disk_is_empty(struct messages *m, int32_t node, bool asks)
 {
     send_to(m, node, voter_server_first(node), (struct RaftMessage){.kind = MESSAGE_EMPTY, .asks = asks});
 }
@@ -160,13 +160,13 @@ static void answer_removed(struct messages *m, int32_t node, int32_t server)
 /* Returns true if the message is for this server, and from a server that may send it. An observer accepts only MESSAGE_EMPTY. */
 static bool is_accepted(struct messages *m, int32_t node, const struct RaftMessage *in)
 {
-    if (!peers_accept(m->peers, node, in->from))
+    if (!peers_check_sender(m->peers, node, in->from))
         return false;
     if (in->kind == MESSAGE_VOTE && voters_of_server(&m->core->voters.now, in->from) < 0)
         answer_removed(m, node, in->from);
     if (in->to != m->core->server_id)
         return false;
-    return in->kind == MESSAGE_EMPTY || (!m->core->observes && peers_believe(m->peers, in->from));
+    return in->kind == MESSAGE_EMPTY || (!m->core->observes && peers_is_trusted(m->peers, in->from));
 }
 
 /* Reads the entries of an append. Returns false unless they are complete and valid
@@ -202,13 +202,13 @@ static void translate(struct messages *m, int32_t node, const struct RaftMessage
         r->append_entries.leader_commit = (raft_index)in->commit_index;
         r->append_entries.n_entries = (unsigned)out->entries.n;
         if (in->term >= core_epoch(m->core))
-            peers_leader_heard(m->peers, node, in->term, (uint64_t)in->commit_index, in->round);
+            peers_note_append(m->peers, node, in->term, (uint64_t)in->commit_index, in->round);
         break;
     case MESSAGE_APPEND_RESULT:
         r->append_entries_result.last_log_index = (raft_index)in->index;
         r->append_entries_result.rejected = (raft_index)in->rejected_index;
         if (voter >= 0 && core_leads(m->core) && in->term == core_epoch(m->core))
-            peers_answered(m->peers, voter, &r->append_entries_result, in->on_reserve, in->round);
+            peers_note_answer(m->peers, voter, &r->append_entries_result, in->on_reserve, in->round);
         break;
     case MESSAGE_VOTE:
         r->request_vote.candidate_id = r->server_id;

@@ -18,7 +18,8 @@ struct messages {
 void messages_send(struct messages *m, const struct raft_message *message); /* an effect of the core */
 /* Sends an append without entries after entry `at`, in addition to the library's heartbeats, to the voters that have entry `least`. */
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);
-void messages_send_empty(struct messages *m, int32_t node, bool asks);
+/* asks: the node should say whether its disk is empty, too. */
+void messages_say_disk_is_empty(struct messages *m, int32_t node, bool asks);
 /* Asks for votes that nobody will give, to be told whether this server was removed. */
 void messages_ask_if_removed(struct messages *m);
 

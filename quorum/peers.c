@@ -62,16 +62,16 @@ int32_t peers_node(const struct peers *p, int32_t server)
     return p->unknown.server_id == server ? p->unknown.node : -1;
 }
 
-bool peers_name_directory(struct peers *p, int32_t node, const struct uuid *directory_id)
+bool peers_name_directory(struct peers *p, int32_t node, const struct uuid *id)
 {
     int at = 0; /* the node's row, or the first free one */
 
     while (at < NODES_MAX - 1 && p->nodes[at].id != node && !uuid_is_zero(p->nodes[at].directory_id))
         at++;
-    if (p->nodes[at].id == node && uuid_eq(p->nodes[at].directory_id, *directory_id))
+    if (p->nodes[at].id == node && uuid_eq(p->nodes[at].directory_id, *id))
         return false;
     p->nodes[at].id = node;
-    p->nodes[at].directory_id = *directory_id;
+    p->nodes[at].directory_id = *id;
     return true;
 }
 
@@ -85,7 +85,7 @@ struct uuid peers_directory(const struct peers *p, int32_t node)
     return (struct uuid){0};
 }
 
-bool peers_other_disk(const struct peers *p, int voter)
+bool peers_directory_differs(const struct peers *p, int voter)
 {
     const struct voter *v = &p->core->voters.now.v[voter];
     struct uuid named = peers_directory(p, v->node);
@@ -108,7 +108,7 @@ int64_t peers_patience_ns(const struct peers *p)
 
 /* ---- whose messages count ---- */
 
-bool peers_accept(struct peers *p, int32_t node, int32_t server)
+bool peers_check_sender(struct peers *p, int32_t node, int32_t server)
 {
     int voter = voters_of_server(&p->core->voters.now, server);
 
@@ -116,7 +116,7 @@ bool peers_accept(struct peers *p, int32_t node, int32_t server)
         p->unknown = (struct voter){.server_id = server, .node = node};
         return server > 0;
     }
-    if (p->core->voters.now.v[voter].node != node || peers_other_disk(p, voter))
+    if (p->core->voters.now.v[voter].node != node || peers_directory_differs(p, voter))
         return false;
     p->v[voter].dead = false;
     return true;
@@ -124,7 +124,7 @@ bool peers_accept(struct peers *p, int32_t node, int32_t server)
 
 /* A server that is in neither of the last two configurations may never have been a voter. But its configuration may not have arrived here
  * yet, so it is believed if this node follows it, or has had no leader for a while. */
-bool peers_believe(const struct peers *p, int32_t server)
+bool peers_is_trusted(const struct peers *p, int32_t server)
 {
     const struct voters_log *l = &p->core->voters;
 
@@ -140,7 +140,7 @@ void peers_tick(struct peers *p)
         p->leader_ns = loop_now(p->env->control);
 }
 
-void peers_leader_heard(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round)
+void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round)
 {
     p->leader_ns = loop_now(p->env->control);
     p->leader.round = round;
@@ -200,8 +200,8 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
 
 /* ---- the followers ---- */
 
-void peers_answered(struct peers *p, int voter, const struct raft_append_entries_result *r, bool on_reserve,
-                    int64_t round)
+void peers_note_answer(struct peers *p, int voter, const struct raft_append_entries_result *r,
+                       bool on_reserve, int64_t round)
 {
     const struct entries *log = &p->core->log;
     struct peer *peer = &p->v[voter];
@@ -225,7 +225,7 @@ void peers_answered(struct peers *p, int voter, const struct raft_append_entries
         peer->confirmed = round;
 }
 
-bool peers_answers(const struct peers *p, int voter)
+bool peers_is_responsive(const struct peers *p, int voter)
 {
     const struct peer *peer = &p->v[voter];
 

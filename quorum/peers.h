@@ -43,25 +43,22 @@ struct peers {
 /* The configuration may have changed. Returns true if this node has just begun to lead. */
 bool peers_update(struct peers *p);
 void peers_tick(struct peers *p);
-bool peers_name_directory(struct peers *p, int32_t node,
-                          const struct uuid *directory_id); /* true: it is new */
+bool peers_name_directory(struct peers *p, int32_t node, const struct uuid *id); /* true: it is new */
 void peers_set_dead(struct peers *p, int32_t node, bool dead);
 
 int64_t peers_patience_ns(const struct peers *p); /* a node that is silent for so long is taken for absent */
 int32_t peers_node(const struct peers *p, int32_t server);        /* -1: not known */
 struct uuid peers_directory(const struct peers *p, int32_t node); /* zero: it hasn't named one yet */
-bool peers_other_disk(const struct peers *p,
-                      int voter); /* its node uses another directory than the one that votes */
-bool peers_answers(const struct peers *p,
-                   int voter); /* it has answered this leader lately, or is this node */
+bool peers_directory_differs(const struct peers *p, int voter);   /* from the one that votes */
+bool peers_is_responsive(const struct peers *p, int voter);       /* to this leader; true for this node */
 
 /* A message has arrived. Returns false if that node can't be that server. */
-bool peers_accept(struct peers *p, int32_t node, int32_t server);
+bool peers_check_sender(struct peers *p, int32_t node, int32_t server);
 /* True if that server may raise the epoch, be voted for, and write to this log. */
-bool peers_believe(const struct peers *p, int32_t server);
+bool peers_is_trusted(const struct peers *p, int32_t server);
 
 /* ---- while this node follows ---- */
-void peers_leader_heard(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round);
+void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round);
 int32_t peers_leader(const struct peers *p);       /* the node that this one follows; -1: none */
 bool peers_long_leaderless(const struct peers *p); /* no leader was heard for peers_patience_ns() */
 /* Two reasons to stand for election without waiting for the timeout. That is safe, because a candidate that lacks committed entries isn't
@@ -70,8 +67,8 @@ bool peers_should_replace_leader(const struct peers *p);
 bool peers_should_replace_candidate(const struct peers *p, const struct raft_request_vote *request);
 
 /* ---- while this node leads ---- */
-void peers_answered(struct peers *p, int voter, const struct raft_append_entries_result *r, bool on_reserve,
-                    int64_t round);
+void peers_note_answer(struct peers *p, int voter, const struct raft_append_entries_result *r,
+                       bool on_reserve, int64_t round);
 /* The library wants to send the entries from `first` to `end`. Returns the index behind the last one that should be sent. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end);
 /* Each append has the number of the newest round, and each answer repeats it. So a voter confirms that it knew of no later epoch when

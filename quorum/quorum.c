@@ -40,18 +40,19 @@ struct quorum {
     struct timer core_timer, ticker, commit_timer;
     struct msg later, gone;
     bool later_posted;
-    bool confirm_asked; /* `later` begins a round */
-    int posted;         /* requests of the broker that are on their way to this loop */
-    bool reopens;       /* as soon as all writes have ended, with these changes: */
+    bool delivery_paused; /* `later` goes on with it */
+    bool confirm_asked;   /* `later` begins a round */
+    int posted;           /* requests of the broker that are on their way to this loop */
+    bool reopens;         /* as soon as all writes have ended, with these changes: */
     struct storage_changes changes;
     struct msg *stopped; /* quorum_stop() was called */
-    bool storage_stops;
+    bool storage_stopping;
 };
 
 static void advance(struct quorum *q);
 
-/* Calls advance() in a callback of its own. */
-static void advance_later(struct quorum *q)
+/* Lets later_run() continue a long delivery, begin a round of confirmations, or go on with a stop. */
+static void post_later(struct quorum *q)
 {
     if (!q->later_posted)
         loop_post(q->env.control, &q->later);
@@ -60,8 +61,7 @@ static void advance_later(struct quorum *q)
 
 /* ---- closing ---- */
 
-/* Of requests that can't be served. */
-static enum err refusal(const struct quorum *q)
+static enum err refusal_error(const struct quorum *q)
 {
     return q->view.failed ? q->view.failed : E_NOT_CONTROLLER;
 }
@@ -76,7 +76,7 @@ static void halt(struct quorum *q)
     observer_stop(&q->observer);
     snapshots_cancel_fetch(&q->snapshots);
     delivery_stop_leading(&q->delivery);
-    membership_end(&q->membership, refusal(q));
+    membership_end_change(&q->membership, refusal_error(q));
 }
 
 /* No callback and no write is under way any more. */
@@ -101,8 +101,8 @@ static void continue_closing(struct quorum *q)
         (!voters_alone(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
         halt(q);
     if (q->phase == CLOSED)
-        delivery_end_entries(&q->delivery, refusal(q));
-    if (q->storage_stops || q->phase != CLOSED || q->storage.writes > 0 || q->later_posted ||
+        delivery_end_entries(&q->delivery, refusal_error(q));
+    if (q->storage_stopping || q->phase != CLOSED || q->storage.writes > 0 || q->later_posted ||
         snapshots_busy(&q->snapshots))
         return;
     if (q->reopens && !q->view.failed) {
@@ -111,7 +111,7 @@ static void continue_closing(struct quorum *q)
         core_close(&q->core);
         storage_open(&q->storage, q->changes);
     } else if (q->stopped && q->posted == 0 && (q->view.failed || !snapshots_take_last(&q->snapshots))) {
-        q->storage_stops = true;
+        q->storage_stopping = true;
         storage_stop(&q->storage, &q->gone);
     }
 }
@@ -153,7 +153,7 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
     observer_stop(&q->observer);
     snapshots_cancel_fetch(&q->snapshots);
     storage_end_waits(&q->storage);
-    advance_later(q);
+    post_later(q);
 }
 
 /* ---- events and their effects ---- */
@@ -208,10 +208,13 @@ static void handle(struct quorum *q, const struct core_event *e)
     advance(q);
 }
 
-static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool self)
+/* caught_up: this node has everything that the leader had committed. */
+static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool self, bool caught_up)
 {
     q->view.leader = leader;
     q->view.epoch = epoch;
+    if (caught_up)
+        delivery_caught_up(&q->delivery);
     delivery_report_leader(&q->delivery, leader, epoch, self ? entries_end(&q->core.log) : -1);
 }
 
@@ -219,7 +222,7 @@ static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool 
 static void handle_decision(struct quorum *q, const struct core_event *e)
 {
     if (e && e->type == CORE_TRANSFER) /* submitted entries are given up */
-        report_leader(q, -1, core_epoch(&q->core), false);
+        report_leader(q, -1, core_epoch(&q->core), false, false);
     if (e)
         handle(q, e);
 }
@@ -271,13 +274,14 @@ static void deliver(struct quorum *q)
     size_t replayed = 0, most = q->delivery.loaded ? QUORUM_STEP_BYTES : DRAFT_STEP_BYTES;
 
     ASSERT(q->delivery.index <= deliverable(q) || q->delivery.index <= q->committed_at_open);
-    while (!q->later_posted && q->phase == RUNNING && q->delivery.index < deliverable(q)) {
+    while (!q->delivery_paused && q->phase == RUNNING && q->delivery.index < deliverable(q)) {
         uint64_t index = q->delivery.index + 1;
         const struct entry *e = entries_at(&q->core.log, index);
         enum err err;
 
         if (replayed >= most) {
-            advance_later(q);
+            q->delivery_paused = true;
+            post_later(q);
             return;
         }
         if (q->core.observes && e->kind == ENTRY_VOTERS && index > q->core.voters.index) {
@@ -301,11 +305,10 @@ static void advance_observer(struct quorum *q)
         return;
     }
     entries_forget(&q->core.log, q->delivery.index);
-    if (observer_caught_up(&q->observer))
-        delivery_caught_up(&q->delivery);
-    report_leader(q, q->observer.leader, q->observer.epoch, false);
-    if (!q->stopped)
-        snapshots_take_if_due(&q->snapshots, false);
+    report_leader(q, q->observer.leader, q->observer.epoch, false, observer_caught_up(&q->observer));
+    if (q->stopped)
+        return;
+    snapshots_take_if_due(&q->snapshots, false);
     observer_fetch(&q->observer);
 }
 
@@ -316,10 +319,9 @@ static void advance_voter(struct quorum *q)
     bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers;
     int32_t leader = leads ? q->env.settings.node_id : peers_leader(&q->peers), epoch = core_epoch(&q->core);
     bool has_all = delivered >= q->peers.leader.first_commit && delivered >= q->committed_at_open;
+    bool caught_up = leads || (leader >= 0 && has_all && q->delivery.barrier_epoch == epoch);
 
-    if (leads || (leader >= 0 && has_all && q->delivery.barrier_epoch == epoch))
-        delivery_caught_up(&q->delivery);
-    report_leader(q, leader, epoch, leads);
+    report_leader(q, leader, epoch, leads, caught_up);
     /* The library sends a new commit index with the next append or heartbeat. Without appends that takes long, while brokers wait for it.
      * So when everything has committed for a moment, voters that have the whole log get an extra heartbeat. */
     if (committed < core_last(&q->core)) {
@@ -341,20 +343,20 @@ static void advance(struct quorum *q)
     if (q->phase != RUNNING)
         return;
     if (q->delivery.leads && !core_leads(&q->core))
-        report_leader(q, -1, core_epoch(&q->core), false);
+        report_leader(q, -1, core_epoch(&q->core), false, false);
     deliver(q);
     if (q->phase == RUNNING && !q->core.observes)
         advance_voter(q);
-    else if (q->phase == RUNNING && !q->later_posted)
+    else if (q->phase == RUNNING && !q->delivery_paused)
         advance_observer(q);
 }
 
 static void later_run(struct msg *msg)
 {
     struct quorum *q = container_of(msg, struct quorum, later);
-    bool asked = q->confirm_asked;
+    bool asked = q->confirm_asked, paused = q->delivery_paused;
 
-    q->later_posted = q->confirm_asked = false;
+    q->later_posted = q->confirm_asked = q->delivery_paused = false;
     if (!q->delivery.leads ||
         q->storage.waits_ended) { /* a node that stops is about to be disconnected from the voters */
         delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
@@ -364,7 +366,8 @@ static void later_run(struct msg *msg)
         delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers),
                               E_OK); /* if this is the only voter */
     }
-    advance(q);
+    if (paused)
+        advance(q);
     continue_closing(q);
 }
 
@@ -383,8 +386,8 @@ static void commit_timer_fired(struct timer *timer)
         messages_send_heartbeats(&q->messages, q->commit_sent, q->commit_sent);
 }
 
-/* True if this node is one of the fixed voters, and its log has at most the first batch. */
-static bool is_empty(const struct quorum *q)
+/* The first batch doesn't count as a log: every fixed voter writes it by itself. */
+static bool is_fixed_voter_without_log(const struct quorum *q)
 {
     return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) &&
            entries_end(&q->core.log) <= VOTERS_RECORDS;
@@ -400,7 +403,7 @@ static void tick_voter(struct quorum *q)
     if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_long_leaderless(&q->peers))
         messages_ask_if_removed(&q->messages);
     if (fails || q->storage.space.on_reserve)
-        handle_decision(q, membership_disk_lacks(&q->membership, fails));
+        handle_decision(q, membership_hand_over(&q->membership, fails));
     advance(q);
 }
 
@@ -408,14 +411,14 @@ static void ticker_fired(struct timer *timer)
 {
     struct quorum *q = container_of(timer, struct quorum, ticker);
 
-    if (q->core.observes && !is_empty(q))
+    if (q->core.observes && !is_fixed_voter_without_log(q))
         return;
     timer_set(q->env.control, timer, loop_now(q->env.control) + (int64_t)q->env.settings.heartbeat_ms * MS);
     if (!q->core.observes) {
         tick_voter(q);
     } else if (initial_voters_agree(&q->initial_voters) && !snapshots_busy(&q->snapshots) && !q->stopped) {
         TRACE(q->env.io, initial_voters_agreed, q->env.settings.n_voters);
-        reopen(q, (struct storage_changes){.begins = true});
+        reopen(q, (struct storage_changes){.begin_log = true});
     }
 }
 
@@ -431,12 +434,12 @@ bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
         return true;
     ok = messages_receive(&q->messages, node, bytes, &in);
     if (m->kind == MESSAGE_EMPTY) {
-        initial_voters_reported(&q->initial_voters, node, m->asks && is_empty(q));
+        initial_voters_reported(&q->initial_voters, node, m->asks && is_fixed_voter_without_log(q));
     } else if (m->kind == MESSAGE_REMOVED) {
         if (membership_is_removed(&q->membership, m->term, (uint64_t)m->index)) {
             TRACE(q->env.io, quorum_removed);
-            reopen(q,
-                   (struct storage_changes){.removed_by = m->index, .committed = q->delivery.reached.offset});
+            reopen(q, (struct storage_changes){.removed_by = m->index,
+                                               .truncate_to = q->delivery.reached.offset});
         }
     } else if (m->kind == MESSAGE_INSTALL) {
         if (m->term == core_epoch(&q->core))
@@ -522,7 +525,7 @@ static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
     struct quorum *q = container_of(s, struct quorum, snapshots);
 
     if (id.offset > 0)
-        reopen(q, (struct storage_changes){.installs = id});
+        reopen(q, (struct storage_changes){.install = id});
     observer_fetch_later(&q->observer); /* a voter gets another offer instead */
     continue_closing(q);
 }
@@ -542,7 +545,7 @@ static void refuse_run(struct msg *msg)
     struct quorum *q = e->owner;
 
     q->posted--;
-    e->done(e, refusal(q));
+    e->done(e, refusal_error(q));
     continue_closing(q);
 }
 
@@ -563,14 +566,14 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
     c->round = q->peers.round + 1;
     delivery_await_confirm(&q->delivery, c);
     q->confirm_asked = true;
-    advance_later(q);
+    post_later(q);
 }
 
 void quorum_end_waits(struct quorum *q)
 {
     ASSERT(!q->stopped);
     storage_end_waits(&q->storage);
-    advance_later(q);
+    post_later(q);
 }
 
 static void change_run(struct msg *msg)
@@ -653,7 +656,7 @@ static void opened(struct storage *s)
     if (q->core.observes) {
         observer_start(&q->observer, observed);
         advance(q);
-        if (q->phase == RUNNING && is_empty(q))
+        if (q->phase == RUNNING && is_fixed_voter_without_log(q))
             timer_set(q->env.control, &q->ticker, now);
         return;
     }

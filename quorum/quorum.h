@@ -72,7 +72,7 @@ struct quorum_ops {
      * hears of. */
     void (*leader)(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset);
     /* This node leads and the quorum has appended a control batch: the next record gets this offset. The only callback that
-     * runs inside the call that caused it. */
+     * runs inside the call that caused it. Neither it nor send() may call the quorum. */
     void (*skipped)(void *arg, int64_t next_offset);
     /* A batch has committed that was submitted elsewhere, or whose `done` had reported an error. */
     void (*committed)(void *arg, struct slice batch);

@@ -73,7 +73,7 @@ void snapshots_written(struct snapshots *s, bool good)
     s->postponed = !good;
     s->due_ns = good ? 0 : loop_now(s->env->control) + (int64_t)POSTPONE_MS * MS;
     if (!good)
-        s->covered_bytes--; /* so that another snapshot becomes due */
+        s->covered_bytes--; /* keeps uncovered_bytes() above 0, so that it is tried again */
     s->env->ops.released(s->env->ops.arg, image);
 }
 

@@ -30,11 +30,9 @@ struct snapshots {
 };
 
 void snapshots_take_if_due(struct snapshots *s, bool due_now);
-bool snapshots_take_last(
-    struct snapshots *s); /* before a stop, if much has committed since the newest. true: it was begun */
+bool snapshots_take_last(struct snapshots *s);          /* before a stop; false: it isn't worth it */
 void snapshots_written(struct snapshots *s, bool good); /* from storage.written() */
-unsigned snapshots_trailing(
-    const struct snapshots *s); /* how many entries before the end of the newest one stay in memory */
+unsigned snapshots_trailing(const struct snapshots *s); /* entries of the newest one that stay in memory */
 bool snapshots_busy(const struct snapshots *s);
 
 /* Begins to fetch that node's snapshot. Returns false if it isn't needed, or if another one is being written or fetched. */

@@ -318,7 +318,7 @@ static void open_log_dir(struct storage *s)
     enum err err;
 
     quorum_files_init(&s->files, s->env->io, &s->env->settings);
-    err = opening_run(&s->files, s->env->ops.fetch != NULL, s->changes.begins, &s->found);
+    err = opening_run(&s->files, s->env->ops.fetch != NULL, s->changes.begin_log, &s->found);
     s->unopened = err == E_FULL && !s->ending;
     if (s->unopened) { /* tries again when there may be space, so this isn't a failure */
         (void)!quorum_files_close(&s->files);
@@ -346,7 +346,7 @@ static void leave(struct storage *s)
 {
     struct quorum_state now = s->state;
     int64_t start = s->files.log ? log_start(s->files.log) : 0; /* higher after an installed snapshot */
-    int64_t at = s->changes.committed > start ? s->changes.committed : start;
+    int64_t at = s->changes.truncate_to > start ? s->changes.truncate_to : start;
 
     now.removed_index = s->changes.removed_by;
     now.founder = false;
@@ -360,8 +360,8 @@ static void open_run(struct msg *msg)
 
     if (s->changes.removed_by > 0)
         leave(s);
-    if (s->changes.installs.offset > 0 && !quorum_files_install(&s->files, s->changes.installs))
-        TRACE(s->env->io, quorum_installed, (long long)s->changes.installs.offset, s->changes.installs.epoch);
+    if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
+        TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
     if (quorum_files_close(&s->files))
         report_failure(s);
     else

@@ -40,11 +40,11 @@ struct storage_piece {
 
 /* What an opening does first. */
 struct storage_changes {
-    bool begins;                 /* begins the log, as the fixed voters have agreed */
-    struct snapshot_id installs; /* replaces the log by this snapshot, which was fetched; offset 0: doesn't */
+    bool begin_log;             /* begins the log, as the fixed voters have agreed */
+    struct snapshot_id install; /* replaces the log by this snapshot, which was fetched; offset 0: doesn't */
     int64_t
         removed_by; /* records that the configuration with this index has removed this server; 0: none has */
-    int64_t committed; /* … and truncates the log to this offset */
+    int64_t truncate_to; /* … and truncates the log to this offset */
 };
 
 struct storage {

@@ -52,38 +52,66 @@ const char *test_dir(void)
     return path;
 }
 
-static bool run_one(const struct test_row *t, int i)
-{
-    char name[256], path[256];
-    int status;
+enum { JOBS_MAX = 16 };
 
-    snprintf(name, sizeof(name), t->n > 1 ? "%s/%s#%d" : "%s/%s", t->group, t->name, i);
+/* Each test runs in a process of its own. */
+struct runner {
+    struct job {
+        pid_t pid;
+        char name[256];
+    } jobs[JOBS_MAX];
+    int running, most;
+    int passed, failed;
+};
+
+static void await_test(struct runner *r)
+{
+    struct job *job = r->jobs;
+    char path[256];
+    int status;
+    pid_t pid = wait(&status);
+
+    if (pid < 0)
+        test_fail(__FILE__, __LINE__, "wait: %s", strerror(errno));
+    while (job->pid != pid)
+        job++;
+    dir_of(pid, path, sizeof(path));
+    remove_tree(path);
+    if (WIFSIGNALED(status))
+        printf("FAIL %s (signal %d)\n", job->name, WTERMSIG(status));
+    else if (status != 0)
+        printf("FAIL %s\n", job->name);
+    r->passed += status == 0;
+    r->failed += status != 0;
+    *job = r->jobs[--r->running];
+}
+
+static void start_test(struct runner *r, const struct test_row *t, int i)
+{
+    struct job *job;
+
+    if (r->running == r->most)
+        await_test(r);
+    job = &r->jobs[r->running++];
+    snprintf(job->name, sizeof(job->name), t->n > 1 ? "%s/%s#%d" : "%s/%s", t->group, t->name, i);
     fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
+    job->pid = fork();
+    if (job->pid < 0)
+        test_fail(__FILE__, __LINE__, "fork: %s", strerror(errno));
+    if (job->pid == 0) {
         alarm(180); /* the slowest test takes a few seconds, on a busy machine ten times as long */
         t->run(i);
         exit(0); /* leaks are looked for here */
     }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid)
-        return false;
-    dir_of(pid, path, sizeof(path));
-    remove_tree(path);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
-        return true;
-    if (WIFSIGNALED(status))
-        printf("FAIL %s (signal %d)\n", name, WTERMSIG(status));
-    else
-        printf("FAIL %s\n", name);
-    return false;
 }
 
-/* unit [-l] [PATTERN]: runs, or lists, the tests whose group/name contains the pattern. */
+/* unit [-l | -j] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them; -j runs one on each core. */
 int main(int argc, char **argv)
 {
-    bool list = argc > 1 && strcmp(argv[1], "-l") == 0;
-    const char *pattern = argc > 1 + list ? argv[1 + list] : "";
-    int passed = 0, failed = 0;
+    bool list = argc > 1 && strcmp(argv[1], "-l") == 0, parallel = argc > 1 && strcmp(argv[1], "-j") == 0;
+    const char *pattern = argc > 1 + list + parallel ? argv[1 + list + parallel] : "";
+    long cores = parallel ? sysconf(_SC_NPROCESSORS_ONLN) : 1;
+    struct runner r = {.most = cores < JOBS_MAX ? (int)cores : JOBS_MAX};
 
     for (const struct test_row *t = __start_weir_tests; t < __stop_weir_tests; t++) {
         char name[256];
@@ -95,9 +123,11 @@ int main(int argc, char **argv)
             continue;
         }
         for (int i = 0; i < t->n; i++)
-            run_one(t, i) ? passed++ : failed++;
+            start_test(&r, t, i);
     }
+    while (r.running > 0)
+        await_test(&r);
     if (!list)
-        printf("%d passed, %d failed\n", passed, failed);
-    return failed != 0;
+        printf("%d passed, %d failed\n", r.passed, r.failed);
+    return r.failed != 0;
 }

@@ -1,24 +1,26 @@
 # The targets that people type, beyond `all`.
 
+BUILD = $(MAKE) --no-print-directory -j$$(nproc)
+
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' Makefile tests/targets.mk | sed -E 's/:.*## /\t/' | expand -t 16
 
 unit: ## every unit test, with sanitizers (ONLY=pattern for some)
-	@$(MAKE) --no-print-directory V=asan build/asan/unit build/asan/unit_uv
-	build/asan/unit $(ONLY)
+	@$(BUILD) V=asan build/asan/unit build/asan/unit_uv
+	build/asan/unit -j $(ONLY)
 	build/asan/unit_uv $(ONLY)
 
 .PHONY: help unit
 
 SEEDS ?= 200
 sim: ## SEEDS=n seeds of every scenario, and one seed twice in different processes (FIRST=n)
-	@$(MAKE) --no-print-directory V=asan build/asan/sim build/asan/unit
+	@$(BUILD) V=asan build/asan/sim build/asan/unit
 	tests/sim/test_repeat.sh build/asan/sim
 	tests/sim/canaries.sh
 	build/asan/sim $(SEEDS) $(FIRST)
 
 sim-full: ## thousands of seeds without sanitizers, then every canary (SEEDS=5000 FIRST=n SCENARIO=name)
-	@$(MAKE) --no-print-directory V=opt build/opt/sim build/opt/unit
+	@$(BUILD) V=opt build/opt/sim build/opt/unit
 	build/opt/sim $(if $(filter file,$(origin SEEDS)),5000,$(SEEDS)) $(or $(FIRST),1) $(SCENARIO)
 	V=opt tests/sim/canaries.sh
 
@@ -32,7 +34,7 @@ FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 FUZZ_WITH = $(call obj,$(SIM_SRC)) $(LIB)
 SECONDS ?= 60
 fuzz: ## SECONDS=n of fuzzing, shared by every decoder; the planted bug must be found first
-	@$(MAKE) --no-print-directory V=fuzz CC=clang WERROR= fuzz-build
+	@$(BUILD) V=fuzz CC=clang WERROR= fuzz-build
 	tests/fuzz/run.sh build/fuzz $(SECONDS)
 fuzz-build: $(FUZZ:%=$(B)/fuzz_%) $(FUZZ:%=$(B)/canary_%)
 $(B)/fuzz_%: tests/fuzz/fuzz_%.c tests/fuzz/fuzz.h $(FUZZ_WITH)
@@ -50,12 +52,12 @@ DATA ?= ./data
 PORT ?= 9092
 run: ## install what is missing, build, and run one node on 127.0.0.1:9092 (DATA=dir PORT=n)
 	@deploy/packages.sh $(BUILD_PACKAGES)
-	@$(MAKE) --no-print-directory -j$$(nproc) all
+	@$(BUILD) all
 	@exec ./$(B)/weir server --data $(DATA) --port $(PORT)
 
 demo: ## three nodes under load, whose leader is killed every few seconds; nothing gets lost (SECONDS=n, else until Ctrl-C)
 	@deploy/packages.sh $(BUILD_PACKAGES) python3-confluent-kafka
-	@$(MAKE) --no-print-directory -j$$(nproc) all
+	@$(BUILD) all
 	@exec tests/real/demo.py $(if $(filter command,$(origin SECONDS)),$(SECONDS))
 
 PREFIX ?= /usr/local
@@ -95,7 +97,7 @@ $(B)/bench_floor: tests/bench/floor.c
 	$(CC) $(ALL_CFLAGS) $< -o $@ -lisal
 SCALE ?= 0.3
 bench: ## weir beside Apache Kafka, figures and ratios (SCALE=gigabytes ONLY=groups SYSTEM=kafka,weir; needs Java and Maven)
-	@$(MAKE) --no-print-directory all $(B)/bench_load $(B)/bench_floor
+	@$(BUILD) all $(B)/bench_load $(B)/bench_floor
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM)) --out build/bench.json
 
 
@@ -107,7 +109,7 @@ $(B)/bench_commits: $(call obj,tests/bench/commits.c tests/bench/meta_node.c $(U
 TOPICS ?= 10000
 PARTITIONS ?= 100
 bench-metadata: ## one image of a million partitions: memory, snapshot, start, diff, pauses; commits (TOPICS=n PARTITIONS=n each)
-	@$(MAKE) --no-print-directory V=opt build/opt/bench_metadata build/opt/bench_commits
+	@$(BUILD) V=opt build/opt/bench_metadata build/opt/bench_commits
 	@rm -rf build/bench-metadata build/bench-metadata.json && mkdir -p build/bench-metadata
 	@export WEIR_BENCH_JSON=build/bench-metadata.json; \
 		build/opt/bench_metadata build build/bench-metadata $(TOPICS) $(PARTITIONS) && \
@@ -127,13 +129,12 @@ packages: ## install Debian's packages that building and testing need, if any is
 
 TEST_SEEDS ?= 12
 test: packages ## unit tests, simulation, Debian's clients, all with sanitizers
-	@$(MAKE) --no-print-directory V=asan build/asan/weir build/asan/weir-console build/asan/unit build/asan/unit_uv \
+	@$(BUILD) V=asan build/asan/weir build/asan/weir-console build/asan/unit build/asan/unit_uv \
 		build/asan/sim
 	@mkdir -p $(OUT)
-	@tests/results.sh unit build/asan/unit
+	@tests/results.sh unit build/asan/unit -j
 	@tests/results.sh --repeat unit_uv build/asan/unit_uv
-	@tests/results.sh sim build/asan/sim $(TEST_SEEDS)
-	@tests/results.sh repeat tests/sim/test_repeat.sh build/asan/sim 2
+	@tests/results.sh repeat tests/sim/test_repeat.sh build/asan/sim 2 & tests/results.sh sim build/asan/sim $(TEST_SEEDS); wait
 	@tests/results.sh --repeat clients tests/clients/run.py asan
 	@$(MAKE) --no-print-directory real-build
 	@tests/results.sh real tests/real/run.py
@@ -145,7 +146,7 @@ test: packages ## unit tests, simulation, Debian's clients, all with sanitizers
 	@python3 tests/clients/tally.py $(addprefix $(OUT)/,unit unit_uv sim repeat clients real dump tools operations metadata lab)
 
 tidy: packages ## directions, seams, calls to the outside, globals, lengths, dead files, formatting
-	@$(MAKE) --no-print-directory V=opt build/opt/weir
+	@$(BUILD) V=opt build/opt/weir
 	@mkdir -p $(OUT)
 	@tests/results.sh tidy-test tests/tidy_test.py
 	@tests/results.sh tidy tests/tidy.py --build build/opt
@@ -154,7 +155,7 @@ tidy: packages ## directions, seams, calls to the outside, globals, lengths, dea
 interop: packages ## clients of other languages and Kafka's tools, beside Kafka itself (ONLY=name,…)
 interop-full: packages ## the same, with older clients and whatever else takes long (ONLY=name,…)
 interop interop-full:
-	@$(MAKE) --no-print-directory V=opt build/opt/weir build/opt/weir-console build/opt/wire_gen
+	@$(BUILD) V=opt build/opt/weir build/opt/weir-console build/opt/wire_gen
 	tests/interop/run.py $(if $(filter interop-full,$@),--full) $(if $(ONLY),--only $(ONLY))
 	$(if $(filter interop-full,$@),$(if $(ONLY),,deploy/packages.sh prometheus chromium chromium-driver && tests/real/run.py --long))
 	$(if $(filter interop-full,$@),$(if $(ONLY),,@$(MAKE) --no-print-directory upgrade-test image-test))
@@ -202,15 +203,15 @@ tools-test: all ## commands against a real node, and dump against Kafka's own te
 .PHONY: tools-test
 
 real-build:
-	@$(MAKE) --no-print-directory V=opt build/opt/weir build/opt/weir-console
-	@$(MAKE) --no-print-directory V=asan build/asan/weir build/asan/wire_gen
+	@$(BUILD) V=opt build/opt/weir build/opt/weir-console
+	@$(BUILD) V=asan build/asan/weir build/asan/wire_gen
 real: real-build ## kill -9, full and dying disks, signals, hostile clients, for real (ONLY=pattern ROUNDS=n kills)
 	tests/real/run.py $(if $(ONLY),--only '$(ONLY)')
 
 asan: test ## the tests with AddressSanitizer: all of them
 tsan: ## threads for real, with ThreadSanitizer: no report, no suppression
-	@$(MAKE) --no-print-directory V=tsan build/tsan/unit_uv build/tsan/weir
-	@$(MAKE) --no-print-directory V=asan build/asan/wire_gen
+	@$(BUILD) V=tsan build/tsan/unit_uv build/tsan/weir
+	@$(BUILD) V=asan build/asan/wire_gen
 	build/tsan/unit_uv
 	tests/real/run.py --tsan
 

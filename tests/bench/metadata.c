@@ -3,7 +3,7 @@
  *   bench_metadata build DIR TOPICS PARTITIONS     makes topics of so many partitions each, three replicas on twelve
  *                                                  brokers, and then measures; ends like a crash, the log behind its
  *                                                  last checkpoint
- *   bench_metadata start DIR                       a new process: until it leads; then a stop, and the checkpoint alone
+ *   bench_metadata start DIR                       a new process: until it leads; then a stop, which writes a checkpoint
  *
  * Pauses are the control loop's. What is measured several times says the least of its longest pauses: others run on the
  * machine, too. */
@@ -450,7 +450,8 @@ static void build_body(void)
     _exit(0);
 }
 
-static void start_one(const char *what)
+/* One start in each process, because the C library keeps the memory of an earlier one. */
+static void start_body(void)
 {
     char line[128];
     int64_t from = now_us(), took;
@@ -462,8 +463,8 @@ static void start_one(const char *what)
     node_start();
     took = now_us() - from;
     v = node_view();
-    (void)snprintf(line, sizeof(line), "start: %s, %lld records behind it", what,
-                   (long long)(v.snapshot < 0 ? v.end : v.end - v.snapshot));
+    (void)snprintf(line, sizeof(line), "start: a checkpoint and %lld records after it",
+                   (long long)(v.end - v.snapshot));
     say(line, (double)took / 1e6, "s");
     p = node_pauses();
     say_pauses("start", &p);
@@ -471,21 +472,13 @@ static void start_one(const char *what)
     i = node_image();
     say("  partitions", i->n_partitions, "");
     node_image_drop(i);
+    say("  heap", heap_mib(), "MiB");
     say("  resident", rss_mib(), "MiB");
-}
-
-static void start_body(void)
-{
-    int64_t from;
-
-    start_one("a checkpoint and the log");
     node_clear();
     from = now_us();
     node_stop();
     say("stop, with a last snapshot", (double)(now_us() - from) / 1e6, "s");
     say("  the whole image goes: longest step, CPU", (double)node_pauses().grave_us / US_PER_MS, "ms");
-    start_one("a checkpoint");
-    node_stop();
 }
 
 int main(int argc, char **argv)

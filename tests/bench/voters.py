@@ -119,9 +119,9 @@ def main():
     parse.add_argument("--out", help="the figures as JSON")
     args = parse.parse_args()
     out = figures(args.turns)
-    print(f"three nodes idle: {out['quorum_idle_mib']:.1f} MiB (target: at most 45)\n"
+    print(f"three nodes idle: {out['quorum_idle_mib']:.1f} MiB (target: at most 30)\n"
           f"one small batch at a time: {out['quorum_commits_per_s']:,.0f} a second, {100 * out['quorum_commit_share']:.0f} % of the "
-          f"disk's {out['quorum_sync_per_s']:,.0f} (target: at least 70 %)\n"
+          f"disk's {out['quorum_sync_per_s']:,.0f} (target: at least 50 %)\n"
           f"batched: {out['quorum_records_per_s']:,.0f} records a second (target: at least 300,000)")
     if args.out:
         with open(args.out, "w") as f:

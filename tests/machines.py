@@ -22,6 +22,11 @@ host=$1
 shift
 exec nsenter -t "$(cat {RUN}/$host/pid)" -a -- sh -c "cd /root && $*"
 """
+# Runs a command in a new cgroup below the present one. Without that, the services of all machines would share one cgroup.
+IN_CGROUP = """cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/$0
+mkdir -p "$cgroup" && echo $$ >"$cgroup/cgroup.procs"
+exec "$@"
+"""
 SUDO = """#!/bin/sh
 [ "$1" != -u ] || { user=$2; shift 2; exec runuser -u "$user" -- "$@"; }
 exec "$@"
@@ -71,9 +76,10 @@ class Machine:
             sh(*line.split())
         write(f"{self.root}/etc/hostname", f"{self.name}\n")
         with open(f"{self.dir}/boot.log", "wb") as log:
-            self.nspawn = subprocess.Popen(["systemd-nspawn", "-q", "-D", self.root, "--boot", f"--machine={space}",
-                                       f"--hostname={self.name}", f"--network-namespace-path=/run/netns/{space}", "--register=no",
-                                       "--keep-unit"], stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+            self.nspawn = subprocess.Popen(["sh", "-c", IN_CGROUP, f"weir-test-{space}", "systemd-nspawn", "-q", "-D", self.root, "--boot",
+                                            f"--machine={space}", f"--hostname={self.name}", "--register=no", "--keep-unit",
+                                            f"--network-namespace-path=/run/netns/{space}"],
+                                           stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
     def do(self, *words, check=True):
         p = subprocess.run(["nsenter", "-t", self.init, "-a", *words], capture_output=True, text=True, check=False,
@@ -84,6 +90,7 @@ class Machine:
     def booted(self):
         """True if the machine has booted. Its first process is the child of nspawn; before that, nspawn has another child that prepares
         the container."""
+        assert self.nspawn.poll() is None, f"systemd-nspawn has ended on {self.name}"
         with open(f"/proc/{self.nspawn.pid}/task/{self.nspawn.pid}/children", encoding="ascii") as f:
             self.init = f.read().strip()
         write(f"{self.dir}/pid", self.init)
@@ -173,6 +180,8 @@ class Cluster:
 def enter(main):
     """Runs main(cluster) and exits with the code that it returns."""
     sh("mount", "-t", "tmpfs", "tmpfs", "/run")
+    # systemd-nspawn fails with some hosts' cgroups of version 1. If the host has version 2 there already, this mount is refused.
+    subprocess.run(["mount", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup"], check=False, capture_output=True)
     os.mkdir(RUN)
     code = main(Cluster())
     sys.stdout.flush()

@@ -16,11 +16,11 @@ fi
 machine() { nsenter -t "$init" -a "$@"; }
 
 mount -t tmpfs tmpfs /run # for systemd-nspawn's state, and for the machine
+mount -t cgroup2 cgroup2 /sys/fs/cgroup # Debian 13 needs this version, and systemd-nspawn fails with some hosts' version 1
 mkdir /run/{machine,changes,work}
 if [ "$2" = 13 ]; then
     deb=$(echo build/debian13/srv/weir/build/package/weir_*.deb)
     mount -t overlay -o lowerdir="$PWD/build/debian13",upperdir=/run/changes,workdir=/run/work overlay /run/machine
-    mount -t cgroup2 cgroup2 /sys/fs/cgroup # its systemd needs this version, whatever the host has
 else
     tar -C /run/machine -xf build/debian12.tar
 fi

@@ -131,19 +131,27 @@ TEST_SEEDS ?= 12
 test: packages ## unit tests, simulation, Debian's clients, all with sanitizers
 	@$(BUILD) V=asan build/asan/weir build/asan/weir-console build/asan/unit build/asan/unit_uv \
 		build/asan/sim
-	@mkdir -p $(OUT)
-	@tests/results.sh unit build/asan/unit -j
-	@tests/results.sh --repeat unit_uv build/asan/unit_uv
-	@tests/results.sh repeat tests/sim/test_repeat.sh build/asan/sim 2 & tests/results.sh sim build/asan/sim $(TEST_SEEDS); wait
-	@tests/results.sh --repeat clients tests/clients/run.py asan
 	@$(MAKE) --no-print-directory real-build
+	@mkdir -p $(OUT)
+	@$(MAKE) --no-print-directory -j2 test-real test-simulated
+	@cat $(OUT)/simulated
+	@python3 tests/clients/tally.py $(addprefix $(OUT)/,unit unit_uv sim repeat clients real dump tools operations metadata lab)
+
+# The tests of real processes wait most of the time. Those in simulated time get the processor whenever the others don't need it.
+IDLE := chrt --idle 0
+test-simulated:
+	@$(IDLE) tests/results.sh unit build/asan/unit -j >$(OUT)/simulated
+	@$(IDLE) tests/results.sh sim build/asan/sim $(TEST_SEEDS) >>$(OUT)/simulated
+	@$(IDLE) tests/results.sh repeat tests/sim/test_repeat.sh build/asan/sim 2 >>$(OUT)/simulated
+test-real:
+	@tests/results.sh --repeat unit_uv build/asan/unit_uv
+	@tests/results.sh --repeat clients tests/clients/run.py asan
 	@tests/results.sh real tests/real/run.py
 	@tests/results.sh --repeat dump tests/tools/test_dump.sh build/asan/weir
 	@tests/results.sh --repeat tools tests/tools/test_tools.py build/asan
 	@tests/results.sh --repeat operations tests/tools/test_operations.py build/asan
 	@tests/results.sh --repeat metadata tests/tools/test_metadata.py build/asan
 	@tests/results.sh --repeat lab tests/tools/test_lab.py build/asan
-	@python3 tests/clients/tally.py $(addprefix $(OUT)/,unit unit_uv sim repeat clients real dump tools operations metadata lab)
 
 tidy: packages ## directions, seams, calls to the outside, globals, lengths, dead files, formatting
 	@$(BUILD) V=opt build/opt/weir
@@ -160,7 +168,7 @@ interop interop-full:
 	$(if $(filter interop-full,$@),$(if $(ONLY),,deploy/packages.sh prometheus chromium chromium-driver && tests/real/run.py --long))
 	$(if $(filter interop-full,$@),$(if $(ONLY),,@$(MAKE) --no-print-directory upgrade-test image-test))
 
-.PHONY: packages test tidy interop interop-full
+.PHONY: packages test test-simulated test-real tidy interop interop-full
 
 debian13: deb ## build, install and use the package in a fresh Debian 13; upgrade three machines with Debian 12; the manual (needs root)
 	@deploy/packages.sh git mmdebstrap systemd-container procps

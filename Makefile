@@ -18,6 +18,8 @@ RAFT := build/libraft-0.22.1
 CC := gcc
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Wundef -Wno-unused-parameter
 WERROR ?= -Werror
+# Every build has these. _FORTIFY_SOURCE is undefined first, because some compilers and Debian's packaging define it themselves.
+HARDEN := -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
 CFLAGS.opt := -O2 -g1 -fno-omit-frame-pointer
 CFLAGS.asan := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 CFLAGS.tsan := -O1 -g -fno-omit-frame-pointer -fsanitize=thread
@@ -26,9 +28,9 @@ CFLAGS.fuzz := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,
 LDFLAGS.asan := -fsanitize=address,undefined
 LDFLAGS.tsan := -fsanitize=thread
 ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -I. -isystem $(GEN) -isystem $(RAFT) $(WARN) $(WERROR) $(CFLAGS.$(V)) \
-	-fno-common -pthread -ffunction-sections -fdata-sections $(CFLAGS)
+	-fno-common -pthread -ffunction-sections -fdata-sections $(CFLAGS) $(HARDEN)
 # Without --exclude-libs, a shared library that has a function of the same name as ours would call ours: sasl_client_step().
-ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,--exclude-libs,libweir.a $(LDFLAGS)
+ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(LDFLAGS)
 LIBS := -L$(RAFT) -l:libraft.a -luv -lzstd -llz4 -lsnappy -lz -lisal -ljansson -lpcre2-8 -lssl -lcrypto -lm
 CONSOLE_LIBS := -lrdkafka -ledit
 

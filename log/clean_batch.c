@@ -70,70 +70,34 @@ static void spec_of(const struct batch_view *v, struct batch_spec *s)
     s->max_timestamp = v->max_timestamp;
 }
 
-static enum err copy_headers(struct arena *a, const struct record *r, const struct batch_header **out)
-{
-    struct batch_header *v = arena_alloc(a, (size_t)r->headers_n * sizeof(*v));
-    struct slice rest = r->headers, key, value;
-    bool bad = false;
-    int32_t n = 0;
-
-    while (n < r->headers_n && record_header_next(&rest, &key, &value, &bad))
-        v[n++] = (struct batch_header){.key = arena_copy(a, key), .value = arena_copy(a, value)};
-    *out = v;
-    return n == r->headers_n && !bad ? E_OK : E_INVALID_RECORD;
-}
-
-/* The records that stay, copied: those of a compressed batch don't outlive the next one. */
-static enum err copy_staying(const struct clean_rules *rules, const struct batch_view *v, struct arena *a,
-                             struct batch_record *to, int32_t n)
-{
-    struct record_iter it;
-    struct record r;
-    enum err err;
-    int32_t i = 0;
-
-    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
-    while (!(err = record_next(&it, &r))) {
-        if (!stays(rules, v, &r))
-            continue;
-        ASSERT(i < n);
-        to[i] = (struct batch_record){.timestamp = r.timestamp,
-                                      .key = arena_copy(a, r.key),
-                                      .value = arena_copy(a, r.value),
-                                      .headers_n = r.headers_n,
-                                      .offset_delta = r.offset_delta};
-        err = copy_headers(a, &r, &to[i++].headers);
-        if (err)
-            break;
-    }
-    record_iter_close(&it);
-    return err == E_EOF ? E_OK : err;
-}
-
 static enum err rewrite(const struct clean_rules *rules, const struct batch_view *v, const struct survey *s,
                         struct bytes *out)
 {
-    struct arena a;
     struct batch_spec spec;
-    bool had_horizon = v->attributes & BATCH_DELETE_HORIZON;
+    struct batch_builder builder;
+    struct record_iter it;
+    struct record r;
+    enum err err;
 
-    arena_init(&a, rules->heap, SIZE_MAX);
-    struct batch_record *records = arena_alloc(&a, (size_t)s->stay * sizeof(*records));
-    enum err err = copy_staying(rules, v, &a, records, s->stay);
-    if (err)
-        goto out;
     spec_of(v, &spec);
     spec.codec = batch_codec(v);
-    if (had_horizon)
+    if (v->attributes & BATCH_DELETE_HORIZON)
         spec.delete_horizon = v->base_timestamp;
-    else if (s->tombstones)
-        spec.delete_horizon = rules->now_ms + rules->delete_retention_ms;
-    spec.v = records;
-    spec.n = s->stay;
-    batch_build(rules->codecs, &spec, out);
-out:
-    arena_drop(&a);
-    return err;
+    else if (s->tombstones &&
+             __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &spec.delete_horizon))
+        spec.delete_horizon = INT64_MAX;
+    batch_builder_open(&builder, &spec, out);
+    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
+    while (!(err = record_next(&it, &r)))
+        if (stays(rules, v, &r))
+            batch_builder_copy(&builder, &r);
+    record_iter_close(&it);
+    if (err != E_EOF) {
+        batch_builder_cancel(&builder);
+        return err;
+    }
+    batch_builder_close(&builder, rules->codecs);
+    return E_OK;
 }
 
 static bool header_stays(const struct clean_rules *rules, const struct batch_view *v)

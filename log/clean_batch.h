@@ -14,7 +14,7 @@
  *    batch of the transaction is left in front of it (clean_txns.h). The marker stays until that horizon.
  *
  * Loop:   any, but one at a time. No file is read or written here.
- * Memory: a batch that loses records is held uncompressed while it is rewritten. */
+ * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as bytes. */
 #pragma once
 #include "log/clean_map.h"
 #include "log/producers.h"

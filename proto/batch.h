@@ -182,3 +182,19 @@ struct batch_spec {
 void batch_spec_init(struct batch_spec *s);
 /* Adds one batch to `out`. cache may be NULL for CODEC_NONE. */
 void batch_build(struct codec_cache *cache, const struct batch_spec *s, struct bytes *out);
+
+/* Builds a batch from records of another one, one at a time. It needs memory for their bytes, and none for each record or
+ * header. The spec is `sparse` and has no records of its own; it is lent until the builder is closed or canceled. */
+struct batch_builder {
+    const struct batch_spec *spec;
+    struct bytes *out;
+    size_t at;          /* where the batch begins in `out` */
+    struct bytes plain; /* the records before they are compressed */
+    int64_t base_timestamp;
+    int64_t max_timestamp;
+    int32_t count;
+};
+void batch_builder_open(struct batch_builder *b, const struct batch_spec *s, struct bytes *out);
+void batch_builder_copy(struct batch_builder *b, const struct record *r);
+void batch_builder_close(struct batch_builder *b, struct codec_cache *cache);
+void batch_builder_cancel(struct batch_builder *b); /* leaves `out` as it was */

@@ -1,5 +1,4 @@
 /* Builds a record batch from records. */
-#include "base/check.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
 #include "proto/varint.h"
@@ -29,41 +28,73 @@ static uint8_t *bytes_field_write(uint8_t *to, struct slice s)
     return to + s.len;
 }
 
-static size_t record_body_size(const struct batch_record *r, int64_t time_delta, int32_t offset_delta)
+void batch_builder_open(struct batch_builder *b, const struct batch_spec *s, struct bytes *out)
 {
-    size_t size = 1 + varint_size(zigzag(time_delta)) + varint_size(zigzag(offset_delta)) +
-                  bytes_field_size(r->key) + bytes_field_size(r->value) + varint_size(zigzag(r->headers_n));
-
-    for (int32_t i = 0; i < r->headers_n; i++)
-        size += bytes_field_size(r->headers[i].key) + bytes_field_size(r->headers[i].value);
-    return size;
+    *b = (struct batch_builder){.spec = s,
+                                .out = out,
+                                .at = out->len,
+                                .base_timestamp = s->delete_horizon >= 0 ? s->delete_horizon : -1,
+                                .max_timestamp = -1};
+    bytes_init(&b->plain, out->heap);
+    (void)bytes_more(out, BATCH_HEAD);
 }
 
-static void record_add(struct bytes *out, const struct batch_record *r, int64_t time_delta,
-                       int32_t offset_delta)
+/* Adds a record up to its count of headers. Returns the place for the r->headers.len bytes of its headers. */
+static uint8_t *record_begin(struct batch_builder *b, const struct record *r)
 {
-    size_t size = record_body_size(r, time_delta, offset_delta);
-    uint8_t *p = bytes_more(out, varint_size(zigzag((int64_t)size)) + size);
+    if (b->count++ == 0 && b->spec->delete_horizon < 0)
+        b->base_timestamp = r->timestamp;
+    if (r->timestamp > b->max_timestamp)
+        b->max_timestamp = r->timestamp;
+    uint64_t time_delta = zigzag((int64_t)((uint64_t)r->timestamp - (uint64_t)b->base_timestamp));
+    size_t size = 1 + varint_size(time_delta) + varint_size(zigzag(r->offset_delta)) +
+                  bytes_field_size(r->key) + bytes_field_size(r->value) + varint_size(zigzag(r->headers_n)) +
+                  r->headers.len;
+    uint8_t *p = bytes_more(b->spec->codec == CODEC_NONE ? b->out : &b->plain,
+                            varint_size(zigzag((int64_t)size)) + size);
 
     p = varint_write(p, zigzag((int64_t)size));
     *p++ = 0;
-    p = varint_write(p, zigzag(time_delta));
-    p = varint_write(p, zigzag(offset_delta));
+    p = varint_write(p, time_delta);
+    p = varint_write(p, zigzag(r->offset_delta));
     p = bytes_field_write(p, r->key);
     p = bytes_field_write(p, r->value);
-    p = varint_write(p, zigzag(r->headers_n));
-    for (int32_t i = 0; i < r->headers_n; i++) {
-        p = bytes_field_write(p, r->headers[i].key);
-        p = bytes_field_write(p, r->headers[i].value);
-    }
-    ASSERT(p == out->p + out->len);
+    return varint_write(p, zigzag(r->headers_n));
 }
 
-static void head_write(uint8_t *p, size_t len, const struct batch_spec *s, int64_t base_timestamp,
-                       int64_t max)
+void batch_builder_copy(struct batch_builder *b, const struct record *r)
 {
+    uint8_t *p = record_begin(b, r);
+
+    if (r->headers.len > 0)
+        memcpy(p, r->headers.p, r->headers.len);
+}
+
+static void record_add(struct batch_builder *b, const struct batch_record *from)
+{
+    struct record r = {.timestamp = from->timestamp,
+                       .key = from->key,
+                       .value = from->value,
+                       .headers_n = from->headers_n,
+                       .offset_delta = b->spec->sparse ? from->offset_delta : b->count};
+
+    for (int32_t i = 0; i < from->headers_n; i++)
+        r.headers.len += bytes_field_size(from->headers[i].key) + bytes_field_size(from->headers[i].value);
+    uint8_t *p = record_begin(b, &r);
+    for (int32_t i = 0; i < from->headers_n; i++) {
+        p = bytes_field_write(p, from->headers[i].key);
+        p = bytes_field_write(p, from->headers[i].value);
+    }
+}
+
+static void head_write(const struct batch_builder *b)
+{
+    const struct batch_spec *s = b->spec;
+    uint8_t *p = b->out->p + b->at;
+    size_t len = b->out->len - b->at;
     uint16_t horizon = s->delete_horizon >= 0 ? BATCH_DELETE_HORIZON : 0;
-    int32_t last = s->sparse ? s->last_offset_delta : s->n > 0 ? s->n - 1 : 0;
+    int32_t last = s->sparse ? s->last_offset_delta : b->count > 0 ? b->count - 1 : 0;
+    int64_t max = s->attributes & BATCH_APPEND_TIME || b->count == 0 ? s->max_timestamp : b->max_timestamp;
 
     put_be64(p, (uint64_t)s->base_offset);
     put_be32(p + 8, (uint32_t)(len - BATCH_PREFIX));
@@ -71,35 +102,35 @@ static void head_write(uint8_t *p, size_t len, const struct batch_spec *s, int64
     p[BATCH_MAGIC_AT] = 2;
     put_be16(p + 21, (uint16_t)(s->attributes | s->codec | horizon));
     put_be32(p + 23, (uint32_t)last);
-    put_be64(p + 27, (uint64_t)base_timestamp);
+    put_be64(p + 27, (uint64_t)b->base_timestamp);
     put_be64(p + 35, (uint64_t)max);
     put_be64(p + 43, (uint64_t)s->producer_id);
     put_be16(p + 51, (uint16_t)s->producer_epoch);
     put_be32(p + 53, (uint32_t)s->base_sequence);
-    put_be32(p + 57, (uint32_t)s->n);
+    put_be32(p + 57, (uint32_t)b->count);
     put_be32(p + 17, crc32c(0, p + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
+}
+
+void batch_builder_close(struct batch_builder *b, struct codec_cache *cache)
+{
+    if (b->spec->codec != CODEC_NONE)
+        codec_compress(cache, b->spec->codec, b->spec->level, bytes_slice(&b->plain), b->out);
+    head_write(b);
+    bytes_drop(&b->plain);
+}
+
+void batch_builder_cancel(struct batch_builder *b)
+{
+    b->out->len = b->at;
+    bytes_drop(&b->plain);
 }
 
 void batch_build(struct codec_cache *cache, const struct batch_spec *s, struct bytes *out)
 {
-    int64_t base = s->delete_horizon >= 0 ? s->delete_horizon : s->n > 0 ? s->v[0].timestamp : -1;
-    int64_t max = -1;
-    size_t at = out->len;
-    struct bytes body;
+    struct batch_builder b;
 
-    bytes_init(&body, out->heap);
-    (void)bytes_more(out, BATCH_HEAD);
-    for (int32_t i = 0; i < s->n; i++) {
-        const struct batch_record *r = &s->v[i];
-
-        record_add(s->codec == CODEC_NONE ? out : &body, r, r->timestamp - base,
-                   s->sparse ? r->offset_delta : i);
-        max = r->timestamp > max ? r->timestamp : max;
-    }
-    if (s->codec != CODEC_NONE)
-        codec_compress(cache, s->codec, s->level, bytes_slice(&body), out);
-    if (s->attributes & BATCH_APPEND_TIME || s->n == 0)
-        max = s->max_timestamp;
-    head_write(out->p + at, out->len - at, s, base, max);
-    bytes_drop(&body);
+    batch_builder_open(&b, s, out);
+    for (int32_t i = 0; i < s->n; i++)
+        record_add(&b, &s->v[i]);
+    batch_builder_close(&b, cache);
 }

@@ -172,6 +172,12 @@ struct slice heap_copy(struct heap *h, struct slice s)
     return slice_of(p, s.len);
 }
 
+void allowance_count(struct allowance *a, size_t bytes)
+{
+    if (a && !a->count(a, bytes))
+        atomic_store(&a->exceeded, true);
+}
+
 /* Chunks double from the first size to the last; a piece that is larger gets a chunk of its own. */
 enum { ALIGN = 16, CHUNK_FIRST = 1024, CHUNK_LAST = 64 * 1024 };
 
@@ -197,6 +203,7 @@ static struct arena_chunk *chunk_add(struct arena *a, size_t len)
     struct arena_chunk *c = heap_resize(a->heap, NULL, sizeof(*c) + room);
     *c = (struct arena_chunk){.older = a->chunks, .room = room};
     a->chunks = c;
+    allowance_count(a->allowance, room);
     return c;
 }
 
@@ -217,8 +224,17 @@ void *arena_alloc(struct arena *a, size_t len)
     return memset(p, 0, len);
 }
 
+/* The length that a copy or a text gets. Names and ids are short, and stay as they are. */
+static size_t copied_len(const struct arena *a, size_t len)
+{
+    enum { SHORT = 256 };
+
+    return len > SHORT && allowance_exceeded(a->allowance) ? 0 : len;
+}
+
 struct slice arena_copy(struct arena *a, struct slice s)
 {
+    s.len = copied_len(a, s.len);
     void *p = s.p ? arena_alloc(a, s.len) : NULL;
 
     if (!p)
@@ -230,6 +246,7 @@ struct slice arena_copy(struct arena *a, struct slice s)
 
 char *arena_str(struct arena *a, struct slice s)
 {
+    s.len = copied_len(a, s.len);
     char *p = arena_alloc(a, s.len + 1);
 
     if (p && s.len)
@@ -245,13 +262,23 @@ char *arena_printf(struct arena *a, const char *fmt, ...)
     int len = vsnprintf(NULL, 0, fmt, ap);
     va_end(ap);
     ASSERT(len >= 0);
-    char *p = arena_alloc(a, (size_t)len + 1);
-    if (p) {
+    size_t room = copied_len(a, (size_t)len) + 1;
+    char *p = arena_alloc(a, room);
+    if (p && room > 1) {
         va_start(ap, fmt);
-        vsnprintf(p, (size_t)len + 1, fmt, ap);
+        vsnprintf(p, room, fmt, ap);
         va_end(ap);
     }
     return p;
+}
+
+size_t arena_size(const struct arena *a)
+{
+    size_t size = 0;
+
+    for (const struct arena_chunk *c = a->chunks; c; c = c->older)
+        size += c->room;
+    return size;
 }
 
 void arena_take(struct arena *to, struct arena *from)

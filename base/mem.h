@@ -7,6 +7,7 @@
  * slice   A pointer and a length. The bytes belong to somebody else. p == NULL is Kafka's null; len == 0 with
  *         p != NULL is empty. */
 #pragma once
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -42,20 +43,37 @@ void heap_free(struct heap *h, void *p);                /* NULL is fine */
 char *heap_str(struct heap *h, struct slice s);         /* a copy, with a NUL at the end */
 struct slice heap_copy(struct heap *h, struct slice s); /* a copy; of null, null */
 
+/* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
+ * the code that allocates needs no checks. It marks the work as failed: the owner looks at the mark before the work changes
+ * anything and between its steps, and discards the result. */
+struct allowance {
+    bool (*count)(struct allowance *a, size_t bytes); /* counts them in any case; false: they are too many */
+    atomic_bool exceeded;
+};
+void allowance_count(struct allowance *a, size_t bytes);         /* a may be NULL: no limit */
+static inline bool allowance_exceeded(const struct allowance *a) /* the same */
+{
+    return a && atomic_load(&a->exceeded);
+}
+
 /* Pieces are aligned to 16, zeroed, and gone at the reset. Past `max` bytes arena_alloc() returns NULL, which
- * limits hostile requests. All other users set max to SIZE_MAX and never get NULL. */
+ * limits decoders. All other users set max to SIZE_MAX and never get NULL.
+ * An arena may count its memory in an allowance. Once that is exceeded, long copies and texts come out empty: one step of work could
+ * otherwise copy the same megabyte a thousand times. */
 struct arena_chunk;
 struct arena {
     struct heap *heap;
     struct arena_chunk *chunks; /* newest first */
     size_t used;                /* bytes handed out since the reset */
     size_t max;
+    struct allowance *allowance; /* NULL: none */
 };
 void arena_init(struct arena *a, struct heap *h, size_t max);
 void *arena_alloc(struct arena *a, size_t len);
 struct slice arena_copy(struct arena *a, struct slice s);
 char *arena_str(struct arena *a, struct slice s);
 char *arena_printf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+size_t arena_size(const struct arena *a);              /* the memory that it holds, used or not */
 void arena_take(struct arena *to, struct arena *from); /* Moves all pieces of `from` to `to`. */
 void arena_reset(struct arena *a);                     /* keeps one chunk */
 void arena_drop(struct arena *a);

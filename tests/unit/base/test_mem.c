@@ -1,3 +1,4 @@
+#include "base/list.h"
 #include "base/mem.h"
 #include "tests/check.h"
 
@@ -129,5 +130,45 @@ TEST(mem, a_log_in_memory_keeps_its_newest_lines)
         CHECK(memcmp(b.p + b.len - len - 1, line, len) == 0);
     }
     bytes_drop(&b);
+    heap_drop(h);
+}
+
+struct small_allowance {
+    struct allowance allowance;
+    size_t used;
+};
+
+static bool count_small(struct allowance *a, size_t bytes)
+{
+    struct small_allowance *s = container_of(a, struct small_allowance, allowance);
+
+    s->used += bytes;
+    return s->used <= 100000;
+}
+
+/* Arenas that share an allowance copy no long strings once they have exceeded it together. */
+TEST(mem, an_exceeded_allowance_ends_long_copies)
+{
+    static const uint8_t text[10000];
+    struct small_allowance small = {.allowance.count = count_small};
+    struct heap *h = heap_new(false);
+    struct arena a[2];
+
+    for (int i = 0; i < 2; i++) {
+        arena_init(&a[i], h, SIZE_MAX);
+        a[i].allowance = &small.allowance;
+    }
+    for (int i = 0; i < 1000; i++) {
+        size_t expected = allowance_exceeded(&small.allowance) ? 0 : sizeof(text);
+
+        CHECK_EQ(arena_copy(&a[i % 2], slice_of(text, sizeof(text))).len, expected);
+    }
+    CHECK(allowance_exceeded(&small.allowance));
+    CHECK_EQ(strlen(arena_printf(&a[0], "%10000d", 1)), 0);
+    CHECK(slice_eq(arena_copy(&a[0], SLICE("name")), SLICE("name")));
+    CHECK_EQ(arena_size(&a[0]) + arena_size(&a[1]), small.used);
+    CHECK(heap_used(h) < 200000);
+    arena_drop(&a[0]);
+    arena_drop(&a[1]);
     heap_drop(h);
 }

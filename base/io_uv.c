@@ -1,5 +1,6 @@
 #include "io_uv_internal.h"
 #include <errno.h>
+#include <limits.h>
 #include <malloc.h>
 #include <poll.h>
 #include <signal.h>
@@ -45,6 +46,49 @@ int io_files_max(struct io *io)
     return io->files_max;
 }
 
+/* Lowers *max to the limit of a cgroup or of one of its ancestors. Shortens `group`. */
+static void cgroup_limit_read(const char *mount, char *group, const char *file, int64_t *max)
+{
+    for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
+        char path[PATH_MAX + 64];
+        long long limit;
+
+        *end = '\0';
+        snprintf(path, sizeof(path), "%s%s/%s", mount, group, file);
+        FILE *f = fopen(path, "re");
+        if (!f)
+            continue;
+        if (fscanf(f, "%lld", &limit) == 1 && limit > 0 && limit < *max) /* without a limit it says "max" */
+            *max = limit;
+        fclose(f);
+    }
+}
+
+/* libuv's uv_get_constrained_memory() misses cgroups of version 2 before libuv 1.45, and the limits of ancestors. */
+static int64_t memory_max_read(void)
+{
+    int64_t max = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
+    FILE *f = fopen("/proc/self/cgroup", "re");
+    char line[PATH_MAX], *at;
+
+    while (f && fgets(line, sizeof(line), f)) {
+        line[strcspn(line, "\n")] = '\0';
+        if (strncmp(line, "0::", 3) == 0)
+            cgroup_limit_read("/sys/fs/cgroup", line + 3, "memory.max", &max);
+        else if ((at = strstr(line, ":memory:")))
+            cgroup_limit_read("/sys/fs/cgroup/memory", at + strlen(":memory:"), "memory.limit_in_bytes",
+                              &max);
+    }
+    if (f)
+        fclose(f);
+    return max;
+}
+
+int64_t io_memory_max(struct io *io)
+{
+    return io->memory_max;
+}
+
 /* NOTIFY_SOCKET is a path, or the name of an abstract socket. The name begins with @, which stands for a zero
  * byte. */
 static int notify_socket(void)
@@ -81,6 +125,7 @@ struct io *io_uv_new(void)
     struct io *io = heap_alloc(heap, sizeof(*io));
     io->heap = heap;
     io->files_max = files_max_raise();
+    io->memory_max = memory_max_read();
     io->trace = trace_new(heap);
     ASSERT(pthread_mutex_init(&io->lock, NULL) == 0);
     list_init(&io->loops);

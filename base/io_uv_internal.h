@@ -29,6 +29,7 @@ struct ticket {
 struct io {
     struct heap *heap;
     int files_max;
+    int64_t memory_max;
     struct trace *trace;
     struct say say;
     pthread_mutex_t lock; /* all below */

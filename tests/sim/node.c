@@ -297,6 +297,12 @@ void io_random(struct io *io, void *to, size_t len)
         ((uint8_t *)to)[i] = (uint8_t)(chance_next(&h->chance) >> 24);
 }
 
+int64_t io_memory_max(struct io *io)
+{
+    (void)io;
+    return INT64_C(2) << 30;
+}
+
 int io_files_max(struct io *io)
 {
     (void)io;

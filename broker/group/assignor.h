@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "proto/uuid.h"
 
-/* Partitions in the order of topic id and number, each once. */
+/* Partitions in the order of topic id and number, each once and none negative. The topic may not have them all. */
 struct assigned {
     struct uuid topic_id;
     int32_t partition;

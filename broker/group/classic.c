@@ -220,7 +220,7 @@ static void complete_join(struct step *s, struct group *g)
         set_join_deadline(s, g, ms > JOIN_RETRY_MS ? ms : JOIN_RETRY_MS); /* ms may be 0 */
         return;
     }
-    g->generation++;
+    g->generation = group_next_epoch(g->generation);
     if (g->members.count == 0) {
         set_protocol(s->gs, g, SLICE_NULL);
         set_state(s, g, GROUP_EMPTY);

@@ -48,7 +48,7 @@ enum err classic_replay(struct groups *gs, struct slice id, const struct GroupMe
     consumer_drop(gs, g);
     g->state = v->members.n > 0 ? GROUP_STABLE : GROUP_EMPTY;
     g->generation = v->generation;
-    g->state_since_ms = v->current_state_timestamp;
+    g->state_since_ms = stored_time(v->current_state_timestamp);
     if (v->protocol_type.len > 0)
         g->protocol_type = heap_copy(gs->heap, v->protocol_type);
     g->protocol = heap_copy(gs->heap, v->protocol);

@@ -152,7 +152,7 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
     put_be32(c->key, (uint32_t)key->partition);
     c->leader_epoch = v->leader_epoch;
     c->offset = v->offset;
-    c->commit_ms = v->commit_timestamp;
+    c->commit_ms = stored_time(v->commit_timestamp);
     c->expire_ms = v->expire_timestamp;
     c->count = ++gs->commits;
     c->topic_id = v->topic_id;

@@ -356,10 +356,12 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
         patterns_record_unused(s, group, cg, &old, 1, m);
     if (changed || !cg || cg->images != s->gs->images) {
         int64_t hash = topics_hash(s, cg, &old, old != NULL, m);
-        if (changed || !cg || hash != cg->topics_hash)
-            consumer_record_group(s, group, ++epoch, hash);
-        else
+        if (changed || !cg || hash != cg->topics_hash) {
+            epoch = group_next_epoch(epoch);
+            consumer_record_group(s, group, epoch, hash);
+        } else {
             cg->images = s->gs->images;
+        }
     }
     if (target_epoch < epoch && may_assign(s, cg, settings(s->gs, group).assignment_interval_ms)) {
         target = make_target(s, group, cg, old, m, epoch, matched);
@@ -463,7 +465,7 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
     for (int32_t i = 0; i < n; i++)
         consumer_record_removal(s, g->id, gone[i]->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
-    consumer_record_group(s, g->id, cg->epoch + 1, topics_hash(s, cg, gone, n, NULL));
+    consumer_record_group(s, g->id, group_next_epoch(cg->epoch), topics_hash(s, cg, gone, n, NULL));
 }
 
 /* A static member that will be back keeps its partitions until its session ends. */

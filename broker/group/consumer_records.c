@@ -224,6 +224,8 @@ static struct consumer *consumer_make(struct groups *gs, struct consumer_group *
         return m;
     m = heap_alloc(gs->heap, sizeof(*m));
     m->id = heap_copy(gs->heap, id);
+    m->client_id = heap_copy(gs->heap, SLICE("")); /* the log may lack the member's own record */
+    m->client_host = heap_copy(gs->heap, SLICE(""));
     m->deadline = m->act_due = NEVER;
     (void)map_put(&cg->members, m->id, m);
     return m;
@@ -361,7 +363,7 @@ static struct assignment read_current(struct arena *a, const current_topic *v, i
                          : epoch > 0                                   ? epoch
                                                                        : 0,
             };
-    return assignment_sort(to);
+    return assignment_normalize(to);
 }
 
 static void replay_current(struct groups *gs, struct consumer_group *cg, struct slice id,
@@ -398,7 +400,7 @@ static void replay_target(struct groups *gs, struct consumer_group *cg, struct s
         for (int32_t j = 0; j < v->topic_partitions.v[i].partitions.n; j++)
             to.v[to.n++] = (struct assigned){.topic_id = v->topic_partitions.v[i].topic_id,
                                              .partition = v->topic_partitions.v[i].partitions.v[j]};
-    set_assignment(gs, &m->target, assignment_sort(to));
+    set_assignment(gs, &m->target, assignment_normalize(to));
     m->has_target = true;
 }
 
@@ -454,7 +456,8 @@ enum err consumer_replay(struct groups *gs, const struct proto_record *row, stru
         cg->topics_hash = ((struct ConsumerGroupMetadataValue *)v)->metadata_hash;
     } else if (row->type == CONSUMER_TARGET_EPOCH_RECORD) {
         cg->assignment_epoch = ((struct ConsumerGroupTargetAssignmentMetadataValue *)v)->assignment_epoch;
-        cg->assignment_ms = ((struct ConsumerGroupTargetAssignmentMetadataValue *)v)->assignment_timestamp;
+        cg->assignment_ms =
+            stored_time(((struct ConsumerGroupTargetAssignmentMetadataValue *)v)->assignment_timestamp);
     } else if (row->type == CONSUMER_PATTERN_RECORD) {
         patterns_replay(gs, cg, k.member_id, v);
     } else if (row->type == CONSUMER_MEMBER_RECORD) {

@@ -17,6 +17,7 @@
 #include "broker/group/assignor.h"
 #include "broker/group/group.h"
 #include "metadata/image.h"
+#include "proto/stored_record.h"
 #include "proto_gen.h"
 
 #define NEVER INT64_MAX
@@ -82,6 +83,12 @@ struct group {
     /* NULL: a classic group. Otherwise the fields above for members and states aren't used. */
     struct consumer_group *consumer;
 };
+
+/* The next epoch or generation. A stored record may have any number, so it wraps around as it does in Kafka. */
+static inline int32_t group_next_epoch(int32_t epoch)
+{
+    return epoch < INT32_MAX ? epoch + 1 : INT32_MIN;
+}
 
 bool group_is_empty(const struct group *g); /* has no members */
 /* The records that delete an empty group, but not its offsets. */
@@ -163,6 +170,7 @@ void group_member_assign(struct groups *gs, struct member *m, struct slice assig
 
 /* True if every member supports one of these. */
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n);
+/* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
 int32_t group_rebalance_timeout(const struct group *g);
 /* Finds the topics that members of a `consumer` group subscribe to, as a map of names that live in `arena`.
@@ -312,8 +320,9 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
 /* Takes the partitions of the first topic off `rest`. n == 0: there are none left. */
 struct assignment assignment_next_topic(struct assignment *rest);
 int32_t assignment_topics(struct assignment a);
-/* a record that Kafka has written may have any order */
-struct assignment assignment_sort(struct assignment a);
+/* Every assignment from a client or from the log passes here. Sorts it in place, and drops partitions that are negative or
+ * repeated. */
+struct assignment assignment_normalize(struct assignment a);
 /* with those that it still has to revoke */
 struct assignment assignment_of(struct arena *a, const struct consumer *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
@@ -361,7 +370,7 @@ bool migration_may_upgrade(const struct groups *gs, const struct group *g);
 /* Turns a classic group into one of the new protocol, because a member that uses the new protocol joins it. */
 void migration_upgrade(struct step *s, struct group *g, struct group_request *r);
 /* Makes the records that turn a group into a classic one. false: the members that are left don't all use the
- * classic protocol. */
+ * classic protocol, or have no assignor in common. */
 bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
 /* Those records have been appended, or the append failed with `err`. */
 void migration_downgraded(struct step *s, enum err err);

@@ -1,6 +1,5 @@
 #include "base/check.h"
 #include "broker/group/group_internal.h"
-#include "proto/stored_record.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */

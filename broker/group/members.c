@@ -97,8 +97,7 @@ struct slice group_choose_protocol(struct group *g)
         if (pv->votes > 0 && (!best || pv->votes > best->votes ||
                               (pv->votes == best->votes && java_bucket(pv->name) < java_bucket(best->name))))
             best = pv;
-    ASSERT(best != NULL); /* a member may join only if it supports a protocol that all others support */
-    return best->name;
+    return best ? best->name : SLICE_NULL;
 }
 
 /* ---- Members ---- */

@@ -56,7 +56,7 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
             out->v[out->n++] = (struct assigned){
                 .topic_id = t->id, .partition = in.assigned_partitions.v[i].partitions.v[j], .epoch = epoch};
     }
-    *out = assignment_sort(*out);
+    *out = assignment_normalize(*out);
     return true;
 }
 
@@ -172,6 +172,12 @@ void migration_upgrade(struct step *s, struct group *g, struct group_request *r)
 
 /* ---- Back to the classic protocol ---- */
 
+/* A stored record may give a member the instance id of another one. A classic group can't have both. */
+static bool may_be_classic(const struct consumer_group *cg, const struct consumer *m)
+{
+    return m->classic && (!m->instance_id.p || map_get(&cg->static_members, m->instance_id) == m);
+}
+
 static bool may_downgrade(const struct groups *gs, const struct consumer_group *cg,
                           struct consumer *const *gone, int32_t n)
 {
@@ -180,9 +186,9 @@ static bool may_downgrade(const struct groups *gs, const struct consumer_group *
     if (!gs->config.downgrade || left == 0 || left > (uint32_t)gs->config.max_size)
         return false;
     map_each (struct consumer, m, &cg->members)
-        classic += m->classic != NULL;
+        classic += may_be_classic(cg, m);
     for (int32_t i = 0; i < n; i++)
-        classic -= gone[i]->classic != NULL;
+        classic -= may_be_classic(cg, gone[i]);
     return classic == left;
 }
 
@@ -210,21 +216,26 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     to = group_new(then, g->id, s->now.wall_ms);
     to->state = GROUP_STABLE;
-    to->generation = cg->epoch + 1;
+    to->generation = group_next_epoch(cg->epoch);
     to->protocol_type = heap_copy(then->heap, SLICE("consumer"));
     map_each (struct consumer, c, &cg->members) {
         bool stays = true;
         for (int32_t i = 0; i < n; i++)
             stays = stays && gone[i] != c;
-        consumer_record_removal(s, g->id, c->id);
         if (stays)
             group_member_add(then, to, classic_member(s, then, c));
     }
     to->protocol = heap_copy(then->heap, group_choose_protocol(to));
+    if (!to->protocol.p) {
+        groups_close(then, E_NOT_COORDINATOR, s->fx);
+        return false;
+    }
+    map_each (struct consumer, c, &cg->members)
+        consumer_record_removal(s, g->id, c->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
     consumer_record_end(s, g);
     classic_record(s, to, true);
-    to->generation--;
+    to->generation = cg->epoch;
     map_each (struct member, m, &to->members) {
         const struct consumer *c = map_get(&cg->members, m->id);
         group_member_assign(

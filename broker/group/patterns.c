@@ -156,7 +156,7 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
         struct pattern *new = heap_alloc(gs->heap, sizeof(*new) + regex.len);
         new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
         new->topics = topic_names_copy(gs->heap, v->topics.v, v->topics.n);
-        new->resolved_ms = v->timestamp;
+        new->resolved_ms = stored_time(v->timestamp);
         /* One that is loaded from the log may be older than the last topic: the next heartbeat resolves it. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
         (void)map_put(&cg->patterns, new->regex, new);

@@ -77,11 +77,16 @@ static int assigned_order(const void *a, const void *b)
     return assigned_cmp(a, b);
 }
 
-struct assignment assignment_sort(struct assignment a)
+struct assignment assignment_normalize(struct assignment a)
 {
+    struct assignment to = {.v = a.v};
+
     if (a.n > 0)
         qsort(a.v, (size_t)a.n, sizeof(a.v[0]), assigned_order);
-    return a;
+    for (int32_t i = 0; i < a.n; i++)
+        if (a.v[i].partition >= 0 && (to.n == 0 || assigned_cmp(&to.v[to.n - 1], &a.v[i]) != 0))
+            to.v[to.n++] = a.v[i];
+    return to;
 }
 
 struct assignment assignment_of(struct arena *a, const struct consumer *m)

@@ -241,6 +241,17 @@ int64_t transactions_due(const struct transactions *ts)
 
 /* ---- Records ---- */
 
+/* A stored record may say anything. Makes it one that decide.c could have written. */
+static void normalize(struct TransactionLogValue *v)
+{
+    v->transaction_start_timestamp_ms = stored_time(v->transaction_start_timestamp_ms);
+    v->transaction_last_update_timestamp_ms = stored_time(v->transaction_last_update_timestamp_ms);
+    if (is_idle(v->transaction_status) ? v->transaction_partitions.n > 0 : v->transaction_partitions.n < 0)
+        v->transaction_partitions.n = 0;
+    if (v->next_producer_id == v->producer_id)
+        v->next_producer_id = -1;
+}
+
 /* Applies a record. No other function changes stored state. *out is the record's transactional id, or NULL if
  * the record deletes it. */
 static enum err apply(struct transactions *ts, struct slice key, struct slice value, struct transaction **out,
@@ -279,6 +290,7 @@ static enum err apply(struct transactions *ts, struct slice key, struct slice va
     *was = t->is;
     heap_free(ts->heap, t->is.transaction_partitions.v);
     t->is = v;
+    normalize(&t->is);
     (void)transaction_copy_partitions(ts->heap, &t->is);
     t->marked = false;
     *out = t;
@@ -331,7 +343,9 @@ static void check_step(const struct transaction *t, const struct TransactionLogV
                                                                             : TRANSACTION_COMPLETE_ABORT;
 
     ASSERT(!is_ending(was->transaction_status) || is->transaction_status == complete);
-    ASSERT(is->producer_id != was->producer_id || is->producer_epoch >= was->producer_epoch);
+    /* A stored record may have the very id that is given out next, when its epochs are used up. */
+    ASSERT(is->producer_id != was->producer_id || is->producer_epoch >= was->producer_epoch ||
+           was->producer_epoch >= INT16_MAX - 1);
     ASSERT(!is_idle(is->transaction_status) || is->transaction_partitions.n <= 0);
     ASSERT(is_ending(is->transaction_status) || list_empty(&t->waiting));
 }

@@ -273,3 +273,35 @@ TEST(consumer_group, refused_classic_member_learns_nothing)
     CHECK(out->protocol_name.p == NULL && out->member_id.len == 0);
     group_world_drop(&w);
 }
+
+/* The leader of a classic group may assign any numbers. When the group changes to the new protocol, a member keeps each partition
+ * once, and none that is negative. */
+TEST(consumer_group, upgrade_drops_negative_and_repeated_partitions)
+{
+    static const char assignment[] = "\0\0\0\0\0\1\0\1a\0\0\0\4"
+                                     "\x88\0\0\0\xff\xff\xff\xff\0\0\0\1\0\0\0\1\xff\xff\xff\xff";
+    struct SyncGroupRequest_SyncGroupRequestAssignment to = {
+        .assignment = slice_of(assignment, sizeof(assignment) - 1)};
+    struct SyncGroupRequest sync = {.group_id = SLICE("g"), .assignments = {&to, 1}};
+    struct group_client classic = {0}, c = {.id = "m"};
+    struct group_ask *joined;
+    struct group_world w;
+
+    group_world_init(&w);
+    w.config.upgrade = true;
+    groups_configure(w.groups, &w.config);
+    group_world_topic(&w, "a", 2);
+    joined = JOIN(&w, .id = "", .topic = "a", .version = 3, .session_ms = 45000);
+    group_world_run(&w, 10000);
+    sync.member_id = to.member_id = GROUP_OUT(joined, JoinGroup)->member_id;
+    sync.generation_id = GROUP_OUT(joined, JoinGroup)->generation_id;
+    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_SyncGroup, 3, &sync), SyncGroup)->error_code, 0);
+    c.topics = 2;
+    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_STR(group_type(&w), "consumer");
+    joined = JOIN(&w, .id = ask_member(joined), .topic = "a", .session_ms = 45000);
+    classic_assigned(&w, &classic,
+                     GROUP_OUT(classic_sync(&w, GROUP_OUT(joined, JoinGroup), 0), SyncGroup)->assignment);
+    CHECK_EQ(group_client_owned(&classic), 2);
+    group_world_drop(&w);
+}

@@ -1,4 +1,5 @@
 #include "mem.h"
+#include "asan.h"
 #include "check.h"
 #include "list.h"
 #include <malloc.h>
@@ -181,6 +182,14 @@ void allowance_count(struct allowance *a, size_t bytes)
 /* Chunks double from the first size to the last; a piece that is larger gets a chunk of its own. */
 enum { ALIGN = 16, CHUNK_FIRST = 1024, CHUNK_LAST = 64 * 1024 };
 
+/* AddressSanitizer sees only the chunks. So all bytes of a chunk that aren't in a piece are poisoned, and a gap follows each
+ * piece. The gaps don't count in arena.used, which is the same in every build. */
+#ifdef WITH_ASAN
+enum { GAP = 16 };
+#else
+enum { GAP = 0 };
+#endif
+
 struct arena_chunk {
     struct arena_chunk *older;
     size_t room;
@@ -202,6 +211,7 @@ static struct arena_chunk *chunk_add(struct arena *a, size_t len)
         room = len;
     struct arena_chunk *c = heap_resize(a->heap, NULL, sizeof(*c) + room);
     *c = (struct arena_chunk){.older = a->chunks, .room = room};
+    ASAN_POISON_MEMORY_REGION(c->bytes, room);
     a->chunks = c;
     allowance_count(a->allowance, room);
     return c;
@@ -213,14 +223,15 @@ void *arena_alloc(struct arena *a, size_t len)
 
     if (len > SIZE_MAX / 4)
         return NULL;
-    len = (len + ALIGN - 1) & ~(size_t)(ALIGN - 1);
-    if (len > a->max - a->used)
+    size_t aligned = (len + ALIGN - 1) & ~(size_t)(ALIGN - 1);
+    if (aligned > a->max - a->used)
         return NULL;
-    if (!c || len > c->room - c->used)
-        c = chunk_add(a, len);
+    if (!c || aligned + GAP > c->room - c->used)
+        c = chunk_add(a, aligned + GAP);
     uint8_t *p = c->bytes + c->used;
-    c->used += len;
-    a->used += len;
+    c->used += aligned + GAP;
+    a->used += aligned;
+    ASAN_UNPOISON_MEMORY_REGION(p, len);
     return memset(p, 0, len);
 }
 
@@ -309,8 +320,10 @@ void arena_reset(struct arena *a)
             heap_free(a->heap, c);
         }
     }
-    if (keep)
+    if (keep) {
+        ASAN_POISON_MEMORY_REGION(keep->bytes, keep->used);
         *keep = (struct arena_chunk){.room = keep->room};
+    }
     a->chunks = keep;
     a->used = 0;
 }

@@ -1,3 +1,4 @@
+#include "base/asan.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "tests/check.h"
@@ -172,3 +173,25 @@ TEST(mem, an_exceeded_allowance_ends_long_copies)
     arena_drop(&a[1]);
     heap_drop(h);
 }
+
+#ifdef WITH_ASAN
+/* AddressSanitizer notices an access before or behind a piece of an arena, and to a piece after the reset. */
+TEST(mem, arena_poisons_what_is_no_piece)
+{
+    struct heap *h = heap_new(false);
+    struct arena a;
+
+    arena_init(&a, h, SIZE_MAX);
+    for (size_t len = 0; len <= 32; len++) {
+        uint8_t *first = arena_alloc(&a, len), *second = arena_alloc(&a, len);
+
+        CHECK(!__asan_region_is_poisoned(first, len) && !__asan_region_is_poisoned(second, len));
+        CHECK(__asan_address_is_poisoned(first + len) && __asan_address_is_poisoned(second - 1));
+        CHECK_EQ(a.used, 2 * ((len + 15) / 16 * 16));
+        arena_reset(&a);
+        CHECK(__asan_address_is_poisoned(first) && __asan_address_is_poisoned(second));
+    }
+    arena_drop(&a);
+    heap_drop(h);
+}
+#endif

@@ -116,11 +116,8 @@ TEST(quotas, fetch_rate_holds)
     v[0].bytes = v[1].bytes = 0;
     loads_run(w, v, 2, MEASURED_S);
     check_rate(v[0].bytes + v[1].bytes);
-    do {
-        out = node_wait(w, 1, 20000);
-        if (out->throttle_time_ms == 0)
-            load_send(w, &v[0]);
-    } while (out->throttle_time_ms == 0);
+    while ((out = node_wait(w, 1, 20000))->throttle_time_ms == 0)
+        load_send(w, &v[0]);
     CHECK_EQ(node_fetched(out)->records.len, 0);
     node_world_drop(w);
 }

@@ -8,6 +8,10 @@
 #pragma once
 #include "io.h"
 
+/* The stack of a loop, also with AddressSanitizer and in the simulator. The guard below it is wide, because libraries may skip a
+ * single page with one large frame. */
+enum { LOOP_STACK_BYTES = 256 * 1024, LOOP_GUARD_BYTES = 1024 * 1024 };
+
 struct io *io_uv_new(void);
 void io_uv_run(struct io *io);
 void io_uv_drop(struct io *io); /* after all loops have stopped; writes pending log lines first */

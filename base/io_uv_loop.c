@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { STACK_BYTES = 256 * 1024, STACK_BYTES_CHECKED = 4 * 1024 * 1024 };
 enum { STEP_NS_MAX = 2 * 1000 * 1000 };
 enum { NS_PER_MS = 1000 * 1000, NS_PER_S = 1000 * 1000 * 1000 };
 
@@ -269,12 +268,13 @@ struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
     list_add(&io->loops, &loop->link);
     io->running++;
     pthread_mutex_unlock(&io->lock);
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-    size_t stack = STACK_BYTES_CHECKED;
+#ifdef __SANITIZE_THREAD__
+    size_t stack = 16 * LOOP_STACK_BYTES; /* ThreadSanitizer keeps its own state there */
 #else
-    size_t stack = STACK_BYTES;
+    size_t stack = LOOP_STACK_BYTES;
 #endif
     ASSERT(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, stack) == 0);
+    ASSERT(pthread_attr_setguardsize(&attr, LOOP_GUARD_BYTES) == 0);
     ASSERT(pthread_create(&loop->thread, &attr, loop_run, loop) == 0);
     pthread_attr_destroy(&attr);
     (void)pthread_setname_np(loop->thread, loop->name); /* shown by top */

@@ -1,35 +1,23 @@
 #include "fiber.h"
+#include "base/asan.h"
 #include "base/check.h"
+#include "base/io_uv.h"
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#if defined(__SANITIZE_ADDRESS__)
-#define WITH_ASAN 1
-#elif defined(__has_feature) /* clang */
-#if __has_feature(address_sanitizer)
-#define WITH_ASAN 1
-#endif
-#endif
-
 #ifdef WITH_ASAN
-#include <sanitizer/asan_interface.h>
-#include <sanitizer/common_interface_defs.h>
 #define SWITCH_START(save, bottom, size) __sanitizer_start_switch_fiber(save, bottom, size)
 #define SWITCH_END(fake, bottom, size)   __sanitizer_finish_switch_fiber(fake, bottom, size)
-#define STACK_CLEAN(stack, size)         __asan_unpoison_memory_region(stack, size)
 #else
 #define SWITCH_START(save, bottom, size) (void)(save)
 #define SWITCH_END(fake, bottom, size)   (void)(fake)
-#define STACK_CLEAN(stack, size)         (void)(stack)
 #endif
-
-enum { STACK_BYTES = 512 * 1024, GUARD_BYTES = 4096 };
 
 struct fiber {
     struct fiber *next;
     struct fibers *fs;
-    char *stack; /* above its guard page */
+    char *stack; /* above its guard */
     void *sp;
     void *fake;
     void (*run)(void *arg);
@@ -84,11 +72,11 @@ static struct fiber *fiber_take(struct fibers *fs)
     }
     f = calloc(1, sizeof(*f));
     ASSERT(f);
-    char *p = mmap(NULL, STACK_BYTES + GUARD_BYTES, PROT_READ | PROT_WRITE,
+    char *p = mmap(NULL, LOOP_STACK_BYTES + LOOP_GUARD_BYTES, PROT_READ | PROT_WRITE,
                    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     ASSERT(p != MAP_FAILED);
-    ASSERT(mprotect(p, GUARD_BYTES, PROT_NONE) == 0);
-    f->stack = p + GUARD_BYTES;
+    ASSERT(mprotect(p, LOOP_GUARD_BYTES, PROT_NONE) == 0);
+    f->stack = p + LOOP_GUARD_BYTES;
     f->fs = fs;
     return f;
 }
@@ -96,7 +84,7 @@ static struct fiber *fiber_take(struct fibers *fs)
 struct fiber *fiber_new(struct fibers *fs, void (*run)(void *arg), void *arg)
 {
     struct fiber *f = fiber_take(fs);
-    void **top = (void **)(void *)(f->stack + STACK_BYTES - 64);
+    void **top = (void **)(void *)(f->stack + LOOP_STACK_BYTES - 64);
 
     f->run = run;
     f->arg = arg;
@@ -115,7 +103,7 @@ void fiber_enter(struct fibers *fs, struct fiber *f)
     ASSERT(!fs->cur);
     fs->cur = f;
     starting = f;
-    SWITCH_START(&fs->main_fake, f->stack, STACK_BYTES);
+    SWITCH_START(&fs->main_fake, f->stack, LOOP_STACK_BYTES);
     fiber_switch(&fs->main_sp, f->sp);
     SWITCH_END(fs->main_fake, NULL, NULL);
     fs->cur = NULL;
@@ -134,7 +122,7 @@ void fiber_leave(struct fibers *fs)
 void fiber_drop(struct fibers *fs, struct fiber *f)
 {
     ASSERT(fs->cur != f);
-    STACK_CLEAN(f->stack, STACK_BYTES); /* frames that were left standing */
+    ASAN_UNPOISON_MEMORY_REGION(f->stack, LOOP_STACK_BYTES); /* frames that were left standing */
     f->next = fs->spare;
     fs->spare = f;
 }
@@ -144,7 +132,7 @@ void fibers_drop(struct fibers *fs)
     ASSERT(!fs->cur);
     for (struct fiber *f = fs->spare, *next; f; f = next) {
         next = f->next;
-        ASSERT(munmap(f->stack - GUARD_BYTES, STACK_BYTES + GUARD_BYTES) == 0);
+        ASSERT(munmap(f->stack - LOOP_GUARD_BYTES, LOOP_STACK_BYTES + LOOP_GUARD_BYTES) == 0);
         free(f);
     }
     fs->spare = NULL;

@@ -1,4 +1,5 @@
-/* Stacks for DISK loops, so that a file call can wait in the middle of a callback, and a crash can leave it there.
+/* Stacks for loops, so that a file call can wait in the middle of a callback, and a crash can leave it there. They are as small as
+ * those of real loops, so a callback that is too deep for the product ends the test.
  * One thread: fiber_enter() runs a fiber until it leaves; fibers don't nest. */
 #pragma once
 #include <stdbool.h>

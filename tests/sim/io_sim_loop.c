@@ -170,17 +170,9 @@ static void turn(struct sim *s, void *arg, int64_t n)
     }
     l->in_callback = true;
     l->now = s->now;
-    if (l->kind == LOOP_DISK) {
-        if (!l->fiber)
-            l->fiber = fiber_new(&s->fibers, fiber_body, l);
-        resume(l);
-        return;
-    }
-    s->cur = l;
-    callback(l);
-    s->cur = NULL;
-    if (!crashed(s))
-        callback_done(l);
+    if (!l->fiber)
+        l->fiber = fiber_new(&s->fibers, fiber_body, l);
+    resume(l);
 }
 
 static void wait_over(struct sim *s, void *arg, int64_t n)

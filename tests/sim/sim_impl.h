@@ -109,9 +109,9 @@ struct loop {
     struct list timers; /* by due time, then by when they were set */
     int64_t *alarms;    /* events for timers, falling */
     int n_alarms, alarms_room;
-    struct list tasks;    /* callbacks of sockets and of sim_call */
-    int n_socks;          /* sockets and listeners that are open */
-    struct fiber *fiber;  /* DISK */
+    struct list tasks; /* callbacks of sockets and of sim_call */
+    int n_socks;       /* sockets and listeners that are open */
+    struct fiber *fiber;
     struct task *running; /* what the fiber is to run */
     struct loop *tell;
     struct msg *tell_msg;

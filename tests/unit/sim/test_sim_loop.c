@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/io_uv.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 #include <signal.h>
@@ -275,4 +276,30 @@ TEST_EACH(sim, misuse_asserts, misuses)
     }
     CHECK(waitpid(pid, &status, 0) == pid);
     CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+}
+
+static void use_more_stack_than_a_loop_has(struct loop *loop, void *arg)
+{
+    volatile char *deep = __builtin_alloca(LOOP_STACK_BYTES);
+
+    deep[0] = 1;
+}
+
+static const enum loop_kind loop_kinds[] = {LOOP_NET, LOOP_DISK};
+
+/* A callback that needs more stack than a real loop has ends the simulation. */
+TEST_EACH(sim, stacks_are_as_small_as_the_products, loop_kinds)
+{
+    int status;
+    pid_t pid = fork();
+
+    if (pid == 0) {
+        fclose(stderr);
+        signal(SIGSEGV, SIG_DFL);
+        struct sim *s = sim_new(1);
+        (void)sim_call(s, sim_node(s, 1), *row, use_more_stack_than_a_loop_has, NULL);
+        _exit(0);
+    }
+    CHECK(waitpid(pid, &status, 0) == pid);
+    CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGSEGV);
 }

@@ -2,53 +2,44 @@
  *
  * 1. A client must complete its authentication within AUTHENTICATE_NS after it has connected.
  * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. What it sends before it has
- *    the answer isn't read yet. These frames don't count against the budget for requests.
- * 3. Each loop allows GUESTS_MAX such connections with GUEST_BYTES_MAX bytes of frames. Beyond that, it closes the
- *    connection that has taken longest, because a normal login takes only milliseconds. The controller listener has a
- *    limit of its own, so that other clients can't keep nodes out.
+ *    the answer isn't read yet. These frames don't count against the budget for requests. Their memory grows with the
+ *    bytes that arrive, so an announced length costs nothing.
+ * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and for what their logins keep.
+ *    guests.h says which connection is closed beyond that. The controller listener has limits of its own, so that other
+ *    clients can't keep nodes out.
  * 4. The answer to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
 
-enum { GUESTS_MAX = 2000, GUEST_BYTES_MAX = 16 << 20 };
+enum {
+    GUEST_PLACES = 2000,
+    TLS_PLACES = 4, /* that a guest with TLS takes, for the memory of its handshake (tls.h) */
+    GUEST_BYTES_MAX = 8 << 20,
+    /* Tokens that wait for the thread of GSSAPI stay there when their connections close, so they have a limit, too. */
+    STEP_BYTES = 4096, /* of one step, beside its frame */
+    STEPS_BYTES_MAX = GUEST_BYTES_MAX + GUEST_PLACES * STEP_BYTES,
+};
 #define AUTHENTICATE_NS (INT64_C(10) * 1000000000)
 
-static struct guests *guests_of(struct conn *c)
+void logins_init(struct net *net)
 {
-    return &c->net->guests[c->net_listener->early];
+    for (int i = 0; i < 2; i++)
+        guests_init(&net->guests[i], net->io, GUEST_PLACES, GUEST_BYTES_MAX);
+    net->logins = (struct host_lookups){.io = net->io, .net = net->loop, .max = LOGIN_THREADS};
 }
 
-static void guest_bytes(struct conn *c, size_t bytes)
+void logins_drop(struct net *net)
 {
-    struct guests *g = guests_of(c);
-
-    g->bytes += bytes;
-    g->bytes -= c->guest_bytes;
-    c->guest_bytes = bytes;
+    for (int i = 0; i < 2; i++)
+        guests_drop(&net->guests[i]);
+    host_lookup_stop(&net->logins);
 }
 
 void guest_leaves(struct conn *c)
 {
     timer_stop(&c->patience);
-    if (list_empty(&c->guest))
-        return;
-    guest_bytes(c, 0);
-    list_remove(&c->guest);
-    guests_of(c)->n--;
-}
-
-static void guests_limit(struct conn *newest)
-{
-    struct guests *g = guests_of(newest);
-
-    while (g->n > 1 && (g->n > GUESTS_MAX || g->bytes > GUEST_BYTES_MAX)) {
-        struct conn *oldest = container_of(g->conns.next, struct conn, guest);
-
-        TRACE(newest->net->io, net_guest_dropped, oldest->net_listener->config->name);
-        guest_leaves(oldest);
-        conn_close(oldest);
-    }
+    guest_remove(&c->guest);
 }
 
 static void patience_over(struct timer *timer)
@@ -68,30 +59,40 @@ static void patience_over(struct timer *timer)
 
 void guest_arrives(struct conn *c)
 {
-    struct guests *g;
-
     c->patience.fire = patience_over;
     list_init(&c->patience.link);
-    list_init(&c->guest);
     authentication_begin(&c->authentication, c->security && c->security->sasl);
     if (!c->security)
         return;
-    g = guests_of(c);
-    g->n++;
-    list_add(&g->conns, &c->guest);
     timer_set(c->net->loop, &c->patience, loop_now(c->net->loop) + AUTHENTICATE_NS);
-    guests_limit(c);
+    guest_add(&c->net->guests[c->net_listener->early], &c->guest, c, c->security->tls ? TLS_PLACES : 1);
 }
 
 bool guest_frame(struct conn *c, size_t size)
 {
-    if (size > (size_t)c->security->token_max || (!c->authentication.bare && size < FRAME_MIN)) {
-        TRACE(c->net->io, net_token_size, size, c->security->token_max);
-        return false;
-    }
-    guest_bytes(c, size);
-    guests_limit(c);
-    return c->state == CONN_OPEN;
+    if (size <= (size_t)c->security->token_max && (c->authentication.bare || size >= FRAME_MIN))
+        return true;
+    TRACE(c->net->io, net_token_size, size, c->security->token_max);
+    return false;
+}
+
+/* Counts the connection's largest frame so far, and what its login keeps. */
+static void guest_count(struct conn *c)
+{
+    guest_set_bytes(&c->guest, c->guest_frame_bytes + authentication_bytes(&c->authentication));
+}
+
+void guest_frame_grow(struct conn *c)
+{
+    struct net_request *q = c->reading;
+    size_t left = q->r.frame.len - c->read;
+
+    q->buf.len = c->read;
+    (void)bytes_more(&q->buf, left < c->read ? left : c->read);
+    q->r.frame.p = q->buf.p;
+    if (q->buf.room > c->guest_frame_bytes)
+        c->guest_frame_bytes = q->buf.room;
+    guest_count(c);
 }
 
 /* ---- Who the client is ---- */
@@ -102,6 +103,8 @@ bool identity_of_certificate(struct conn *c)
     struct bytes subject, name;
     bool ok = true;
 
+    if (c->stream.tls)
+        guest_set_begun(&c->guest);
     if (!c->security || c->security->sasl)
         return true;
     bytes_init(&subject, c->net->heap);
@@ -201,12 +204,11 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_answe
               out->detail ? out->detail
               : out->why  ? out->why
                           : "the credentials are invalid");
-    if (err == E_SASL_AUTHENTICATION_FAILED) {
-        guest_leaves(c);
+    if (err == E_SASL_AUTHENTICATION_FAILED)
         timer_set(c->net->loop, &c->patience, now + c->security->refusal_delay_ns);
-    } else if (a->state == AUTH_READY) {
+    else if (a->state == AUTH_READY)
         guest_leaves(c);
-    }
+    guest_count(c);
     return err;
 }
 
@@ -249,22 +251,6 @@ static void token_answer(void *arg)
     request_reply(r);
 }
 
-/* Runs `answer` when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
-static void token_start(struct request *r, struct slice token, void (*answer)(void *arg))
-{
-    struct gssapi *g = r->conn ? authentication_gssapi(&r->conn->authentication) : NULL;
-
-    if (g)
-        gssapi_start(g, &r->conn->net->logins, token, answer, r);
-    else
-        answer(r);
-}
-
-void sasl_authenticate(struct request *r)
-{
-    token_start(r, ((const struct SaslAuthenticateRequest *)r->in)->auth_bytes, token_answer);
-}
-
 /* After SaslHandshake version 0, tokens and their answers have only a length in front and no request header. They count
  * as SaslAuthenticate. */
 static void bare_token_answer(void *arg)
@@ -294,8 +280,38 @@ static void bare_token_answer(void *arg)
     request_encoded(q, E_OK);
 }
 
+static void step_done(void *arg)
+{
+    struct net_request *q = container_of((struct request *)arg, struct net_request, r);
+
+    q->net->login_bytes -= STEP_BYTES + q->r.frame.len;
+    (q->r.in ? token_answer : bare_token_answer)(arg);
+}
+
+/* Answers when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
+static void token_start(struct request *r, struct slice token)
+{
+    struct gssapi *g = r->conn ? authentication_gssapi(&r->conn->authentication) : NULL;
+    struct net *net = r->net->net;
+
+    if (g && net->login_bytes > STEPS_BYTES_MAX) {
+        request_abort(r);
+        return;
+    }
+    net->login_bytes += STEP_BYTES + r->frame.len;
+    if (g)
+        gssapi_start(g, &net->logins, token, step_done, r);
+    else
+        step_done(r);
+}
+
+void sasl_authenticate(struct request *r)
+{
+    token_start(r, ((const struct SaslAuthenticateRequest *)r->in)->auth_bytes);
+}
+
 void token_dispatch(struct net_request *q)
 {
     q->r.handler = q->r.conn->net_listener->serve(API_SaslAuthenticate);
-    token_start(&q->r, q->r.frame, bare_token_answer);
+    token_start(&q->r, q->r.frame);
 }

@@ -30,7 +30,7 @@ static bool is_throttled(const struct conn *c)
 
 static bool is_guest(const struct conn *c)
 {
-    return !list_empty(&c->guest);
+    return c->guest.group != NULL;
 }
 
 static bool may_take(const struct conn *c)
@@ -93,7 +93,8 @@ static void frame_take(struct conn *c, size_t charged, bool pass)
     size_t size = get_be32(c->head);
     struct net *net = c->net;
 
-    c->reading = request_new(net, size);
+    c->reading = request_new(net, is_guest(c) && size > GUEST_FRAME_FIRST ? GUEST_FRAME_FIRST : size);
+    c->reading->r.frame.len = size;
     c->reading->charged = (int64_t)charged;
     c->reading->pass = pass;
     c->reading->r.conn = c;
@@ -153,6 +154,7 @@ static void frame_done(struct conn *c)
     identity_lend(c, q);
     q->r.came = loop_now(c->net->loop);
     c->n_requests++;
+    guest_set_begun(&c->guest);
     list_add(&c->requests, &q->r.link);
     if (c->authentication.state == AUTH_TOKENS && c->authentication.bare) {
         token_dispatch(q);
@@ -202,6 +204,8 @@ static size_t conn_eat(struct conn *c, struct slice in)
         c->read += n;
         if (c->read == c->reading->r.frame.len)
             frame_done(c);
+        else if (c->read == c->reading->buf.room)
+            guest_frame_grow(c);
     }
     c->corked = false;
     conn_flush(c);
@@ -266,8 +270,11 @@ static struct slice conn_room(struct sock *s)
 
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
-    if (c->reading)
-        return slice_of(c->reading->r.frame.p + c->read, c->reading->r.frame.len - c->read);
+    if (c->reading) {
+        size_t len = c->reading->r.frame.len, room = c->reading->buf.room; /* less only for a guest */
+
+        return slice_of(c->reading->r.frame.p + c->read, (len < room ? len : room) - c->read);
+    }
     if (!may_take(c))
         return SLICE_NULL;
     if (!list_empty(&c->net->budget.queue) || is_guest(c))
@@ -460,7 +467,6 @@ void conn_adopt(struct msg *msg)
     list_init(&c->wait);
     list_init(&c->requests);
     list_init(&c->in_send);
-    guest_arrives(c);
     list_init(&c->throttle.link);
     c->throttle.fire = throttle_ended;
     c->touched = loop_now(net->loop);
@@ -469,6 +475,7 @@ void conn_adopt(struct msg *msg)
     if (net->n_conns++ == 0 && net->shared->limits.idle_ns > 0)
         timer_set(net->loop, &net->idle, c->touched + net->shared->limits.idle_ns);
     stream_adopt(&c->stream, net->loop, &conn_ops, c->ticket, &tls);
+    guest_arrives(c);
     if (net->stopping)
         conn_close(c);
 }
@@ -626,9 +633,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->transfers);
     list_init(&net->pool);
     net->tls_buffers.heap = s->heap;
-    list_init(&net->guests[0].conns);
-    list_init(&net->guests[1].conns);
-    net->logins = (struct host_lookups){.io = s->io, .net = net->loop, .max = LOGIN_THREADS};
+    logins_init(net);
     budget_loop_init(&net->budget, &s->budget, net->loop);
     net->budget.granted = conn_wait_granted;
     net->budget.size = conn_wait_size;
@@ -639,7 +644,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
 void net_free(struct net *net)
 {
     ASSERT(net->n_conns == 0 && net->n_requests == 0);
-    host_lookup_stop(&net->logins);
+    logins_drop(net);
     net_forget_frames(net);
     long_forget(net);
     while (!list_empty(&net->pool)) {

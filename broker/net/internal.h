@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/trace.h"
 #include "broker/metrics/net_counts.h"
+#include "broker/net/guests.h"
 #include "broker/net/listener_security.h"
 #include "broker/net/long_answer.h"
 #include "broker/net/net.h"
@@ -26,6 +27,7 @@ enum {
     SLOW_BYTES = 128 * 1024,    /* … so many bytes … */
     SLOW_NS = 2000000000,       /* … in so long */
     LOGIN_THREADS = 1,          /* each loop has so many; a step of a login takes less than a millisecond */
+    GUEST_FRAME_FIRST = 512,    /* the memory for a frame before the login; it doubles whenever it is full */
     FRAME_MIN = 10,             /* key, version, correlation, client id */
     PARTS_INLINE = 4,
 };
@@ -98,13 +100,6 @@ size_t long_part(const struct long_answer *a, int i, struct part *out);
 
 /* ---- Connections (conn.c) ---- */
 
-/* Clients that have not authenticated yet (authenticate.c). */
-struct guests {
-    struct list conns; /* the oldest connection first */
-    int n;
-    size_t bytes;
-};
-
 struct net {
     struct net_shared *shared;
     struct net_loop *owner;
@@ -135,6 +130,7 @@ struct net {
     struct stream_buffers tls_buffers;
     struct guests guests[2];    /* 1: those of the controller listener */
     struct host_lookups logins; /* threads for steps of GSSAPI */
+    size_t login_bytes;         /* of the steps that wait for them */
     uint8_t scratch[SCRATCH_BYTES];
 };
 
@@ -175,10 +171,10 @@ struct conn {
     struct stream stream;
     struct listener_security *security; /* NULL: plain text without SASL */
     struct authentication authentication;
-    struct timer patience;   /* closes the connection after a late or failed authentication */
-    struct list guest;       /* in guests.conns until it has authenticated */
-    size_t guest_bytes;      /* the size of its frame, as guests.bytes has it */
-    struct request *refused; /* the failed SaslAuthenticate, whose answer is delayed */
+    struct timer patience;    /* closes the connection after a late or failed authentication */
+    struct guest guest;       /* until it has authenticated */
+    size_t guest_frame_bytes; /* the memory of its largest frame until then */
+    struct request *refused;  /* the failed SaslAuthenticate, whose answer is delayed */
     struct net *net;
     struct net_listener *net_listener;
     struct addr peer;
@@ -221,9 +217,12 @@ void net_check_stopped(struct net *net);
 
 /* ---- Clients that haven't authenticated yet (authenticate.c) ---- */
 
+void logins_init(struct net *net);
+void logins_drop(struct net *net);
 void guest_arrives(struct conn *c);
 void guest_leaves(struct conn *c);             /* it has authenticated, or closes */
 bool guest_frame(struct conn *c, size_t size); /* false: close the connection */
+void guest_frame_grow(struct conn *c); /* the memory of c->reading is full; may close the connection */
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */

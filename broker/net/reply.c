@@ -22,7 +22,7 @@ static void frame_make(struct net_request *q, size_t len)
     size_t step =
         len > POOL_BYTES_MAX ? (size_t)1 << (60 - __builtin_clzll(len)) : 1; /* at most an eighth is unused */
 
-    for (int i = net->n_kept - 1; i >= 0 && len > q->buf.room; i--) {
+    for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.room; i--) {
         if (net->kept[i].room < len)
             continue;
         bytes_drop(&q->buf);

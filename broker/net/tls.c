@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <strings.h>
 
+enum { CLIENT_CHAIN_MAX = 32 * 1024 }; /* bytes of a client's certificates, as in Java */
+
 struct tls_context {
     struct heap *heap;
     SSL_CTX *ctx;
@@ -298,6 +300,8 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
     c->bio = bio_method_new();
     c->refs = 1;
     c->server = server;
+    if (server)
+        (void)SSL_CTX_set_max_cert_list(c->ctx, CLIENT_CHAIN_MAX);
     c->checks_host = !server && (!check || strcasecmp(check, "https") == 0);
     options_set(c->ctx);
     err = protocols_set(&l);
@@ -427,7 +431,11 @@ static enum tls_result result_of(struct tls *t, int returned)
     case SSL_ERROR_NONE:
         return TLS_DONE;
     case SSL_ERROR_WANT_READ:
-        return TLS_MORE;
+        if (SSL_get_state(t->ssl) != TLS_ST_SR_CLNT_HELLO)
+            return TLS_MORE;
+        /* OpenSSL has allocated all that the message announces, which may be 128 KB. */
+        (void)snprintf(t->why, sizeof(t->why), "the client's hello doesn't fit into one record");
+        return TLS_FAILED;
     case SSL_ERROR_ZERO_RETURN:
         return TLS_ENDED;
     default:

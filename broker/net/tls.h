@@ -5,7 +5,8 @@
  *   struct tls           one connection, of one loop
  *
  * Memory: tls_receive() lends its bytes until tls_receive_end(). OpenSSL itself allocates with
- *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress.
+ *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress. A
+ *         handshake takes about 50 KB; a hostile client can make it twice as much.
  * Errors: `why` and tls_why() are sentences for a log line. */
 #pragma once
 #include "base/io.h"

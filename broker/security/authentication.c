@@ -80,6 +80,11 @@ enum err authentication_handshake(struct authentication *a, const struct sasl_ru
     return E_OK;
 }
 
+size_t authentication_bytes(const struct authentication *a)
+{
+    return a->exchange ? a->exchange->arena.used : 0;
+}
+
 struct gssapi *authentication_gssapi(const struct authentication *a)
 {
     return a->state == AUTH_TOKENS ? a->exchange->server.gssapi : NULL;

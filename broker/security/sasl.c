@@ -304,6 +304,9 @@ static enum err plain_step(struct sasl_server *s, struct slice token, struct sas
 
 /* ---- SCRAM ---- */
 
+/* A client's message is a name, a nonce and a proof: about 200 bytes. The exchange keeps several copies of it. */
+enum { SCRAM_MESSAGE_MAX = 4096 };
+
 /* Makes up a credential for a user who doesn't exist, so that a client can't find out which users exist. It
  * is the same each time, and no password matches it. */
 static void credential_invent(struct sasl_server *s, struct slice user, struct scram_credential *out)
@@ -323,6 +326,8 @@ static enum err scram_step(struct sasl_server *s, struct slice token, const stru
     uint8_t random[SCRAM_NONCE];
     enum err err;
 
+    if (token.len > SCRAM_MESSAGE_MAX)
+        return E_SASL_AUTHENTICATION_FAILED;
     if (s->step++ > 0) {
         err = scram_verify(&s->scram, token, &out->token);
         if (!err && s->unknown)

@@ -467,6 +467,22 @@ TEST(tls, bytes_behind_a_failed_login_are_dropped)
     secure_drop(s);
 }
 
+/* A client can't make the listener allocate memory by announcing a long hello. */
+TEST(tls, an_announced_long_hello_is_refused)
+{
+    static const uint8_t record[] = {22, 3, 1, 0, 6, /* a hello of 128 KB */ 1, 2, 0, 0, 3, 3};
+    struct secure *s = secure_new(9, "SSL", DAY_S, "10.0.0.1");
+    struct raw *r;
+
+    nw_start(s->w);
+    r = raw_dial(s->w, 2);
+    raw_send(r, record, sizeof(record));
+    nw_run(s->w, 100);
+    CHECK(r->closed);
+    raw_free(r);
+    secure_drop(s);
+}
+
 /* ---- A client that misbehaves inside TLS ---- */
 
 struct rude {

@@ -1,6 +1,7 @@
 #include "log/producers.h"
 #include "base/check.h"
 #include "base/map.h"
+#include <stdlib.h>
 
 int32_t producer_sequence_add(int32_t sequence, int32_t n)
 {
@@ -76,6 +77,41 @@ static struct producer *find(const struct producers *p, int64_t id)
     return row ? &p->rows[row - 1] : NULL;
 }
 
+static int by_offset(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* Gives back the memory of rows that are gone. */
+static void shrink(struct producers *p, uint32_t left)
+{
+    p->n = p->room = left;
+    heap_free(p->heap, p->index);
+    p->index = NULL;
+    grow(p);
+}
+
+/* Offsets say which are older, because timestamps are the clients' own. A sample finds the middle well enough. */
+void producers_forget_older_half(struct producers *p)
+{
+    enum { SAMPLE = 63 };
+    int64_t sample[SAMPLE];
+    uint32_t left = 0;
+
+    if (p->n == 0)
+        return;
+    for (uint32_t i = 0; i < SAMPLE; i++)
+        sample[i] = producer_last_offset(
+            &p->rows[map_hash(p->seed + (uint64_t)p->end, slice_of(&i, sizeof(i))) % p->n]);
+    qsort(sample, SAMPLE, sizeof(*sample), by_offset);
+    for (uint32_t i = 0; i < p->n; i++)
+        if (p->rows[i].txn_first >= 0 || producer_last_offset(&p->rows[i]) > sample[SAMPLE / 2])
+            p->rows[left++] = p->rows[i];
+    shrink(p, left);
+}
+
 static struct producer *find_or_add(struct producers *p, int64_t id)
 {
     struct producer *r = find(p, id);
@@ -83,6 +119,8 @@ static struct producer *find_or_add(struct producers *p, int64_t id)
     ASSERT(id >= 0);
     if (r)
         return r;
+    if (p->n == p->room && p->n >= PRODUCERS_MAX)
+        producers_forget_older_half(p);
     if (p->n == p->room)
         grow(p);
     r = &p->rows[p->n];
@@ -331,8 +369,7 @@ uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiratio
         producers_clear(p, p->end);
         p->snapshot = snapshot;
     } else if (left < had) {
-        p->n = left;
-        index_rebuild(p);
+        shrink(p, left);
     }
     return had - left;
 }

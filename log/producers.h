@@ -16,7 +16,8 @@
  *  - In older versions a marker has the epoch of its transaction, or a greater one.
  *
  * Loop:   the log's own.
- * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms.
+ * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms. Clients can invent
+ *         ids, so a table of PRODUCERS_MAX or more forgets its older half instead of growing. No batch is refused for that.
  * Order:  producers_check(), write the batch, producers_apply(). producers_check() changes nothing, and
  *         producers_apply() can't fail.
  * Always: producer ids are distinct. The stored batches of a producer have its current epoch and are sorted by
@@ -25,7 +26,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-enum { PRODUCER_BATCHES_MAX = 5 };
+enum { PRODUCER_BATCHES_MAX = 5, PRODUCERS_MAX = 100000 };
 
 /* What producers_check() and producers_apply() need to know of a batch; only the latter uses the offsets. */
 struct producer_batch {
@@ -135,6 +136,8 @@ bool producers_abort(const struct producers *p, const struct producer_batch *b, 
 void producers_unstable_put(struct producers *p, int64_t first, int64_t marker);
 /* Forgets those without an open transaction whose last batch is `expiration_ms` old or more. How many. */
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms);
+/* Forgets about half: those whose last batches are the oldest, unless they have an open transaction. */
+void producers_forget_older_half(struct producers *p);
 /* Returns true if compaction must keep this batch, even without records: only this batch has a live producer's last
  * sequence or epoch. */
 bool producers_need(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,

@@ -139,6 +139,13 @@ static void record_json(struct walk *w, struct json *j, const struct batch_view 
     json_close(j, '}');
 }
 
+static void output_done(struct dump *d)
+{
+    arena_reset(&d->arena);
+    if (d->t->out.len > FLUSH_BYTES)
+        tool_flush(d->t);
+}
+
 static void records_walk(struct walk *w, const struct batch_view *v, struct json *j)
 {
     struct record_iter it;
@@ -157,6 +164,7 @@ static void records_walk(struct walk *w, const struct batch_view *v, struct json
             record_json(w, j, v, &r);
         else
             record_print(w, v, &r);
+        output_done(w->d); /* a small batch may have millions of records */
     }
     record_iter_close(&it);
     if (w->d->t->json)
@@ -171,7 +179,6 @@ static void batch_walk(struct walk *w, const struct batch_view *v)
     bool valid = batch_crc_ok(v);
     struct json j = tool_json(w->d->t);
 
-    arena_reset(&w->d->arena);
     if (w->d->t->json)
         batch_json(w, &j, v, valid);
     else
@@ -185,8 +192,7 @@ static void batch_walk(struct walk *w, const struct batch_view *v)
         json_close(&j, '}');
         bytes_printf(&w->d->t->out, "\n");
     }
-    if (w->d->t->out.len > FLUSH_BYTES)
-        tool_flush(w->d->t);
+    output_done(w->d);
 }
 
 /* Prints the offset that the file's name has. */

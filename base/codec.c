@@ -12,9 +12,13 @@
  *   snappy  a whole decompressed block, because snappy can't decompress less. Java's clients write blocks of
  *           32 KiB, others write the whole batch as one block. A block can't decompress to more than
  *           SNAPPY_EXPANDS times its length. One that claims more, or more than SNAPPY_MAX_BYTES, is refused
- *           before memory is allocated. */
+ *           before memory is allocated.
+ * In short work a window has at most 8 MiB, and a block of snappy what is left of the work's bytes.
+ *
+ * Input can take long without giving any output, so the libraries get it in portions, with a look at the clock in between. */
 #include "codec.h"
 #include "check.h"
+#include "io.h"
 #include <isa-l/crc.h>
 #include <isa-l/igzip_lib.h>
 #include <limits.h>
@@ -24,21 +28,34 @@
 #include <zlib.h>
 #define ZSTD_STATIC_LINKING_ONLY
 #include <zstd.h>
+#include <zstd_errors.h>
 
 enum { CHUNK_BYTES = 32 * 1024, KEEP_BYTES = 1024 * 1024, ZSTD_KEEP_BYTES = 4 * 1024 * 1024 };
 enum { ZSTD_WINDOW_LOG_MAX = 27, SNAPPY_EXPANDS = 22, SNAPPY_MAX_BYTES = 128 * 1024 * 1024 };
 enum { SNAPPY_BLOCK_BYTES = 32 * 1024, SNAPPY_HEAD_BYTES = 16, LZ4_BLOCK_BYTES = 64 * 1024 };
+enum { GZIP_PORTION_BYTES = 16 * 1024, ZSTD_PORTION_BYTES = 32 * 1024 };
+enum { SHORT_NS = 5000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
+/* The best levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
+enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
-/* Kafka's ranges; `other` is allowed besides. Codecs without levels have min > max. */
+/* Kafka's ranges; `other` is allowed besides. Codecs without levels have min > max. Up to the level `quick`, compressing a
+ * byte takes at worst `cost` times as long as unpacking and walking it. */
 static const struct codec_row {
     const char *name;
-    int min, max, other, standard;
+    int min, max, other, standard, quick, cost;
 } codecs[] = {
     [CODEC_NONE] = {.name = "none", .min = 1, .other = INT_MIN},
-    [CODEC_GZIP] = {.name = "gzip", .min = 1, .max = 9, .other = -1, .standard = Z_DEFAULT_COMPRESSION},
-    [CODEC_SNAPPY] = {.name = "snappy", .min = 1, .other = INT_MIN},
-    [CODEC_LZ4] = {.name = "lz4", .min = 1, .max = 17, .other = 9, .standard = 9},
-    [CODEC_ZSTD] = {.name = "zstd", .min = -131072, .max = 22, .other = 3, .standard = 3},
+    [CODEC_GZIP] = {.name = "gzip",
+                    .min = 1,
+                    .max = 9,
+                    .other = -1,
+                    .standard = Z_DEFAULT_COMPRESSION,
+                    .quick = 6,
+                    .cost = 32},
+    [CODEC_SNAPPY] = {.name = "snappy", .min = 1, .other = INT_MIN, .cost = 1},
+    [CODEC_LZ4] = {.name = "lz4", .min = 1, .max = 17, .other = 9, .standard = 9, .cost = 1},
+    [CODEC_ZSTD] =
+        {.name = "zstd", .min = -131072, .max = 22, .other = 3, .standard = 3, .quick = 3, .cost = 4},
 };
 enum { CODECS = sizeof(codecs) / sizeof(codecs[0]) };
 
@@ -46,7 +63,8 @@ struct codec_stream {
     enum codec codec;
     struct slice in;   /* what is still to be decoded */
     struct slice rest; /* decoded and not yet read, by codec_read() */
-    bool begun, ended, broken;
+    enum err failed;
+    bool begun, ended;
     bool xerial;                  /* snappy */
     bool block_sums, content_sum; /* lz4 */
     size_t block_max;             /* lz4 */
@@ -56,6 +74,10 @@ struct codec_cache {
     struct heap *heap;
     bool in_use; /* by the stream */
     struct codec_stream stream;
+    uint64_t spent;
+    struct loop *short_loop; /* NULL: work has no limit; else it ends … */
+    uint64_t short_spent;    /* … when `spent` passes this … */
+    int64_t short_ns;        /* … or loop_spent() this */
     uint8_t *chunk;
     uint8_t *block;
     size_t block_room;
@@ -80,8 +102,7 @@ uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 
 const char *codec_name(enum codec codec)
 {
-    ASSERT((unsigned)codec < CODECS);
-    return codecs[codec].name;
+    return (unsigned)codec < CODECS ? codecs[codec].name : "unknown"; /* of a damaged batch */
 }
 
 bool codec_find(struct slice name, enum codec *out)
@@ -122,6 +143,54 @@ void codec_cache_drop(struct codec_cache *c)
     heap_free(c->heap, c->lz4_state);
     heap_free(c->heap, c->lz4hc_state);
     heap_free(c->heap, c);
+}
+
+void codec_short_begin(struct codec_cache *c, struct loop *loop, size_t bytes)
+{
+    c->short_loop = loop;
+    c->short_spent = c->spent + bytes;
+    c->short_ns = loop_spent(loop) + SHORT_NS;
+}
+
+void codec_short_end(struct codec_cache *c)
+{
+    c->short_loop = NULL;
+}
+
+static bool is_too_much(const struct codec_cache *c, size_t bytes)
+{
+    return c->short_loop && c->spent + bytes > c->short_spent;
+}
+
+static bool is_too_late(const struct codec_cache *c)
+{
+    return c->short_loop && loop_spent(c->short_loop) > c->short_ns;
+}
+
+enum err codec_spend(struct codec_cache *c, size_t bytes)
+{
+    c->spent += bytes;
+    return is_too_much(c, 0) ? E_BUSY : E_OK;
+}
+
+static bool is_quick(enum codec codec, int level)
+{
+    return level <= codecs[codec].quick || level == codecs[codec].standard ||
+           codecs[codec].min > codecs[codec].max;
+}
+
+enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes)
+{
+    ASSERT((unsigned)codec < CODECS);
+    if (!c->short_loop || codec == CODEC_NONE)
+        return E_OK;
+    return !is_quick(codec, level) || is_too_late(c) ? E_BUSY
+                                                     : codec_spend(c, bytes * (size_t)codecs[codec].cost);
+}
+
+uint64_t codec_spent(const struct codec_cache *c)
+{
+    return c->spent;
 }
 
 static void *zlib_alloc(void *heap, unsigned n, unsigned size)
@@ -305,12 +374,16 @@ static void zstd_compress(struct codec_cache *c, int level, struct slice in, str
     size_t n = ZSTD_compress2(c->zstd_out, bytes_more(out, room), room, in.p, in.len);
     ASSERT(!ZSTD_isError(n));
     out->len = before + n;
+    if (ZSTD_sizeof_CCtx(c->zstd_out) > ZSTD_KEEP_BYTES) {
+        (void)ZSTD_freeCCtx(c->zstd_out);
+        c->zstd_out = NULL;
+    }
 }
 
 void codec_compress(struct codec_cache *c, enum codec codec, int level, struct slice in, struct bytes *out)
 {
     ASSERT((unsigned)codec < CODECS && in.len <= INT32_MAX);
-    if (level == INT_MIN)
+    if (level == INT_MIN || (in.len > LEVEL_MAX_BYTES && !is_quick(codec, level)))
         level = codecs[codec].standard;
     switch (codec) {
     case CODEC_NONE:
@@ -386,14 +459,14 @@ static enum err gzip_next(struct codec_cache *c, struct codec_stream *s, struct 
         s->begun = true;
     }
     z->next_in = s->in.p;
-    z->avail_in = (uint32_t)s->in.len;
+    z->avail_in = s->in.len < GZIP_PORTION_BYTES ? (uint32_t)s->in.len : GZIP_PORTION_BYTES;
     z->next_out = chunk_of(c);
     z->avail_out = CHUNK_BYTES;
     if (isal_inflate(z) != ISAL_DECOMP_OK)
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, CHUNK_BYTES - z->avail_out);
-    bool moved = z->avail_in < s->in.len || out->len > 0;
-    s->in = slice_of(z->next_in, z->avail_in);
+    bool moved = z->next_in > s->in.p || out->len > 0;
+    s->in = skip(s->in, (size_t)(z->next_in - s->in.p));
     if (z->block_state == ISAL_BLOCK_FINISH) {
         s->ended = s->in.len < 2 || s->in.p[0] != 0x1f || s->in.p[1] != 0x8b;
         s->begun = false;
@@ -410,6 +483,8 @@ static enum err snappy_block(struct codec_cache *c, struct slice in, struct slic
     if (snappy_uncompressed_length((const char *)in.p, in.len, &len) != SNAPPY_OK || len > SNAPPY_MAX_BYTES ||
         len / SNAPPY_EXPANDS > in.len)
         return E_CORRUPT_MESSAGE;
+    if (is_too_much(c, len))
+        return E_BUSY;
     uint8_t *to = block_of(c, len ? len : 1);
     if (snappy_uncompress((const char *)in.p, in.len, (char *)to, &len) != SNAPPY_OK)
         return E_CORRUPT_MESSAGE;
@@ -495,14 +570,20 @@ static enum err zstd_next(struct codec_cache *c, struct codec_stream *s, struct 
     if (!c->zstd_in) {
         c->zstd_in = ZSTD_createDCtx_advanced(zstd_memory(c->heap));
         ASSERT(c->zstd_in != NULL);
-        ASSERT(!ZSTD_isError(ZSTD_DCtx_setParameter(c->zstd_in, ZSTD_d_windowLogMax, ZSTD_WINDOW_LOG_MAX)));
     }
-    if (!s->begun)
+    if (!s->begun) {
+        int window_log = c->short_loop ? ZSTD_SHORT_WINDOW_LOG_MAX : ZSTD_WINDOW_LOG_MAX;
+
         (void)ZSTD_DCtx_reset(c->zstd_in, ZSTD_reset_session_only);
+        ASSERT(!ZSTD_isError(ZSTD_DCtx_setParameter(c->zstd_in, ZSTD_d_windowLogMax, window_log)));
+    }
     s->begun = true;
-    ZSTD_inBuffer from = {.src = s->in.p, .size = s->in.len};
+    ZSTD_inBuffer from = {.src = s->in.p,
+                          .size = s->in.len < ZSTD_PORTION_BYTES ? s->in.len : ZSTD_PORTION_BYTES};
     ZSTD_outBuffer to = {.dst = chunk_of(c), .size = CHUNK_BYTES};
     size_t more = ZSTD_decompressStream(c->zstd_in, &to, &from);
+    if (c->short_loop && ZSTD_getErrorCode(more) == ZSTD_error_frameParameter_windowTooLarge)
+        return E_BUSY;
     if (ZSTD_isError(more))
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, to.pos);
@@ -538,12 +619,14 @@ enum err codec_next(struct codec_stream *s, struct slice *out)
     ASSERT(c->in_use);
     *out = s->rest;
     s->rest = SLICE_NULL;
-    while (out->len == 0 && !s->ended && !s->broken)
-        s->broken = stretch(c, s, out) != E_OK;
-    if (!s->broken)
-        return E_OK;
-    *out = SLICE_NULL;
-    return E_CORRUPT_MESSAGE;
+    while (out->len == 0 && !s->ended && !s->failed) {
+        s->failed = is_too_late(c) ? E_BUSY : stretch(c, s, out);
+        if (!s->failed)
+            s->failed = codec_spend(c, out->len);
+    }
+    if (s->failed)
+        *out = SLICE_NULL;
+    return s->failed;
 }
 
 enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got)

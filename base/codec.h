@@ -19,8 +19,19 @@ struct codec_cache;
 struct codec_cache *codec_cache_new(struct heap *h);
 void codec_cache_drop(struct codec_cache *c);
 
+/* Short work, for a loop that serves others: until codec_short_end(), streams of this cache give at most `bytes` in all, take a few
+ * milliseconds and need little memory. Beyond that they fail with E_BUSY, and the work belongs on the unpacker (unpacker.h). */
+struct loop;
+void codec_short_begin(struct codec_cache *c, struct loop *loop, size_t bytes);
+void codec_short_end(struct codec_cache *c);
+/* Count work that is no stream's before it is done: walking plain bytes, and compressing. E_BUSY: it isn't short. */
+enum err codec_spend(struct codec_cache *c, size_t bytes);
+enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes);
+uint64_t codec_spent(const struct codec_cache *c); /* bytes that were ever unpacked or counted */
+
 /* Appends the compressed bytes to `out`, in the framing that Java clients write and every client reads:
- * gzip member, snappy in Java's block framing (xerial), lz4 frame, zstd frame. level: INT_MIN is the codec's default. */
+ * gzip member, snappy in Java's block framing (xerial), lz4 frame, zstd frame. level: INT_MIN is the codec's default,
+ * which also replaces slower levels for more than 2 MiB. */
 void codec_compress(struct codec_cache *c, enum codec codec, int level, struct slice in, struct bytes *out);
 
 /* Decompression as a stream. One stream at a time on a cache. snappy: raw blocks as well as xerial framing. */

@@ -233,6 +233,49 @@ static enum err abort_write(struct log *log, const struct group *g, bool *added)
     return err ? log_failed(log, err, "noting an aborted transaction") : E_OK;
 }
 
+/* The size up to which tables are spared: halving the larger ones forgets `excess` producers or more, if that is possible. */
+static int64_t producers_kept(struct log_env *env, int64_t excess)
+{
+    int64_t halves[32] = {0}; /* by the highest bit of a table's size */
+    int bit = 31;
+
+    list_each (it, &env->logs) {
+        uint32_t n = container_of(it, struct log, link)->producers.n;
+
+        halves[31 - __builtin_clz(n | 1)] += n / 2;
+    }
+    while (bit > 1 && (excess -= halves[bit]) > 0)
+        bit--;
+    return ((int64_t)1 << bit) - 1;
+}
+
+/* A log has a new producer. Counts those of all logs each time that enough new ones have come to matter. */
+static void producers_limit(struct log_env *env)
+{
+    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* a table has room to grow */
+    enum { ADDED_MAX = 16384 };
+    int64_t max = env->config.producers_bytes_max / PRODUCER_BYTES, all = 0;
+
+    if (max == 0 || ++env->producers_added <= (max / 16 < ADDED_MAX ? max / 16 : ADDED_MAX))
+        return;
+    env->producers_added = 0;
+    list_each (it, &env->logs)
+        all += container_of(it, struct log, link)->producers.n;
+    if (all <= max)
+        return;
+    int64_t kept = producers_kept(env, all - max);
+    list_each (it, &env->logs) {
+        struct log *log = container_of(it, struct log, link);
+
+        if (all <= max || log->producers.n <= kept)
+            continue;
+        all -= log->producers.n;
+        producers_forget_older_half(&log->producers);
+        all += log->producers.n;
+    }
+    TRACE(env->io, log_producers_forgotten, (long long)kept);
+}
+
 static enum err group_write(struct log *log, struct group *g)
 {
     bool aborted;
@@ -263,8 +306,11 @@ static enum err group_write(struct log *log, struct group *g)
 
         if (g->views[i].producer_id < 0)
             continue;
+        uint32_t had = log->producers.n;
         producer_batch_of(&g->views[i], &b);
         producers_apply(&log->producers, &b);
+        if (log->producers.n > had)
+            producers_limit(log->env);
     }
     producers_reach(&log->producers, g->next);
     return E_OK;

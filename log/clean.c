@@ -20,7 +20,14 @@
 enum phase { SYNC, MAP, COPY, DONE };
 enum { RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
 
-enum { STEP_BYTES_MIN = 4096 };
+enum { STEP_BYTES_MIN = 4096, SHORT_BYTES = 2 * CLEAN_STEP_BYTES };
+
+/* A batch that is too much work for a step. The walk has passed it, and the next step begins with its result. */
+struct long_batch {
+    struct batch_view view; /* of a copy; p is NULL: there is none */
+    struct clean_facts facts;
+    enum err err;
+};
 
 struct clean {
     struct log *log;
@@ -40,6 +47,9 @@ struct clean {
     int64_t step_bytes;
     struct segment *fresh; /* their copy; NULL between groups */
     struct bytes out;
+    struct heap *heap;
+    struct loop *short_on; /* NULL: steps take what they take */
+    struct long_batch long_batch;
 };
 
 /* ---- before ---- */
@@ -47,7 +57,7 @@ struct clean {
 /* Estimates the size of the index from index.interval.bytes, because counting its rows would need a file descriptor. */
 static enum err segment_of(struct segment *s, bool times, struct clean_segment *out)
 {
-    int64_t interval = s->log->config->index_interval_bytes;
+    int64_t interval = segment_index_interval(s);
     enum err err = times ? segment_times(s) : E_OK;
 
     *out = (struct clean_segment){
@@ -123,6 +133,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
     io_random(log->env->io, key, sizeof(key));
     clean_map_open(&c->map, log->env->heap, (uint64_t)(range->upto - range->from), map_bytes, key);
     c->log = log;
+    c->heap = log->env->heap;
     c->range = *range;
     c->cuts = log->cuts;
     c->base = s->base;
@@ -149,7 +160,72 @@ void clean_tune(struct clean *c, double map_load, int64_t step_bytes)
     c->step_bytes = step_bytes < STEP_BYTES_MIN ? STEP_BYTES_MIN : step_bytes;
 }
 
+void clean_short_steps(struct clean *c, struct loop *loop)
+{
+    c->short_on = loop;
+}
+
 /* ---- both passes ---- */
+
+/* E_NOMEM: the map is full. It ends inside a batch only if it hasn't room for one whole batch. */
+static enum err map_records(struct clean *c, struct codec_cache *codecs, const struct batch_view *v)
+{
+    int64_t end;
+    enum err err = clean_batch_map(&c->map, c->heap, codecs, v, c->range.from, RECORD_MAX, &end);
+
+    if (err)
+        return err;
+    if (end > v->last_offset || c->map_end == c->range.from)
+        c->map_end = end;
+    return end > v->last_offset ? E_OK : E_NOMEM;
+}
+
+static enum err copy_records(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
+                             struct clean_facts facts)
+{
+    struct clean_rules rules = c->rules;
+    int32_t kept;
+
+    rules.codecs = codecs;
+    enum err err = clean_batch(&rules, v, facts, &c->out, &kept);
+    if (!err) {
+        c->progress.records_read += v->count;
+        c->progress.records_kept += kept;
+    }
+    return err;
+}
+
+static enum err work_on(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
+                        struct clean_facts facts)
+{
+    return c->phase == MAP ? map_records(c, codecs, v) : copy_records(c, codecs, v, facts);
+}
+
+/* Works on the batch, or puts it aside for clean_long_batch(). */
+static enum err work_or_put_aside(struct clean *c, const struct batch_view *v, struct clean_facts facts)
+{
+    enum err err = work_on(c, c->rules.codecs, v, facts);
+
+    if (err != E_BUSY)
+        return err;
+    c->long_batch = (struct long_batch){.view = *v, .facts = facts};
+    c->long_batch.view.p = heap_copy(c->heap, slice_of(v->p, v->len)).p;
+    return E_OK;
+}
+
+bool clean_has_long_batch(const struct clean *c)
+{
+    return c->long_batch.view.p;
+}
+
+void clean_long_batch(struct clean *c, struct codec_cache *codecs)
+{
+    struct long_batch *b = &c->long_batch;
+
+    b->err = work_on(c, codecs, &b->view, b->facts);
+    heap_free(c->heap, b->view.p);
+    b->view.p = NULL;
+}
 
 /* The segment with exactly this base; NULL: it was deleted. */
 static struct segment *segment_based(const struct clean *c, int64_t base)
@@ -182,8 +258,11 @@ static enum err walk(struct clean *c, struct segment *s,
     struct segment_walk w;
     struct batch_view v;
     int64_t began = c->at;
-    enum err err = c->at == 0 ? txns_look(c, s) : E_OK;
+    enum err err = c->long_batch.err;
 
+    c->long_batch.err = E_OK;
+    if (!err && c->at == 0)
+        err = txns_look(c, s);
     if (!err)
         err = segment_walk_open(&w, s, (size_t)c->step_bytes);
     if (err)
@@ -192,7 +271,7 @@ static enum err walk(struct clean *c, struct segment *s,
         w.at = c->at;
         w.next = c->next;
     }
-    while (!err && c->at - began < c->step_bytes) {
+    while (!err && c->at - began < c->step_bytes && !clean_has_long_batch(c)) {
         err = segment_walk_batch(&w, &v);
         if (!err)
             err = each(c, &v);
@@ -224,23 +303,12 @@ static void copy_begin(struct clean *c)
     c->at = 0;
 }
 
-/* E_NOMEM: the map is full. */
 static enum err map_batch(struct clean *c, const struct batch_view *v)
 {
-    bool full;
-
     if (v->last_offset < c->range.from)
         return E_OK;
-    enum err err = E_OK;
-    if (clean_txns_aborted(&c->txns, v))
-        full = false;
-    else
-        err =
-            clean_batch_map(&c->map, c->log->env->heap, c->rules.codecs, v, c->range.from, RECORD_MAX, &full);
-    if (err)
-        return err;
-    if (full)
-        return E_NOMEM;
+    if (!clean_txns_aborted(&c->txns, v))
+        return work_or_put_aside(c, v, (struct clean_facts){0});
     c->map_end = v->last_offset + 1;
     return E_OK;
 }
@@ -289,12 +357,10 @@ static enum err group_begin(struct clean *c)
 
 static enum err copy_batch(struct clean *c, const struct batch_view *v)
 {
-    int32_t kept;
-    enum err err = clean_batch(&c->rules, v, clean_txns_meet(&c->txns, v), &c->out, &kept);
+    struct clean_facts facts = {.over = clean_txns_meet(&c->txns, v),
+                                .header_stays = clean_header_stays(&c->rules, v)};
 
-    c->progress.records_read += v->count;
-    c->progress.records_kept += err ? 0 : kept;
-    return err;
+    return work_or_put_aside(c, v, facts);
 }
 
 static enum err append_out(struct clean *c)
@@ -377,10 +443,15 @@ enum err clean_step(struct clean *c, int64_t now_ms)
         return E_OK;
     if (c->log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
+    ASSERT(!clean_has_long_batch(c));
+    if (c->short_on)
+        codec_short_begin(c->rules.codecs, c->short_on, SHORT_BYTES);
     if (c->cuts != c->log->cuts)
         err = E_CANCELED;
     else
         err = c->phase == SYNC ? sync_step(c) : c->phase == MAP ? map_step(c) : copy_step(c, now_ms);
+    if (c->short_on)
+        codec_short_end(c->rules.codecs);
     if (err)
         return step_failed(c, err);
     if (c->phase != DONE)
@@ -400,14 +471,20 @@ const struct clean_progress *clean_progress(const struct clean *c)
     return &c->progress;
 }
 
+void clean_leave_log(struct clean *c)
+{
+    if (c->fresh)
+        (void)!clean_swap_discard(c->fresh); /* a .cleaned that couldn't be removed goes at the next start */
+    c->fresh = NULL;
+    c->log = NULL;
+}
+
 void clean_drop(struct clean *c)
 {
-    struct heap *h = c->log->env->heap;
-
-    if (c->fresh && clean_swap_discard(c->fresh))
-        c->fresh = NULL; /* a .cleaned that couldn't be removed goes at the next start */
+    clean_leave_log(c);
     clean_map_drop(&c->map);
     bytes_drop(&c->out);
     clean_txns_drop(&c->txns);
-    heap_free(h, c);
+    heap_free(c->heap, c->long_batch.view.p);
+    heap_free(c->heap, c);
 }

@@ -38,11 +38,18 @@ void clean_tune(struct clean *c, double map_load, int64_t step_bytes);
  * E_OK           done
  * E_CANCELED     the log lost segments meanwhile (retention, a cut): begin anew; what was swapped stays
  *                cleaned
- * E_NOMEM        the map doesn't hold the keys of one batch, or a record is too large: this log can't be cleaned
+ * E_NOMEM        a record is too large: this log can't be cleaned
  * E_CORRUPT_MESSAGE   a batch is damaged: this log can't be cleaned
  * E_FULL         no space for the copy: try again later
  * else           the directory is offline */
 enum err clean_step(struct clean *c, int64_t now_ms);
+/* From now on a step is short work on this loop (codec.h): it ends at a batch that takes longer. Then clean_has_long_batch(), and
+ * clean_long_batch() must run before the next step. It may run on any thread, and doesn't touch the log. */
+void clean_short_steps(struct clean *c, struct loop *loop);
+bool clean_has_long_batch(const struct clean *c);
+void clean_long_batch(struct clean *c, struct codec_cache *codecs);
+/* Ends the cleaning, so that the log may be closed while clean_long_batch() still runs. Only clean_drop() may follow. */
+void clean_leave_log(struct clean *c);
 /* The log is clean below this offset once clean_step() said E_OK. */
 int64_t clean_reached(const struct clean *c);
 const struct clean_progress *clean_progress(const struct clean *c);

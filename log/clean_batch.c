@@ -1,20 +1,23 @@
 #include "log/clean_batch.h"
-#include "base/check.h"
 
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
-                         const struct batch_view *v, int64_t from, size_t record_max, bool *full)
+                         const struct batch_view *v, int64_t from, size_t record_max, int64_t *end)
 {
     struct record_iter it;
     struct record r;
     enum err err;
 
-    *full = false;
+    *end = v->last_offset + 1;
     if (v->attributes & BATCH_CONTROL)
         return E_OK;
+    if (codec_spend(codecs, v->len))
+        return E_BUSY;
     record_iter_open(&it, h, codecs, v, record_max);
-    while (!(err = record_next(&it, &r)) && !*full)
-        if (r.key.p && r.offset >= from)
-            *full = !clean_map_put(m, r.key, r.offset);
+    while (!(err = record_next(&it, &r)))
+        if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
+            *end = r.offset;
+            break;
+        }
     record_iter_close(&it);
     return err == E_EOF ? E_OK : err;
 }
@@ -26,7 +29,7 @@ static bool horizon_passed(const struct clean_rules *rules, const struct batch_v
 
 static bool stays(const struct clean_rules *rules, const struct batch_view *v, const struct record *r)
 {
-    if (v->attributes & BATCH_CONTROL)
+    if (v->attributes & BATCH_CONTROL || r->offset >= rules->map_end)
         return true;
     if (!r->key.p || r->offset < clean_map_get(rules->map, r->key))
         return false;
@@ -35,7 +38,7 @@ static bool stays(const struct clean_rules *rules, const struct batch_view *v, c
 
 struct survey {
     int32_t stay;
-    bool tombstones; /* among those that stay */
+    bool tombstones; /* among those that stay, if the whole batch is in the map */
 };
 
 static enum err look(const struct clean_rules *rules, const struct batch_view *v, struct survey *s)
@@ -45,11 +48,13 @@ static enum err look(const struct clean_rules *rules, const struct batch_view *v
     enum err err;
 
     *s = (struct survey){.stay = 0};
+    if (codec_spend(rules->codecs, v->len))
+        return E_BUSY;
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
         if (stays(rules, v, &r)) {
             s->stay++;
-            s->tombstones |= !r.value.p;
+            s->tombstones |= !r.value.p && v->last_offset < rules->map_end;
         }
     record_iter_close(&it);
     return err == E_EOF ? E_OK : err;
@@ -92,7 +97,9 @@ static enum err rewrite(const struct clean_rules *rules, const struct batch_view
         if (stays(rules, v, &r))
             batch_builder_copy(&builder, &r);
     record_iter_close(&it);
-    if (err != E_EOF) {
+    if (err == E_EOF)
+        err = codec_spend_compressing(rules->codecs, spec.codec, spec.level, builder.plain.len);
+    if (err) {
         batch_builder_cancel(&builder);
         return err;
     }
@@ -100,7 +107,7 @@ static enum err rewrite(const struct clean_rules *rules, const struct batch_view
     return E_OK;
 }
 
-static bool header_stays(const struct clean_rules *rules, const struct batch_view *v)
+bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v)
 {
     if (v->last_offset + 1 >= rules->upto)
         return true;
@@ -109,13 +116,13 @@ static bool header_stays(const struct clean_rules *rules, const struct batch_vie
 }
 
 /* A marker that its producer needs stays whole, so that its epochs are known. */
-static enum err clean_marker(const struct clean_rules *rules, const struct batch_view *v, bool served,
-                             struct bytes *out, int32_t *records)
+static enum err clean_marker(const struct clean_rules *rules, const struct batch_view *v,
+                             struct clean_facts facts, struct bytes *out, int32_t *records)
 {
     const struct survey horizon = {.stay = v->count, .tombstones = true};
-    bool gone = served && (v->count == 0 || horizon_passed(rules, v)) && !header_stays(rules, v);
+    bool gone = facts.over && (v->count == 0 || horizon_passed(rules, v)) && !facts.header_stays;
 
-    if (served && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
+    if (facts.over && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
         return rewrite(rules, v, &horizon, out);
     if (gone)
         *records = 0;
@@ -124,7 +131,7 @@ static enum err clean_marker(const struct clean_rules *rules, const struct batch
     return E_OK;
 }
 
-enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool over,
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, struct clean_facts facts,
                      struct bytes *out, int32_t *records)
 {
     struct survey s = {.stay = 0};
@@ -132,13 +139,12 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
 
     *records = v->count;
     if (v->attributes & BATCH_CONTROL)
-        return clean_marker(rules, v, over, out, records);
-    if (!over && v->base_offset >= rules->map_end) {
+        return clean_marker(rules, v, facts, out, records);
+    if (!facts.over && v->base_offset >= rules->map_end) {
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
-    ASSERT(over || v->last_offset < rules->map_end);
-    if (!over)
+    if (!facts.over)
         err = look(rules, v, &s);
     if (err)
         return err;
@@ -146,7 +152,7 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
     if (s.stay == 0) {
         struct batch_spec empty;
         spec_of(v, &empty);
-        if (header_stays(rules, v))
+        if (facts.header_stays)
             batch_build(NULL, &empty, out);
         return E_OK;
     }

@@ -32,10 +32,17 @@ struct clean_rules {
     size_t record_max; /* a larger one, uncompressed, is E_NOMEM */
 };
 
-/* Adds what is left to `out`; *records counts those that stay. over: what clean_txns_meet() said of the batch. */
-enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool over,
+/* What the log's loop knows of a batch. The other functions don't look at the producers, so they may run on another thread. */
+struct clean_facts {
+    bool over; /* what clean_txns_meet() said of it */
+    bool header_stays;
+};
+bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v);
+
+/* Adds what is left to `out`; *records counts those that stay. E_BUSY: it isn't short work (codec.h), and nothing was added. */
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, struct clean_facts facts,
                      struct bytes *out, int32_t *records);
-/* Enters the keys from `from` on. *full: the map has no room for one of them; the batch counts as not
- * entered. */
+/* Enters the keys from `from` on. *end: the offset after the batch, or that of the first key for which the map has no room.
+ * After E_BUSY it may be repeated. */
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
-                         const struct batch_view *v, int64_t from, size_t record_max, bool *full);
+                         const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);

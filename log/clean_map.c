@@ -1,5 +1,4 @@
 #include "log/clean_map.h"
-#include "base/check.h"
 
 static uint64_t rotl(uint64_t x, int by)
 {
@@ -94,8 +93,8 @@ bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset)
         m->n++;
         *s = (struct clean_slot){.hash = {hash[0], hash[1]}};
     }
-    ASSERT(s->next <= offset + 1);
-    s->next = offset + 1;
+    if (s->next <= offset)
+        s->next = offset + 1;
     return true;
 }
 

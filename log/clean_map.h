@@ -30,7 +30,7 @@ struct clean_map {
 void clean_map_open(struct clean_map *m, struct heap *h, uint64_t keys, uint64_t bytes,
                     const uint64_t key[2]);
 void clean_map_drop(struct clean_map *m);
-/* `offset` isn't below one put before. false: full, and the key isn't there. */
+/* The key keeps its highest offset. false: full, and the key isn't there. */
 bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset);
 int64_t clean_map_get(const struct clean_map *m, struct slice key); /* -1: not there */
 void siphash_128(const uint64_t key[2], struct slice in, uint64_t out[2]);

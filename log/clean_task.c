@@ -23,10 +23,31 @@ static int64_t charge_ns(struct clean_task *t)
     return ns < 3600e9 ? (int64_t)ns : (int64_t)3600e9;
 }
 
+static void long_batch_run(struct unpack_job *job, struct codec_cache *codecs)
+{
+    clean_long_batch(container_of(job, struct clean_task, job)->lent, codecs);
+}
+
+static void long_batch_done(struct unpack_job *job)
+{
+    struct clean_task *t = container_of(job, struct clean_task, job);
+
+    if (!t->clean) /* it was stopped meanwhile */
+        clean_drop(t->lent);
+    t->lent = NULL;
+    loop_post(t->loop, &t->msg);
+}
+
 static void step(struct msg *msg)
 {
     struct clean_task *t = container_of(msg, struct clean_task, msg);
 
+    if (t->clean && clean_has_long_batch(t->clean)) {
+        t->lent = t->clean;
+        t->job = (struct unpack_job){.run = long_batch_run, .done = long_batch_done, .loop = t->loop};
+        unpacker_add(t->unpacker, &t->job);
+        return;
+    }
     if (t->clean) {
         enum err err = clean_step(t->clean, io_wall_ms(t->io));
         if (err == E_BUSY) {
@@ -56,6 +77,9 @@ void clean_task_start(struct clean_task *t, struct clean *clean)
 {
     ASSERT(t->bytes_per_second > 0 && t->done);
     t->clean = clean;
+    t->lent = NULL;
+    if (t->unpacker)
+        clean_short_steps(clean, t->loop);
     t->bytes = 0;
     t->free_at = 0;
     t->waiting = false;
@@ -69,6 +93,12 @@ void clean_task_stop(struct clean_task *t)
 {
     if (!t->clean)
         return;
+    if (t->lent) {
+        clean_leave_log(t->lent);
+        t->clean = NULL;
+        t->err = E_CANCELED;
+        return;
+    }
     over(t, E_CANCELED);
     if (t->waiting) {
         t->waiting = false;

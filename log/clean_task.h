@@ -1,11 +1,13 @@
 /* Runs the compaction of a log in steps, on the log's own loop. Each step posts the message for the next one, so
- * other work gets its turn. Between steps it pauses as log.cleaner.io.max.bytes.per.second demands.
+ * other work gets its turn. Between steps it pauses as log.cleaner.io.max.bytes.per.second demands. A batch that is too
+ * much work for a step goes to the unpacker.
  *
  * Loop:   the log's.
  * Memory: embedded in its owner, who keeps it until `done`.
  * Order:  `done` is called once, at the end. It is never called inside clean_task_start() or
  *         clean_task_stop(). */
 #pragma once
+#include "base/unpacker.h"
 #include "log/clean.h"
 
 struct clean_task {
@@ -13,6 +15,9 @@ struct clean_task {
     struct timer timer;
     struct loop *loop;
     struct io *io;
+    struct unpacker *unpacker; /* NULL: steps take what they take */
+    struct unpack_job job;
+    struct clean *lent;  /* to the unpacker; NULL: it has no job */
     struct clean *clean; /* NULL once it is over */
     double bytes_per_second;
     int64_t bytes;   /* read and written so far */
@@ -24,7 +29,7 @@ struct clean_task {
     void (*done)(struct clean_task *t, enum err err);
 };
 
-/* Takes `clean`. loop, io, bytes_per_second and done are set before. */
+/* Takes `clean`. loop, io, unpacker, bytes_per_second and done are set before. */
 void clean_task_start(struct clean_task *t, struct clean *clean);
 /* Ends at once, so the log may be closed when this returns; done comes later with E_CANCELED. Fine when it is
  * over already. */

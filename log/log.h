@@ -24,8 +24,10 @@ struct log_env_config {
     int files_max;       /* open descriptors kept; at least 3 */
     int index_pages_max; /* cached index pages of 4 KB */
     int64_t producer_expiration_ms;
-    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
-    int64_t keep_free; /* bytes of the disk that appends leave free, else E_FULL; 0: none */
+    int64_t
+        producers_bytes_max; /* of all its logs; beyond it the logs with the most forget their older half; 0: any */
+    bool silent;             /* failed directories aren't logged here; the owner does it (log_dir.why) */
+    int64_t keep_free;       /* bytes of the disk that appends leave free, else E_FULL; 0: none */
     /* A directory has failed for good; called once for each. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
     void *arg;
@@ -210,9 +212,25 @@ struct log_at {
     int64_t timestamp;
     int32_t leader_epoch;
 };
-enum err log_offset_at_time(struct log *log, int64_t timestamp, int64_t up_to,
-                            struct log_at *out); /* the first record with this timestamp or a later one */
-enum err log_max_timestamp(struct log *log, int64_t up_to, struct log_at *out);
+/* Looks for the first record with a timestamp or a later one. The caller sets the first four fields and zeroes the rest. */
+struct log_search {
+    int64_t timestamp;
+    bool largest; /* instead of `timestamp`, the largest one */
+    int64_t up_to;
+    struct loop *short_on; /* each call is short work on this loop (codec.h); NULL: one call does all */
+    struct log_at found;
+    struct log_range batch; /* a batch that is too much work for one call; file is NULL: none */
+
+    enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
+    int64_t start;        /* the log's */
+    int64_t from;         /* the batches below have been looked at */
+    int64_t largest_from; /* no batch below has the largest timestamp so far */
+    bool damaged;         /* a batch with that time in its header is damaged */
+};
+/* E_BUSY: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
+enum err log_search(struct log *log, struct log_search *s);
+/* Reads s->batch, searches it and drops it. On any DISK loop: it doesn't touch the log. */
+enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);
 
 /* ---- cut ---- */
 /* Cuts the log at `offset`, or at the start of the batch or damage that contains it. Durable when it returns. Not below log_start(); see

@@ -45,6 +45,7 @@ struct log_env {
     int pages_n;
     struct list removals; /* by due_ms */
     struct list logs;
+    int64_t producers_added; /* since all were last counted */
     struct log_dir **dirs;
     int dirs_n;
     struct log_counters counters;

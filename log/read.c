@@ -5,7 +5,7 @@
 #include "log/damage.h"
 #include "log/log_internal.h"
 
-enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30 };
+enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20 };
 
 void log_range_drop(struct log_range *r)
 {
@@ -128,111 +128,179 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
 
 /* ---- time ---- */
 
-/* The first record of a batch at or after `timestamp`; `exact`: the first that has it. */
-static void record_at_time(struct log *log, struct batch_view *v, int64_t timestamp, bool exact,
-                           struct log_at *out)
+/* E_BUSY: it isn't short work. Records that can't be read aren't found. */
+static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
+                               const struct batch_view *v)
 {
     struct record_iter it;
     struct record r;
+    enum err err;
 
-    record_iter_open(&it, log->env->heap, log->env->config.codecs, v, RECORD_MAX);
-    while (!record_next(&it, &r)) {
-        if (r.offset < log->start || (exact ? r.timestamp != timestamp : r.timestamp < timestamp))
-            continue;
-        *out = (struct log_at){.offset = r.offset, .timestamp = r.timestamp, .leader_epoch = v->leader_epoch};
-        break;
-    }
+    record_iter_open(&it, heap, codecs, v, RECORD_MAX);
+    while (!(err = record_next(&it, &r)))
+        if (r.offset >= s->start && r.timestamp >= s->timestamp) {
+            s->found = (struct log_at){
+                .offset = r.offset, .timestamp = r.timestamp, .leader_epoch = v->leader_epoch};
+            break;
+        }
     record_iter_close(&it);
+    return err == E_BUSY ? err : E_OK;
 }
 
-/* *damaged: a batch with that time in its header is damaged. */
-static enum err time_in(struct log *log, struct segment *s, int64_t timestamp, bool exact, int64_t up_to,
-                        struct log_at *out, bool *damaged)
+enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs)
+{
+    uint8_t *p = heap_resize(heap, NULL, s->batch.len);
+    struct batch_view v;
+    size_t got;
+    enum err err = file_read(s->batch.file, s->batch.at, p, s->batch.len, &got);
+
+    if (!err && !batch_view(slice_of(p, got), &v) && v.base_offset == s->batch.base_offset &&
+        batch_crc_ok(&v))
+        err = search_records(s, heap, codecs, &v);
+    heap_free(heap, p);
+    log_range_drop(&s->batch);
+    return err ? E_KAFKA_STORAGE_ERROR : E_OK;
+}
+
+/* Counts reading against the step. A search without steps needs no codec cache for that. */
+static enum err spend(struct log *log, const struct log_search *s, size_t bytes)
+{
+    return s->short_on ? codec_spend(log->env->config.codecs, bytes) : E_OK;
+}
+
+/* Searches the batch whose header the walk has just passed, or leaves it to log_search_batch(). */
+static enum err search_batch(struct log *log, struct log_search *s, struct segment_walk *w,
+                             struct batch_view *v)
+{
+    struct log_range range = {.at = w->at - (int64_t)v->len, .len = v->len, .base_offset = v->base_offset};
+    enum err err = spend(log, s, v->len);
+
+    if (!err) {
+        segment_walk_back(w, v);
+        err = segment_walk_batch(w, v);
+    }
+    if (err == E_CORRUPT_MESSAGE) {
+        s->damaged = true;
+        w->s->max_timestamp = INT64_MIN; /* which may be from this batch */
+        return segment_walk_pass(w);
+    }
+    if (!err)
+        err = search_records(s, log->env->heap, log->env->config.codecs, v);
+    if (!err || err == E_BUSY)
+        s->from = v->last_offset + 1;
+    if (err == E_BUSY) {
+        s->batch = range;
+        s->batch.file = file_ref(w->file);
+    }
+    return err;
+}
+
+/* Looks at the headers of a segment from s->from on. */
+static enum err search_headers(struct log *log, struct log_search *s, struct segment *segment)
 {
     struct segment_walk w;
     struct batch_view v;
-    enum err err = segment_walk_time(&w, s, timestamp, log->start, TIME_AHEAD);
+    enum err err = s->phase == SEARCH_RECORD
+                       ? segment_walk_time(&w, segment, s->timestamp, s->from, TIME_AHEAD)
+                       : segment_walk_to(&w, segment, s->from, TIME_AHEAD);
 
-    *damaged = false;
     if (err)
         return err;
-    while (out->offset < 0 && !err && !(err = segment_walk_head(&w, &v)) && v.last_offset < up_to) {
-        if (v.last_offset < log->start || v.max_timestamp < timestamp)
+    while (s->found.offset < 0 && !err && !(err = segment_walk_head(&w, &v)) && v.last_offset < s->up_to) {
+        if (v.last_offset < s->from)
             continue;
-        segment_walk_back(&w, &v);
-        err = segment_walk_batch(&w, &v);
-        if (err == E_CORRUPT_MESSAGE) {
-            *damaged = true;
-            s->max_timestamp = INT64_MIN; /* which may be from this batch */
-            err = segment_walk_pass(&w);
-        } else if (!err) {
-            record_at_time(log, &v, timestamp, exact, out);
+        if (s->phase == SEARCH_RECORD && v.max_timestamp >= s->timestamp) {
+            err = search_batch(log, s, &w, &v);
+            continue;
         }
+        if (s->phase == SEARCH_LARGEST && v.max_timestamp > s->timestamp) {
+            s->timestamp = v.max_timestamp;
+            s->largest_from = s->from;
+        }
+        s->from = v.last_offset + 1;
+        err = spend(log, s, v.len < TIME_AHEAD ? v.len : TIME_AHEAD);
     }
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
 }
 
-enum err log_offset_at_time(struct log *log, int64_t timestamp, int64_t up_to, struct log_at *out)
+static enum err search_segment(struct log *log, struct log_search *s, struct segment *segment, int64_t end)
 {
-    enum err err = E_OK;
+    enum err err;
 
-    *out = (struct log_at){.offset = -1, .timestamp = -1, .leader_epoch = -1};
-    for (uint32_t i = 0; i < log->segments_n && !err && out->offset < 0; i++) {
-        struct segment *s = log->segments[i];
-        bool damaged;
-
-        if (log_segment_end(log, i) <= log->start && i + 1 < log->segments_n)
-            continue;
-        err = segment_times(s);
-        if (!err && s->size > 0 && s->max_timestamp >= timestamp)
-            err = time_in(log, s, timestamp, false, up_to, out, &damaged);
-    }
-    return err ? log_failed(log, err, "looking for a time") : E_OK;
-}
-
-/* The largest timestamp of batches below up_to, by their headers. */
-static enum err max_below(struct log *log, struct segment *s, int64_t up_to, int64_t *max)
-{
-    struct segment_walk w;
-    struct batch_view v;
-    enum err err = segment_walk_open(&w, s, TIME_AHEAD);
-
-    if (err)
+    if (s->phase == SEARCH_LARGEST && (segment->base < s->from || end > s->up_to))
+        return search_headers(log, s, segment); /* only a part of it counts */
+    err = segment_times(segment);
+    if (err || segment->size == 0)
         return err;
-    while (!(err = segment_walk_head(&w, &v)) && v.last_offset < up_to)
-        if (v.last_offset >= log->start && v.max_timestamp > *max)
-            *max = v.max_timestamp;
-    segment_walk_close(&w);
-    return err == E_EOF ? E_OK : err;
+    if (s->phase == SEARCH_RECORD)
+        return segment->max_timestamp >= s->timestamp ? search_headers(log, s, segment) : E_OK;
+    if (segment->max_timestamp > s->timestamp) {
+        s->timestamp = segment->max_timestamp;
+        s->largest_from = s->from;
+    }
+    return E_OK;
 }
 
-enum err log_max_timestamp(struct log *log, int64_t up_to, struct log_at *out)
+static enum err search_segments(struct log *log, struct log_search *s)
 {
-    struct segment *best = NULL;
-    int64_t max = -1;
-    bool damaged = false;
     enum err err = E_OK;
 
-    *out = (struct log_at){.offset = -1, .timestamp = -1, .leader_epoch = -1};
-    for (uint32_t i = 0; i < log->segments_n && !err; i++) {
-        struct segment *s = log->segments[i];
-        int64_t here = -1;
-        bool part = s->base < log->start || log_segment_end(log, i) > up_to;
+    s->start = log->start;
+    if (s->from < log->start)
+        s->from = log->start;
+    for (uint32_t i = 0; i < log->segments_n && !err && s->found.offset < 0; i++) {
+        struct segment *segment = log->segments[i];
+        int64_t end = log_segment_end(log, i);
+        bool loaded = segment->max_timestamp != INT64_MIN;
 
-        if (log_segment_end(log, i) <= log->start || s->base >= up_to)
+        if (end <= s->from || segment->base >= s->up_to)
             continue;
-        err = part ? max_below(log, s, up_to, &here) : segment_times(s);
-        if (!part)
-            here = s->max_timestamp;
-        if (!err && here > max) {
-            max = here;
-            best = s;
+        if (s->from < segment->base)
+            s->from = segment->base;
+        err = search_segment(log, s, segment, end);
+        if (!err) {
+            s->from = end;
+            err = loaded || s->found.offset >= 0 ? E_OK : spend(log, s, TIME_AHEAD);
         }
     }
-    if (!err && best)
-        err = time_in(log, best, max, true, up_to, out, &damaged);
-    if (!err && out->offset < 0 && damaged) /* the damage is known now, and is left out */
-        return log_max_timestamp(log, up_to, out);
-    return err ? log_failed(log, err, "looking for the largest timestamp") : E_OK;
+    return err;
+}
+
+static enum err search(struct log *log, struct log_search *s)
+{
+    enum err err;
+
+    if (s->phase == SEARCH_NEW) {
+        s->found = (struct log_at){.offset = -1, .timestamp = -1, .leader_epoch = -1};
+        s->phase = s->largest ? SEARCH_LARGEST : SEARCH_RECORD;
+        s->timestamp = s->largest ? -1 : s->timestamp;
+        s->from = 0;
+        s->damaged = false;
+    }
+    if (s->phase == SEARCH_LARGEST) {
+        err = search_segments(log, s);
+        if (err || s->timestamp < 0)
+            return err;
+        s->phase = SEARCH_RECORD;
+        s->from = s->largest_from;
+    }
+    err = search_segments(log, s);
+    if (err || !s->largest || s->found.offset >= 0 || !s->damaged)
+        return err;
+    s->phase = SEARCH_NEW; /* the damage is known now, and is left out */
+    return search(log, s);
+}
+
+enum err log_search(struct log *log, struct log_search *s)
+{
+    enum err err;
+
+    ASSERT(!s->batch.file);
+    if (s->short_on)
+        codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);
+    err = search(log, s);
+    if (s->short_on)
+        codec_short_end(log->env->config.codecs);
+    return err && err != E_BUSY ? log_failed(log, err, "looking for a time") : err;
 }

@@ -115,6 +115,14 @@ enum err time_row_add(struct segment *s)
     return E_OK;
 }
 
+int32_t segment_index_interval(const struct segment *s)
+{
+    enum { INTERVAL_MAX = 1 << 20 };
+    int32_t bytes = s->log->config->index_interval_bytes;
+
+    return bytes < INTERVAL_MAX ? bytes : INTERVAL_MAX;
+}
+
 enum err segment_note(struct segment *s, const struct segment_batch *b, int64_t at)
 {
     struct segment_tail *t;
@@ -129,7 +137,7 @@ enum err segment_note(struct segment *s, const struct segment_batch *b, int64_t 
     }
     if (at == 0)
         s->first_timestamp = b->max_timestamp;
-    if (t->since_row > s->log->config->index_interval_bytes && at <= INT32_MAX) {
+    if (t->since_row > segment_index_interval(s) && at <= INT32_MAX) {
         if (t->index_n == INDEX_TAIL_MAX)
             err = segment_tail_write(s);
         if (!err) {

@@ -104,8 +104,9 @@ struct record_iter {
  */
 void record_iter_open(struct record_iter *it, struct heap *h, struct codec_cache *cache,
                       const struct batch_view *v, size_t record_max);
-enum err record_next(struct record_iter *it,
-                     struct record *r); /* E_EOF at the end; E_INVALID_RECORD; E_CORRUPT_MESSAGE */
+enum err record_next(
+    struct record_iter *it,
+    struct record *r); /* E_EOF at the end; E_INVALID_RECORD; E_CORRUPT_MESSAGE; E_BUSY (codec.h) */
 void record_iter_close(struct record_iter *it);
 /* false at the end; *bad: the bytes aren't a header. */
 bool record_header_next(struct slice *rest, struct slice *key, struct slice *value, bool *bad);
@@ -114,6 +115,7 @@ bool record_header_next(struct slice *rest, struct slice *key, struct slice *val
 struct batch_rules {
     int16_t produce_version;
     bool compacted;   /* records need keys */
+    bool internal;    /* a coordinator loads the topic, a batch at a time */
     bool append_time; /* message.timestamp.type=LogAppendTime */
     bool recompress;  /* compression.type isn't `producer` … */
     enum codec codec; /* … but this */
@@ -144,7 +146,9 @@ struct batch_checked {
  *                                 (out->faults)
  * E_CORRUPT_MESSAGE               length, magic or CRC are wrong, or gzip's data can't be decompressed
  * E_UNKNOWN_SERVER_ERROR          the codec doesn't exist, or data of another codec can't be decompressed
- * E_MESSAGE_TOO_LARGE             larger than max_message_bytes
+ * E_MESSAGE_TOO_LARGE             larger than max_message_bytes; or it unpacks to more than 32 MiB plus twice its size,
+ *                                 to more than 128 MiB, or for an internal topic to more than 1 MiB
+ * E_BUSY                          it isn't short work (codec.h); the batch is unchanged
  * E_INVALID_TIMESTAMP             outside the topic's limits (out->faults)
  * E_UNSUPPORTED_COMPRESSION_TYPE  zstd before version 7 */
 enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache, struct slice bytes,

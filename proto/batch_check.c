@@ -16,10 +16,16 @@ struct walk {
     const uint8_t *p;
     const uint8_t *end;
     struct codec_stream *stream; /* NULL: there is no next piece */
-    size_t unpacked;             /* bytes that the stream has given */
+    int64_t room;                /* bytes that the stream may still give */
 };
 
-enum { UNPACKED_MAX = 128 << 20 }; /* a small batch may expand to gigabytes */
+/* A small batch may expand to gigabytes, and later readers hold a record, or a whole batch, unpacked. */
+enum {
+    UNPACKED_ANY = 32 << 20,
+    UNPACKED_PER_BYTE = 2,
+    UNPACKED_MAX = 128 << 20,
+    UNPACKED_INTERNAL = 1 << 20
+};
 
 struct walked {
     int64_t time_delta;
@@ -131,8 +137,8 @@ static enum err walk_refill(struct walk *k)
         return err ? err : E_EOF;
     k->p = next.p;
     k->end = next.p + next.len;
-    k->unpacked += next.len;
-    return k->unpacked > UNPACKED_MAX ? E_MESSAGE_TOO_LARGE : E_OK;
+    k->room -= (int64_t)next.len;
+    return k->room < 0 ? E_MESSAGE_TOO_LARGE : E_OK;
 }
 
 static enum err careful_byte(struct walk *k, int64_t *left, uint8_t *out)
@@ -196,6 +202,20 @@ static enum err careful_skip(struct walk *k, int64_t *left, int64_t least, bool 
     return E_OK;
 }
 
+/* Skips at most `n` headers that lie wholly in this piece and in the record, and returns how many. */
+static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n)
+{
+    const uint8_t *p = k->p, *done = p, *end = k->end - p < *left ? k->end : p + *left;
+    int64_t i = 0;
+    bool there;
+
+    for (; i < n && skip_field(&p, end, 0, &there) && skip_field(&p, end, -1, &there); i++)
+        done = p;
+    *left -= done - k->p;
+    k->p = done;
+    return i;
+}
+
 static enum err careful_walk(struct walk *k, struct walked *w)
 {
     int64_t left = VARINT32_MAX;
@@ -223,6 +243,9 @@ static enum err careful_walk(struct walk *k, struct walked *w)
     if (!err && headers_n < 0)
         err = E_INVALID_RECORD;
     for (int64_t i = 0; !err && i < headers_n; i++) {
+        i += headers_skip(k, &left, headers_n - i);
+        if (i == headers_n)
+            break;
         err = careful_skip(k, &left, 0, &there);
         if (!err)
             err = careful_skip(k, &left, -1, &there);
@@ -387,6 +410,13 @@ static enum err header_check(const struct batch_rules *r, struct batch_checked *
     return E_OK;
 }
 
+static int64_t unpacked_max(const struct batch_rules *r, const struct batch_view *v)
+{
+    int64_t max = UNPACKED_ANY + UNPACKED_PER_BYTE * (int64_t)v->len;
+
+    return r->internal ? UNPACKED_INTERNAL : max < UNPACKED_MAX ? max : UNPACKED_MAX;
+}
+
 enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache, struct slice bytes,
                      struct batch_checked *out)
 {
@@ -400,11 +430,13 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     out->max_timestamp_index = 0;
     err = request_check(rules, bytes, out);
     if (!err)
+        err = codec_spend(cache, v->len);
+    if (!err)
         err = header_check(rules, out);
     if (err)
         return err;
     out->recompress = rules->recompress && rules->codec != batch_codec(v);
-    k = (struct walk){.p = v->p + BATCH_HEAD, .end = v->p + v->len};
+    k = (struct walk){.p = v->p + BATCH_HEAD, .end = v->p + v->len, .room = unpacked_max(rules, v)};
     if (batch_codec(v) != CODEC_NONE) {
         k.stream = codec_open(cache, batch_codec(v), slice_of(k.p, (size_t)(k.end - k.p)));
         k.end = k.p;

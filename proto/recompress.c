@@ -32,16 +32,17 @@ static enum err convert(struct codec_cache *cache, const struct batch_view *v, e
 
     if (codec == CODEC_NONE)
         return decompress(cache, batch_codec(v), in, room, out);
-    if (batch_codec(v) == CODEC_NONE) {
-        if (in.len > room)
-            return E_MESSAGE_TOO_LARGE;
-        codec_compress(cache, codec, level, in, out);
-        return E_OK;
-    }
     bytes_init(&plain, out->heap);
-    err = decompress(cache, batch_codec(v), in, room, &plain);
+    if (batch_codec(v) == CODEC_NONE) {
+        err = in.len > room ? E_MESSAGE_TOO_LARGE : E_OK;
+    } else {
+        err = decompress(cache, batch_codec(v), in, room, &plain);
+        in = bytes_slice(&plain);
+    }
     if (!err)
-        codec_compress(cache, codec, level, bytes_slice(&plain), out);
+        err = codec_spend_compressing(cache, codec, level, in.len);
+    if (!err)
+        codec_compress(cache, codec, level, in, out);
     bytes_drop(&plain);
     return err;
 }

@@ -8,6 +8,7 @@
 /* Adds the batch to `out`, compressed with the other codec. Adds nothing if the batch has that codec already: then
  * use the batch itself. As in Kafka, another level alone is no reason to compress again.
  * E_MESSAGE_TOO_LARGE  more than `room` bytes uncompressed
- * E_CORRUPT_MESSAGE    the batch can't be decompressed */
+ * E_CORRUPT_MESSAGE    the batch can't be decompressed
+ * E_BUSY               it isn't short work (codec.h) */
 enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
                           size_t room, struct bytes *out);

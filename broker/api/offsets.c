@@ -1,5 +1,6 @@
 /* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each DISK
  * loop that owns some of its partitions. */
+#include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/partition/partitions.h"
@@ -25,6 +26,18 @@ struct list_part {
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
+/* A lane works in steps. Searches by time that aren't done SEARCH_MS after the request came get REQUEST_TIMED_OUT. */
+enum { STEP_NS = 2000000, SEARCH_MS = 10000 };
+
+struct list_lane {
+    struct lane *lane;
+    struct scatter_item *next; /* the first one that isn't done */
+    struct log_search search;  /* for that one */
+    struct msg step;
+    struct unpack_job job;
+    atomic_bool gone; /* the connection has closed */
+};
+
 static bool special_known(int64_t timestamp, int16_t version)
 {
     switch (timestamp) {
@@ -41,7 +54,31 @@ static bool special_known(int64_t timestamp, int16_t version)
     }
 }
 
-static enum err list_one(struct partition *p, struct list_part *part, int16_t version, bool committed)
+static bool is_too_late(const struct list_lane *l, struct loop *loop)
+{
+    return atomic_load(&l->gone) ||
+           loop_now(loop) - l->lane->scatter->request->came > (int64_t)SEARCH_MS * 1000000;
+}
+
+static enum err list_search(struct list_lane *l, struct log *log, int64_t timestamp, int64_t end,
+                            struct log_at *at)
+{
+    struct loop *loop = l->lane->disk->loop;
+    enum err err;
+
+    if (is_too_late(l, loop))
+        return E_REQUEST_TIMED_OUT;
+    if (l->search.phase == SEARCH_NEW)
+        l->search = (struct log_search){
+            .timestamp = timestamp, .largest = timestamp == MAX_TIMESTAMP, .up_to = end, .short_on = loop};
+    err = log_search(log, &l->search);
+    *at = l->search.found;
+    return err;
+}
+
+/* E_BUSY: a search isn't done yet. */
+static enum err list_one(struct list_lane *l, struct partition *p, struct list_part *part, int16_t version,
+                         bool committed)
 {
     int64_t end = committed ? partition_last_stable(p) : p->rep.hw;
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
@@ -66,10 +103,10 @@ static enum err list_one(struct partition *p, struct list_part *part, int16_t ve
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : log_max_timestamp(p->log, end, &at);
+        err = not_known ? not_known : list_search(l, p->log, MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = log_offset_at_time(p->log, part->timestamp, end, &at);
+        err = list_search(l, p->log, part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -82,20 +119,71 @@ static enum err list_one(struct partition *p, struct list_part *part, int16_t ve
     return E_OK;
 }
 
-static void list_visit(struct lane *lane)
+static void list_step(struct msg *msg)
 {
-    const struct ListOffsetsRequest *in = lane->scatter->request->in;
+    struct list_lane *l = container_of(msg, struct list_lane, step);
+    struct lane *lane = l->lane;
+    const struct request *r = lane->scatter->request;
+    const struct ListOffsetsRequest *in = r->in;
+    int64_t until = loop_spent(lane->disk->loop) + STEP_NS;
 
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
+    while (l->next && loop_spent(lane->disk->loop) < until) {
+        struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
-        it->err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
-        if (!it->err)
-            it->err = partition_epoch_check(p, part->current_leader_epoch);
-        if (!it->err)
-            it->err = list_one(p, part, lane->scatter->request->version, in->isolation_level == 1);
+        enum err err = it->err; /* the unpacker's */
+
+        if (!err)
+            err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
+        if (!err)
+            err = partition_epoch_check(p, part->current_leader_epoch);
+        if (!err)
+            err = list_one(l, p, part, r->version, in->isolation_level == 1);
+        if (err == E_BUSY)
+            break;
+        it->err = err;
+        l->next = it->next;
+        l->search.phase = SEARCH_NEW;
     }
-    lane_answer(lane);
+    if (!l->next)
+        lane_answer(lane);
+    else if (l->search.batch.file)
+        unpacker_add(lane->disk->node->unpacker, &l->job);
+    else
+        loop_post(lane->disk->loop, &l->step);
+}
+
+static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct list_lane *l = container_of(job, struct list_lane, job);
+
+    if (is_too_late(l, unpacker_loop(job->unpacker))) {
+        log_range_drop(&l->search.batch);
+        l->next->err = E_REQUEST_TIMED_OUT;
+    } else {
+        l->next->err = log_search_batch(&l->search, l->lane->disk->node->heap, codecs);
+    }
+}
+
+static void list_batch_done(struct unpack_job *job)
+{
+    list_step(&container_of(job, struct list_lane, job)->step);
+}
+
+static void list_visit(struct lane *lane)
+{
+    struct list_lane *l = lane->state;
+
+    l->next = lane->first;
+    list_step(&l->step);
+}
+
+static void list_gone(struct request *r)
+{
+    struct scatter *s = r->state;
+
+    for (int i = 0; i < s->n_lanes; i++)
+        atomic_store(&((struct list_lane *)s->lanes[i].state)->gone, true);
 }
 
 static void list_done(struct scatter *s)
@@ -153,7 +241,18 @@ void list_offsets(struct request *r)
     const struct ListOffsetsRequest *in = r->in;
     struct ListOffsetsResponse *out = r->out;
     struct scatter *s = scatter_new(r, list_visit, list_done);
+    uint64_t user = request_user_hash(r);
 
+    for (int i = 0; i < s->n_lanes; i++) {
+        struct list_lane *l = s->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
+
+        l->lane = &s->lanes[i];
+        l->step.run = list_step;
+        l->job = (struct unpack_job){
+            .run = list_batch, .done = list_batch_done, .loop = l->lane->disk->loop, .user = user};
+    }
+    r->state = s;
+    r->gone = list_gone;
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
         list_topic(r, s, &in->topics.v[i], &out->topics.v[i]);

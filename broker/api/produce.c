@@ -1,4 +1,4 @@
-/* Produce: the NET loop that received a batch checks it, and the DISK loop of its partition appends it. With
+/* Produce: a batch is checked (produce_batches.h), and the DISK loop of its partition appends it. With
  * log.durable the answer waits for a flush, which is shared with the loop's other appends. With acks=all it
  * waits until all in-sync replicas have the records.
  *
@@ -12,21 +12,17 @@
 #include "broker/api/handlers.h"
 #include "broker/api/new_leaders.h"
 #include "broker/api/partition_call.h"
+#include "broker/api/produce_batches.h"
 #include "broker/api/topic_rules.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/partition/partitions.h"
 #include "metadata/quota.h"
-#include "proto/recompress.h"
 #include "proto_gen.h"
-
-enum { RECOMPRESS_ROOM = 128 << 20 }; /* the largest uncompressed size of a batch that needs another codec */
 
 struct produce_part {
     struct scatter_item item;
-    const struct topic_rules *rules; /* from the NET loop's cache: valid only in produce() */
-    bool append_time;
     struct ProduceResponse_PartitionProduceResponse *out;
-    struct slice batch;                      /* checked, perhaps recompressed */
+    struct produce_batch batch;
     struct produce_transaction *transaction; /* NULL: the batch belongs to none, or isn't verified */
     int64_t last_offset;
     int32_t leader_epoch; /* in which it was appended */
@@ -58,6 +54,8 @@ struct produce_question {
 
 struct produce {
     const struct ProduceRequest *in;
+    struct scatter *scatter;
+    struct produce_batches batches;
     int64_t now_ms;
     int32_t node_id;
     enum err refused; /* an error for the whole request */
@@ -66,27 +64,6 @@ struct produce {
     _Atomic int visits;           /* lanes that may still have a question for the coordinator */
     _Atomic(struct transaction_check *) questions;
 };
-
-static void faults_tell(struct request *r, const struct batch_rules *rules,
-                        const struct batch_checked *checked,
-                        struct ProduceResponse_PartitionProduceResponse *out)
-{
-    int n = checked->faults_n < BATCH_FAULTS_MAX ? checked->faults_n : BATCH_FAULTS_MAX;
-
-    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_BatchIndexAndErrorMessage, out->record_errors, n);
-    for (int i = 0; i < n; i++) {
-        struct bytes text;
-        bytes_init(&text, r->arena.heap);
-        batch_fault_text(rules, &checked->faults[i], &text);
-        out->record_errors.v[i].batch_index = checked->faults[i].index;
-        out->record_errors.v[i].batch_index_error_message = arena_copy(&r->arena, bytes_slice(&text));
-        bytes_drop(&text);
-    }
-    if (n > 0)
-        out->error_message = SLICE("One or more records have been rejected");
-    else if (checked->why)
-        out->error_message = SLICE(checked->why);
-}
 
 /* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
 static bool adds_partitions(const struct request *r)
@@ -111,42 +88,29 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
     return t;
 }
 
-static enum err batch_ready(struct request *r, struct produce_part *p, struct slice topic,
-                            struct slice records, int64_t now_ms)
+/* The image may change before the batch is checked, so this copies what is needed of the topic. */
+static void batch_add(struct request *r, struct produce *s, struct produce_part *p,
+                      const struct image_topic *topic, struct slice records)
 {
-    const struct log_config *log = &p->rules->log;
-    struct batch_rules rules = {.produce_version = r->version,
-                                .compacted = log->cleanup_compact,
-                                .append_time = log->append_time,
-                                .recompress = log->recompress,
-                                .codec = log->codec,
-                                .max_message_bytes = log->max_message_bytes,
-                                .before_max_ms = log->timestamp_before_max_ms,
-                                .after_max_ms = log->timestamp_after_max_ms,
-                                .now_ms = now_ms};
-    struct batch_checked checked;
-    struct bytes other;
-    enum err err;
+    const struct log_config *log = &topic_rules_get(r->net->rules, r->net, topic)->log;
+    struct batch_view head;
 
-    err = batch_check(&rules, r->net->codecs, records, &checked);
-    if (err) {
-        faults_tell(r, &rules, &checked, p->out);
-        return err;
-    }
-    if (checked.batch.attributes & BATCH_TRANSACTIONAL && checked.batch.producer_id >= 0)
-        p->transaction = transaction_new(r, p, &checked.batch, topic);
-    p->batch = slice_of(checked.batch.p, checked.batch.len);
-    if (!checked.recompress)
-        return E_OK;
-    bytes_init(&other, r->arena.heap);
-    err = batch_recompress(r->net->codecs, &checked.batch, log->codec, log->codec_level, RECOMPRESS_ROOM,
-                           &other);
-    if (!err && other.len > (size_t)log->max_message_bytes)
-        err = E_MESSAGE_TOO_LARGE;
-    if (!err)
-        p->batch = arena_copy(&r->arena, bytes_slice(&other));
-    bytes_drop(&other);
-    return err;
+    p->batch = (struct produce_batch){.rules = {.produce_version = r->version,
+                                                .compacted = log->cleanup_compact,
+                                                .internal = topic_is_internal(topic->name),
+                                                .append_time = log->append_time,
+                                                .recompress = log->recompress,
+                                                .codec = log->codec,
+                                                .max_message_bytes = log->max_message_bytes,
+                                                .before_max_ms = log->timestamp_before_max_ms,
+                                                .after_max_ms = log->timestamp_after_max_ms,
+                                                .now_ms = s->now_ms},
+                                      .level = log->codec_level,
+                                      .bytes = records,
+                                      .out = p->out};
+    if (batch_head(records, &head) == E_OK && head.attributes & BATCH_TRANSACTIONAL && head.producer_id >= 0)
+        p->transaction = transaction_new(r, p, &head, topic->name);
+    produce_batches_add(&s->batches, &p->batch);
 }
 
 static enum err part_prepare(struct request *r, struct produce *s, const struct image_topic *topic,
@@ -167,11 +131,9 @@ static enum err part_prepare(struct request *r, struct produce *s, const struct 
         return E_INVALID_REQUIRED_ACKS;
     scatter_aim(&p->item, topic);
     err = partition_led(ip, s->node_id);
-    if (err)
-        return err;
-    p->rules = topic_rules_get(r->net->rules, r->net, topic);
-    p->append_time = p->rules->log.append_time;
-    return batch_ready(r, p, topic->name, records, s->now_ms);
+    if (!err)
+        batch_add(r, s, p, topic, records);
+    return err;
 }
 
 static void part_fail(struct produce *s, struct produce_part *p, enum err err)
@@ -190,7 +152,9 @@ static void part_fail(struct produce *s, struct produce_part *p, enum err err)
 
 static void part_append(struct partitions *ps, struct produce *s, struct produce_part *part)
 {
-    struct log_append a = {.bytes = part->batch, .origin = LOG_FROM_CLIENT, .now_ms = s->now_ms};
+    struct log_append a = {.bytes = part->batch.recompressed.p ? part->batch.recompressed : part->batch.bytes,
+                           .origin = LOG_FROM_CLIENT,
+                           .now_ms = s->now_ms};
     struct partition *p;
     enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
 
@@ -206,7 +170,7 @@ static void part_append(struct partitions *ps, struct produce *s, struct produce
     part->last_offset = a.last_offset;
     part->leader_epoch = a.leader_epoch;
     part->out->base_offset = a.base_offset;
-    part->out->log_append_time_ms = part->append_time ? a.max_timestamp : -1;
+    part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
     part->out->log_start_offset = log_start(p->log);
 }
 
@@ -282,6 +246,8 @@ static void lane_appended(struct lane *lane)
 
     if (--l->verifying > 0)
         return;
+    for (struct scatter_item *it = lane->first; it; it = it->next)
+        produce_batch_drop(lane->scatter->request, &container_of(it, struct produce_part, item)->batch);
     if (l->flush)
         partitions_commit(lane->disk->partitions, lane, produce_committed);
     else
@@ -403,6 +369,8 @@ static void produce_done(struct scatter *sc)
     struct request *r = sc->request;
     struct produce *s = sc->state;
 
+    for (struct produce_batch *b = s->batches.first; b; b = b->next)
+        produce_batch_drop(r, b); /* of a lane that has appended nothing */
     for (int i = 0; i < sc->n_lanes; i++)
         for (struct scatter_item *it = sc->lanes[i].first; it; it = it->next)
             if (it->err) {
@@ -498,9 +466,24 @@ static void topic_prepare(struct request *r, struct scatter *sc,
             s->refused ? s->refused : part_prepare(r, s, topic, in->name, p, in->partition_data.v[i].records);
         if (err)
             part_fail(s, p, err);
-        else
-            scatter_add(sc, &p->item);
     }
+}
+
+static void batches_checked(struct produce_batches *batches)
+{
+    struct produce *s = container_of(batches, struct produce, batches);
+
+    for (struct produce_batch *b = batches->first; b; b = b->next) {
+        struct produce_part *p = container_of(b, struct produce_part, batch);
+
+        if (b->err)
+            part_fail(s, p, b->err);
+        else
+            scatter_add(s->scatter, &p->item);
+    }
+    if (s->in->transactional_id.p)
+        questions_prepare(batches->request, s->scatter);
+    scatter_go(s->scatter);
 }
 
 void produce(struct request *r)
@@ -511,6 +494,9 @@ void produce(struct request *r)
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
     s->in = in;
+    s->scatter = sc;
+    s->batches.request = r;
+    s->batches.done = batches_checked;
     s->now_ms = io_wall_ms(r->net->node->io);
     s->node_id = r->net->node->id;
     sc->state = s;
@@ -523,7 +509,5 @@ void produce(struct request *r)
     for (int32_t i = 0; i < in->topic_data.n; i++)
         if (in->topic_data.v[i].partition_data.n > 0) /* Kafka leaves out the others */
             topic_prepare(r, sc, &in->topic_data.v[i], &out->responses.v[out->responses.n++]);
-    if (in->transactional_id.p)
-        questions_prepare(r, sc);
-    scatter_go(sc);
+    produce_batches_check(&s->batches);
 }

@@ -180,10 +180,12 @@ static enum err stretch_replay(struct coordinator *c)
 {
     struct coordinators *cs = c->all;
     const uint8_t *from = cs->rest.p;
+    uint64_t unpacked_max = codec_spent(cs->codecs) + STEP_BYTES;
     struct batch_view v;
     enum err err = E_OK;
 
-    while (!err && cs->rest.len > 0 && cs->rest.p - from < STEP_BYTES) {
+    while (!err && cs->rest.len > 0 && cs->rest.p - from < STEP_BYTES &&
+           codec_spent(cs->codecs) < unpacked_max) {
         err = batch_next(&cs->rest, &v);
         if (err == E_TRUNCATED && cs->rest.p != cs->buf) {
             cs->rest.len = 0;

@@ -35,7 +35,8 @@ static bool is_guest(const struct conn *c)
 
 static bool may_take(const struct conn *c)
 {
-    return c->state == CONN_OPEN && !is_throttled(c) && c->authentication.state != AUTH_FAILED &&
+    return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
+           c->authentication.state != AUTH_FAILED &&
            !gssapi_is_running(authentication_gssapi(&c->authentication)) && list_empty(&c->wait) &&
            !c->memory_wait && c->n_requests < (is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
            c->unsent < CONN_UNSENT_MAX;
@@ -573,6 +574,26 @@ void net_stop(struct net *net, int64_t grace_ns, void (*done)(void *arg), void *
     if (net->n_conns)
         timer_set(net->loop, &net->grace, loop_now(net->loop) + grace_ns);
     net_check_stopped(net);
+}
+
+void request_pause_connection(struct request *r)
+{
+    if (r->conn)
+        r->conn->paused = true;
+}
+
+void request_resume_connection(struct request *r, int64_t busy_ns)
+{
+    if (!r->conn)
+        return;
+    r->conn->paused = false;
+    r->conn->busy_ns += busy_ns;
+    conn_resume(r->conn);
+}
+
+uint64_t request_user_hash(const struct request *r)
+{
+    return map_hash(map_hash(0, slice_of(r->peer->ip, sizeof(r->peer->ip))), r->principal->name);
 }
 
 void request_bind_connection(struct request *r, struct conn_binding *binding)

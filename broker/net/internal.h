@@ -182,6 +182,7 @@ struct conn {
     int ticket;
     enum conn_state state;
     bool memory_wait; /* the handler of its last request waits for memory */
+    bool paused;      /* request_pause_connection() */
     bool corked;      /* several frames are being parsed; their answers are sent together */
     bool sending;
     uint8_t got; /* bytes of head that have arrived */

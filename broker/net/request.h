@@ -97,7 +97,12 @@ void request_reply(struct request *r); /* encodes r->out */
 /* For a handler that waits, maybe for minutes, and doesn't use `in` and `client_id` any more: returns the
  * frame's memory to the budget before the answer. */
 void request_release_frame(struct request *r);
-void request_skip(struct request *r);  /* no answer: acks=0 */
+/* For a handler that goes on later and must not be overtaken: the connection's next requests aren't read until
+ * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's quota of time. */
+void request_pause_connection(struct request *r);
+void request_resume_connection(struct request *r, int64_t busy_ns);
+uint64_t request_user_hash(const struct request *r); /* of its principal and its IP address */
+void request_skip(struct request *r);                /* no answer: acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
 /* Runs a request from an Envelope. It has no connection; its whole answer, header and body, goes to `done`,

@@ -4,6 +4,7 @@
  *   net[i]    NET loops: connections, dispatch, handlers                   (net/, api/)
  *   disk[i]   DISK loops: partitions and their logs                        (partition/)
  *   reader    DISK loop: reads files ahead for clients that are behind
+ *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
  *
  * Loop:   each loop's struct is used by that loop only, except for fields that never change after the start
  *         (io, heap, loops, ids).
@@ -37,6 +38,7 @@ struct directory_reports;
 struct partitions;
 struct topic_rules_cache;
 struct throttles;
+struct unpacker;
 struct transaction_checks;
 struct transaction_coordinator;
 struct producer_ids;
@@ -164,7 +166,8 @@ struct node {
     struct disk_loops *disks;         /* constant from the first published image on; NULL: not a broker */
     struct throttles *throttles;      /* partition/throttle.h; constant */
     _Atomic int partitions_unscanned; /* partitions that a DISK loop still has to scan after a power cut */
-    struct loop *reader; /* a DISK loop that reads ahead for clients that are behind; owns nothing */
+    struct loop *reader;       /* a DISK loop that reads ahead for clients that are behind; owns nothing */
+    struct unpacker *unpacker; /* constant; NULL: not a broker */
     const struct handler *(*handler_of)(int16_t api_key); /* the row of api/handlers.def; constant */
     /* for connections to brokers (peer/client_security.h); NULL: plain text; constant */
     struct client_security *to_brokers;

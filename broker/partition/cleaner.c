@@ -38,6 +38,7 @@ struct cleaner *cleaner_new(struct partitions *ps)
     c->timer.fire = cleaner_tick;
     c->task.loop = ps->disk->loop;
     c->task.io = ps->io;
+    c->task.unpacker = ps->disk->node->unpacker;
     c->task.done = task_done;
     return c;
 }

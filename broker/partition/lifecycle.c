@@ -3,6 +3,7 @@
 #include "broker/partition/partitions_internal.h"
 #include "log/reserve.h"
 
+enum { PRODUCERS_SHARE = 8 }; /* producers' state may take this part of the node's memory */
 enum {
     FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
     INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */
@@ -71,6 +72,8 @@ struct partitions *partitions_new(struct disk_loop *disk, const struct dir_told 
     env.index_pages_max = INDEX_PAGES_PER_LOOP_MAX;
     env.keep_free = (int64_t)2 * LOG_RESERVE_BYTES;
     env.producer_expiration_ms = config_int(node->config, C_producer_id_expiration_ms);
+    env.producers_bytes_max =
+        io_memory_max(node->io) / PRODUCERS_SHARE / config_int(node->config, C_num_io_threads);
     ps->env = log_env_new(&env);
     ps->n_dirs = n_dirs;
     leader_begin(ps);

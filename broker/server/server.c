@@ -13,6 +13,7 @@
  * fetches the metadata log from the voters. */
 #include "base/check.h"
 #include "base/ip.h"
+#include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/liveness/lost_brokers.h"
 #include "broker/partition/upkeep.h"
@@ -102,6 +103,7 @@ static void disk_loops_start(struct server *s)
     struct disk_loops *t = heap_alloc(n->heap, sizeof(*t) + (size_t)wanted * sizeof(struct disk_loop *));
 
     n->throttles = heap_alloc(n->heap, sizeof(*n->throttles));
+    n->unpacker = unpacker_start(n->io);
     n->disks = t;
     t->n = wanted;
     for (int i = 0; i < wanted; i++)

@@ -1,4 +1,5 @@
 /* Stops a node step by step: listeners, coordinators, connections, partitions, and the metadata quorum last. */
+#include "base/unpacker.h"
 #include "broker/coordinator/group_coordinator.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/coordinator/transaction_coordinator.h"
@@ -93,13 +94,20 @@ static void disk_stopped(struct msg *msg)
     all_disks_stopped(server_of(container_of(msg, struct disk_loop, stopping)->node));
 }
 
+static void unpacker_stopped(struct msg *msg)
+{
+    all_disks_stopped(container_of(msg, struct server, step));
+}
+
 /* Every partition is closed and the reader has ended. Only now may a DISK loop end, because a directory that
  * fails on one loop is reported to all of them. */
 static void all_partitions_closed(struct server *s)
 {
     if (--s->pending > 0)
         return;
-    s->pending = s->node.disks->n;
+    s->pending = s->node.disks->n + 1;
+    s->step.run = unpacker_stopped;
+    unpacker_stop(s->node.unpacker, s->control_loop, &s->step);
     for (int i = 0; i < s->node.disks->n; i++) {
         s->node.disks->v[i]->stopping.run = disk_stopped;
         loop_stop(s->node.disks->v[i]->loop, s->control_loop, &s->node.disks->v[i]->stopping);

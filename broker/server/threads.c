@@ -1,6 +1,7 @@
 /* Creates the loops of a node at its start and frees them at its end. A change of num.network.threads or
  * num.io.threads takes effect at the next start. */
 #include "base/check.h"
+#include "base/unpacker.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/init_producer_id.h"
 #include "broker/api/topic_rules.h"
@@ -116,6 +117,7 @@ void loops_free(struct server *s)
         heap_free(n->heap, n->disks->v[i]);
     }
     heap_free(n->heap, n->disks);
+    unpacker_drop(n->unpacker);
     monitor_drop(s->node.monitor);
     heap_free(n->heap, n->throttles);
     if (s->rounds)

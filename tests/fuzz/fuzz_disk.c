@@ -59,7 +59,6 @@ static enum err append(struct log *log, struct heap *h, int i)
 static void read_all(struct log *log)
 {
     const struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1000, .min_one = true};
-    struct log_at at;
 
     for (int64_t offset = log_start(log), n = 0; offset < log_end(log) && n < 200; n++) {
         struct log_range r;
@@ -84,8 +83,8 @@ static void read_all(struct log *log)
             offset = log_end(log);
         log_range_drop(&r);
     }
-    (void)(log_offset_at_time(log, 1050, INT64_MAX, &at) == E_OK);
-    (void)(log_max_timestamp(log, INT64_MAX, &at) == E_OK);
+    (void)(log_search(log, &(struct log_search){.timestamp = 1050, .up_to = INT64_MAX}) == E_OK);
+    (void)(log_search(log, &(struct log_search){.largest = true, .up_to = INT64_MAX}) == E_OK);
 }
 
 static void use(struct log *log, struct heap *h)

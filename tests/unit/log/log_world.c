@@ -452,7 +452,7 @@ void world_verify(struct log_world *w)
             int first = first_at(w, i);
             struct log_at at;
 
-            CHECK_OK(log_offset_at_time(w->log, time_of(w, i) - 3, end, &at));
+            at = world_search(w->log, time_of(w, i) - 3, end);
             CHECK_EQ(at.offset, w->base[first]);
             CHECK_EQ(at.timestamp, time_of(w, first));
             CHECK_EQ(at.leader_epoch, w->epoch[first]);
@@ -463,4 +463,12 @@ void world_verify(struct log_world *w)
     CHECK_OK(log_read(w->log, end, &limits, &r));
     CHECK_EQ(r.len, 0);
     CHECK_EQ(log_read(w->log, end + 1, &limits, &r), E_OFFSET_OUT_OF_RANGE);
+}
+
+struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to)
+{
+    struct log_search s = {.timestamp = timestamp, .largest = timestamp == WORLD_LARGEST, .up_to = up_to};
+
+    CHECK_OK(log_search(log, &s));
+    return s.found;
 }

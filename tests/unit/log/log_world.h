@@ -53,3 +53,6 @@ void world_replicated(struct log_world *w, int64_t hw);
 void world_verify_producers(struct log_world *w);
 /* The model ends where the log does: batches behind it never were. */
 void world_adopt_end(struct log_world *w);
+/* The first record at or after that time, or with the largest timestamp. */
+enum { WORLD_LARGEST = -3 };
+struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to);

@@ -114,14 +114,20 @@ static void too_small_map(struct loop *loop, void *arg)
     for (int i = 0; i < 60; i++)
         CHECK_OK(clean_world_append(w, 8, CLEAN_WORLD_KEYS));
     int64_t before = log_size(w->log);
-    CHECK_EQ(clean_world_clean(w, 24 * 2), E_NOMEM);
-    CHECK_EQ(log_size(w->log), before);
-    clean_world_check(w, 0, 0);
+    for (int round = 0; round < 20; round++) {
+        int64_t checkpoint = w->checkpoint;
+
+        w->config.min_cleanable_dirty_ratio = 0;
+        CHECK_OK(clean_world_clean(w, 24 * 2));
+        CHECK(w->checkpoint > checkpoint);
+        clean_world_check(w, 0, w->checkpoint);
+    }
+    CHECK(log_size(w->log) < before);
     CHECK_OK(clean_world_close(w));
 }
 
-/* A map that doesn't hold the keys of one batch is an error that changes nothing. */
-TEST(clean, map_smaller_than_a_batch_is_refused)
+/* A map that doesn't hold the keys of one batch ends inside the batch, and the next round goes on there. */
+TEST(clean, map_smaller_than_a_batch_makes_progress)
 {
     struct clean_world w;
     in_sim(5, too_small_map, &w);

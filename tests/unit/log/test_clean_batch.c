@@ -90,10 +90,11 @@ static void map_put(struct bench *b, const char *key, int64_t offset)
 /* Cleans `in`; false: nothing is left. */
 static bool cleaned(struct bench *b, const struct batch_view *in, struct batch_view *out)
 {
+    struct clean_facts facts = {.over = b->over, .header_stays = clean_header_stays(&b->rules, in)};
     int32_t kept;
 
     b->out.len = 0;
-    CHECK_OK(clean_batch(&b->rules, in, b->over, &b->out, &kept));
+    CHECK_OK(clean_batch(&b->rules, in, facts, &b->out, &kept));
     if (b->out.len == 0)
         return false;
     CHECK_OK(batch_view(bytes_slice(&b->out), out));
@@ -222,18 +223,45 @@ TEST(clean_batch, map_takes_keys_from_the_dirty_part)
 {
     struct bench b;
     struct batch_view in;
-    bool full;
+    int64_t end;
 
     bench_open(&b);
     in = made(&b, 10, -1, CODEC_NONE, WORDS("a=0", "b=1", "=2", "b", "c=4"));
-    CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &full));
-    CHECK(!full);
+    CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &end));
+    CHECK_EQ(end, 15);
     CHECK_EQ(clean_map_get(&b.map, SLICE("a")), -1);
     CHECK_EQ(clean_map_get(&b.map, SLICE("b")), 13);
     CHECK_EQ(clean_map_get(&b.map, SLICE("c")), 14);
     b.map.n_max = 2;
     in = made(&b, 20, -1, CODEC_NONE, WORDS("b=0", "d=1"));
-    CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &full));
-    CHECK(full);
+    CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &end));
+    CHECK_EQ(end, 21);
+    bench_close(&b);
+}
+
+/* Headers are copied as bytes: compaction doesn't look at each of them, and so has no memory for each. */
+TEST(clean_batch, headers_are_copied_as_bytes)
+{
+    enum { HEADERS = 1000 };
+    uint8_t headers[2 * HEADERS];
+    struct record r = {
+        .key = SLICE("k"), .headers = slice_of(headers, sizeof(headers)), .headers_n = HEADERS};
+    struct batch_builder builder;
+    struct batch_spec spec;
+    struct batch_view in, out;
+    struct bench b;
+
+    memset(headers, 0xff, sizeof(headers)); /* whoever looked would find no headers */
+    bench_open(&b);
+    batch_spec_init(&spec);
+    spec.leader_epoch = 4;
+    spec.sparse = true;
+    batch_builder_open(&builder, &spec, &b.in);
+    batch_builder_copy(&builder, &r);
+    batch_builder_close(&builder, NULL);
+    CHECK_OK(batch_view(bytes_slice(&b.in), &in));
+    b.rules.delete_retention_ms = INT64_MAX;
+    CHECK(cleaned(&b, &in, &out) && out.base_timestamp == INT64_MAX);
+    CHECK(memcmp(out.p + out.len - sizeof(headers), headers, sizeof(headers)) == 0);
     bench_close(&b);
 }

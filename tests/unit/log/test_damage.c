@@ -170,7 +170,7 @@ static void served(struct run *r)
 
         for (int64_t o = w->base[i]; o < w->base[i + 1]; o++)
             reads(r, i, o);
-        CHECK_OK(log_offset_at_time(w->log, world_time(i), log_end(w->log), &at));
+        at = world_search(w->log, world_time(i), log_end(w->log));
         if (!is_bad(r, i))
             CHECK_EQ(at.offset, w->base[i]);
     }

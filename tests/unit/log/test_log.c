@@ -437,9 +437,9 @@ static void rolls_by_time(struct run *r)
     CHECK_EQ(log_env_counters(w->env)->rolls, 5);
     CHECK_EQ(sim_file_size(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/00000000000000000079.log"), 1 << 20);
     CHECK(sim_file_size(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/00000000000000000000.log") < 8000);
-    CHECK_OK(log_max_timestamp(w->log, log_end(w->log), &at));
+    at = world_search(w->log, WORLD_LARGEST, log_end(w->log));
     CHECK(at.timestamp == world_time(44) && at.offset == w->base[44]);
-    CHECK_OK(log_max_timestamp(w->log, w->base[20], &at));
+    at = world_search(w->log, WORLD_LARGEST, w->base[20]);
     CHECK(at.timestamp == world_time(19) && at.offset == w->base[19]);
     world_drop(w);
     CHECK_OK(world_start(w, r->io));

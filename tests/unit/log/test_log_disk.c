@@ -486,7 +486,7 @@ static void latest_time_found(struct run *r)
     struct log_at at;
 
     CHECK_OK(world_start(&r->w, r->io));
-    CHECK_OK(log_offset_at_time(r->w.log, world_time(LATEST_BATCH), log_end(r->w.log), &at));
+    at = world_search(r->w.log, world_time(LATEST_BATCH), log_end(r->w.log));
     CHECK_EQ(at.offset, r->latest);
     CHECK_OK(world_stop(&r->w));
 }

@@ -1,0 +1,118 @@
+#include "unpacker.h"
+#include "check.h"
+#include <stdatomic.h>
+
+enum { QUEUES = 64, RESULTS_MAX_BYTES = 32 << 20, ROOM_CHECK_NS = 2000000 };
+
+struct unpacker {
+    struct heap *heap;
+    struct loop *loop;
+    struct codec_cache *codecs;
+    struct list queues[QUEUES]; /* by user; few users share one */
+    int turn;                   /* the queue of the last job */
+    int waiting; /* jobs in the queues; while there are any, `next` is posted or `room` is set */
+    struct msg next;
+    struct timer room;
+    _Atomic int64_t results_bytes;
+};
+
+static void job_done(struct msg *msg)
+{
+    struct unpack_job *job = container_of(msg, struct unpack_job, msg);
+
+    job->done(job);
+}
+
+static void run_next(struct msg *msg)
+{
+    struct unpacker *u = container_of(msg, struct unpacker, next);
+
+    if (!unpacker_has_room(u)) {
+        timer_set(u->loop, &u->room, loop_now(u->loop) + ROOM_CHECK_NS);
+        return;
+    }
+    do
+        u->turn = (u->turn + 1) % QUEUES;
+    while (list_empty(&u->queues[u->turn]));
+    struct unpack_job *job = container_of(u->queues[u->turn].next, struct unpack_job, link);
+
+    list_remove(&job->link);
+    job->began_ns = loop_spent(u->loop);
+    job->run(job, u->codecs);
+    job->took_ns = unpack_job_spent(job);
+    job->msg.run = job_done;
+    loop_post(job->loop, &job->msg);
+    if (--u->waiting > 0)
+        loop_post(u->loop, &u->next); /* behind the jobs that have arrived meanwhile */
+}
+
+static void check_room(struct timer *timer)
+{
+    run_next(&container_of(timer, struct unpacker, room)->next);
+}
+
+static void job_arrived(struct msg *msg)
+{
+    struct unpack_job *job = container_of(msg, struct unpack_job, msg);
+    struct unpacker *u = job->unpacker;
+
+    list_add(&u->queues[job->user % QUEUES], &job->link);
+    if (u->waiting++ == 0)
+        loop_post(u->loop, &u->next);
+}
+
+void unpacker_add(struct unpacker *u, struct unpack_job *job)
+{
+    job->unpacker = u;
+    job->msg.run = job_arrived;
+    loop_post(u->loop, &job->msg);
+}
+
+int64_t unpack_job_spent(const struct unpack_job *job)
+{
+    return loop_spent(job->unpacker->loop) - job->began_ns;
+}
+
+void unpacker_count_results(struct unpacker *u, int64_t bytes)
+{
+    atomic_fetch_add(&u->results_bytes, bytes);
+}
+
+bool unpacker_has_room(const struct unpacker *u)
+{
+    return atomic_load(&u->results_bytes) < RESULTS_MAX_BYTES;
+}
+
+struct unpacker *unpacker_start(struct io *io)
+{
+    struct unpacker *u = heap_alloc(io_heap(io), sizeof(*u));
+
+    u->heap = io_heap(io);
+    u->codecs = codec_cache_new(u->heap);
+    for (int i = 0; i < QUEUES; i++)
+        list_init(&u->queues[i]);
+    u->next.run = run_next;
+    u->room.fire = check_room;
+    list_init(&u->room.link);
+    u->loop = loop_start(io, LOOP_DISK, "unpacker");
+    return u;
+}
+
+void unpacker_stop(struct unpacker *u, struct loop *tell, struct msg *stopped)
+{
+    loop_stop(u->loop, tell, stopped);
+}
+
+struct loop *unpacker_loop(const struct unpacker *u)
+{
+    return u->loop;
+}
+
+void unpacker_drop(struct unpacker *u)
+{
+    if (!u)
+        return;
+    ASSERT(u->waiting == 0 && u->results_bytes == 0);
+    codec_cache_drop(u->codecs);
+    heap_free(u->heap, u);
+}

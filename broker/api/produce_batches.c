@@ -1,0 +1,184 @@
+#include "broker/api/produce_batches.h"
+#include "broker/node/node.h"
+#include "proto/recompress.h"
+#include "proto_gen.h"
+
+/* What a request may unpack grows with its size, so many small requests cost the NET loop no more than a large one. */
+enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };
+enum {
+    LONG_BYTES_ANY = 32 << 20,
+    LONG_BYTES_MAX = 256 << 20,
+    LONG_NS = 1000000000,
+    RESULTS_BYTES_ANY = 16 << 20
+};
+
+static size_t at_most(size_t n, size_t max)
+{
+    return n < max ? n : max;
+}
+
+static void faults_tell(struct request *r, const struct batch_rules *rules,
+                        const struct batch_checked *checked,
+                        struct ProduceResponse_PartitionProduceResponse *out)
+{
+    int n = checked->faults_n < BATCH_FAULTS_MAX ? checked->faults_n : BATCH_FAULTS_MAX;
+
+    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_BatchIndexAndErrorMessage, out->record_errors, n);
+    for (int i = 0; i < n; i++) {
+        struct bytes text;
+        bytes_init(&text, r->arena.heap);
+        batch_fault_text(rules, &checked->faults[i], &text);
+        out->record_errors.v[i].batch_index = checked->faults[i].index;
+        out->record_errors.v[i].batch_index_error_message = arena_copy(&r->arena, bytes_slice(&text));
+        bytes_drop(&text);
+    }
+    if (n > 0)
+        out->error_message = SLICE("One or more records have been rejected");
+    else if (checked->why)
+        out->error_message = SLICE(checked->why);
+}
+
+static enum err check(struct request *r, struct codec_cache *codecs, struct produce_batch *batch)
+{
+    struct batch_checked checked;
+    enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
+
+    if (err && err != E_BUSY)
+        faults_tell(r, &batch->rules, &checked, batch->out);
+    if (err)
+        return err;
+    batch->bytes = slice_of(checked.batch.p, checked.batch.len);
+    batch->rules.recompress = checked.recompress;
+    batch->checked = true;
+    return E_OK;
+}
+
+static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct produce_batch *batch)
+{
+    size_t max = (size_t)batch->rules.max_message_bytes;
+    struct batch_view v;
+    struct bytes other;
+    enum err err = batch_view(batch->bytes, &v);
+
+    bytes_init(&other, heap);
+    if (!err) /* batch_check() has limited what it unpacks to */
+        err = batch_recompress(codecs, &v, batch->rules.codec, batch->level,
+                               batch->rules.codec == CODEC_NONE ? max : INT32_MAX, &other);
+    if (!err && other.len > max)
+        err = E_MESSAGE_TOO_LARGE;
+    if (err)
+        bytes_drop(&other);
+    else
+        batch->recompressed = slice_of(heap_resize(heap, other.p, other.len), other.len);
+    return err;
+}
+
+/* Does what is left to do for a batch. E_BUSY: that isn't short work, and may be tried again. */
+static enum err prepare(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
+                        bool has_room)
+{
+    struct node *node = r->net->node;
+    enum err err = batch->checked ? E_OK : check(r, codecs, batch);
+
+    if (err || !batch->rules.recompress)
+        return err;
+    return has_room ? recompress(node->heap, codecs, batch) : E_BUSY;
+}
+
+static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct produce_batches *b = container_of(job, struct produce_batches, job);
+    struct request *r = b->request;
+    uint64_t spent_max =
+        codec_spent(codecs) + at_most(LONG_BYTES_ANY + UNPACKED_PER_BYTE * r->frame.len, LONG_BYTES_MAX);
+    size_t results = 0;
+    bool used_up = atomic_load(&b->gone);
+
+    for (struct produce_batch *batch = b->first; batch; batch = batch->next) {
+        if (batch->err || (batch->checked && !batch->rules.recompress))
+            continue;
+        if (used_up) {
+            batch->err = E_REQUEST_TIMED_OUT;
+            batch->out->error_message = SLICE("The request has too much to unpack; send this batch again");
+            continue;
+        }
+        batch->err = prepare(r, codecs, batch, true);
+        results += batch->recompressed.len;
+        used_up = codec_spent(codecs) > spent_max || results > RESULTS_BYTES_ANY + r->frame.len ||
+                  unpack_job_spent(job) > LONG_NS;
+    }
+    unpacker_count_results(job->unpacker, (int64_t)results);
+}
+
+static void prepared_on_unpacker(struct unpack_job *job)
+{
+    struct produce_batches *b = container_of(job, struct produce_batches, job);
+
+    b->request->gone = NULL;
+    b->done(b);
+    request_resume_connection(b->request, job->took_ns);
+}
+
+static void connection_gone(struct request *r)
+{
+    struct produce_batches *b = r->state;
+
+    atomic_store(&b->gone, true);
+}
+
+/* False: it isn't short work. Then no result is kept, because it would wait for the unpacker, which may wait for its memory. */
+static bool prepare_here(struct produce_batches *b)
+{
+    struct request *r = b->request;
+    struct unpacker *unpacker = r->net->node->unpacker;
+    enum err err = E_OK;
+
+    codec_short_begin(r->net->codecs, r->net->loop,
+                      at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
+    for (struct produce_batch *batch = b->first; batch && err != E_BUSY; batch = batch->next) {
+        err = prepare(r, r->net->codecs, batch, !batch->rules.recompress || unpacker_has_room(unpacker));
+        batch->err = err == E_BUSY ? E_OK : err;
+        if (batch->recompressed.p)
+            unpacker_count_results(unpacker, (int64_t)batch->recompressed.len);
+    }
+    codec_short_end(r->net->codecs);
+    for (struct produce_batch *batch = b->first; batch && err == E_BUSY; batch = batch->next)
+        produce_batch_drop(r, batch);
+    return err != E_BUSY;
+}
+
+void produce_batches_check(struct produce_batches *b)
+{
+    struct request *r = b->request;
+
+    if (!b->first || prepare_here(b)) {
+        b->done(b);
+        return;
+    }
+    r->state = b;
+    r->gone = connection_gone;
+    request_pause_connection(r);
+    b->job = (struct unpack_job){.run = prepare_on_unpacker,
+                                 .done = prepared_on_unpacker,
+                                 .loop = r->net->loop,
+                                 .user = request_user_hash(r)};
+    unpacker_add(r->net->node->unpacker, &b->job);
+}
+
+void produce_batches_add(struct produce_batches *b, struct produce_batch *batch)
+{
+    if (b->last)
+        b->last->next = batch;
+    else
+        b->first = batch;
+    b->last = batch;
+}
+
+void produce_batch_drop(const struct request *r, struct produce_batch *batch)
+{
+    if (!batch->recompressed.p)
+        return;
+    unpacker_count_results(r->net->node->unpacker, -(int64_t)batch->recompressed.len);
+    heap_free(r->net->node->heap, batch->recompressed.p);
+    batch->recompressed = SLICE_NULL;
+}

@@ -1,0 +1,37 @@
+/* Checks the batches of a Produce request, and compresses them anew where their topics want another codec. The NET loop does it if it
+ * is short work. Else the unpacker does, and the connection isn't read meanwhile, so that its batches keep their order.
+ *
+ * The unpacker begins no further batch of a request that has used up its bytes, its time or its memory. Those batches get
+ * REQUEST_TIMED_OUT, after which a producer sends them again. The first batch is always checked, so each request makes progress.
+ *
+ * Loop:   the request's, but for produce_batch_drop().
+ * Memory: from the request's arena. Recompressed batches are on the heap, and count as the unpacker's results until they are dropped.
+ * Order:  `done` is called once: inside produce_batches_check(), or later. It doesn't end the request. */
+#pragma once
+#include "base/unpacker.h"
+#include "broker/net/request.h"
+#include "proto/batch.h"
+
+struct produce_batch {
+    struct produce_batch *next;
+    struct batch_rules rules;
+    int level;                 /* of rules.codec */
+    struct slice bytes;        /* the client's; once it is checked, the batch alone */
+    struct slice recompressed; /* null: `bytes` is to be appended */
+    bool checked;
+    enum err err;
+    struct ProduceResponse_PartitionProduceResponse *out; /* gets the texts of an error */
+};
+
+struct produce_batches {
+    struct request *request;
+    void (*done)(struct produce_batches *b);
+    struct produce_batch *first, *last;
+    struct unpack_job job;
+    atomic_bool gone; /* the connection has closed */
+};
+
+void produce_batches_add(struct produce_batches *b, struct produce_batch *batch);
+void produce_batches_check(struct produce_batches *b);
+/* Any loop: the batch has been appended or refused. May be repeated. */
+void produce_batch_drop(const struct request *r, struct produce_batch *batch);

@@ -1,0 +1,92 @@
+#include "base/unpacker.h"
+#include "tests/check.h"
+#include "tests/sim/sim.h"
+
+enum { JOBS = 6 };
+
+struct queue {
+    struct io *io;
+    struct unpacker *unpacker;
+    struct queued {
+        struct unpack_job job;
+        struct queue *queue;
+    } jobs[JOBS];
+    char users[JOBS + 1]; /* in the order in which their jobs ran */
+    int ran, done;
+};
+
+static void note_user(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct queue *q = container_of(job, struct queued, job)->queue;
+
+    (void)codecs;
+    q->users[q->ran++] = (char)('0' + job->user);
+}
+
+static void count_done(struct unpack_job *job)
+{
+    container_of(job, struct queued, job)->queue->done++;
+}
+
+static bool all_done(void *arg)
+{
+    return ((struct queue *)arg)->done == JOBS;
+}
+
+static void add_jobs(struct loop *loop, void *arg)
+{
+    struct queue *q = arg;
+
+    q->unpacker = unpacker_start(q->io);
+    unpacker_count_results(q->unpacker, INT32_MAX);
+    for (int i = 0; i < JOBS; i++) {
+        q->jobs[i] = (struct queued){
+            .job = {.run = note_user, .done = count_done, .loop = loop, .user = i < 4 ? 1 : 2}, .queue = q};
+        unpacker_add(q->unpacker, &q->jobs[i].job);
+    }
+}
+
+/* Once there is room for results, users take turns, however many jobs the first one has sent. */
+TEST(unpacker, users_take_turns)
+{
+    struct sim *s = sim_new(1);
+    struct queue q = {.io = sim_node(s, 1)};
+
+    CHECK(sim_call(s, q.io, LOOP_NET, add_jobs, &q));
+    CHECK(!sim_run(s, all_done, &q, 100000000) && q.ran == 0);
+    unpacker_count_results(q.unpacker, -INT32_MAX);
+    CHECK(sim_run(s, all_done, &q, 100000000));
+    CHECK_STR(q.users, "121211");
+    sim_drop(s);
+}
+
+static void unpack_nothing(struct loop *loop, void *arg)
+{
+    struct heap *h = io_heap(arg);
+    struct codec_cache *c = codec_cache_new(h);
+    struct codec_stream *s;
+    struct slice piece;
+    struct bytes members;
+
+    bytes_init(&members, h);
+    for (int i = 0; i < 1000; i++)
+        codec_compress(c, CODEC_GZIP, 1, SLICE(""), &members);
+    codec_short_begin(c, loop, 1 << 20);
+    s = codec_open(c, CODEC_GZIP, bytes_slice(&members));
+    CHECK_EQ(codec_next(s, &piece), E_BUSY);
+    codec_close(s);
+    codec_short_end(c);
+    s = codec_open(c, CODEC_GZIP, bytes_slice(&members));
+    CHECK(codec_next(s, &piece) == E_OK && piece.len == 0);
+    codec_close(s);
+}
+
+/* Input that takes long to unpack isn't short work, even if nothing comes out. */
+TEST(unpacker, short_work_ends_by_the_clock)
+{
+    struct sim *s = sim_new(1);
+    struct io *io = sim_node(s, 1);
+
+    CHECK(sim_call(s, io, LOOP_NET, unpack_nothing, io));
+    sim_drop(s);
+}

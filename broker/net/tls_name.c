@@ -28,32 +28,59 @@ static const char *keyword(int nid)
     }
 }
 
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\r';
+}
+
+/* Java also escapes = and # within a value, which RFC 2253 doesn't ask for. Rules that look for CN= rely on that. */
 static void value_print(struct slice v, struct bytes *to)
 {
+    size_t first = 0, end = v.len; /* without the blanks at both ends */
+
+    while (first < end && is_blank(v.p[first]))
+        first++;
+    while (end > first && is_blank(v.p[end - 1]))
+        end--;
     for (size_t i = 0; i < v.len; i++) {
         uint8_t c = v.p[i];
-        bool edge = (c == ' ' && (i == 0 || i == v.len - 1)) || (c == '#' && i == 0);
 
         if (c == 0) {
             bytes_add(to, "\\00", 3);
             continue;
         }
-        if (edge || strchr(",+\"\\<>;", c))
+        if (i < first || i >= end || strchr(",=+<>#;\"\\", c))
             bytes_add(to, "\\", 1);
         bytes_add(to, &c, 1);
     }
 }
 
-/* Types without a keyword are written as their number and the DER form of the value. */
-static void der_print(ASN1_OBJECT *type, ASN1_STRING *value, struct bytes *to)
+/* The kinds of values that Java writes as text. */
+static bool is_text(const ASN1_STRING *value)
 {
-    char id[80];
+    return ASN1_tag2bit(ASN1_STRING_type(value)) &
+           (B_ASN1_UTF8STRING | B_ASN1_PRINTABLESTRING | B_ASN1_T61STRING | B_ASN1_IA5STRING |
+            B_ASN1_GENERALSTRING | B_ASN1_BMPSTRING);
+}
+
+/* A type without a keyword is written as its number. */
+static void number_print(const ASN1_OBJECT *type, struct bytes *to)
+{
+    int len = OBJ_obj2txt(NULL, 0, type, 1);
+
+    if (len <= 0)
+        return;
+    (void)OBJ_obj2txt((char *)bytes_more(to, (size_t)len + 1), len + 1, type, 1);
+    to->len--; /* its NUL */
+}
+
+static void der_print(ASN1_STRING *value, struct bytes *to)
+{
     unsigned char *der = NULL;
     ASN1_TYPE any = {.type = ASN1_STRING_type(value), .value.asn1_string = value};
     int len = i2d_ASN1_TYPE(&any, &der);
 
-    (void)OBJ_obj2txt(id, sizeof(id), type, 1);
-    bytes_printf(to, "%s=#", id);
+    bytes_add(to, "#", 1);
     for (int i = 0; i < len; i++)
         bytes_printf(to, "%02x", der[i]);
     OPENSSL_free(der);
@@ -65,29 +92,35 @@ static void entry_print(X509_NAME_ENTRY *e, struct bytes *to)
     ASN1_STRING *value = X509_NAME_ENTRY_get_data(e);
     const char *word = keyword(OBJ_obj2nid(type));
     unsigned char *text = NULL;
-    int len = word ? ASN1_STRING_to_UTF8(&text, value) : -1;
+    int len = word && is_text(value) ? ASN1_STRING_to_UTF8(&text, value) : -1;
 
-    if (len < 0) {
-        der_print(type, value, to);
-        return;
-    }
-    bytes_printf(to, "%s=", word);
-    value_print(slice_of(text, (size_t)len), to);
+    if (word)
+        bytes_printf(to, "%s", word);
+    else
+        number_print(type, to);
+    bytes_add(to, "=", 1);
+    if (len < 0)
+        der_print(value, to);
+    else
+        value_print(slice_of(text, (size_t)len), to);
     OPENSSL_free(text);
 }
 
+static int part_of(const X509_NAME *name, int entry)
+{
+    return X509_NAME_ENTRY_set(X509_NAME_get_entry(name, entry));
+}
+
+/* The values of a part that has several keep their order. */
 void tls_name_print(X509_NAME *name, struct bytes *to)
 {
-    int n = X509_NAME_entry_count(name);
-
-    for (int i = n - 1; i >= 0; i--) {
-        X509_NAME_ENTRY *e = X509_NAME_get_entry(name, i);
-
-        if (i < n - 1)
-            bytes_add(to,
-                      X509_NAME_ENTRY_set(X509_NAME_get_entry(name, i + 1)) == X509_NAME_ENTRY_set(e) ? "+"
-                                                                                                      : ",",
-                      1);
-        entry_print(e, to);
+    for (int end = X509_NAME_entry_count(name), first; end > 0; end = first) {
+        for (first = end - 1; first > 0 && part_of(name, first - 1) == part_of(name, first);)
+            first--;
+        for (int i = first; i < end; i++) {
+            entry_print(X509_NAME_get_entry(name, i), to);
+            if (i < end - 1 || first > 0)
+                bytes_add(to, i < end - 1 ? "+" : ",", 1);
+        }
     }
 }

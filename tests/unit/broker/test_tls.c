@@ -613,6 +613,8 @@ static const struct {
 } names[] = {
     {"C=DE,O=Example\\ Ltd; Berlin,CN=a+b", "CN=a\\+b,O=Example\\\\ Ltd\\, Berlin,C=DE"},
     {"DC=org,DC=example,UID=7,CN= x ", "CN=\\ x\\ ,UID=7,DC=example,DC=org"},
+    {"OU=CN=admin,CN=mallory#1", "CN=mallory\\#1,OU=CN\\=admin"},
+    {"CN=  a  b \r", "CN=\\ \\ a  b\\ \\\r"},
     {"CN=müller", "CN=müller"},
     {"CN=a,emailAddress=a@b", "1.2.840.113549.1.9.1=#1603614062,CN=a"},
 };
@@ -631,6 +633,24 @@ TEST_EACH(tls, names_are_written_as_java_does, names)
     CHECK(slice_eq(bytes_slice(&to), SLICE(row->printed)));
     bytes_drop(&to);
     certificate_drop(&c);
+    heap_drop(h);
+}
+
+/* Java keeps the order of the values within one part, and writes neither a NUL nor an unusual kind of string as plain text. */
+TEST(tls, unusual_names_are_written_as_java_does)
+{
+    X509_NAME *name = X509_NAME_new();
+    struct heap *h = heap_new(true);
+    struct bytes to;
+
+    CHECK(X509_NAME_add_entry_by_txt(name, "O", V_ASN1_NUMERICSTRING, (const uint8_t *)"7", 1, -1, 0));
+    CHECK(X509_NAME_add_entry_by_txt(name, "CN", V_ASN1_UTF8STRING, (const uint8_t *)"a\0b", 3, -1, 0));
+    CHECK(X509_NAME_add_entry_by_txt(name, "OU", V_ASN1_UTF8STRING, (const uint8_t *)"c", 1, -1, -1));
+    bytes_init(&to, h);
+    tls_name_print(name, &to);
+    bytes_add(&to, "", 1);
+    CHECK_STR((char *)to.p, "CN=a\\00b+OU=c,O=#120137");
+    X509_NAME_free(name);
     heap_drop(h);
 }
 

@@ -274,6 +274,8 @@ static int times(const struct altering *s, struct ctl_out *o, int8_t type, struc
 static void altering_checked(struct altering *s, struct ctl_out *o, struct target t, enum err err)
 {
     o->cost += 1 + t.n / 8;
+    if (t.type == CONFIG_CLIENT_METRICS) /* the check has compiled its regular expressions */
+        o->cost += CTL_STEP_MAX / 2;
     s->target = t;
     s->next = 0;
     s->emits = !err;

@@ -31,7 +31,7 @@ GENERATED = {"proto_gen.h": "proto"}
 SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
-         (r"pcre2\.h", r"broker/coordinator/topic_pattern\.c|broker/security/name_rules\.c"),
+         (r"pcre2\.h", r"base/regex\.c"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/.*"),
@@ -49,8 +49,7 @@ ALLOWED = re.compile(
 ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size"),
               (r"base/(mem|check)", r"abort|fprintf|__fprintf_chk|stderr|fflush|fwrite|fputs|fputc"),
               (r"base/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
-              (r"broker/config/value", r"reg(comp|exec|free)"),  # a check of text, that keeps nothing
-              (r"broker/coordinator/topic_pattern|broker/security/name_rules", r"pcre2_\w+"),
+              (r"base/regex", r"pcre2_\w+"),
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
               (r"broker/net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS12|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"a2i_\w+"),
@@ -60,6 +59,7 @@ BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tc
                        r"random|spawn)")
 
 WORDS = [(r"\bno_sanitize\b|\bno_sanitize_\w+|__attribute__\(\(disable_sanitizer", "switches a sanitizer off"),
+         (r"<regex\.h>|\breg(comp|exec)\(", "uses POSIX's regular expressions, which have no limits; use base/regex.h"),
          (r"\b(TODO|FIXME|XXX)\b", "leaves work in the text"),
          (r"(?<![\w.$}])/(work|root|home|Users)/\w", "names a path of one machine")]
 

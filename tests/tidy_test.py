@@ -61,6 +61,7 @@ CASES = [
                                        "    char four[N_MAX];\n};\n",
                          "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},
      ["quorum/b.c uses four", "quorum/b.c uses two"]),
+    (tidy.check_words, {"tools/a.c": "#include <regex.h>\n", "tools/b.c": '#include "base/regex.h"\n'}, ["tools/a.c:1 uses POSIX"]),
     (tidy.check_seams, {"broker/a.c": "#include <uv.h>\n"}, ["uv.h"]),
     (tidy.check_seams, {"proto/a.c": "#  include <zstd.h>\n"}, ["zstd.h"]),
     (tidy.check_seams, {"broker/a.c": "#include <raft.h>\n"}, ["raft.h"]),

@@ -1,6 +1,6 @@
 /* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
  * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. */
-#include "broker/coordinator/topic_pattern.h"
+#include "base/regex.h"
 #include "tools/commands.h"
 #include "tools/groups.h"
 #include "tools/screen.h"
@@ -235,14 +235,11 @@ static void offsets_delete(struct tool *t)
 static void regex_validate(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "validate-regex");
-    struct topic_pattern *p = NULL;
-    enum err err = topic_pattern_new(t->heap, SLICE(text), &p);
 
-    if (err) {
+    if (!regex_is_valid(t->heap, SLICE(text), REGEX_RE2)) {
         tool_fail(t, "`%s` is no valid regular expression; subscriptions use RE2's syntax", text);
         return;
     }
-    topic_pattern_drop(p);
     bytes_printf(&t->out, "The regular expression `%s` is valid.\n", text);
 }
 

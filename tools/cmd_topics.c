@@ -116,7 +116,8 @@ void topics_choose(struct tool *t)
             s->names[s->n++] = m->topics.v[i].name;
     }
     qsort(s->names, (size_t)s->n, sizeof(*s->names), slice_order);
-    if (s->n == 0 && (name || id) && !flag_given(&t->flags, "if-exists") && !flag_given(&t->flags, "list"))
+    if (!t->ended && s->n == 0 && (name || id) && !flag_given(&t->flags, "if-exists") &&
+        !flag_given(&t->flags, "list"))
         tool_fail(t, "there is no topic %s \"%s\"; `weir topics --list` shows all topics",
                   name ? "called" : "with the id", name ? name : id);
 }

@@ -1,9 +1,9 @@
 #include "tools/tool.h"
 #include "base/check.h"
+#include "base/regex.h"
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
 #include "tools/commands.h"
-#include <regex.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -350,41 +350,21 @@ void tool_exec(struct tool *t, const char *program, const char *command)
 /* ---- Names ---- */
 
 struct pattern {
-    regex_t compiled;
+    struct tool *tool;
+    const char *text;
+    struct regex *regex;
     struct pattern *next;
 };
 
-/* Translates \d, which POSIX doesn't have. Outside brackets \w and \s work in GNU's regcomp(). What POSIX reads in another
- * way than Java, (? and other backslashes in brackets, is refused. */
 struct pattern *pattern_new(struct tool *t, const char *text)
 {
     struct pattern *p = arena_alloc(&t->arena, sizeof(*p));
-    bool in_brackets = false, odd = strstr(text, "(?") != NULL;
-    struct bytes posix;
 
-    bytes_init(&posix, t->heap);
-    bytes_add(&posix, "^(", 2);
-    for (const char *c = text; *c; c++) {
-        if (c[0] == '\\' && c[1] == 'd') {
-            bytes_printf(&posix, in_brackets ? "0-9" : "[0-9]");
-            c++;
-        } else if (c[0] == '\\' && c[1]) {
-            odd |= in_brackets && c[1] != '.';
-            bytes_add(&posix, c + in_brackets, 2 - in_brackets);
-            c++;
-        } else {
-            in_brackets = c[0] == '[' || (in_brackets && c[0] != ']');
-            bytes_add(&posix, c, 1);
-        }
-    }
-    bytes_add(&posix, ")$", 3); /* its NUL too */
-    if (odd || regcomp(&p->compiled, (char *)posix.p, REG_EXTENDED | REG_NOSUB))
-        tool_usage(t, "\"%s\" is no regular expression that weir understands (POSIX, extended, and \\d)",
-                   text);
-    bytes_drop(&posix);
-    if (t->ended)
+    *p = (struct pattern){.tool = t, .text = arena_str(&t->arena, SLICE(text)), .next = t->patterns};
+    if (regex_new(t->heap, SLICE(text), REGEX_JAVA, &p->regex)) {
+        tool_usage(t, "\"%s\" is no regular expression that weir understands", text);
         return NULL;
-    p->next = t->patterns;
+    }
     t->patterns = p;
     return p;
 }
@@ -392,7 +372,7 @@ struct pattern *pattern_new(struct tool *t, const char *text)
 void tool_end(struct tool *t)
 {
     for (struct pattern *p = t->patterns; p; p = p->next)
-        regfree(&p->compiled);
+        regex_drop(p->regex);
     client_security_unref(t->options.security);
     bytes_drop(&t->out);
     arena_drop(&t->arena);
@@ -401,13 +381,13 @@ void tool_end(struct tool *t)
 
 bool pattern_matches(const struct pattern *p, struct slice name)
 {
-    char text[256];
+    struct regex_matcher *m = regex_matcher_new(p->tool->heap);
+    bool matches = !p->tool->ended && regex_matches(m, p->regex, name);
 
-    if (name.len >= sizeof(text))
-        return false;
-    memcpy(text, name.p, name.len);
-    text[name.len] = 0;
-    return regexec(&p->compiled, text, 0, NULL, 0) == 0;
+    if (regex_gave_up(m))
+        tool_fail(p->tool, "the regular expression \"%s\" takes too long to match; simplify it", p->text);
+    regex_matcher_drop(m);
+    return matches;
 }
 
 bool is_internal_topic(struct slice name)

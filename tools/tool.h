@@ -145,8 +145,8 @@ const char *tool_error(struct tool *t, int16_t code, struct slice message);
 bool tool_properties(struct tool *t, const char *path, struct properties *out);
 void tool_exec(struct tool *t, const char *program, const char *command);
 
-/* Java's regular expressions as far as POSIX has them; the whole name has to match.
- * NULL after tool_fail(). */
+/* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL after tool_usage().
+ * pattern_matches() calls tool_fail() if it takes too long. */
 struct pattern;
 struct pattern *pattern_new(struct tool *t, const char *text);
 bool pattern_matches(const struct pattern *p, struct slice name);

@@ -6,6 +6,7 @@
  *
  * ListTransactions asks every partition of __transaction_state that this broker leads. */
 #include "broker/api/transactions.h"
+#include "base/regex.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/init_producer_id.h"
@@ -417,9 +418,61 @@ void describe_transactions(struct request *r)
 
 /* ---- ListTransactions ---- */
 
+enum { IDS_PER_STEP = 1000 };
+
 static const struct ListTransactionsResponse *answer_of(const struct scatter_item *item)
 {
     return container_of(item, const struct transaction_part, item)->call.request.out;
+}
+
+/* Takes the ids that the client may not describe out of the answer, and then those that don't match its pattern. */
+struct list_filter {
+    struct msg step;
+    struct request *request;
+    struct regex *regex; /* NULL: there is no pattern */
+    struct regex_matcher *matcher;
+    int32_t next; /* in the answer */
+    int32_t kept;
+};
+
+static void list_filter_step(struct msg *msg)
+{
+    struct list_filter *f = container_of(msg, struct list_filter, step);
+    struct request *r = f->request;
+    struct ListTransactionsResponse *out = r->out;
+
+    for (int i = 0; f->next < out->transaction_states.n && !regex_gave_up(f->matcher); i++, f->next++) {
+        struct slice id = out->transaction_states.v[f->next].transactional_id;
+
+        if (i == IDS_PER_STEP || regex_should_pause(f->matcher)) {
+            loop_post(r->net->loop, &f->step);
+            return;
+        }
+        if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, id) &&
+            (!f->regex || regex_matches(f->matcher, f->regex, id)))
+            out->transaction_states.v[f->kept++] = out->transaction_states.v[f->next];
+    }
+    if (regex_gave_up(f->matcher))
+        out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
+    out->transaction_states.n = out->error_code ? 0 : f->kept;
+    regex_matcher_drop(f->matcher);
+    regex_drop(f->regex);
+    request_reply(r);
+}
+
+static void list_filter_start(struct request *r)
+{
+    struct slice pattern = ((const struct ListTransactionsRequest *)r->in)->transactional_id_pattern;
+    struct ListTransactionsResponse *out = r->out;
+    struct list_filter *f = arena_alloc(&r->arena, sizeof(*f));
+    struct heap *heap = r->net->node->heap;
+
+    *f = (struct list_filter){.step.run = list_filter_step, .request = r, .matcher = regex_matcher_new(heap)};
+    if (pattern.len > 0 && regex_new(heap, pattern, REGEX_RE2, &f->regex))
+        out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
+    if (out->error_code)
+        out->transaction_states.n = 0;
+    list_filter_step(&f->step);
 }
 
 static void list_done(struct request *r)
@@ -440,11 +493,9 @@ static void list_done(struct request *r)
         else if (!part->error_code)
             out->unknown_state_filters = part->unknown_state_filters; /* of each partition the same */
         for (int32_t i = 0; i < part->transaction_states.n; i++)
-            if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, part->transaction_states.v[i].transactional_id))
-                out->transaction_states.v[n++] = part->transaction_states.v[i];
+            out->transaction_states.v[n++] = part->transaction_states.v[i];
     }
-    out->transaction_states.n = out->error_code ? 0 : n;
-    request_reply(r);
+    list_filter_start(r);
 }
 
 void list_transactions(struct request *r)

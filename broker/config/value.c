@@ -1,9 +1,9 @@
 /* Parses, checks and formats the values of settings. The setting's row in config.def has the rules. */
+#include "base/regex.h"
 #include "broker/config/rows.h"
 #include <ctype.h>
 #include <limits.h>
 #include <math.h>
-#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -115,27 +115,25 @@ static bool is_voter(struct slice s)
            config_host_port(rest, &host, &port) && host.len > 0;
 }
 
-static bool is_match(struct slice s)
+/* A request may have many subscriptions, and each expression is compiled. */
+enum { MATCHES_MAX = 32, MATCH_BYTES_MAX = 512 };
+
+static bool is_match(struct slice s, struct heap *heap)
 {
     static const char *const names =
         ",client_instance_id,client_id,client_software_name,client_software_version,"
         "client_source_address,client_source_port,";
     struct slice rest = s, name;
-    char pattern[512], wanted[64];
-    regex_t re;
+    char wanted[64];
 
     if (!slice_cut(&rest, '=', &name) || !rest.p)
         return false;
     name = slice_trim(name);
     rest = slice_trim(rest);
-    if (name.len == 0 || name.len > 40 || rest.len == 0 || rest.len >= sizeof(pattern))
+    if (name.len == 0 || name.len > 40 || rest.len == 0 || rest.len >= MATCH_BYTES_MAX)
         return false;
     snprintf(wanted, sizeof(wanted), ",%.*s,", (int)name.len, (const char *)name.p);
-    snprintf(pattern, sizeof(pattern), "%.*s", (int)rest.len, (const char *)rest.p);
-    if (!strstr(names, wanted) || regcomp(&re, pattern, REG_EXTENDED | REG_NOSUB) != 0)
-        return false;
-    regfree(&re);
-    return true;
+    return strstr(names, wanted) && regex_is_valid(heap, rest, REGEX_JAVA);
 }
 
 /* PnDTnHnMn.nS: at least one part, none negative. */
@@ -166,7 +164,7 @@ static bool is_duration(struct slice s)
 }
 
 /* Checks one word or element by the row's rules; NULL: valid. */
-static const char *element_fault(const struct config_row *row, struct slice s, int n)
+static const char *element_fault(const struct config_row *row, struct slice s, int n, struct heap *heap)
 {
     struct config_endpoint ep;
     struct slice host;
@@ -184,7 +182,7 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
         return "it must be a list of host:port";
     if ((row->rules & ADDRESS) && !config_host_port(s, &host, &port))
         return "it must be host:port, or :port for all addresses";
-    if ((row->rules & CLIENT_MATCH) && !is_match(s))
+    if ((row->rules & CLIENT_MATCH) && (n > MATCHES_MAX || !is_match(s, heap)))
         return "it must be a list of name=regular expression, with names like client_id or "
                "client_software_name";
     return NULL;
@@ -202,7 +200,7 @@ static bool is_host_count(struct slice s)
 }
 
 /* Settings that are lists in Kafka's code, though their type is STRING: name:what,name:what */
-static const char *string_fault(const struct config_row *row, struct slice s)
+static const char *string_fault(const struct config_row *row, struct slice s, struct heap *heap)
 {
     struct slice rest = s, one, name;
 
@@ -216,7 +214,7 @@ static const char *string_fault(const struct config_row *row, struct slice s)
         return known ? NULL : "it must be earliest, latest or by_duration:PnDTnHnMn.nS";
     }
     if (!(row->rules & (PROTOCOL_MAP | IP_OVERRIDES)))
-        return element_fault(row, s, 1);
+        return element_fault(row, s, 1, heap);
     while (slice_cut(&rest, ',', &one)) {
         if ((row->rules & IP_OVERRIDES) && !is_host_count(slice_trim(one)))
             return "it must be a list of host:count";
@@ -249,7 +247,7 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
             *fault = "its elements must not be empty";
             return false;
         }
-        if ((*fault = element_fault(row, one, room)))
+        if ((*fault = element_fault(row, one, room, a->heap)))
             return false;
         for (int i = 0; i < out->n && (row->rules & UNIQUE); i++)
             twice |= slice_is(one, v[i]);
@@ -325,7 +323,7 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
     case CONFIG_STRING:
     case CONFIG_CLASS:
     case CONFIG_PASSWORD:
-        fault = string_fault(row, s);
+        fault = string_fault(row, s, a->heap);
         out->s = arena_str(a, s);
         break;
     }

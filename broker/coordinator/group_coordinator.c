@@ -1,7 +1,7 @@
 #include "broker/coordinator/group_coordinator.h"
 #include "base/check.h"
 #include "broker/config/topic_config.h"
-#include "broker/coordinator/topic_pattern.h"
+#include "broker/coordinator/topic_search.h"
 #include <strings.h>
 
 enum {
@@ -15,6 +15,16 @@ struct group_coordinator {
     struct disk_loop *disk;
     struct coordinators *partitions;
     struct group_effects fx; /* of the step under way */
+    struct list searches;    /* struct searching_call.link; they take turns */
+    struct timer search_turn;
+};
+
+/* A heartbeat that waits until the topics for its regular expression are found. */
+struct searching_call {
+    struct list link;
+    struct group_call *call;
+    int32_t partition;
+    struct topic_search search;
 };
 
 /* The groups of one partition. */
@@ -168,23 +178,15 @@ static enum err topics_matching(void *arg, const struct image *image, struct sli
 {
     struct group_coordinator *gc = arg;
     const struct group_call *call = container_of(by, const struct group_call, request);
-    struct topic_pattern *p;
-    const struct image_topic *t;
-    enum err err = topic_pattern_new(gc->disk->node->heap, regex, &p);
+    const struct topic_search *s = call->search;
 
-    if (err)
-        return err;
-    if (image) {
-        struct image_topics all = image_topics_from(image, SLICE(""));
-        *topics = arena_alloc(a, image->topics.count * sizeof(**topics));
-        *n = 0;
-        while ((t = image_topics_next(&all)))
-            if (topic_pattern_matches(p, t->name) && call->may_describe(call, t->name))
-                (*topics)[(*n)++] = t->name;
-    }
-    err = topic_pattern_check(p);
-    topic_pattern_drop(p);
-    return err;
+    if (!image)
+        return regex_is_valid(gc->disk->node->heap, regex, REGEX_RE2) ? E_OK : E_INVALID_REGULAR_EXPRESSION;
+    if (!s || !slice_eq(s->text, regex))
+        return E_BUSY;
+    *topics = (struct slice *)(void *)s->found.p;
+    *n = (int32_t)(s->found.len / sizeof(**topics));
+    return s->err;
 }
 
 static struct group_config group_config_of(struct group_coordinator *gc)
@@ -293,6 +295,91 @@ static const struct coordinator_kind kind = {.topic = "__consumer_offsets",
                                              .loaded = loaded,
                                              .end = groups_end};
 
+/* NULL: this loop isn't the partition's coordinator now, and the call has been answered. */
+static struct led_groups *led_groups_find(struct group_coordinator *gc, int32_t partition,
+                                          struct group_call *call)
+{
+    struct coordinator *c;
+    enum err err = coordinator_find(gc->partitions, partition, &c);
+
+    if (!err)
+        return c->state;
+    group_refuse(&call->request, err);
+    call->answered(call);
+    return NULL;
+}
+
+static void call_decide(struct led_groups *l, struct group_call *call)
+{
+    struct group_time now = time_now(l->of);
+
+    group_effects_reset(&l->of->fx);
+    groups_request(l->groups, &call->request, now, &l->of->fx);
+    (void)step_end(l, now); /* on an error, the requests have been refused */
+    timer_renew(l, 0);
+}
+
+/* ---- subscriptions by regular expression ---- */
+
+static bool is_visible(const void *arg, struct slice topic)
+{
+    const struct group_call *call = arg;
+
+    return call->may_describe(call, topic);
+}
+
+static void search_end(struct group_coordinator *gc, struct searching_call *s)
+{
+    struct led_groups *l = led_groups_find(gc, s->partition, s->call);
+
+    if (l) {
+        s->call->search = &s->search;
+        s->call->request.matched_earlier = s->search.image_offset != gc->disk->image->offset;
+        call_decide(l, s->call);
+    }
+    topic_search_drop(&s->search);
+    heap_free(gc->disk->node->heap, s);
+}
+
+static struct searching_call *search_take(struct group_coordinator *gc)
+{
+    struct searching_call *s = list_first(&gc->searches, struct searching_call, link);
+
+    list_remove(&s->link);
+    return s;
+}
+
+static void search_step(struct group_coordinator *gc, struct searching_call *s)
+{
+    if (topic_search_step(&s->search, gc->disk->image, is_visible, s->call))
+        search_end(gc, s);
+    else
+        list_add(&gc->searches, &s->link);
+    if (!list_empty(&gc->searches))
+        timer_set(gc->disk->loop, &gc->search_turn, loop_now(gc->disk->loop));
+}
+
+/* One step of one search, however many there are. */
+static void search_turn_fires(struct timer *timer)
+{
+    struct group_coordinator *gc = container_of(timer, struct group_coordinator, search_turn);
+
+    search_step(gc, search_take(gc));
+}
+
+static void search_start(struct group_coordinator *gc, int32_t partition, struct group_call *call,
+                         struct slice regex)
+{
+    struct searching_call *s = heap_alloc(gc->disk->node->heap, sizeof(*s));
+
+    s->call = call;
+    s->partition = partition;
+    topic_search_init(&s->search, gc->disk->node->heap, regex, gc->disk->image);
+    search_step(gc, s);
+}
+
+/* ---- the coordinator ---- */
+
 struct group_coordinator *group_coordinator_new(struct disk_loop *disk)
 {
     struct group_coordinator *gc = heap_alloc(disk->node->heap, sizeof(*gc));
@@ -300,6 +387,9 @@ struct group_coordinator *group_coordinator_new(struct disk_loop *disk)
     gc->disk = disk;
     gc->partitions = coordinators_new(disk, &kind, gc);
     group_effects_init(&gc->fx, disk->node->heap);
+    list_init(&gc->searches);
+    list_init(&gc->search_turn.link);
+    gc->search_turn.fire = search_turn_fires;
     return gc;
 }
 
@@ -350,6 +440,9 @@ void group_coordinator_adopted(struct group_coordinator *gc, const struct publis
 void group_coordinator_stop(struct group_coordinator *gc)
 {
     coordinators_stop(gc->partitions);
+    timer_stop(&gc->search_turn);
+    while (!list_empty(&gc->searches))
+        search_end(gc, search_take(gc));
 }
 
 void group_coordinator_drop(struct group_coordinator *gc)
@@ -363,21 +456,13 @@ void group_coordinator_drop(struct group_coordinator *gc)
 
 void group_coordinator_call(struct group_coordinator *gc, int32_t partition, struct group_call *call)
 {
-    struct group_time now = time_now(gc);
-    struct coordinator *c;
-    struct led_groups *l;
-    enum err err = coordinator_find(gc->partitions, partition, &c);
+    struct led_groups *l = led_groups_find(gc, partition, call);
+    struct slice regex = l ? groups_regex_due(l->groups, &call->request, time_now(gc)) : SLICE_NULL;
 
-    if (err) {
-        group_refuse(&call->request, err);
-        call->answered(call);
-        return;
-    }
-    l = c->state;
-    group_effects_reset(&gc->fx);
-    groups_request(l->groups, &call->request, now, &gc->fx);
-    (void)step_end(l, now); /* on an error, the requests have been refused */
-    timer_renew(l, 0);
+    if (regex.len > 0)
+        search_start(gc, partition, call, regex);
+    else if (l)
+        call_decide(l, call);
 }
 
 void group_coordinator_end_transaction(struct group_coordinator *gc, int32_t partition,

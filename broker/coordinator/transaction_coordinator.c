@@ -1,6 +1,5 @@
 #include "broker/coordinator/transaction_coordinator.h"
 #include "broker/coordinator/marker_sender.h"
-#include "broker/coordinator/topic_pattern.h"
 #include "metadata/features.h"
 
 enum { NS_PER_MS = 1000000 };
@@ -181,25 +180,7 @@ static void timer_fires(struct timer *timer)
 
 /* ---- a partition comes and goes ---- */
 
-static enum err ids_matching(void *arg, struct slice regex, struct slice *ids, int32_t *n)
-{
-    const struct transaction_coordinator *tc = arg;
-    struct topic_pattern *p;
-    enum err err = topic_pattern_new(tc->disk->node->heap, regex, &p);
-    int32_t matching = 0;
-
-    if (err)
-        return err;
-    for (int32_t i = 0; i < *n; i++)
-        if (topic_pattern_matches(p, ids[i]))
-            ids[matching++] = ids[i];
-    *n = matching;
-    err = topic_pattern_check(p);
-    topic_pattern_drop(p);
-    return err;
-}
-
-static struct transaction_config transaction_config_of(struct transaction_coordinator *tc)
+static struct transaction_config transaction_config_of(const struct transaction_coordinator *tc)
 {
     const struct config *c = tc->disk->config;
 
@@ -208,9 +189,7 @@ static struct transaction_config transaction_config_of(struct transaction_coordi
         .expiration_ms = config_int(c, C_transactional_id_expiration_ms),
         .wait_ms = (int32_t)config_int(c, C_add_partitions_to_txn_retry_backoff_max_ms),
         .version = image_feature(tc->disk->image, FEATURE_TRANSACTION),
-        .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable),
-        .ids_matching = ids_matching,
-        .arg = tc};
+        .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }
 
 static void *transactions_begin(void *arg, struct coordinator *c)

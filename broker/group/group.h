@@ -67,8 +67,8 @@ struct group_config {
     int64_t regex_refresh_ms; /* group.consumer.regex.refresh.interval.ms */
     /* Finds the topics whose whole name matches a regular expression and that the client of `by` may
      * describe. `topics` comes from `a`. image == NULL: only checks the expression.
-     * E_INVALID_REGULAR_EXPRESSION: it has an error, or matching takes too long. NULL: regular expressions
-     * aren't supported. */
+     * E_INVALID_REGULAR_EXPRESSION: it has an error, or matching takes too long. E_BUSY: the topics aren't known
+     * yet; a later heartbeat asks again. NULL: regular expressions aren't supported. */
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
                                 const struct group_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n);
@@ -102,6 +102,7 @@ struct group_request {
     struct slice client_host;              /* as Kafka writes it: "/127.0.0.1" */
     struct uuid random;                    /* never the same: a new member's id is made of it */
     const struct group_producer *producer; /* of an OffsetCommit in a transaction; else NULL */
+    bool matched_earlier;                  /* topics_matching() answers with the topics of an older image */
     const void *in;      /* read during groups_request() only, but `out` may point into it */
     void *out;           /* with defaults; filled in when the request is answered */
     struct arena *arena; /* for what `out` points to; without a limit */
@@ -159,6 +160,9 @@ void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commi
  * JoinGroup or SyncGroup aren't used, and `out` doesn't point into them. */
 void groups_request(struct groups *gs, struct group_request *r, struct group_time now,
                     struct group_effects *fx);
+/* The regular expression whose topics groups_request() would ask for now, so that the caller can look for them in steps before.
+ * Empty: none. It lasts as long as the request, or until the next change of the groups. */
+struct slice groups_regex_due(const struct groups *gs, const struct group_request *r, struct group_time now);
 /* Does what is due for one group, so that a step stays short. Call it while groups_due() <= now.ms. */
 void groups_tick(struct groups *gs, struct group_time now, struct group_effects *fx);
 int64_t groups_due(const struct groups *gs); /* INT64_MAX: nothing is due */

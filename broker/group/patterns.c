@@ -72,7 +72,8 @@ struct names topic_names_union(struct arena *a, const struct names *x, const str
 
 /* ---- Patterns ---- */
 
-static void record_pattern(struct step *s, struct slice group, struct slice regex, const struct names *topics)
+static void record_pattern(struct step *s, struct slice group, struct slice regex, const struct names *topics,
+                           bool earlier)
 {
     struct ConsumerGroupRegularExpressionKey key = {.group_id = group, .regular_expression = regex};
     struct ConsumerGroupRegularExpressionValue value;
@@ -81,17 +82,35 @@ static void record_pattern(struct step *s, struct slice group, struct slice rege
         group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, NULL);
         return;
     }
-    value = (struct ConsumerGroupRegularExpressionValue){
-        .topics = {topics->v, topics->n}, .version = s->gs->image->offset, .timestamp = s->now.wall_ms};
+    value = (struct ConsumerGroupRegularExpressionValue){.topics = {topics->v, topics->n},
+                                                         .version = s->gs->image->offset - earlier,
+                                                         .timestamp = s->now.wall_ms};
     group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, &value);
 }
 
-static bool is_due(const struct step *s, const struct pattern *p)
+static bool is_due(const struct groups *gs, const struct pattern *p, struct group_time now)
 {
-    int64_t age = p ? s->now.wall_ms - p->resolved_ms : 0;
+    int64_t age = p ? now.wall_ms - p->resolved_ms : 0;
 
-    return !p || (p->topic_sets != s->gs->topic_sets && age >= RESOLVE_AGAIN_MS) ||
-           age >= s->gs->config.regex_refresh_ms;
+    return !p || (p->topic_sets != gs->topic_sets && age >= RESOLVE_AGAIN_MS) ||
+           age >= gs->config.regex_refresh_ms;
+}
+
+struct slice groups_regex_due(const struct groups *gs, const struct group_request *r, struct group_time now)
+{
+    const struct ConsumerGroupHeartbeatRequest *in = r->in;
+    const struct group *g;
+    const struct consumer_group *cg;
+    const struct consumer *m;
+    struct slice regex;
+
+    if (r->api != API_ConsumerGroupHeartbeat || in->member_epoch < 0)
+        return SLICE_NULL;
+    g = group_find(gs, in->group_id);
+    cg = g ? g->consumer : NULL;
+    m = cg ? map_get(&cg->members, in->member_id) : NULL;
+    regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
+    return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;
 }
 
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
@@ -104,20 +123,23 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     struct names *found = NULL;
     struct slice *v;
     int32_t n;
+    enum err err = E_BUSY;
 
-    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_due(s, p)) {
-        if (c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n)) {
+    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_due(s->gs, p, s->now))
+        err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
+    if (err != E_BUSY) {
+        if (err) {
             v = p ? p->topics.v : NULL; /* stays, so that not each heartbeat tries it again */
             n = p ? p->topics.n : 0;
         }
         found = arena_alloc(a, sizeof(*found));
         *found = topic_names_sorted(a, v, n);
         if (p && topic_names_same(found, &p->topics)) {
-            p->topic_sets = s->gs->topic_sets;
+            p->topic_sets = s->gs->topic_sets - r->matched_earlier;
             p->resolved_ms = s->now.wall_ms;
             found = NULL;
         } else {
-            record_pattern(s, group, m->regex, found);
+            record_pattern(s, group, m->regex, found, r->matched_earlier);
         }
     }
     if (found || in->subscribed_topic_names.n >= 0 || in->subscribed_topic_regex.p)
@@ -144,7 +166,7 @@ void patterns_record_unused(struct step *s, struct slice group, const struct con
     if (cg)
         map_each (struct pattern, p, &cg->patterns)
             if (!(m && slice_eq(m->regex, p->regex)) && !is_used(cg, p->regex, gone, n))
-                record_pattern(s, group, p->regex, NULL);
+                record_pattern(s, group, p->regex, NULL, false);
 }
 
 void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,

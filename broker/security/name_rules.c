@@ -1,12 +1,12 @@
 #include "broker/security/name_rules.h"
-#define PCRE2_CODE_UNIT_WIDTH 8
-#include <pcre2.h>
+#include "base/regex.h"
+#include "base/utf8.h"
 #include <stdio.h>
 
-enum { RULES_MAX = 64, STEPS_MAX = 100000 };
+enum { RULES_MAX = 64 };
 
 struct name_rule {
-    pcre2_code *pattern; /* NULL: DEFAULT */
+    struct regex *pattern; /* NULL: DEFAULT */
     struct slice replacement;
     char letters; /* L, U or 0 */
 };
@@ -27,22 +27,18 @@ static char *part_end(char *at)
     return *at ? at : NULL;
 }
 
-static bool rule_read(struct name_rule *r, char **at)
+static bool rule_read(struct heap *h, struct name_rule *r, char **at)
 {
     char *pattern = *at + strlen("RULE:"), *middle = part_end(pattern),
          *end = middle ? part_end(middle + 1) : NULL;
-    size_t where;
-    int code;
 
-    if (!end)
+    if (!end || regex_new(h, slice_of(pattern, (size_t)(middle - pattern)), REGEX_JAVA, &r->pattern))
         return false;
-    r->pattern = pcre2_compile((PCRE2_SPTR)pattern, (PCRE2_SIZE)(middle - pattern),
-                               PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_UTF, &code, &where, NULL);
     r->replacement = slice_of(middle + 1, (size_t)(end - middle - 1));
     *at = end + 1;
     if (**at == 'L' || **at == 'U')
         r->letters = *(*at)++;
-    return r->pattern != NULL;
+    return true;
 }
 
 enum err name_rules_new(struct heap *h, const char *text, char *why, size_t room, struct name_rules **out)
@@ -57,7 +53,7 @@ enum err name_rules_new(struct heap *h, const char *text, char *why, size_t room
         if (strncmp(at, "DEFAULT", 7) == 0)
             at += 7;
         else
-            ok = strncmp(at, "RULE:", 5) == 0 && rule_read(&r->v[r->n], &at);
+            ok = strncmp(at, "RULE:", 5) == 0 && rule_read(h, &r->v[r->n], &at);
         r->n++;
         at += ok ? strspn(at, " \t") : 0;
         ok = ok && (!*at || *at == ',');
@@ -80,24 +76,20 @@ void name_rules_drop(struct name_rules *r)
     if (!r)
         return;
     for (int i = 0; i < r->n; i++)
-        pcre2_code_free(r->v[i].pattern);
+        regex_drop(r->v[i].pattern);
     heap_free(r->heap, r->text);
     heap_free(r->heap, r);
 }
 
 /* Appends the replacement: $N is a group, \x is x. */
-static void replace(struct slice by, struct slice name, pcre2_match_data *match, struct bytes *to)
+static void replace(struct slice by, const struct regex_matcher *m, struct bytes *to)
 {
-    const PCRE2_SIZE *at = pcre2_get_ovector_pointer(match);
-    uint32_t groups = pcre2_get_ovector_count(match);
-
     for (size_t i = 0; i < by.len; i++) {
         uint8_t c = by.p[i], next = i + 1 < by.len ? by.p[i + 1] : 0;
-        uint32_t group = (uint32_t)next - '0';
+        struct slice group = c == '$' && next >= '0' && next <= '9' ? regex_group(m, next - '0') : SLICE_NULL;
 
-        if (c == '$' && next >= '0' && next <= '9' && group < groups) {
-            if (at[2 * group] != PCRE2_UNSET)
-                bytes_add(to, name.p + at[2 * group], at[2 * group + 1] - at[2 * group]);
+        if (group.p) {
+            bytes_add(to, group.p, group.len);
             i++;
             continue;
         }
@@ -119,31 +111,25 @@ static void letters_change(char how, struct bytes *to, size_t from)
     }
 }
 
+/* If a rule takes too much work, nobody knows whether it applies, so the next one mustn't. */
 bool name_rules_apply(const struct name_rules *r, struct slice name, struct bytes *to)
 {
-    pcre2_match_context *limits = pcre2_match_context_create(NULL);
+    struct regex_matcher *m = regex_matcher_new(r->heap);
+    size_t from = to->len;
     bool found = false;
 
-    pcre2_set_match_limit(limits, STEPS_MAX);
-    for (int i = 0; i < r->n && !found; i++) {
+    for (int i = 0; i < r->n && !found && !regex_gave_up(m); i++) {
         const struct name_rule *rule = &r->v[i];
-        pcre2_match_data *match;
-        size_t from = to->len;
 
+        found = !rule->pattern || regex_matches(m, rule->pattern, name);
         if (!rule->pattern) {
             bytes_add(to, name.p, name.len);
-            found = true;
-            break;
-        }
-        match = pcre2_match_data_create_from_pattern(rule->pattern, NULL);
-        found = pcre2_match(rule->pattern, name.p, name.len, 0, 0, match, limits) >= 0;
-        if (found) {
-            replace(rule->replacement, name, match, to);
+        } else if (found) {
+            replace(rule->replacement, m, to);
             letters_change(rule->letters, to, from);
         }
-        pcre2_match_data_free(match);
     }
-    pcre2_match_context_free(limits);
+    regex_matcher_drop(m);
     return found;
 }
 
@@ -154,8 +140,8 @@ enum { PARTS_MAX = 3 }; /* of a principal: the realm and at most two names */
 struct kerberos_rule {
     int names; /* 0: DEFAULT */
     struct slice format;
-    pcre2_code *match; /* NULL: every name */
-    pcre2_code *from;  /* NULL: nothing is replaced */
+    struct regex *match; /* NULL: every name */
+    struct regex *from;  /* NULL: nothing is replaced */
     struct slice to;
     bool everywhere;
     char letters; /* L, U or 0 */
@@ -180,14 +166,6 @@ static bool part_take(char **at, char end, struct slice *out)
     return true;
 }
 
-static pcre2_code *expression(struct slice text, uint32_t options)
-{
-    size_t where;
-    int code;
-
-    return pcre2_compile(text.p, text.len, options | PCRE2_UTF, &code, &where, NULL);
-}
-
 /* $ must be followed by the number of a part that the principal has. */
 static bool format_is_valid(struct slice format, int names)
 {
@@ -198,7 +176,7 @@ static bool format_is_valid(struct slice format, int names)
     return true;
 }
 
-static bool kerberos_rule_read(struct kerberos_rule *r, char *at)
+static bool kerberos_rule_read(struct heap *h, struct kerberos_rule *r, char *at)
 {
     struct slice text;
 
@@ -212,18 +190,13 @@ static bool kerberos_rule_read(struct kerberos_rule *r, char *at)
         return false;
     if (*at == '(') {
         at++;
-        if (!part_take(&at, ')', &text))
-            return false;
-        r->match = expression(text, PCRE2_ANCHORED | PCRE2_ENDANCHORED);
-        if (!r->match)
+        if (!part_take(&at, ')', &text) || regex_new(h, text, REGEX_JAVA, &r->match))
             return false;
     }
     if (strncmp(at, "s/", 2) == 0) {
         at += 2;
-        if (!part_take(&at, '/', &text) || !part_take(&at, '/', &r->to))
-            return false;
-        r->from = expression(text, 0);
-        if (!r->from)
+        if (!part_take(&at, '/', &text) || !part_take(&at, '/', &r->to) ||
+            regex_new(h, text, REGEX_JAVA, &r->from))
             return false;
         r->everywhere = *at == 'g';
         at += r->everywhere;
@@ -250,7 +223,7 @@ enum err kerberos_rules_new(struct heap *h, const char *text, char *why, size_t 
             *at++ = 0;
         for (size_t len = strlen(one); len && (one[len - 1] == ' ' || one[len - 1] == '\t'); len--)
             one[len - 1] = 0;
-        ok = r->n < RULES_MAX && kerberos_rule_read(&r->v[r->n++], one);
+        ok = r->n < RULES_MAX && kerberos_rule_read(h, &r->v[r->n++], one);
     }
     *out = r;
     if (ok)
@@ -269,20 +242,22 @@ void kerberos_rules_drop(struct kerberos_rules *r)
     if (!r)
         return;
     for (int i = 0; i < r->n; i++) {
-        pcre2_code_free(r->v[i].match);
-        pcre2_code_free(r->v[i].from);
+        regex_drop(r->v[i].match);
+        regex_drop(r->v[i].from);
     }
     heap_free(r->heap, r->text);
     heap_free(r->heap, r);
 }
 
-/* v: the realm, then the names. Returns the number of names; 0: it isn't NAME@REALM or NAME/NAME@REALM. */
+/* v: the realm, then the names. Returns the number of names; 0: it isn't NAME@REALM or NAME/NAME@REALM.
+ * Kerberos writes a backslash before a / or @ that is part of a name; the rules would take it for a separator. */
 static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
 {
     uint8_t *at = principal.len ? memchr(principal.p, '@', principal.len) : NULL, *slash;
     struct slice names;
 
-    if (!at)
+    if (!at || !utf8_ok(principal) || memchr(principal.p, '\\', principal.len) ||
+        memchr(principal.p, 0, principal.len))
         return 0;
     v[0] = slice_of(at + 1, principal.len - (size_t)(at + 1 - principal.p));
     names = slice_of(principal.p, (size_t)(at - principal.p));
@@ -295,20 +270,20 @@ static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
 }
 
 /* Copies `name`, with `to` in place of the first or each part that matches. */
-static void substitute(const struct kerberos_rule *r, struct slice name, pcre2_match_context *limits,
+static void substitute(const struct kerberos_rule *r, struct slice name, struct regex_matcher *m,
                        struct bytes *to)
 {
-    pcre2_match_data *match = pcre2_match_data_create_from_pattern(r->from, NULL);
-    const PCRE2_SIZE *found = pcre2_get_ovector_pointer(match);
     size_t at = 0;
 
-    while (at <= name.len && pcre2_match(r->from, name.p, name.len, at, 0, match, limits) >= 0) {
-        bytes_add(to, name.p + at, found[0] - at);
-        replace(r->to, name, match, to);
-        at = found[1];
+    while (at <= name.len && regex_find(m, r->from, name, at)) {
+        struct slice found = regex_group(m, 0);
+
+        bytes_add(to, name.p + at, (size_t)(found.p - name.p) - at);
+        replace(r->to, m, to);
+        at = (size_t)(found.p - name.p) + found.len;
         if (!r->everywhere)
             break;
-        if (found[0] == found[1]) { /* an empty match: the next one is after the next character */
+        if (found.len == 0) { /* an empty match: the next one is after the next character */
             size_t from = at++;
 
             while (at < name.len && (name.p[at] & 0xc0) == 0x80)
@@ -319,24 +294,10 @@ static void substitute(const struct kerberos_rule *r, struct slice name, pcre2_m
     }
     if (at < name.len)
         bytes_add(to, name.p + at, name.len - at);
-    pcre2_match_data_free(match);
-}
-
-static bool matches(const struct kerberos_rule *r, struct slice name, pcre2_match_context *limits)
-{
-    pcre2_match_data *match;
-    bool found;
-
-    if (!r->match)
-        return true;
-    match = pcre2_match_data_create_from_pattern(r->match, NULL);
-    found = pcre2_match(r->match, name.p, name.len, 0, 0, match, limits) >= 0;
-    pcre2_match_data_free(match);
-    return found;
 }
 
 static bool kerberos_rule_apply(const struct kerberos_rule *r, const struct slice v[PARTS_MAX],
-                                pcre2_match_context *limits, struct bytes *to)
+                                struct regex_matcher *m, struct bytes *to)
 {
     struct bytes name;
     bool found;
@@ -351,9 +312,9 @@ static bool kerberos_rule_apply(const struct kerberos_rule *r, const struct slic
             bytes_add(&name, &c, 1);
         i += c == '$';
     }
-    found = matches(r, bytes_slice(&name), limits);
+    found = !r->match || regex_matches(m, r->match, bytes_slice(&name));
     if (found && r->from)
-        substitute(r, bytes_slice(&name), limits, to);
+        substitute(r, name.len ? bytes_slice(&name) : SLICE(""), m, to);
     else if (found)
         bytes_add(to, name.p, name.len);
     bytes_drop(&name);
@@ -365,16 +326,15 @@ bool kerberos_rules_apply(const struct kerberos_rules *r, struct slice principal
 {
     struct slice v[PARTS_MAX];
     int names = principal_split(principal, v);
-    pcre2_match_context *limits = pcre2_match_context_create(NULL);
+    struct regex_matcher *m = regex_matcher_new(r->heap);
     size_t from = to->len;
     bool found = false;
 
-    pcre2_set_match_limit(limits, STEPS_MAX);
     for (int i = 0; i < r->n && names && !found; i++) {
         const struct kerberos_rule *rule = &r->v[i];
 
         if (rule->names == names)
-            found = kerberos_rule_apply(rule, v, limits, to);
+            found = kerberos_rule_apply(rule, v, m, to);
         else if (rule->names == 0 && slice_eq(v[0], realm)) {
             bytes_add(to, v[1].p, v[1].len);
             found = true;
@@ -382,7 +342,8 @@ bool kerberos_rules_apply(const struct kerberos_rules *r, struct slice principal
         if (found)
             letters_change(rule->letters, to, from);
     }
-    pcre2_match_context_free(limits);
+    found = found && !regex_gave_up(m);
+    regex_matcher_drop(m);
     return found && to->len > from && !memchr(to->p + from, '/', to->len - from) &&
            !memchr(to->p + from, '@', to->len - from);
 }

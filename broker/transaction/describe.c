@@ -51,24 +51,15 @@ static bool is_asked(const struct ListTransactionsRequest *in, const struct Tran
 
 void transactions_list(struct step *s, struct transaction_request *r)
 {
-    const struct transaction_config *config = &s->ts->config;
     const struct ListTransactionsRequest *in = r->in;
     struct ListTransactionsResponse *out = r->out;
     uint32_t states = states_asked(r);
     struct slice *ids = arena_alloc(&s->fx->arena, s->ts->by_id.count * sizeof(ids[0]));
-    enum err err = E_OK;
     int32_t n = 0;
 
     map_each (struct transaction, t, &s->ts->by_id)
         if (is_asked(in, &t->is, states, s->now.wall_ms))
             ids[n++] = t->id;
-    if (in->transactional_id_pattern.len > 0)
-        err = config->ids_matching ? config->ids_matching(config->arg, in->transactional_id_pattern, ids, &n)
-                                   : E_INVALID_REGULAR_EXPRESSION;
-    if (err) {
-        transaction_answer_now(s, r, err);
-        return;
-    }
     PROTO_ARRAY_NEW(r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
     for (int32_t i = 0; i < n; i++) {
         const struct transaction *t = transaction_find(s->ts, ids[i]);

@@ -49,10 +49,6 @@ struct transaction_config {
     int32_t wait_ms;        /* add.partitions.to.txn.retry.backoff.max.ms */
     int16_t version;        /* transaction.version, as finalized */
     bool two_phase_commit;  /* transaction.two.phase.commit.enable */
-    /* Keeps the ids whose whole text matches a regular expression, and updates *n.
-     * E_INVALID_REGULAR_EXPRESSION. NULL: regular expressions aren't supported. */
-    enum err (*ids_matching)(void *arg, struct slice regex, struct slice *ids, int32_t *n);
-    void *arg;
 };
 
 /* A request, or the part of one that concerns one transactional id. `in` and `out` are the generated structs of `api`:

@@ -74,6 +74,7 @@ def topics(n):
     assert len(d) == 1 and len(d[0]["partitions"]) == 3 and d[0]["configs"] == \
         {"min.insync.replicas": "1", "retention.ms": "9000"}, d
     assert "no topic called" in n.ask("topics", "--describe", "--topic", "nope", code=1)
+    assert "no topic called" in n.ask("topics", "--delete", "--topic", "t-a.+?", code=1)  # Java's lazy +, not (.+)?
     n.ask("topics", "--delete", "--topic", "t-a")
     assert "t-a" not in n.ask("topics", "--list")
 
@@ -175,6 +176,7 @@ def members(n):
         "".join(f"{i}\n" for i in range(10))
     n.ask("perf consume", "--topic", "g-read", "--group", "g-perf", "--num-records", "10")
     assert lag(n, "g-perf") == 0
+    assert n.ask("consume", "--include", "g-(?=r)\\w+?d", "--group", "g-include", "--from-beginning", "--max-messages", "1") == "0\n"
 
 
 @test("groups are listed by state and type, described in Kafka's columns, and deleted when nobody is left in them")

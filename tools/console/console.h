@@ -76,6 +76,8 @@ const struct rd_kafka_metadata *console_metadata(struct console *c, const char *
 struct feed {
     rd_kafka_queue_t *queue;
     bool member;
+    struct regex *include; /* --include; NULL: one topic */
+    int64_t subscribed_us;
     rd_kafka_topic_t **topics;
     int n_topics;
     struct feed_part {
@@ -86,4 +88,6 @@ struct feed {
 };
 bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
                int64_t offset); /* partition -1: all; offset: as in librdkafka; groups ignore it */
+/* Returns the number of messages. From time to time a member of a group also looks for new topics that match --include. */
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room);
 void feed_close(struct console *c, struct feed *f); /* commits and leaves the group */

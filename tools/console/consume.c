@@ -163,8 +163,7 @@ static int64_t messages_read(struct console *c, struct feed *f, const struct for
     rd_kafka_message_t *v[BATCH];
 
     while (n < max && !console_stopped() && !c->failed && console_now_us() - last < patience) {
-        ssize_t got =
-            rd_kafka_consume_batch_queue(f->queue, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
+        ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (!v[i]->err) {

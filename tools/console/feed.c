@@ -1,8 +1,10 @@
 /* Reads records of one or more topics into one queue. With a group, the group assigns the partitions. Without
  * one, or if a partition was named, all partitions that were asked for are read. */
+#include "base/regex.h"
 #include "tools/console/console.h"
-#include <regex.h>
 #include <stdlib.h>
+
+enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000 };
 
 static bool feed_start(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
                        int32_t partition, int64_t offset)
@@ -35,52 +37,79 @@ static void feed_room(struct console *c, struct feed *f, const struct rd_kafka_m
     f->parts = arena_alloc(&c->arena, (n + 1) * sizeof(*f->parts));
 }
 
-static bool feed_join(struct console *c, struct feed *f, const char *topic)
+static bool is_included(struct console *c, const struct feed *f, const char *topic)
 {
-    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+    struct regex_matcher *m = regex_matcher_new(c->heap);
+    bool included = !f->include || regex_matches(m, f->include, SLICE(topic));
 
-    f->member = true;
-    f->queue = rd_kafka_queue_get_consumer(c->rk);
-    rd_kafka_topic_partition_list_add(topics, topic, RD_KAFKA_PARTITION_UA);
-    rd_kafka_resp_err_t err = rd_kafka_subscribe(c->rk, topics);
-    rd_kafka_topic_partition_list_destroy(topics);
+    if (regex_gave_up(m))
+        console_fail(c, "the regular expression of --include takes too long to match; simplify it");
+    regex_matcher_drop(m);
+    return included;
+}
+
+/* Subscribes by name, because librdkafka would read the expression in another way than Java. */
+static void feed_subscribe(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
+{
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1), *before = NULL;
+    rd_kafka_resp_err_t err = rd_kafka_subscription(c->rk, &before);
+    bool more = false;
+
+    for (int i = 0; i < m->topic_cnt && !c->failed && !err; i++) {
+        if (!is_included(c, f, m->topics[i].topic))
+            continue;
+        rd_kafka_topic_partition_list_add(topics, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
+        more |= !rd_kafka_topic_partition_list_find(before, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
+    }
+    if (!err && !c->failed && (more || topics->cnt != before->cnt))
+        err = topics->cnt ? rd_kafka_subscribe(c->rk, topics) : rd_kafka_unsubscribe(c->rk);
     if (err)
-        console_fail(c, "%s can't be subscribed to: %s", topic, rd_kafka_err2str(err));
-    return !err;
+        console_fail(c, "group %s can't subscribe: %s", c->group, rd_kafka_err2str(err));
+    if (before)
+        rd_kafka_topic_partition_list_destroy(before);
+    rd_kafka_topic_partition_list_destroy(topics);
+    f->subscribed_us = console_now_us();
 }
 
 bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
                int64_t offset)
 {
-    regex_t pattern;
     const struct rd_kafka_metadata *m;
 
     *f = (struct feed){0};
-    if (include && regcomp(&pattern, arena_printf(&c->arena, "^(%s)$", include), REG_EXTENDED | REG_NOSUB)) {
-        console_usage(c, "\"%s\" is no regular expression that weir understands (POSIX, extended)", include);
+    if (include && regex_new(c->heap, SLICE(include), REGEX_JAVA, &f->include)) {
+        console_usage(c, "\"%s\" is no regular expression that weir understands", include);
         return false;
     }
     m = console_metadata(c, include ? NULL : topic);
-    if (m && c->group && partition < 0) {
-        rd_kafka_metadata_destroy(m);
-        if (include)
-            regfree(&pattern);
-        return feed_join(c, f, include ? arena_printf(&c->arena, "^(%s)$", include) : topic);
-    }
-    if (m) {
-        f->queue = rd_kafka_queue_new(c->rk);
+    if (!m)
+        return false;
+    f->member = c->group && partition < 0;
+    f->queue = f->member ? rd_kafka_queue_get_consumer(c->rk) : rd_kafka_queue_new(c->rk);
+    if (f->member) {
+        feed_subscribe(c, f, m);
+    } else {
         feed_room(c, f, m);
+        for (int i = 0; i < m->topic_cnt && !c->failed; i++)
+            if (is_included(c, f, m->topics[i].topic))
+                (void)feed_start(c, f, &m->topics[i], partition, offset);
+        if (!c->failed && f->n_parts == 0)
+            console_fail(c, "no topic matches \"%s\"", include ? include : topic);
     }
-    for (int i = 0; m && i < m->topic_cnt && !c->failed; i++)
-        if (!include || regexec(&pattern, m->topics[i].topic, 0, NULL, 0) == 0)
-            (void)feed_start(c, f, &m->topics[i], partition, offset);
-    if (m && !c->failed && f->n_parts == 0)
-        console_fail(c, "no topic matches \"%s\"", include ? include : topic);
-    if (m)
+    rd_kafka_metadata_destroy(m);
+    return !c->failed;
+}
+
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room)
+{
+    const struct rd_kafka_metadata *m;
+
+    if (f->member && f->include && console_now_us() - f->subscribed_us > REFRESH_US &&
+        !rd_kafka_metadata(c->rk, true, NULL, &m, REFRESH_WAIT_MS)) {
+        feed_subscribe(c, f, m);
         rd_kafka_metadata_destroy(m);
-    if (include)
-        regfree(&pattern);
-    return m && !c->failed;
+    }
+    return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, room);
 }
 
 void feed_close(struct console *c, struct feed *f)
@@ -95,4 +124,5 @@ void feed_close(struct console *c, struct feed *f)
         rd_kafka_topic_destroy(f->topics[i]);
     if (f->queue)
         rd_kafka_queue_destroy(f->queue);
+    regex_drop(f->include);
 }

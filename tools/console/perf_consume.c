@@ -60,8 +60,7 @@ static void messages_read(struct perf *p, struct feed *f, int64_t max)
     rd_kafka_message_t *v[BATCH];
 
     while (p->n < max && !console_stopped() && !p->c->failed) {
-        ssize_t got = rd_kafka_consume_batch_queue(f->queue, TURN_MS, v,
-                                                   (size_t)(max - p->n < BATCH ? max - p->n : BATCH));
+        ssize_t got = feed_read(p->c, f, TURN_MS, v, (size_t)(max - p->n < BATCH ? max - p->n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (!v[i]->err) {

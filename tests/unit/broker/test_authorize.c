@@ -456,15 +456,15 @@ TEST(authorize, refusals_reach_the_wire_for_every_api)
     node_world_drop(w);
 }
 
-/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the topic. */
-static void reserve(struct node_world *w, const char *topic)
+/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the resource. */
+static void reserve(struct node_world *w, enum acl_resource type, const char *name)
 {
     struct CreateAclsRequest *in = node_in(w, 0, API_CreateAcls);
     const struct CreateAclsResponse *out;
 
     PROTO_ARRAY_NEW(&w->asks[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
-    in->creations.v[0].resource_type = RES_TOPIC;
-    in->creations.v[0].resource_name = SLICE(topic);
+    in->creations.v[0].resource_type = (int8_t)type;
+    in->creations.v[0].resource_name = SLICE(name);
     in->creations.v[0].resource_pattern_type = ACL_LITERAL;
     in->creations.v[0].principal = SLICE("User:owner");
     in->creations.v[0].host = SLICE("*");
@@ -474,20 +474,29 @@ static void reserve(struct node_world *w, const char *topic)
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
-/* A consumer that subscribes to a pattern gets only topics that it may describe. */
-TEST(authorize, a_pattern_finds_only_permitted_topics)
+static const struct authorizer everyone = {.allow_everyone = true};
+
+/* Takes too long for a name that begins with "reserved", and no time for others. */
+#define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
+
+/* A consumer's pattern is matched only with topics that it may describe, also if they are too many for one step. */
+TEST(authorize, a_pattern_sees_only_permitted_topics)
 {
-    static const struct authorizer everyone = {.allow_everyone = true};
     struct node_world *w = node_world_new(2, 1, NULL, 0);
     const struct ConsumerGroupHeartbeatResponse *out;
     struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+    char name[250];
 
     find->key = SLICE("g");
     (void)node_ask(w, 0, 3, find); /* creates the topic in which groups are stored */
+    for (int i = 0; i < 3; i++) {  /* each takes most of a step */
+        snprintf(name, sizeof(name), "a%0240d", i);
+        CHECK_EQ(node_topic(w, name, 1, NULL, 0), 0);
+    }
     CHECK_EQ(node_topic(w, "free", 1, NULL, 0), 0);
     CHECK_EQ(node_topic(w, "reserved", 1, NULL, 0), 0);
     w->whole->node->authorizer = &everyone;
-    reserve(w, "reserved");
+    reserve(w, RES_TOPIC, "reserved");
     do {
         struct ConsumerGroupHeartbeatRequest *in = node_in(w, 0, API_ConsumerGroupHeartbeat);
 
@@ -495,7 +504,7 @@ TEST(authorize, a_pattern_finds_only_permitted_topics)
         in->group_id = SLICE("g");
         in->member_id = SLICE("m");
         in->rebalance_timeout_ms = 30000;
-        in->subscribed_topic_regex = SLICE("free|reserved");
+        in->subscribed_topic_regex = SLICE("a.*.*[!?]|free|" SLOW_IF_RESERVED "|reserved");
         in->topic_partitions.n = 0;
         out = node_ask(w, 0, -1, in);
     } while (out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE) ||
@@ -505,6 +514,58 @@ TEST(authorize, a_pattern_finds_only_permitted_topics)
     CHECK(out->assignment && out->assignment->topic_partitions.n == 1);
     CHECK(uuid_eq(out->assignment->topic_partitions.v[0].topic_id,
                   image_topic_by_name(w->whole->node->net[0]->image, SLICE("free"))->id));
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+static void transactional_id_add(struct node_world *w, const char *id)
+{
+    const struct InitProducerIdResponse *out;
+
+    do {
+        struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+        struct InitProducerIdRequest *in;
+
+        find->key = SLICE(id);
+        find->key_type = 1;
+        (void)node_ask(w, 0, 3, find);
+        node_run(w, 100); /* the coordinator may not have begun yet */
+        in = node_in(w, 0, API_InitProducerId);
+        in->transactional_id = SLICE(id);
+        in->transaction_timeout_ms = 60000;
+        out = node_ask(w, 0, 1, in);
+    } while (out->error_code);
+}
+
+static const struct ListTransactionsResponse *transactions_matching(struct node_world *w, const char *pattern)
+{
+    struct ListTransactionsRequest *in = node_in(w, 0, API_ListTransactions);
+
+    in->transactional_id_pattern = SLICE(pattern);
+    return node_ask(w, 0, 2, in);
+}
+
+/* The pattern of ListTransactions is matched only with ids that the client may describe, so no error tells of the others. */
+TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct ListTransactionsResponse *out;
+    char id[250];
+
+    for (int i = 0; i < 3; i++) { /* each takes most of a step */
+        snprintf(id, sizeof(id), "a%0240d", i);
+        transactional_id_add(w, id);
+    }
+    transactional_id_add(w, "free");
+    transactional_id_add(w, "reserved");
+    CHECK_EQ(transactions_matching(w, "(")->error_code, err_wire(E_INVALID_REGULAR_EXPRESSION));
+    CHECK_EQ(transactions_matching(w, SLOW_IF_RESERVED)->error_code, err_wire(E_INVALID_REGULAR_EXPRESSION));
+    w->whole->node->authorizer = &everyone;
+    reserve(w, RES_TRANSACTIONAL_ID, "reserved");
+    out = transactions_matching(w, "a.*.*[!?]|free|" SLOW_IF_RESERVED "|reserved");
+    CHECK_EQ(out->error_code, 0);
+    CHECK(out->transaction_states.n == 1 &&
+          slice_eq(out->transaction_states.v[0].transactional_id, SLICE("free")));
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

@@ -268,6 +268,8 @@ static const struct {
     {"RULE:^CN=(.*?),O=(.*)$/$1@$2/L", "CN=Ann,O=X", "ann@x"},
     {"RULE:^CN=(.*?)$/$1/U,RULE:^.*$/other/", "CN=Ann", "ANN"},
     {"RULE:^CN=(.*?),O=y$/$1/", "CN=Ann,O=x", NULL},
+    {"RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L,DEFAULT", "CN=mallory,OU=CN\\=admin", "mallory"},
+    {"RULE:(.*)*[!?]/guest/,RULE:.*/admin/", "CN=a name that takes the first rule too long", NULL},
 };
 
 /* ssl.principal.mapping.rules: the first rule that matches the whole name applies. */
@@ -297,6 +299,8 @@ static const struct {
     {NULL, "alice@OTHER", NULL},
     {NULL, "alice/b/c@REALM", NULL},
     {NULL, "alice", NULL},
+    {"RULE:[2:$2]", "mallory\\/admin@REALM", NULL}, /* one name that contains a slash */
+    {"RULE:[1:$1](.*)s/.*/guest/,DEFAULT", "admin\xff@REALM", NULL},
     {"RULE:[1:$1@$0](.*@OTHER)s/@.*//, DEFAULT", "Bob@OTHER", "Bob"},
     {"RULE:[1:$1@$0](.*@OTHER)s/@.*///L , DEFAULT", "Bob@OTHER", "bob"},
     {"RULE:[1:$1@$0](.*@OTHER)s/@.*//,DEFAULT", "Bob@REALM", "Bob"},

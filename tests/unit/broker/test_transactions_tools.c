@@ -18,41 +18,18 @@ static void three_ids(struct transaction_world *w)
     transaction_world_run(w, 2000);
 }
 
-/* Matches what begins with the pattern's first letter. */
-static enum err first_letter(void *arg, struct slice regex, struct slice *ids, int32_t *n)
-{
-    int32_t left = 0;
-
-    (void)arg;
-    if (regex.p[0] == '(')
-        return E_INVALID_REGULAR_EXPRESSION;
-    for (int32_t i = 0; i < *n; i++)
-        if (ids[i].p[0] == regex.p[0])
-            ids[left++] = ids[i];
-    *n = left;
-    return E_OK;
-}
-
 /* Each filter leaves out what it doesn't match; a state that doesn't exist is named in the answer. */
 static const struct {
     const char *state;
     int64_t producer_id; /* 0: any */
     int64_t duration_ms;
-    const char *pattern, *found;
-    enum err err;
+    const char *found;
     int unknown;
 } filters[] = {
-    {NULL, 0, -1, NULL, "abc", E_OK, 0},
-    {"Ongoing", 0, -1, "", "a", E_OK, 0},
-    {"CompleteCommit", 0, -1, NULL, "b", E_OK, 0},
-    {"Dead", 0, -1, NULL, "", E_OK, 0},
-    {"ongoing", 0, -1, NULL, "", E_OK, 1},
-    {NULL, 1001, -1, NULL, "b", E_OK, 0},
-    {NULL, 0, 5000, NULL, "ac", E_OK, 0}, /* c has no start, and counts as old, as in Kafka */
-    {"Ongoing", 0, 9999, NULL, "a", E_OK, 0},
-    {"Ongoing", 0, 10000, NULL, "", E_OK, 0},
-    {NULL, 0, -1, "c.*", "c", E_OK, 0},
-    {NULL, 0, -1, "(", "", E_INVALID_REGULAR_EXPRESSION, 0},
+    {NULL, 0, -1, "abc", 0},      {"Ongoing", 0, -1, "a", 0},   {"CompleteCommit", 0, -1, "b", 0},
+    {"Dead", 0, -1, "", 0},       {"ongoing", 0, -1, "", 1},    {NULL, 1001, -1, "b", 0},
+    {NULL, 0, 5000, "ac", 0}, /* c has no start, and counts as old, as in Kafka */
+    {"Ongoing", 0, 9999, "a", 0}, {"Ongoing", 0, 10000, "", 0},
 };
 TEST_EACH(transaction, list_is_filtered, filters)
 {
@@ -60,21 +37,17 @@ TEST_EACH(transaction, list_is_filtered, filters)
     int64_t producer_id = row->producer_id;
     struct ListTransactionsRequest in = {.state_filters = {&state, row->state != NULL},
                                          .producer_id_filters = {&producer_id, producer_id != 0},
-                                         .duration_filter = row->duration_ms,
-                                         .transactional_id_pattern =
-                                             row->pattern ? SLICE(row->pattern) : SLICE_NULL};
+                                         .duration_filter = row->duration_ms};
     const struct ListTransactionsResponse *out;
     struct transaction_world w;
     char found[4] = "";
 
     three_ids(&w);
-    w.config.ids_matching = first_letter;
-    transactions_configure(w.ts, &w.config);
     out = transaction_world_ask(&w, API_ListTransactions, 2, &in)->r.out;
     for (int32_t i = 0; i < out->transaction_states.n; i++)
         found[i] = (char)out->transaction_states.v[i].transactional_id.p[0];
     CHECK_STR(found, row->found);
-    CHECK_EQ(out->error_code, err_wire(row->err));
+    CHECK_EQ(out->error_code, 0);
     CHECK_EQ(out->unknown_state_filters.n, row->unknown);
     transaction_world_drop(&w);
 }

@@ -1,5 +1,6 @@
 #include "metadata/change.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "metadata/invariant.h"
 #include "proto/bigend.h"
 #include <stdio.h>
@@ -85,14 +86,9 @@ struct slice topic_setting(const struct image *tip, const struct ctl_rules *rule
 
 static int number(struct slice s, int otherwise)
 {
-    int64_t v = 0;
+    int64_t v;
 
-    for (size_t i = 0; i < s.len; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || v > INT32_MAX)
-            return otherwise;
-        v = 10 * v + (s.p[i] - '0');
-    }
-    return s.len == 0 || v > INT32_MAX ? otherwise : (int)v;
+    return slice_int(slice_trim(s), 0, INT32_MAX, &v) ? (int)v : otherwise;
 }
 
 /* ---- throttles of reassignments ---- */
@@ -103,7 +99,7 @@ static const char *const throttles[] = {"leader.replication.throttled.replicas",
 /* Returns true if the setting is a list of replicas, as tools set it for a reassignment. "*" was set by an operator, and stays. */
 static bool names_replicas(const struct changer *c, const char *setting)
 {
-    struct slice v = image_config(c->tip, CONFIG_TOPIC, c->topic->name, setting);
+    struct slice v = slice_trim(image_config(c->tip, CONFIG_TOPIC, c->topic->name, setting));
 
     return v.len > 0 && !slice_eq(v, SLICE("*"));
 }
@@ -154,10 +150,10 @@ void changer_topic(struct changer *c, const struct image_topic *t)
     c->min_isr = number(topic_setting(c->tip, c->out->rules, t->name, SETTING_MIN_ISR), 1);
     if (c->min_isr > factor)
         c->min_isr = factor;
-    c->may_lose = slice_eq(topic_setting(c->tip, c->out->rules, t->name, "unclean.leader.election.enable"),
-                           SLICE("true"));
+    c->may_lose =
+        slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "unclean.leader.election.enable"));
     c->moving = count_moving(c);
-    c->durable = slice_eq(topic_setting(c->tip, c->out->rules, t->name, "log.durable"), SLICE("true"));
+    c->durable = slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "log.durable"));
 }
 
 static bool has_lost_records(const struct changer *c, int32_t id)

@@ -1,4 +1,5 @@
 #include "tools/lines.h"
+#include "base/text.h"
 #include "tools/flags.h"
 
 void line_rules_init(struct line_rules *r)
@@ -28,7 +29,7 @@ const char *line_rules_set(struct line_rules *r, const char *name, const char *v
         if (strcmp(rows[i].name, name) != 0)
             continue;
         if (rows[i].flag)
-            *rows[i].flag = strcmp(value, "true") == 0;
+            *rows[i].flag = slice_is_true(SLICE(value));
         else if (!*value)
             return "it can't be empty";
         else

@@ -1,4 +1,5 @@
 #include "tools/local_nodes.h"
+#include "base/text.h"
 #include "broker/config/config.h"
 #include <dirent.h>
 #include <stdlib.h>
@@ -54,7 +55,7 @@ static void file_settings_read(struct tool *t, struct local_node *p, const char 
     bytes_drop(&text);
     for (int i = 0; i < of_file.n; i++) {
         if (strcmp(of_file.v[i].name, "node.id") == 0)
-            p->id = of_file.v[i].value;
+            p->id = arena_str(&t->arena, slice_trim(SLICE(of_file.v[i].value)));
         if (strcmp(of_file.v[i].name, "process.roles") == 0)
             p->roles = of_file.v[i].value;
     }

@@ -27,8 +27,29 @@ struct finding {
 
 /* ---- the operator's settings ---- */
 
-/* The value of a setting in the arguments or the file. NULL: neither has it. */
-static const char *given(const struct finding *f, enum config_id id)
+static enum err world_read(void *arg, const char *path, struct bytes *to)
+{
+    return config_read_file(((struct tool *)arg)->io, path, to);
+}
+
+static const char *world_env(void *arg, const char *name)
+{
+    struct tool *t = arg;
+
+    return t->world->env(t->world->arg, name);
+}
+
+static void world_warn(void *arg, const char *line)
+{
+    tool_warn(arg, "%s", line);
+}
+
+struct config_world node_settings_world(struct tool *t)
+{
+    return (struct config_world){.env = world_env, .read = world_read, .warn = world_warn, .arg = t};
+}
+
+static const char *given_text(const struct finding *f, enum config_id id)
 {
     const char *name = config_row(id)->name;
     struct property p;
@@ -40,6 +61,20 @@ static const char *given(const struct finding *f, enum config_id id)
         if (strcmp(f->file.v[i].name, name) == 0)
             return f->file.v[i].value;
     return NULL;
+}
+
+/* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
+ * which config_load() reports. */
+static const char *given(const struct finding *f, enum config_id id)
+{
+    const struct config_world world = node_settings_world(f->t);
+    const char *text = given_text(f, id);
+    struct slice value;
+    char why[512];
+
+    if (!text || !config_expand(&world, SLICE(text), &f->t->arena, &value, why, sizeof(why)))
+        return NULL;
+    return config_normalize(config_row(id), value, &f->t->arena, why, sizeof(why));
 }
 
 static bool is_given(const struct finding *f, enum config_id id)
@@ -416,7 +451,7 @@ static bool wants_security(const struct finding *f)
 {
     const char *value = given(f, C_secure);
 
-    return value && strcasecmp(value, "true") == 0;
+    return value && strcmp(value, "true") == 0;
 }
 
 static bool presets_add(struct finding *f)

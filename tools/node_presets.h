@@ -3,6 +3,7 @@
  * Loop:   the main thread, before any loop; it may ask a name server.
  * Memory: from t->arena. */
 #pragma once
+#include "broker/config/config.h"
 #include "tools/secured.h"
 
 enum { NODE_PORT = 9092 }; /* for clients */
@@ -31,3 +32,5 @@ struct node_presets {
 };
 /* false after tool_fail(). */
 bool node_presets_find(struct tool *t, const struct node_source *from, struct node_presets *out);
+/* Where the settings of a node find ${env:…} and ${file:…}, and where their warnings go. */
+struct config_world node_settings_world(struct tool *t);

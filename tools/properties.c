@@ -1,14 +1,9 @@
 #include "tools/properties.h"
+#include "broker/config/rows.h"
 
 static struct slice trimmed(const char *p, size_t len)
 {
-    while (len && strchr(" \t\f", *p)) {
-        p++;
-        len--;
-    }
-    while (len && strchr(" \t\f", p[len - 1]))
-        len--;
-    return slice_of(p, len);
+    return slice_trim(slice_of(p, len));
 }
 
 bool property_parse(struct arena *a, const char *text, struct property *out)
@@ -73,78 +68,27 @@ void properties_names(struct arena *a, const char *text, struct properties *out)
     }
 }
 
-/* Java's way to write letters: \t \n \: \\ ; \uXXXX isn't used by the settings that come this way. */
-static char *unescaped(struct arena *a, struct slice s)
+struct reading {
+    struct arena *arena;
+    struct properties *out;
+};
+
+static void property_add(void *arg, int line, struct slice name, struct slice value)
 {
-    char *out = arena_alloc(a, s.len + 1);
-    size_t n = 0;
+    const struct reading *r = arg;
 
-    for (size_t i = 0; i < s.len; i++) {
-        char c = (char)s.p[i];
-
-        if (c == '\\' && i + 1 < s.len) {
-            c = (char)s.p[++i];
-            c = c == 't' ? '\t' : c == 'n' ? '\n' : c == 'r' ? '\r' : c;
-        }
-        out[n++] = c;
-    }
-    return out;
+    r->out->v[r->out->n++] =
+        (struct property){.name = arena_str(r->arena, name), .value = arena_str(r->arena, value)};
 }
 
-static void line_parse(struct arena *a, struct slice line, struct properties *out)
+const char *properties_file(struct arena *a, struct slice text, struct properties *out)
 {
-    size_t name = 0, value;
-
-    if (line.len == 0 || line.p[0] == '#' || line.p[0] == '!')
-        return;
-    while (name < line.len && !strchr("=: \t\f", line.p[name]))
-        name += 1 + (line.p[name] == '\\');
-    if (name > line.len)
-        name = line.len;
-    for (value = name; value < line.len && strchr(" \t\f", line.p[value]); value++)
-        ;
-    if (value < line.len && (line.p[value] == '=' || line.p[value] == ':'))
-        value++;
-    while (value < line.len && strchr(" \t\f", line.p[value]))
-        value++;
-    out->v[out->n++] = (struct property){.name = unescaped(a, slice_of(line.p, name)),
-                                         .value = unescaped(a, slice_of(line.p + value, line.len - value))};
-}
-
-static bool goes_on(struct slice line)
-{
-    size_t n = 0;
-
-    while (n < line.len && line.p[line.len - 1 - n] == '\\')
-        n++;
-    return n % 2 == 1;
-}
-
-void properties_file(struct arena *a, struct slice text, struct properties *out)
-{
-    struct bytes whole;
+    struct reading r = {.arena = a, .out = out};
     size_t lines = 1;
+    char why[128];
 
     for (size_t i = 0; i < text.len; i++)
-        lines += text.p[i] == '\n';
+        lines += text.p[i] == '\n' || text.p[i] == '\r';
     *out = (struct properties){.v = arena_alloc(a, lines * sizeof(*out->v))};
-    bytes_init(&whole, a->heap);
-    for (size_t at = 0; at < text.len;) {
-        size_t len = 0;
-
-        while (at + len < text.len && text.p[at + len] != '\n' && text.p[at + len] != '\r')
-            len++;
-        struct slice line = slice_of(text.p + at, len);
-        while (line.len && strchr(" \t\f", line.p[0]))
-            line = slice_of(line.p + 1, line.len - 1);
-        at += len + 1;
-        bytes_add(&whole, line.p, line.len);
-        if (goes_on(line) && at < text.len) {
-            whole.len--;
-            continue;
-        }
-        line_parse(a, bytes_slice(&whole), out);
-        whole.len = 0;
-    }
-    bytes_drop(&whole);
+    return config_properties(text, a, property_add, &r, why, sizeof(why)) ? NULL : arena_str(a, SLICE(why));
 }

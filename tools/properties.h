@@ -16,7 +16,7 @@ struct properties {
 bool properties_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why);
 /* Kafka's --delete-config: names separated by commas. */
 void properties_names(struct arena *a, const char *text, struct properties *out);
-/* A properties file: # and ! begin comments, = : or a blank ends a name, and \ continues a line. */
-void properties_file(struct arena *a, struct slice text, struct properties *out);
+/* A properties file, read as the node reads its own. Values keep the blanks at their end. Returns NULL, or what is wrong. */
+const char *properties_file(struct arena *a, struct slice text, struct properties *out);
 /* One name=value. false: there is no '='. */
 bool property_parse(struct arena *a, const char *text, struct property *out);

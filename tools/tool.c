@@ -1,6 +1,7 @@
 #include "tools/tool.h"
 #include "base/check.h"
 #include "base/regex.h"
+#include "base/text.h"
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
 #include "tools/commands.h"
@@ -149,6 +150,14 @@ static void client_begin(struct msg *msg)
     step_run(t);
 }
 
+/* 0: the value isn't a number of milliseconds. */
+static int64_t timeout_ns(const char *value)
+{
+    int64_t ms;
+
+    return slice_int(SLICE(value), 0, INT64_MAX / 1000000, &ms) ? ms * 1000000 : 0;
+}
+
 /* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored. */
 static bool property(struct tool *t, const char *servers, const char *name, const char *value)
 {
@@ -160,11 +169,11 @@ static bool property(struct tool *t, const char *servers, const char *name, cons
     else if (strcmp(name, "client.id") == 0)
         t->options.client_id = value;
     else if (strcmp(name, "default.api.timeout.ms") == 0 || strcmp(name, "request.timeout.ms") == 0)
-        t->options.timeout_ns = atoll(value) * 1000000;
+        t->options.timeout_ns = timeout_ns(value);
     else if (strcmp(name, "socket.connection.setup.timeout.ms") == 0)
-        t->options.setup_ns = atoll(value) * 1000000;
+        t->options.setup_ns = timeout_ns(value);
     else if (strcmp(name, "socket.connection.setup.timeout.max.ms") == 0)
-        t->options.setup_max_ns = atoll(value) * 1000000;
+        t->options.setup_max_ns = timeout_ns(value);
     if (t->options.timeout_ns <= 0 || t->options.setup_ns <= 0 || t->options.setup_max_ns <= 0)
         tool_usage(t, "%s must be a number above 0, not \"%s\"", name, value);
     return !t->ended;
@@ -172,16 +181,17 @@ static bool property(struct tool *t, const char *servers, const char *name, cons
 
 bool tool_properties(struct tool *t, const char *path, struct properties *out)
 {
+    const char *fault = NULL;
     struct bytes text;
 
     bytes_init(&text, t->heap);
     enum err err = config_read_file(t->io, path, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    else
-        properties_file(&t->arena, bytes_slice(&text), out);
+    else if ((fault = properties_file(&t->arena, bytes_slice(&text), out)))
+        tool_fail(t, "%s: %s", path, fault);
     bytes_drop(&text);
-    return !err;
+    return !err && !fault;
 }
 
 static const char *property_find(const void *arg, const char *name)
@@ -214,9 +224,15 @@ static bool properties_apply(struct tool *t, const char *servers, const char *pa
 
     if (!tool_properties(t, path, &p))
         return false;
-    for (int i = 0; i < p.n; i++)
-        if (!property(t, servers, p.v[i].name, p.v[i].value))
+    for (struct property *one = p.v; one < p.v + p.n; one++) {
+        char why[256];
+
+        one->value = config_client_value(one->name, one->value, &t->arena, why, sizeof(why));
+        if (!one->value)
+            tool_usage(t, "%s: %s: %s", path, one->name, why);
+        if (!one->value || !property(t, servers, one->name, one->value))
             return false;
+    }
     return security_apply(t, &p);
 }
 

@@ -50,6 +50,33 @@ static void refuse(struct alter *a, enum err err, const char *why)
     a->why = why;
 }
 
+/* AlterConfigs also changes the settings that it doesn't name: it deletes them. */
+static bool changes_security(const struct altering *x, const struct alter *a)
+{
+    const struct image_config *c;
+
+    if (a->type != CONFIG_BROKER)
+        return false;
+    for (int i = 0; i < a->n; i++)
+        if (config_is_security(a->changes[i].name))
+            return true;
+    for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
+         !x->incremental && (c = image_configs_next(&it));)
+        if (config_is_security(c->name))
+            return true;
+    return false;
+}
+
+/* Whoever decides how users log in can become any user, so that needs the right that also changes ACLs and passwords. */
+static bool security_allowed(struct altering *x, struct alter *a)
+{
+    if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, SLICE("kafka-cluster")))
+        return true;
+    refuse(a, E_CLUSTER_AUTHORIZATION_FAILED,
+           "Changing or deleting settings of TLS or SASL also needs ALTER on the cluster");
+    return false;
+}
+
 static bool allowed(struct request *r, struct alter *a)
 {
     enum acl_resource on = a->type == CONFIG_TOPIC   ? RES_TOPIC
@@ -287,7 +314,7 @@ static void check_broker(struct altering *x, struct alter *a)
 static void decide_here(struct altering *x, struct alter *a)
 {
     a->asked = -1;
-    if (a->err || !well_formed(x, a) || !allowed(x->r, a))
+    if (a->err || !well_formed(x, a) || !allowed(x->r, a) || !security_allowed(x, a))
         return;
     switch (a->type) {
     case CONFIG_BROKER_LOGGER:

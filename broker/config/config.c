@@ -42,6 +42,8 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
         c->text[layer][id] = value.p ? text : NULL;
         return;
     }
+    if (name.len > 0 && memchr(name.p, 0, name.len)) /* as a C string it would be another setting */
+        return;
     if (c->n_unknown == c->unknown_room) {
         c->unknown_room = 2 * c->unknown_room + 8;
         grown = arena_alloc(&c->arena, (size_t)c->unknown_room * sizeof(*grown));
@@ -127,6 +129,9 @@ static void resolve_other(struct config *c, enum config_id id)
 void config_resolve(struct config *c)
 {
     settle_unknown(c);
+    for (int i = 0; i < c->n_unknown; i++)
+        c->unknown[i].shown =
+            config_own_security(SLICE(c->unknown[i].name), SLICE(c->unknown[i].value), &c->arena);
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (config_row((enum config_id)id)->resource == CONFIG_BROKER)
             resolve_broker(c, (enum config_id)id);
@@ -237,10 +242,11 @@ static const char *own_text(const struct config *c, const char *listener, const 
         for (int i = 0; i < c->n_unknown; i++) {
             const char *name = c->unknown[i].name;
 
-            if ((int)c->unknown[i].layer == layer && strncmp(name, "listener.name.", prefix) == 0 &&
+            if ((int)c->unknown[i].layer == layer && c->unknown[i].shown &&
+                strncmp(name, "listener.name.", prefix) == 0 &&
                 strncasecmp(name + prefix, listener, len) == 0 && name[prefix + len] == '.' &&
                 strcasecmp(name + prefix + len + 1, setting) == 0)
-                return c->unknown[i].value;
+                return c->unknown[i].shown;
         }
     return NULL;
 }

@@ -100,7 +100,8 @@ bool config_is_null(const struct config *c, enum config_id id);
 bool config_is_given(const struct config *c, enum config_id id); /* by the file, --set or a dynamic entry */
 const struct config_listener *config_listeners(const struct config *c, int *n);
 /* A security setting as it applies to one listener: listener.name.<listener>.<setting>, else <setting> itself or
- * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null. */
+ * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null.
+ * The value has been parsed: it has no blanks around it or its elements, and a boolean is "true" or "false". */
 const char *config_of_listener(const struct config *c, const char *listener, const char *setting);
 /* How this node connects to brokers or to controllers. */
 struct config_peers {
@@ -177,6 +178,12 @@ bool config_is_list(enum config_resource resource, struct slice name); /* APPEND
 const char *config_default(enum config_resource resource, struct slice name);
 /* unknown settings of brokers are sensitive, too */
 bool config_is_sensitive(enum config_resource resource, struct slice name);
+/* True for a broker's settings that say how users log in, who they are then, or whom TLS trusts. */
+bool config_is_security(struct slice name);
+
+/* Parses a setting of a client, such as a tool, and returns it as text. Those of TLS and SASL have the rules of the broker's settings
+ * with the same names; others are only trimmed. NULL: it is invalid, and `why` is a clause. */
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t room);
 
 /* A setting as DescribeConfigs shows it. */
 struct config_synonym {

@@ -123,11 +123,6 @@ static bool advertise(struct config *c, const char *text, char *why, size_t room
 
 #define OWN_PREFIX "listener.name."
 
-bool slice_is_caseless(struct slice s, const char *text)
-{
-    return s.len == strlen(text) && strncasecmp((const char *)s.p, text, s.len) == 0;
-}
-
 /* The setting in LISTENER.SETTING or LISTENER.MECHANISM.SETTING, if it is one for security. */
 static struct slice security_name(struct slice name)
 {
@@ -170,6 +165,33 @@ enum config_own config_own(struct slice name, struct slice *listener)
         return OWN_SECURITY;
     }
     return ends_with(*listener, ".num.network.threads") ? OWN_THREADS : OWN_OTHER;
+}
+
+const char *config_own_security(struct slice name, struct slice value, struct arena *a)
+{
+    struct slice listener;
+    enum config_id id;
+    char why[256];
+
+    if (config_own(name, &listener) != OWN_SECURITY)
+        return NULL;
+    id = config_find(CONFIG_BROKER, security_name(slice_of(listener.p, name.len - strlen(OWN_PREFIX))));
+    return id == CONFIG_COUNT ? NULL : config_normalize(config_row(id), value, a, why, sizeof(why));
+}
+
+bool config_is_security(struct slice name)
+{
+    static const char *const begins[] = {"ssl.",       "sasl.",    "security.",
+                                         "principal.", "listener", "connections.max.reauth.ms"};
+    struct slice listener;
+    enum config_own what = config_own(name, &listener);
+
+    if (what == OWN_CONNECTIONS || what == OWN_RATE)
+        return false;
+    for (size_t i = 0; i < sizeof(begins) / sizeof(begins[0]); i++)
+        if (name.len >= strlen(begins[i]) && memcmp(name.p, begins[i], strlen(begins[i])) == 0)
+            return true;
+    return false;
 }
 
 static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why, size_t room)
@@ -434,6 +456,39 @@ static bool times_agree(const struct config *c, char *why, size_t room)
     return true;
 }
 
+/* A setting of OAUTHBEARER for one listener. "" if it is null. */
+static const char *token_setting(const struct config *c, const char *listener, const char *begin,
+                                 const char *claim)
+{
+    char name[80];
+    const char *value;
+
+    snprintf(name, sizeof(name), "OAUTHBEARER.sasl.oauthbearer.%s.%s", begin, claim);
+    value = config_of_listener(c, listener, name);
+    if (!value)
+        value = config_of_listener(c, listener, strchr(name, '.') + 1);
+    return value ? value : "";
+}
+
+/* Whoever signs tokens for a listener may sign others for other services. */
+static bool tokens_agree(const struct config *c, const struct config_listener *l, char *why, size_t room)
+{
+    static const char *const claims[] = {"issuer", "audience"};
+    const char *mechanisms = config_of_listener(c, l->name, "sasl.enabled.mechanisms");
+
+    if (strncmp(l->protocol, "SASL", 4) != 0 || !mechanisms || !strstr(mechanisms, "OAUTHBEARER"))
+        return true;
+    for (int i = 0; i < 2; i++)
+        if (!*token_setting(c, l->name, "expected", claims[i]) &&
+            strcmp(token_setting(c, l->name, "allow.unverified", claims[i]), "true") != 0)
+            return invalid(why, room,
+                           "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
+                           "another service "
+                           "could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
+                           l->name, claims[i], claims[i]);
+    return true;
+}
+
 bool config_agrees(const struct config *c, char *why, size_t room)
 {
     int64_t threads = config_int(c, C_log_cleaner_threads), bytes = config_int(c, C_queued_max_request_bytes);
@@ -442,6 +497,9 @@ bool config_agrees(const struct config *c, char *why, size_t room)
 
     if (!quorum_agrees(c, why, room) || !times_agree(c, why, room))
         return false;
+    for (int i = 0; i < c->n_listeners; i++)
+        if (!tokens_agree(c, &c->listeners[i], why, room))
+            return false;
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)

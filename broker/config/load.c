@@ -137,27 +137,6 @@ static void check_rows(struct loading *l)
     }
 }
 
-/* Whoever signs tokens for this listener may sign others for other services. */
-static void warn_tokens(const struct loading *l, const char *where)
-{
-    static const char *const names[] = {"sasl.oauthbearer.expected.audience",
-                                        "sasl.oauthbearer.expected.issuer"};
-
-    for (int i = 0; i < l->c->n_listeners * 2; i++) {
-        const struct config_listener *at = &l->c->listeners[i / 2];
-        const char *mechanisms = config_of_listener(l->c, at->name, "sasl.enabled.mechanisms");
-        const char *value = config_of_listener(l->c, at->name, names[i % 2]);
-
-        if (strncmp(at->protocol, "SASL", 4) == 0 && mechanisms && strstr(mechanisms, "OAUTHBEARER") &&
-            (!value || !*value))
-            l->from->world->warn(
-                l->from->world->arg,
-                arena_printf(&l->c->arena,
-                             "%s: listener %s: %s isn't set, so a token for another service may log in",
-                             where, at->name, names[i % 2]));
-    }
-}
-
 /* broker.id and node.id mean the same setting. */
 static void same_node(struct config *c)
 {
@@ -194,8 +173,6 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
             (cordoned && !config_cordons(l.c, SLICE(cordoned), reason, sizeof(reason)))) {
             bytes_printf(why, "%s: %s\n", name, reason);
             l.faults++;
-        } else {
-            warn_tokens(&l, name);
         }
     }
     err = l.faults ? E_INVALID_CONFIG : E_OK;

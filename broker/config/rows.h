@@ -1,6 +1,7 @@
 /* What the files of config/ share: the checks that a row of config.def can name, the fields of struct config, and
  * common functions. */
 #pragma once
+#include "base/text.h"
 #include "broker/config/config.h"
 
 /* config_row.rules: checks besides range and words. */
@@ -18,6 +19,8 @@ enum config_rule {
     OFFSET_RESET = 1 << 10,
     CLIENT_MATCH = 1 << 11, /* name=regular expression */
     ADDRESS = 1 << 12,      /* host:port or :port */
+    OR_EMPTY = 1 << 13,     /* one of the words, or nothing */
+    PRINCIPALS = 1 << 14,   /* type:name;type:name */
 };
 
 enum { CONFIG_VOTERS_MAX = 7 };
@@ -28,6 +31,8 @@ enum config_layer { LAYER_BROKER, LAYER_CLUSTER, LAYER_FILE, LAYER_COUNT };
 struct config_unknown {
     const char *name;
     const char *value;
+    const char *
+        shown; /* of a listener's security setting: the parsed value as text; NULL: invalid, or another setting */
     enum config_layer layer;
 };
 
@@ -69,6 +74,9 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
 bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
+/* Both: the text that the value stands for. NULL: it is invalid, and `why` is a clause. */
+const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
+                             size_t room);
 
 /* True for settings that Kafka can change while a broker runs. Here only the file can change them, for the
  * next start. */
@@ -80,6 +88,8 @@ bool config_is_rate(enum config_id id);
 /* listener.name.<listener>.<setting>: a setting of one listener alone. */
 enum config_own { OWN_NONE, OWN_CONNECTIONS, OWN_RATE, OWN_THREADS, OWN_SECURITY, OWN_OTHER };
 enum config_own config_own(struct slice name, struct slice *listener);
+/* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
+const char *config_own_security(struct slice name, struct slice value, struct arena *a);
 /* Checks such a setting. False: `why` is a clause. */
 bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
                       size_t room);
@@ -115,11 +125,3 @@ bool config_properties(struct slice text, struct arena *a, config_pair_cb each, 
 /* Replaces ${env:NAME} and ${file:path:key}. False: `why` is a clause. */
 bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
                    char *why, size_t room);
-
-struct slice slice_trim(struct slice s);
-/* takes the part before `at` off `rest`; false: nothing is left */
-bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
-bool slice_is(struct slice s, const char *text);
-bool slice_is_caseless(struct slice s, const char *text);
-/* accepts what Java's parser accepts */
-bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);

@@ -8,49 +8,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-struct slice slice_trim(struct slice s)
-{
-    while (s.len > 0 && s.p[0] <= ' ')
-        s = slice_of(s.p + 1, s.len - 1);
-    while (s.len > 0 && s.p[s.len - 1] <= ' ')
-        s.len--;
-    return s;
-}
-
-bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
-{
-    uint8_t *end;
-
-    if (!rest->p)
-        return false;
-    end = rest->len ? memchr(rest->p, at, rest->len) : NULL;
-    *head = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->len);
-    *rest = end ? slice_of(end + 1, rest->len - head->len - 1) : SLICE_NULL;
-    return true;
-}
-
-bool slice_is(struct slice s, const char *text)
-{
-    return s.len == strlen(text) && memcmp(s.p, text, s.len) == 0;
-}
-
-bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
-{
-    bool minus = s.len > 0 && s.p[0] == '-';
-    uint64_t n = 0, limit = minus ? 0 - (uint64_t)min : (uint64_t)max;
-    size_t i = s.len > 0 && (s.p[0] == '-' || s.p[0] == '+');
-
-    if (i == s.len || (minus && min >= 0))
-        return false;
-    for (; i < s.len; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || __builtin_mul_overflow(n, 10u, &n) ||
-            __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) || n > limit)
-            return false;
-    }
-    *out = minus ? (int64_t)(0 - n) : (int64_t)n;
-    return *out >= min;
-}
-
 static bool in_words(const struct config_row *row, struct slice s)
 {
     struct slice rest = SLICE(row->words), word;
@@ -171,7 +128,7 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
     uint16_t port;
 
     if (row->words && !in_words(row, s))
-        return "it must be one of";
+        return row->rules & OR_EMPTY ? "it must be empty or" : "it must be one of";
     if ((row->rules & THROTTLED) && !is_pair_of_numbers(s) && !(n == 1 && slice_is(s, "*")))
         return "it must be a list of partition:broker, or * alone";
     if ((row->rules & LISTENERS) && !config_endpoint(s, &ep))
@@ -199,13 +156,27 @@ static bool is_host_count(struct slice s)
     return at > 1 && slice_int(slice_of(s.p + at, s.len - at), 0, INT_MAX, &n);
 }
 
+static bool are_principals(struct slice rest)
+{
+    struct slice one, type;
+
+    while (slice_cut(&rest, ';', &one)) {
+        one = slice_trim(one);
+        if (one.len > 0 && (!slice_cut(&one, ':', &type) || !one.p))
+            return false;
+    }
+    return true;
+}
+
 /* Settings that are lists in Kafka's code, though their type is STRING: name:what,name:what */
 static const char *string_fault(const struct config_row *row, struct slice s, struct heap *heap)
 {
     struct slice rest = s, one, name;
 
-    if (s.len == 0)
+    if (s.len == 0 && (!row->words || (row->rules & OR_EMPTY)))
         return row->rules & FILLED ? "it must not be empty" : NULL;
+    if (row->rules & PRINCIPALS)
+        return are_principals(s) ? NULL : "it must be principals such as User:admin, separated by semicolons";
     if (row->rules & OFFSET_RESET) {
         static const char by[] = "by_duration:";
         bool known = slice_is(s, "latest") || slice_is(s, "earliest") ||
@@ -225,6 +196,8 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
     return NULL;
 }
 
+enum { UNIQUE_MAX = 1000 }; /* each element is compared with all others */
+
 static bool parse_list(const struct config_row *row, struct slice s, struct arena *a, struct config_list *out,
                        const char **fault)
 {
@@ -239,6 +212,10 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
     }
     for (size_t i = 0; i < s.len; i++)
         room += s.p[i] == ',';
+    if ((row->rules & UNIQUE) && room > UNIQUE_MAX) {
+        *fault = "it has too many elements";
+        return false;
+    }
     v = arena_alloc(a, (size_t)room * sizeof(*v));
     while (slice_cut(&rest, ',', &one)) {
         bool twice = false;
@@ -306,9 +283,8 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
     *out = (struct config_value){0};
     switch (row->type) {
     case CONFIG_BOOLEAN:
-        out->i = s.len == 4;
-        if (!(s.len == 4 && strncasecmp((char *)s.p, "true", 4) == 0) &&
-            !(s.len == 5 && strncasecmp((char *)s.p, "false", 5) == 0))
+        out->i = slice_is_true(s);
+        if (!out->i && !slice_is_caseless(s, "false"))
             fault = "it must be true or false";
         break;
     case CONFIG_INT:
@@ -371,10 +347,21 @@ static const char *print_double(double d, struct arena *a)
     return arena_printf(a, "%sE%d", text, atoi(e + 1));
 }
 
+static const char *print_list(struct config_list list, struct arena *a)
+{
+    struct bytes all;
+    const char *text;
+
+    bytes_init(&all, a->heap);
+    for (int i = 0; i < list.n; i++)
+        bytes_printf(&all, "%s%s", i ? "," : "", list.v[i]);
+    text = arena_str(a, all.len ? bytes_slice(&all) : SLICE(""));
+    bytes_drop(&all);
+    return text;
+}
+
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a)
 {
-    char *text;
-
     if (v->null)
         return NULL;
     switch (row->type) {
@@ -387,14 +374,36 @@ const char *config_print(const struct config_row *row, const struct config_value
     case CONFIG_DOUBLE:
         return print_double(v->d, a);
     case CONFIG_LIST:
-        text = arena_str(a, SLICE(""));
-        for (int i = 0; i < v->list.n; i++)
-            text = arena_printf(a, "%s%s%s", text, i ? "," : "", v->list.v[i]);
-        return text;
+        return print_list(v->list, a);
     case CONFIG_STRING:
     case CONFIG_CLASS:
     case CONFIG_PASSWORD:
         break;
     }
     return v->s;
+}
+
+const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
+                             size_t room)
+{
+    struct config_value v;
+
+    return config_parse(row, text, a, &v, why, room) ? config_print(row, &v, a) : NULL;
+}
+
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t room)
+{
+    static const struct config_row protocol = {.type = CONFIG_STRING,
+                                               .words = "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"};
+    enum config_id id = config_find(CONFIG_BROKER, SLICE(name));
+    char *value = arena_str(a, slice_trim(SLICE(text)));
+
+    if (strcmp(name, "security.protocol") == 0) {
+        for (char *c = value; *c; c++)
+            *c = (char)toupper((unsigned char)*c);
+        return config_normalize(&protocol, SLICE(value), a, why, room);
+    }
+    if (id != CONFIG_COUNT && config_is_security(SLICE(name)))
+        return config_normalize(config_row(id), SLICE(value), a, why, room);
+    return value;
 }

@@ -66,7 +66,8 @@ static const char *module_option(const void *arg, const char *name)
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,
                         size_t room, struct token_keys **out)
 {
-    const char *refresh = security_setting(settings, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
+    const char *refresh =
+        sasl_setting(settings, SASL_OAUTHBEARER, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
     const char *login = sasl_setting(settings, SASL_OAUTHBEARER, "sasl.jaas.config");
     struct token_keys *k = heap_alloc(io_heap(io), sizeof(*k));
     struct jaas module = {0};

@@ -7,7 +7,6 @@
 #include <openssl/x509v3.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <strings.h>
 
 enum { CLIENT_CHAIN_MAX = 32 * 1024 }; /* bytes of a client's certificates, as in Java */
 
@@ -302,7 +301,7 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
     c->server = server;
     if (server)
         (void)SSL_CTX_set_max_cert_list(c->ctx, CLIENT_CHAIN_MAX);
-    c->checks_host = !server && (!check || strcasecmp(check, "https") == 0);
+    c->checks_host = !server && (!check || *check); /* only the empty value turns it off */
     options_set(c->ctx);
     err = protocols_set(&l);
     if (!err)

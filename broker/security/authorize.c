@@ -1,4 +1,5 @@
 #include "broker/security/authorize.h"
+#include "base/text.h"
 
 const struct principal principal_anonymous = {
     .type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
@@ -15,21 +16,13 @@ bool authorizer_init(struct authorizer *a, const struct config *c)
 
 static bool is_super_user(const struct authorizer *a, const struct principal *who)
 {
-    const char *at = a->super_users;
+    struct slice rest = a->super_users ? SLICE(a->super_users) : SLICE_NULL, one;
 
-    while (at && *at) {
-        const char *end = strchr(at, ';');
-        size_t len = end ? (size_t)(end - at) : strlen(at);
-        struct slice one = slice_of(at, len);
+    while (slice_cut(&rest, ';', &one)) {
+        struct principal p = principal_split(slice_trim(one));
 
-        while (one.len && one.p[0] == ' ')
-            one = slice_of(one.p + 1, one.len - 1);
-        while (one.len && one.p[one.len - 1] == ' ')
-            one.len--;
-        struct principal p = principal_split(one);
-        if (slice_eq(p.name, who->name) && slice_eq(p.type, who->type))
+        if (p.type.len > 0 && slice_eq(p.name, who->name) && slice_eq(p.type, who->type))
             return true;
-        at = end ? end + 1 : NULL;
     }
     return false;
 }

@@ -18,6 +18,7 @@ static void space_skip(struct reader *r)
 static const char *word_read(struct reader *r)
 {
     char quote, *to, *word;
+    size_t quoted = 0;
 
     space_skip(r);
     quote = *r->at == '"' || *r->at == '\'' ? *r->at++ : 0;
@@ -28,7 +29,9 @@ static const char *word_read(struct reader *r)
         r->at += len;
         return word;
     }
-    to = word = arena_alloc(r->arena, strlen(r->at) + 1);
+    while (r->at[quoted] && r->at[quoted] != quote)
+        quoted += r->at[quoted] == '\\' && r->at[quoted + 1] ? 2 : 1;
+    to = word = arena_alloc(r->arena, quoted + 1);
     while (*r->at && *r->at != quote) {
         if (*r->at == '\\' && r->at[1])
             r->at++;

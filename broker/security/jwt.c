@@ -23,6 +23,7 @@ struct jwt_rules {
     struct jwt_keys *keys;          /* NULL: they are fetched */
     const char *audiences, *issuer; /* NULL: any issuer, and no audience */
     const char *user_claim;
+    bool any_audience, any_issuer;
     int64_t skew_ms;
 };
 
@@ -103,6 +104,13 @@ static const char *setting(const struct security_settings *s, const char *name, 
     return value && *value ? arena_str(a, SLICE(value)) : NULL;
 }
 
+static bool is_true(const struct security_settings *s, const char *name)
+{
+    const char *value = security_setting(s, name);
+
+    return value && strcmp(value, "true") == 0;
+}
+
 enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_settings *settings, char *why,
                        size_t room, struct jwt_rules **out)
 {
@@ -114,6 +122,8 @@ enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_
     r->keys = jwt_keys_new(h, keys);
     r->audiences = setting(settings, "sasl.oauthbearer.expected.audience", &r->arena);
     r->issuer = setting(settings, "sasl.oauthbearer.expected.issuer", &r->arena);
+    r->any_audience = !r->audiences && is_true(settings, "sasl.oauthbearer.allow.unverified.audience");
+    r->any_issuer = !r->issuer && is_true(settings, "sasl.oauthbearer.allow.unverified.issuer");
     r->user_claim = setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena);
     r->user_claim = r->user_claim ? r->user_claim : "sub";
     r->skew_ms = (skew ? strtoll(skew, NULL, 10) : 30) * 1000;
@@ -183,7 +193,7 @@ static bool audience_fits(const struct jwt_rules *r, struct slice claims, struct
     struct slice value, one;
 
     if (!json_member(claims, "aud", &value))
-        return !r->audiences;
+        return false;
     if (value.p[0] == '"')
         return is_expected(r->audiences, json_string(value, a));
     while (json_element(&value, &one))
@@ -214,9 +224,9 @@ static const char *claims_fault(const struct jwt_rules *r, struct slice claims, 
         return "the token has expired";
     if (time_of(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
         return "the token isn't valid yet";
-    if (r->issuer && !slice_eq(text_of(claims, "iss", a), SLICE(r->issuer)))
+    if (!r->any_issuer && (!r->issuer || !slice_eq(text_of(claims, "iss", a), SLICE(r->issuer))))
         return "the token is from another issuer";
-    if (!audience_fits(r, claims, a))
+    if (!r->any_audience && !audience_fits(r, claims, a))
         return "the token is for another audience";
     out->user = text_of(claims, r->user_claim, a);
     return out->user.len ? NULL : "the token names no user";

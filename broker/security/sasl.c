@@ -1,6 +1,7 @@
 /* Reads the SASL settings of listeners and clients, and implements both sides of each mechanism. */
 #include "broker/security/sasl.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/security/jaas.h"
 #include "broker/security/jwt.h"
 #include "broker/security/name_rules.h"
@@ -122,7 +123,7 @@ static enum err kerberos_read(const struct security_settings *settings, struct a
     use_tickets = jaas_option(&module, "useTicketCache");
     *out = (struct kerberos_login){.principal = jaas_option(&module, "principal"),
                                    .keytab = jaas_option(&module, "keyTab"),
-                                   .has_tickets = use_tickets && strcmp(use_tickets, "true") == 0,
+                                   .has_tickets = use_tickets && slice_is_true(SLICE(use_tickets)),
                                    .tickets = jaas_option(&module, "ticketCache")};
     if (out->keytab && strncmp(out->keytab, "file:", 5) == 0)
         out->keytab += 5;

@@ -51,7 +51,8 @@ class Issuer:
     def token(self, user, seconds=600):
         """Returns a token. seconds=-600: the token has expired."""
         now = int(time.time())
-        head, claims = {"alg": "RS256", "kid": "one"}, {"sub": user, "iat": now - 1000, "exp": now + seconds}
+        head = {"alg": "RS256", "kid": "one"}
+        claims = {"iss": "weir-tests", "aud": "kafka", "sub": user, "iat": now - 1000, "exp": now + seconds}
         text = ".".join(url64(json.dumps(part).encode()) for part in (head, claims))
         signature = subprocess.run(["openssl", "dgst", "-sha256", "-sign", self.key], input=text.encode(), check=True,
                                    capture_output=True).stdout

@@ -37,6 +37,7 @@ GIVEN = {"advertised.listeners", "allow.everyone.if.no.acl.found", "broker.fence
          "controller.quorum.bootstrap.servers", "controller.quorum.voters",
          "group.initial.rebalance.delay.ms", "listener.security.protocol.map", "listeners", "log.dirs", "log.durable",
          "metrics.listener", "metrics.partitions", "offsets.topic.replication.factor", "queued.request.budget.bytes", "quorum.election.ms",
+         "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",  # of Kafka 4.4
          "secure", "super.users",
          "share.coordinator.state.topic.min.isr", "share.coordinator.state.topic.replication.factor",
          "transaction.state.log.min.isr", "transaction.state.log.replication.factor"}

@@ -42,6 +42,8 @@ ssl.keystore.location={keys}
 listener.name.foreign.ssl.keystore.location={foreign_keys}
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
 sasl.oauthbearer.jwks.endpoint.url=file:{key_set}
+sasl.oauthbearer.expected.issuer=weir-tests
+sasl.oauthbearer.expected.audience=kafka
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";
 listener.name.http.sasl.oauthbearer.jwks.endpoint.url={http_url}
 listener.name.https.sasl.oauthbearer.jwks.endpoint.url={https_url}

@@ -1,4 +1,5 @@
 /* Translates Kafka's client settings into those of librdkafka. */
+#include "broker/config/config.h"
 #include "tools/console/console.h"
 #include <stdlib.h>
 
@@ -28,6 +29,11 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
 {
     char why[256];
 
+    value = config_client_value(name, value, &c->arena, why, sizeof(why));
+    if (!value) {
+        console_usage(c, "%s: %s", name, why);
+        return false;
+    }
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(names[i].kafka, name) != 0)
             continue;
@@ -100,17 +106,20 @@ bool console_file(struct console *c, const char *path, struct slice *out)
     return true;
 }
 
-static bool file_read(struct console *c, const char *path, struct properties *out)
+static bool properties_read(struct console *c, const char *path, struct properties *out)
 {
     struct slice text;
+    const char *fault;
 
     if (!console_file(c, path, &text))
         return false;
-    properties_file(&c->arena, text, out);
-    return true;
+    fault = properties_file(&c->arena, text, out);
+    if (fault)
+        console_usage(c, "%s: %s", path, fault);
+    return !fault;
 }
 
-static bool list_add(struct console *c, const char *flag, struct properties *out)
+static bool properties_add(struct console *c, const char *flag, struct properties *out)
 {
     const struct flag_value *list = flag_list(&c->flags, flag);
     struct property *v = arena_alloc(&c->arena, ((size_t)out->n + (size_t)list->n + 1) * sizeof(*v));
@@ -137,9 +146,9 @@ bool console_properties(struct console *c, const char *file_flag, const char *li
     const char *path = flag_text(&c->flags, file_flag);
 
     *out = (struct properties){0};
-    if (path && !file_read(c, path, out))
+    if (path && !properties_read(c, path, out))
         return false;
-    return (!older_list_flag || list_add(c, older_list_flag, out)) && list_add(c, list_flag, out);
+    return (!older_list_flag || properties_add(c, older_list_flag, out)) && properties_add(c, list_flag, out);
 }
 
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
@@ -148,7 +157,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
     struct properties older = {0}, p;
     const char *path = flag_text(&c->flags, older_file_flag);
 
-    if (path && !file_read(c, path, &older))
+    if (path && !properties_read(c, path, &older))
         return false;
     for (int i = 0; i < older.n; i++)
         if (!console_conf_set(c, older.v[i].name, older.v[i].value))

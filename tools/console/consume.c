@@ -1,4 +1,5 @@
 /* `weir consume`: prints records, one for each line, as Kafka's formatter properties say. */
+#include "base/text.h"
 #include "tools/console/console.h"
 #include <stdlib.h>
 
@@ -31,7 +32,7 @@ static const char *format_set(struct format *f, const char *name, const char *va
         if (strcmp(rows[i].name, name) != 0)
             continue;
         if (rows[i].flag)
-            *rows[i].flag = strcmp(value, "true") == 0;
+            *rows[i].flag = slice_is_true(SLICE(value));
         else
             *rows[i].text = value;
         return NULL;

@@ -1,5 +1,6 @@
 /* Translates Kafka's settings of TLS and SASL into those of librdkafka, which knows neither trust stores nor login
  * modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
+#include "base/text.h"
 #include "broker/net/tls.h"
 #include "broker/security/jaas.h"
 #include "tools/console/console.h"
@@ -91,7 +92,7 @@ static bool kerberos_set(struct console *c, const struct jaas *module)
 
     if (service && !console_conf_set(c, "sasl.kerberos.service.name", service))
         return false;
-    if (use_tickets && strcmp(use_tickets, "true") == 0) {
+    if (use_tickets && slice_is_true(SLICE(use_tickets))) {
         if (tickets)
             (void)setenv("KRB5CCNAME", tickets, 1);
         return console_conf_set(c, "sasl.kerberos.min.time.before.relogin", "0");

@@ -456,8 +456,8 @@ TEST(authorize, refusals_reach_the_wire_for_every_api)
     node_world_drop(w);
 }
 
-/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the resource. */
-static void reserve(struct node_world *w, enum acl_resource type, const char *name)
+static void allow(struct node_world *w, const char *who, enum acl_operation op, enum acl_resource type,
+                  const char *name)
 {
     struct CreateAclsRequest *in = node_in(w, 0, API_CreateAcls);
     const struct CreateAclsResponse *out;
@@ -466,12 +466,18 @@ static void reserve(struct node_world *w, enum acl_resource type, const char *na
     in->creations.v[0].resource_type = (int8_t)type;
     in->creations.v[0].resource_name = SLICE(name);
     in->creations.v[0].resource_pattern_type = ACL_LITERAL;
-    in->creations.v[0].principal = SLICE("User:owner");
+    in->creations.v[0].principal = SLICE(who);
     in->creations.v[0].host = SLICE("*");
-    in->creations.v[0].operation = OP_ALL;
+    in->creations.v[0].operation = (int8_t)op;
     in->creations.v[0].permission_type = ACL_ALLOW;
     out = node_ask(w, 0, -1, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
+}
+
+/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the resource. */
+static void reserve(struct node_world *w, enum acl_resource type, const char *name)
+{
+    allow(w, "User:owner", OP_ALL, type, name);
 }
 
 static const struct authorizer everyone = {.allow_everyone = true};
@@ -518,7 +524,7 @@ TEST(authorize, a_pattern_sees_only_permitted_topics)
     node_world_drop(w);
 }
 
-static void transactional_id_add(struct node_world *w, const char *id)
+static void transactional_id_add(struct node_world *w, const char *name)
 {
     const struct InitProducerIdResponse *out;
 
@@ -526,12 +532,12 @@ static void transactional_id_add(struct node_world *w, const char *id)
         struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
         struct InitProducerIdRequest *in;
 
-        find->key = SLICE(id);
+        find->key = SLICE(name);
         find->key_type = 1;
         (void)node_ask(w, 0, 3, find);
         node_run(w, 100); /* the coordinator may not have begun yet */
         in = node_in(w, 0, API_InitProducerId);
-        in->transactional_id = SLICE(id);
+        in->transactional_id = SLICE(name);
         in->transaction_timeout_ms = 60000;
         out = node_ask(w, 0, 1, in);
     } while (out->error_code);
@@ -550,11 +556,11 @@ TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
     const struct ListTransactionsResponse *out;
-    char id[250];
+    char name[250];
 
     for (int i = 0; i < 3; i++) { /* each takes most of a step */
-        snprintf(id, sizeof(id), "a%0240d", i);
-        transactional_id_add(w, id);
+        snprintf(name, sizeof(name), "a%0240d", i);
+        transactional_id_add(w, name);
     }
     transactional_id_add(w, "free");
     transactional_id_add(w, "reserved");
@@ -566,6 +572,64 @@ TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
     CHECK_EQ(out->error_code, 0);
     CHECK(out->transaction_states.n == 1 &&
           slice_eq(out->transaction_states.v[0].transactional_id, SLICE("free")));
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+/* value NULL: deletes the setting. */
+static int16_t broker_setting_change(struct node_world *w, const char *name, const char *value)
+{
+    REQUEST(IncrementalAlterConfigs);
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource *to;
+    const struct IncrementalAlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    to = in->resources.v;
+    to->resource_type = CONFIG_BROKER;
+    to->resource_name = SLICE("1");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig, to->configs, 1);
+    to->configs.v[0].name = SLICE(name);
+    to->configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
+    to->configs.v[0].config_operation = value == NULL;
+    out = node_ask(w, 0, -1, in);
+    return out->responses.v[0].error_code;
+}
+
+static int16_t broker_settings_clear(struct node_world *w)
+{
+    REQUEST(AlterConfigs);
+    const struct AlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_BROKER;
+    in->resources.v[0].resource_name = SLICE("1");
+    out = node_ask(w, 0, -1, in);
+    return out->responses.v[0].error_code;
+}
+
+/* ALTER_CONFIGS alone neither sets nor deletes a setting of TLS or SASL, not even by leaving it out of AlterConfigs. */
+TEST(authorize, security_settings_need_alter_on_the_cluster)
+{
+    const int16_t refused = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    static const struct authorizer anonymous_is_super = {.super_users = "User:ANONYMOUS"};
+
+    w->whole->node->authorizer = &anonymous_is_super;
+    allow(w, "User:ANONYMOUS", OP_ALTER_CONFIGS, RES_CLUSTER, "kafka-cluster");
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_setting_change(w, "listener.name.plaintext.max.connections", "100"), 0);
+    CHECK_EQ(broker_settings_clear(w), 0);
+    CHECK_EQ(broker_setting_change(w, "sasl.jaas.config", "x required;"), refused);
+    CHECK_EQ(broker_setting_change(w, "listener.name.plaintext.ssl.client.auth", "none"), refused);
+    w->whole->node->authorizer = &anonymous_is_super;
+    CHECK_EQ(broker_setting_change(w, "ssl.client.auth", "required"), 0);
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_setting_change(w, "ssl.client.auth", NULL), refused);
+    CHECK_EQ(broker_settings_clear(w), refused);
+    w->whole->node->authorizer = &anonymous_is_super;
+    allow(w, "User:ANONYMOUS", OP_ALTER, RES_CLUSTER, "kafka-cluster");
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_settings_clear(w), 0);
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

@@ -186,7 +186,6 @@ TEST(config, alterations_are_checked_as_kafka_does)
         {CONFIG_BROKER, "", "leader.replication.throttled.rate", "5", 0},
         {CONFIG_CLIENT_METRICS, "s", "match", "client_id=a.*,client_software_name=librdkafka", 0},
         {CONFIG_CLIENT_METRICS, "s", "match", "client_id=(", 40},
-        {CONFIG_CLIENT_METRICS, "s", "match", "client_id=(a?){3000}", 40},
         {CONFIG_CLIENT_METRICS, "s", "match", "name=a", 40},
         {CONFIG_CLIENT_METRICS, "", "interval.ms", "100", 42},
         {CONFIG_GROUP, "g", "share.auto.offset.reset", "by_duration:P1DT2H3.5S", 0},

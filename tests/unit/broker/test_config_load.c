@@ -192,17 +192,78 @@ TEST(config, a_listener_named_ssl_has_settings_of_its_own)
     heap_drop(w.heap);
 }
 
-/* Tokens for other services are only refused if the settings say whose tokens are meant for this one. */
-TEST(config, a_missing_audience_or_issuer_is_warned_of)
+#define SASL_LISTENER "listeners=SASL_SSL://:9092,CONTROLLER://:9093\n"
+#define TOKENS        SASL_LISTENER "sasl.enabled.mechanisms=OAUTHBEARER\n"
+
+static const struct {
+    const char *file, *said; /* NULL: nothing is wrong */
+} securities[] = {
+    {TOKENS, "needs sasl.oauthbearer.expected.issuer"},
+    {TOKENS "listener.name.sasl_ssl.sasl.oauthbearer.expected.issuer=me\n",
+     "needs sasl.oauthbearer.expected.audience"},
+    {TOKENS "sasl.oauthbearer.expected.issuer=me\nlistener.name.sasl_ssl.oauthbearer.sasl.oauthbearer."
+            "expected.audience=k\n",
+     NULL},
+    {TOKENS "sasl.oauthbearer.allow.unverified.issuer=true\n", "needs sasl.oauthbearer.expected.audience"},
+    {TOKENS
+     "sasl.oauthbearer.allow.unverified.issuer=true\nsasl.oauthbearer.allow.unverified.audience=TRUE \n",
+     NULL},
+    {"ssl.endpoint.identification.algorithm=true\n", "it must be empty or https"},
+    {"ssl.endpoint.identification.algorithm=\n", NULL},
+    {SASL_LISTENER "listener.name.sasl_ssl.ssl.endpoint.identification.algorithm=none\n",
+     "it must be empty or https"},
+    {"ssl.client.auth=\n", "it must be one of"},
+    {"secure=yes\n", "it must be true or false"},
+    {"super.users=User:a;admin\n", "it must be principals"},
+};
+
+/* A security setting that isn't understood, or OAUTHBEARER without an expected issuer and audience, stops the start. */
+TEST_EACH(config, doubtful_security_stops_the_start, securities)
 {
     struct small_world w;
 
     small_world_init(&w);
-    CHECK(small_load(&w,
-                     "listeners=SASL_SSL://:9092,CONTROLLER://:9093\nsasl.enabled.mechanisms=OAUTHBEARER\n"
-                     "listener.name.sasl_ssl.sasl.oauthbearer.expected.issuer=me\n"));
-    CHECK(small_said(&w.warned, "listener SASL_SSL: sasl.oauthbearer.expected.audience isn't set"));
-    CHECK(!small_said(&w.warned, "expected.issuer"));
+    CHECK_EQ(small_load(&w, row->file) != NULL, row->said == NULL);
+    CHECK(!row->said || small_said(&w.why, row->said));
+    heap_drop(w.heap);
+}
+
+/* Values that a later reader couldn't handle are refused: no word where one is needed, and an expression that is too large. */
+TEST(config, values_that_would_end_a_node_are_refused)
+{
+    struct small_world w;
+    const struct config *c;
+    char why[512];
+
+    small_world_init(&w);
+    c = small_load(&w, "");
+    CHECK_EQ(
+        config_check(c, CONFIG_TOPIC, SLICE("t"), SLICE("compression.type"), SLICE(""), why, sizeof(why)),
+        E_INVALID_CONFIG);
+    CHECK_EQ(config_check(c, CONFIG_CLIENT_METRICS, SLICE("s"), SLICE("match"), SLICE("client_id=(a?){3000}"),
+                          why, sizeof(why)),
+             E_INVALID_CONFIG);
+    heap_drop(w.heap);
+}
+
+/* The settings of a listener and of a client are parsed like those of the broker. */
+TEST(config, listeners_and_clients_get_parsed_values)
+{
+    struct small_world w;
+    const struct config *c;
+    struct arena a;
+    char why[256];
+
+    small_world_init(&w);
+    arena_init(&a, w.heap, SIZE_MAX);
+    c = small_load(&w, SASL_LISTENER "listener.name.sasl_ssl.ssl.client.auth=required \n"
+                                     "listener.name.sasl_ssl.ssl.enabled.protocols=TLSv1.2\t, TLSv1.3\n");
+    CHECK_STR(config_of_listener(c, "SASL_SSL", "ssl.client.auth"), "required");
+    CHECK_STR(config_of_listener(c, "SASL_SSL", "ssl.enabled.protocols"), "TLSv1.2,TLSv1.3");
+    CHECK_STR(config_client_value("security.protocol", "sasl_ssl ", &a, why, sizeof(why)), "SASL_SSL");
+    CHECK_STR(config_client_value("ssl.endpoint.identification.algorithm", "https ", &a, why, sizeof(why)),
+              "https");
+    CHECK(!config_client_value("ssl.endpoint.identification.algorithm", "true", &a, why, sizeof(why)));
     heap_drop(w.heap);
 }
 

@@ -61,7 +61,7 @@ static void token_add(struct bytes *to, const struct certificate *c, const char 
 }
 
 #define ES256 "{\"alg\":\"ES256\",\"kid\":\"one\"}"
-#define TIMES "\"iat\":1767225000,\"exp\":1767229200"
+#define TIMES "\"iss\":\"us\",\"iat\":1767225000,\"exp\":1767229200"
 
 static const struct token {
     const char *header, *claims, *audience;
@@ -71,7 +71,9 @@ static const struct token {
     {ES256, "{\"sub\":\"alice\"," TIMES "}", NULL, false, NULL},
     {"{\"alg\":\"ES256\"}", "{" TIMES ",\"aud\":[\"x\",\"kafka\"],\"sub\":\"ali\\u0063e\"}", "kafka,b", false,
      NULL},
-    {ES256, "{\"sub\":\"alice\"," TIMES ",\"aud\":\"kafka\"}", NULL, false, "audience"},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"aud\":\"kafka\"}", NULL, false, NULL},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1767229200,\"iss\":\"other\"}", NULL, false, "issuer"},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1767229200}", NULL, false, "issuer"},
     {ES256, "{\"sub\":\"alice\"," TIMES "}", "kafka", false, "audience"},
     {ES256, "{\"sub\":\"alice\"," TIMES ",\"aud\":\"other\"}", "kafka", false, "audience"},
     {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1767225000}", NULL, false, "expired"},
@@ -89,8 +91,14 @@ static const struct token {
 /* A token is accepted only if a trusted key has signed it, if it is meant for this listener, and if it hasn't expired. */
 TEST_EACH(sasl, tokens_are_checked, tokens)
 {
-    const char *const list[] = {"sasl.enabled.mechanisms", "OAUTHBEARER",
-                                "sasl.oauthbearer.expected.audience", row->audience ? row->audience : "",
+    const char *const list[] = {"sasl.enabled.mechanisms",
+                                "OAUTHBEARER",
+                                "sasl.oauthbearer.expected.audience",
+                                row->audience ? row->audience : "",
+                                "sasl.oauthbearer.allow.unverified.audience",
+                                "true",
+                                "sasl.oauthbearer.expected.issuer",
+                                "us",
                                 NULL};
     const struct security_settings settings = settings_list(list);
     struct certificate ours = certificate_make("CN=a", NULL, NULL, 0, 1),
@@ -179,13 +187,15 @@ TEST(sasl, nodes_use_their_renewed_tokens)
         "sasl.mechanism.controller.protocol=OAUTHBEARER",
         "sasl.oauthbearer.jwks.endpoint.url=file:/keys",
         "sasl.oauthbearer.token.endpoint.url=file:/token",
+        "sasl.oauthbearer.allow.unverified.audience=true",
+        "sasl.oauthbearer.allow.unverified.issuer=true",
         "controller.quorum.voters=1@10.0.0.1:9093",
         "controller.quorum.bootstrap.servers="};
     struct certificate key = certificate_make("CN=a", NULL, NULL, 0, 1);
     struct heap *h = heap_new(true);
     struct sim *sim = sim_new(1);
-    struct whole *v[] = {whole_new_as(sim, 1, WHOLE_CONTROLLER, 1, sets, 7),
-                         whole_new_as(sim, 2, WHOLE_BROKER, 1, sets, 7)};
+    struct whole *v[] = {whole_new_as(sim, 1, WHOLE_CONTROLLER, 1, sets, 9),
+                         whole_new_as(sim, 2, WHOLE_BROKER, 1, sets, 9)};
     const struct image_broker *broker;
     struct bytes keys;
 

@@ -98,6 +98,7 @@ TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
 
     w->properties = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
                     "sasl.enabled.mechanisms=OAUTHBEARER\n"
+                    "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"
                     "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/keys\n";
     k.io = sim_node(w->sim, KEY_SERVER);
     CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
@@ -113,6 +114,7 @@ TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
 
 #define SETTINGS                                                                                             \
     "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\nsasl.enabled.mechanisms=OAUTHBEARER\n"     \
+    "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"                        \
     "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/"
 
 /* The settings change, as after kafka-configs.sh. */

@@ -11,6 +11,11 @@ static void swallow(void *arg, int fd, struct slice bytes)
     snprintf(arg, 400, "%.*s", (int)bytes.len, (const char *)bytes.p);
 }
 
+static const char *true_and_a_blank(void *arg, const char *name)
+{
+    return "true ";
+}
+
 struct trial {
     struct io *io;
     const char *sets[3];
@@ -23,7 +28,7 @@ static void run(struct loop *loop, void *arg)
 {
     const struct trial *x = arg;
     char said[400] = "";
-    const struct tool_world world = {.write = swallow, .arg = said};
+    const struct tool_world world = {.write = swallow, .env = true_and_a_blank, .arg = said};
     struct node_source from = {.sets = x->sets, .data = "data", .port = NODE_PORT};
     struct node_presets out;
     struct tool t;
@@ -107,6 +112,8 @@ TEST(node_presets, node_has_a_status_page)
 {
     struct trial v[] = {
         {.sets = {"cluster.nodes=node1,node2"}, .wanted = "metrics.listener=127.0.0.1:9404"},
+        {.sets = {"secure=TRUE\r"}, .wanted = "listeners=SASL_SSL://:9092,CONTROLLER://127.0.0.1:0"},
+        {.sets = {"secure=${env:ANY}"}, .wanted = "listeners=SASL_SSL://:9092,CONTROLLER://127.0.0.1:0"},
         {.sets = {"secure=false"}, .wanted = "metrics.listener=127.0.0.1:9404"},
     };
 

@@ -1,0 +1,55 @@
+#include "base/text.h"
+#include <strings.h>
+
+struct slice slice_trim(struct slice s)
+{
+    while (s.len > 0 && s.p[0] <= ' ')
+        s = slice_of(s.p + 1, s.len - 1);
+    while (s.len > 0 && s.p[s.len - 1] <= ' ')
+        s.len--;
+    return s;
+}
+
+bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
+{
+    uint8_t *end;
+
+    if (!rest->p)
+        return false;
+    end = rest->len ? memchr(rest->p, at, rest->len) : NULL;
+    *head = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->len);
+    *rest = end ? slice_of(end + 1, rest->len - head->len - 1) : SLICE_NULL;
+    return true;
+}
+
+bool slice_is(struct slice s, const char *text)
+{
+    return s.len == strlen(text) && memcmp(s.p, text, s.len) == 0;
+}
+
+bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
+{
+    bool minus = s.len > 0 && s.p[0] == '-';
+    uint64_t n = 0, limit = minus ? 0 - (uint64_t)min : (uint64_t)max;
+    size_t i = s.len > 0 && (s.p[0] == '-' || s.p[0] == '+');
+
+    if (i == s.len || (minus && min >= 0))
+        return false;
+    for (; i < s.len; i++) {
+        if (s.p[i] < '0' || s.p[i] > '9' || __builtin_mul_overflow(n, 10u, &n) ||
+            __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) || n > limit)
+            return false;
+    }
+    *out = minus ? (int64_t)(0 - n) : (int64_t)n;
+    return *out >= min;
+}
+
+bool slice_is_caseless(struct slice s, const char *text)
+{
+    return s.len == strlen(text) && strncasecmp((const char *)s.p, text, s.len) == 0;
+}
+
+bool slice_is_true(struct slice s)
+{
+    return slice_is_caseless(slice_trim(s), "true");
+}

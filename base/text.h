@@ -1,0 +1,12 @@
+/* Reads text as Java does, so that a setting means the same here as in Kafka. */
+#pragma once
+#include "base/mem.h"
+
+struct slice slice_trim(struct slice s); /* without blanks and control characters at both ends */
+/* Takes the part before `at` off `rest`. False: nothing is left. */
+bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
+bool slice_is(struct slice s, const char *text);
+bool slice_is_caseless(struct slice s, const char *text);
+bool slice_is_true(struct slice s); /* "true" in any case, with or without blanks around it */
+/* Decimal digits, with or without a sign. */
+bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);

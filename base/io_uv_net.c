@@ -149,7 +149,7 @@ void host_name(struct io *io, char *to, size_t room)
     to[room - 1] = 0;
 }
 
-static int ticket_add(struct io *io, const struct listener *from, int fd)
+int ticket_add(struct io *io, const struct listener *from, int fd)
 {
     pthread_mutex_lock(&io->lock);
     if (io->n_tickets == io->tickets_room) {

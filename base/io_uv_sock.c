@@ -473,6 +473,20 @@ static struct conn *conn_of(const struct sock *s)
     return c;
 }
 
+bool sock_release(struct sock *s, int *ticket)
+{
+    struct conn *c = conn_of(s);
+
+    if (c->head || c->dialling || c->closing || c->ending)
+        return false;
+    list_remove(&c->pending);
+    list_remove(&c->link);
+    uv_close((uv_handle_t *)&c->poll, on_closed);
+    s->impl = NULL;
+    *ticket = ticket_add(c->loop->io, NULL, c->fd);
+    return true;
+}
+
 void sock_send(struct sock *s, struct out *out)
 {
     struct conn *c = conn_of(s);

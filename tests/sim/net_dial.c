@@ -303,3 +303,23 @@ void sock_adopt(struct loop *loop, struct sock *sock, const struct sock_ops *ops
         end_over(e, e->why);
     end_wake(e);
 }
+
+bool sock_release(struct sock *sock, int *ticket)
+{
+    struct end *e = sock->impl;
+
+    ASSERT(e && e->side == 1);
+    net_own_loop(e->loop);
+    if (e->state != END_OPEN || e->opened || e->outs || e->done)
+        return false;
+    if (e->task.link.next)
+        list_remove(&e->task.link);
+    e->loop->n_socks--;
+    e->loop = NULL;
+    e->sock = NULL;
+    e->state = END_WAITING;
+    e->paused = false;
+    sock->impl = NULL;
+    *ticket = e->ticket;
+    return true;
+}

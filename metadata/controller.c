@@ -256,11 +256,16 @@ enum err ctl_follow(struct controller *c, struct slice batch)
 
 void ctl_submit(struct controller *c, struct ctl_request *r)
 {
+    struct list *before = r->of_client ? &c->waiting : c->waiting.next;
+
     if (!c->leads) {
         r->done(r, E_NOT_CONTROLLER);
         return;
     }
-    list_add(&c->waiting, &r->link);
+    while (!r->of_client && before != &c->waiting &&
+           !container_of(before, struct ctl_request, link)->of_client)
+        before = before->next;
+    list_add(before, &r->link);
 }
 
 bool ctl_cancel(struct controller *c, struct ctl_request *r)
@@ -507,6 +512,7 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
             if (list_empty(&c->waiting))
                 return false;
             decide_next(c, now_ms);
+            work += c->current->cost;
         } else if (c->at == c->out.n && c->out.more) {
             decide_step(c);
         }

@@ -17,6 +17,7 @@
  * 6. A request that may be repeated is first looked up on the tip, and its answer is stored with its records
  *    (requests.h).
  * 7. When leadership is lost, the tip falls back to `image`, and all waiting requests end with E_NOT_CONTROLLER.
+ * 8. The requests of nodes are decided before those of clients, each kind in the order of its arrival.
  *
  * Loop:   the control loop. Callbacks run inside ctl_turn(), ctl_committed() and ctl_lost(). They may call
  *         ctl_submit(), nothing else of this file.
@@ -123,6 +124,8 @@ struct ctl_request {
     enum ctl_again again;
     int32_t keep_ms;                   /* how long its answer is kept */
     const struct quota_client *client; /* its controller_mutation_rate applies; NULL: no quota applies */
+    bool of_client;                    /* it waits behind all others */
+    int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
     struct arena *arena;               /* the reply's pieces */
     /* E_OK: `out` is the reply. E_NOT_CONTROLLER: this node doesn't lead. E_REQUEST_TIMED_OUT: it was done before but its answer is no

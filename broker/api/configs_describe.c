@@ -55,7 +55,7 @@ static int threads_running(const struct node *n, const struct config_described *
     if (d->value && strcmp(d->name, "num.io.threads") == 0 && n->disks)
         running = n->disks->n;
     else if (d->value && strcmp(d->name, "num.network.threads") == 0)
-        running = n->n_net;
+        running = client_loops(n);
     return running && atoi(d->value) != running ? running : 0;
 }
 

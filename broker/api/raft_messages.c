@@ -195,7 +195,7 @@ static enum err hello_check(struct request *r, struct transport_peer **p, const 
     *why = "it isn't authorized as a controller";
     if (!r->net->node->raft_transport)
         return E_BROKER_NOT_AVAILABLE;
-    if (allowed(r))
+    if (allowed(r) && r->net->index == CLUSTER_LOOP) /* only there may the transport be used */
         err = identity_check(r, why);
     if (!err)
         err = peer_check(r, p, why);

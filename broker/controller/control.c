@@ -127,11 +127,12 @@ struct control *control_start(struct node *node, const struct control_settings *
     publisher_on_adopted(c->publisher, on_shown, c);
     node->leader_apis = leader_apis_new(node, c->loop);
     c->channel = controller_channel_new(node, c->loop);
+    c->forwarding = controller_channel_new(node, c->loop);
     c->liveness = liveness_client_new(node, c->loop, &present);
     c->tasks = controller_tasks_new(node, c->loop, &oversight);
     control_quorum_start(c);
     if (config_controls(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
-        c->auto_join = auto_join_new(node, c->loop, c->channel, &c->settings.metadata_dir_id);
+        c->auto_join = auto_join_new(node, c->loop, c->forwarding, &c->settings.metadata_dir_id);
     return c;
 }
 
@@ -145,9 +146,10 @@ void control_publish(struct control *c)
 {
     c->publishing = true;
     publish(c);
-    controller_tasks_open(c->tasks, c->node->net[0]);
-    controller_channel_open(c->channel, c->node->net[0]);
-    liveness_client_open(c->liveness, c->node->net[0]);
+    controller_tasks_open(c->tasks, c->node->net[CLUSTER_LOOP]);
+    controller_channel_open(c->channel, c->node->net[CLUSTER_LOOP]);
+    controller_channel_open(c->forwarding, c->node->net[ACCEPTOR_LOOP]);
+    liveness_client_open(c->liveness, c->node->net[CLUSTER_LOOP]);
 }
 
 void control_publish_end(struct control *c)
@@ -199,6 +201,7 @@ static void quorum_stopped(struct msg *msg)
     auto_join_drop(c->auto_join);
     timer_stop(&c->answer_clock);
     controller_channel_drop(c->channel);
+    controller_channel_drop(c->forwarding);
     liveness_client_drop(c->liveness);
     leader_apis_drop(c->node->leader_apis);
     controller_tasks_drop(c->tasks);
@@ -214,13 +217,21 @@ static void quorum_stopped(struct msg *msg)
 
 static void calls_check(struct control *c)
 {
-    if (c->calls_ended && c->n_ended == 3)
+    if (c->calls_ended && c->n_ended == 4)
         loop_post(c->loop, c->calls_ended);
 }
 
 static void on_channel_stopped(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, channel_stopped);
+
+    c->n_ended++;
+    calls_check(c);
+}
+
+static void on_forwarding_stopped(struct msg *msg)
+{
+    struct control *c = container_of(msg, struct control, forwarding_stopped);
 
     c->n_ended++;
     calls_check(c);
@@ -251,6 +262,9 @@ void control_end_waiting(struct control *c)
     controller_channel_stop(c->channel);
     c->channel_stopped.run = on_channel_stopped;
     controller_channel_await_stop(c->channel, &c->channel_stopped);
+    controller_channel_stop(c->forwarding);
+    c->forwarding_stopped.run = on_forwarding_stopped;
+    controller_channel_await_stop(c->forwarding, &c->forwarding_stopped);
     c->tasks_stopped.run = on_tasks_stopped;
     controller_tasks_stop(c->tasks, &c->tasks_stopped);
     c->liveness_client_stopped.run = on_liveness_client_stopped;

@@ -7,6 +7,7 @@
 enum {
     CALL_WAIT_MS = 30000,
     ANSWER_CLOCK_MS = 1000,
+    RECORD_COST_BYTES = 64, /* so many bytes of a request count as the work for one record */
     /* How much longer than the request's time an answer is kept: the sender may wait a little longer, and the
      * clock of kept answers moves in steps. */
     KEPT_ANSWER_GRACE_MS = CHANNEL_GRACE_MS + 2 * ANSWER_CLOCK_MS,
@@ -49,6 +50,12 @@ void control_send_answers(struct control *c)
 
 static void call_submit(struct control_call *call);
 
+/* The APIs that brokers forward are those of clients, whoever calls them. */
+static bool is_of_client(const struct control_call *call)
+{
+    return call->handler->traits & FORWARDED;
+}
+
 /* The remaining time is counted by the active controller. */
 static void call_forwarded(struct channel_call *forwarded)
 {
@@ -74,7 +81,7 @@ static void call_forward(struct control_call *call)
     forward_call(call);
     call->forwarded.done = call_forwarded;
     call->forwarded.timeout_ms = (call->deadline - loop_now(c->loop)) / NS_A_MS;
-    controller_channel_send(c->channel, &call->forwarded);
+    controller_channel_send(is_of_client(call) ? c->forwarding : c->channel, &call->forwarded);
 }
 
 /* ---- answers that are kept because the request may be sent again ---- */
@@ -220,8 +227,10 @@ static void call_submit(struct control_call *call)
                                      .version = call->version,
                                      .id = call->id,
                                      .arena = call->arena,
+                                     .of_client = is_of_client(call),
                                      .done = call_decided};
     if (call->request) {
+        call->ctl.cost = (int)(call->request->frame.len / RECORD_COST_BYTES);
         call->ctl.client = &call->quota_client;
         call->ctl.quota_permissive =
             call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */

@@ -29,12 +29,14 @@ struct control {
     struct ctl_rules rules;
     struct controller *ctl;
     struct quorum *quorum;
-    struct controller_channel *channel;
-    struct auto_join *auto_join; /* NULL: controller.quorum.auto.join.enable is off */
+    /* Two connections to the active controller, because answers come in order: a heartbeat mustn't wait behind a client. */
+    struct controller_channel *channel;    /* for this node's own requests */
+    struct controller_channel *forwarding; /* for the APIs of clients */
+    struct auto_join *auto_join;           /* NULL: controller.quorum.auto.join.enable is off */
     struct controller_tasks *tasks;
     struct liveness_client *liveness;
-    struct msg channel_stopped, tasks_stopped, liveness_client_stopped;
-    int n_ended;                                /* how many of these three have stopped */
+    struct msg channel_stopped, forwarding_stopped, tasks_stopped, liveness_client_stopped;
+    int n_ended;                                /* how many of these four have stopped */
     struct msg *calls_ended;                    /* posted when all have */
     struct metadata_fetch_client *fetch_client; /* NULL: this node is a voter */
     struct msg disconnect;                      /* fetch_client has stopped; raft_transport stops next */

@@ -68,6 +68,12 @@ static void leadership_lost(struct control *c)
     c->ops.leader(c->ops.arg, false);
 }
 
+static void channels_set_leader(struct control *c, int32_t leader)
+{
+    controller_channel_set_leader(c->channel, leader);
+    controller_channel_set_leader(c->forwarding, leader);
+}
+
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
 {
     struct control *c = arg;
@@ -80,13 +86,13 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
         TRACE(c->node->io, quorum_leaderless, epoch);
     if (!self) {
         /* this node may have won the election, but it can't decide yet */
-        controller_channel_set_leader(c->channel, leader == c->node->id ? -1 : leader);
+        channels_set_leader(c, leader == c->node->id ? -1 : leader);
         leadership_lost(c);
         return;
     }
     ctl_lead(c->ctl, epoch, next_offset);
     c->leads = true;
-    controller_channel_set_leader(c->channel, leader);
+    channels_set_leader(c, leader);
     control_turn(c);
     control_bootstrap(c);
     controller_tasks_set_active(c->tasks, true);
@@ -153,7 +159,7 @@ static void on_failed(void *arg, enum err err, const char *what)
 
     observers_wake(c->node->observers);
     if (c->leads)
-        controller_channel_set_leader(c->channel, -1);
+        channels_set_leader(c, -1);
     leadership_lost(c);
     if (err != E_FULL)
         c->ops.failed(c->ops.arg, err, what);

@@ -252,7 +252,7 @@ static void target_send(struct marker_target *t)
     }
     request_fill(r);
     if (!s->net)
-        s->net = s->disk->node->net[s->disk->index % s->disk->node->n_net];
+        s->net = net_of_disk(s->disk);
     t->requests++;
     list_add(&s->requests, &r->link);
     r->msg.run = request_send;

@@ -658,7 +658,7 @@ static void loops_known(struct share *control)
     struct share *s;
 
     for (int i = 0; i < control->n_nets; i++) {
-        s = share_send(c, control->nets[i]->loop, "net", i, net_fill);
+        s = share_send(c, control->nets[i]->loop, control->nets[i]->name, -1, net_fill);
         s->net = control->nets[i];
         loop_post(s->loop, &s->msg);
     }

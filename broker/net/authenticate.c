@@ -5,7 +5,7 @@
  *    the answer isn't read yet. These frames don't count against the budget for requests. Their memory grows with the
  *    bytes that arrive, so an announced length costs nothing.
  * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and for what their logins keep.
- *    guests.h says which connection is closed beyond that. The controller listener has limits of its own, so that other
+ *    guests.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
  *    clients can't keep nodes out.
  * 4. The answer to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
 #include "broker/net/internal.h"
@@ -24,15 +24,13 @@ enum {
 
 void logins_init(struct net *net)
 {
-    for (int i = 0; i < 2; i++)
-        guests_init(&net->guests[i], net->io, GUEST_PLACES, GUEST_BYTES_MAX);
+    guests_init(&net->guests, net->io, GUEST_PLACES, GUEST_BYTES_MAX);
     net->logins = (struct host_lookups){.io = net->io, .net = net->loop, .max = LOGIN_THREADS};
 }
 
 void logins_drop(struct net *net)
 {
-    for (int i = 0; i < 2; i++)
-        guests_drop(&net->guests[i]);
+    guests_drop(&net->guests);
     host_lookup_stop(&net->logins);
 }
 
@@ -65,7 +63,7 @@ void guest_arrives(struct conn *c)
     if (!c->security)
         return;
     timer_set(c->net->loop, &c->patience, loop_now(c->net->loop) + AUTHENTICATE_NS);
-    guest_add(&c->net->guests[c->net_listener->early], &c->guest, c, c->security->tls ? TLS_PLACES : 1);
+    guest_add(&c->net->guests, &c->guest, c, c->security->tls ? TLS_PLACES : 1);
 }
 
 bool guest_frame(struct conn *c, size_t size)

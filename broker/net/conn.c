@@ -38,7 +38,7 @@ static bool may_take(const struct conn *c)
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
            c->authentication.state != AUTH_FAILED &&
            !gssapi_is_running(authentication_gssapi(&c->authentication)) && list_empty(&c->wait) &&
-           !c->memory_wait && c->n_requests < (is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
+           !c->memory_wait && !c->move && c->n_requests < (is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
            c->unsent < CONN_UNSENT_MAX;
 }
 
@@ -417,6 +417,30 @@ static void orphan_all(struct conn *c)
     }
 }
 
+static void conn_link(struct conn *c)
+{
+    struct net *net = c->net;
+
+    c->touched = loop_now(net->loop);
+    list_add(&net->conns, &c->link);
+    if (net->n_conns++ == 0 && net->shared->limits.idle_ns > 0)
+        timer_set(net->loop, &net->idle, c->touched + net->shared->limits.idle_ns);
+}
+
+static void conn_unlink(struct conn *c)
+{
+    struct net *net = c->net;
+
+    timer_stop(&c->throttle);
+    list_remove(&c->link);
+    if (--net->n_conns > 0)
+        return;
+    timer_stop(&net->idle);
+    net_forget_frames(net);
+    long_forget(net);
+    stream_buffers_drop(&net->tls_buffers);
+}
+
 static void conn_closed(struct sock *s, enum err why)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
@@ -428,8 +452,6 @@ static void conn_closed(struct sock *s, enum err why)
     ASSERT(!c->sending);
     c->state = CONN_CLOSING;
     queue_leave(c);
-    timer_stop(&c->throttle);
-    list_remove(&c->link);
     if (c->binding)
         c->binding->cut(c->binding);
     orphan_all(c);
@@ -441,13 +463,8 @@ static void conn_closed(struct sock *s, enum err why)
     guest_leaves(c);
     authentication_drop(&c->authentication, net->heap);
     listener_security_unref(c->security);
-    net->n_conns--;
-    if (net->n_conns == 0) {
-        timer_stop(&net->idle);
-        net_forget_frames(net);
-        long_forget(net);
-        stream_buffers_drop(&net->tls_buffers);
-    }
+    nodes_conn_closed(c);
+    conn_unlink(c);
     c->msg.run = listener_conn_closed;
     loop_post(net->shared->loop, &c->msg);
     net_check_stopped(net);
@@ -470,15 +487,33 @@ void conn_adopt(struct msg *msg)
     list_init(&c->in_send);
     list_init(&c->throttle.link);
     c->throttle.fire = throttle_ended;
-    c->touched = loop_now(net->loop);
-    list_add(&net->conns, &c->link);
     net->counts.connections++;
-    if (net->n_conns++ == 0 && net->shared->limits.idle_ns > 0)
-        timer_set(net->loop, &net->idle, c->touched + net->shared->limits.idle_ns);
+    conn_link(c);
     stream_adopt(&c->stream, net->loop, &conn_ops, c->ticket, &tls);
     guest_arrives(c);
+    trial_begin(c);
     if (net->stopping)
         conn_close(c);
+}
+
+bool conn_leave_loop(struct conn *c, struct bytes *unread)
+{
+    if (c->n_requests > 0 || !stream_move_out(&c->stream, &c->ticket))
+        return false;
+    if (c->stash)
+        bytes_add(unread, c->stash + c->stash_at, c->stash_len - c->stash_at);
+    stash_drop(c);
+    conn_unlink(c);
+    return true;
+}
+
+void conn_enter_loop(struct conn *c, struct slice unread)
+{
+    ASSERT(!c->net->stopping);
+    conn_link(c);
+    stream_move_in(&c->stream, c->net->loop, c->ticket, &c->net->tls_buffers);
+    stash(c, unread);
+    conn_resume(c);
 }
 
 /* ---- The loop's side ---- */
@@ -655,6 +690,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->pool);
     net->tls_buffers.heap = s->heap;
     logins_init(net);
+    guests_init(&net->trials, s->io, TRIAL_PLACES, 0);
     budget_loop_init(&net->budget, &s->budget, net->loop);
     net->budget.granted = conn_wait_granted;
     net->budget.size = conn_wait_size;
@@ -666,6 +702,7 @@ void net_free(struct net *net)
 {
     ASSERT(net->n_conns == 0 && net->n_requests == 0);
     logins_drop(net);
+    guests_drop(&net->trials);
     net_forget_frames(net);
     long_forget(net);
     while (!list_empty(&net->pool)) {

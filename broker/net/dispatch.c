@@ -22,15 +22,20 @@ enum err request_prepare(struct request *r, const struct proto_request *head)
 }
 
 /* Takes the request out of its connection without an answer. */
+static void drop(struct net_request *q)
+{
+    list_remove(&q->r.link);
+    q->r.conn->n_requests--;
+    request_free(q);
+}
+
 static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t version)
 {
     if (err == E_NOT_CONTROLLER)
         TRACE(q->net->io, net_closed, "this controller is still starting");
     else
         TRACE(q->net->io, net_bad_request, err_text(err), key, version);
-    list_remove(&q->r.link);
-    q->r.conn->n_requests--;
-    request_free(q);
+    drop(q);
     return false;
 }
 
@@ -49,6 +54,7 @@ bool dispatch(struct net_request *q)
     struct proto_request head = {.key = -1, .version = -1};
     enum err err = proto_request_header(r->frame, &head);
     bool starting = r->conn->net_listener->early && !r->net->image;
+    enum request_route route;
 
     r->handler = err && err != E_UNSUPPORTED_VERSION ? NULL : r->conn->net_listener->serve(head.key);
     if (starting && r->handler && !(r->handler->on & ON_EARLY))
@@ -71,6 +77,11 @@ bool dispatch(struct net_request *q)
     err = request_prepare(r, &head);
     if (err)
         return refuse(q, err, head.key, head.version);
+    route = request_route(r);
+    if (route != ROUTE_HERE) {
+        drop(q);
+        return route == ROUTE_MOVES;
+    }
     count_time(r);
     if (request_memory(q))
         r->handler->run(r); /* may end the request */

@@ -28,7 +28,8 @@ enum {
     SLOW_NS = 2000000000,       /* … in so long */
     LOGIN_THREADS = 1,          /* each loop has so many; a step of a login takes less than a millisecond */
     GUEST_FRAME_FIRST = 512,    /* the memory for a frame before the login; it doubles whenever it is full */
-    FRAME_MIN = 10,             /* key, version, correlation, client id */
+    TRIAL_PLACES = 16, /* of each loop, for connections beyond the limits that may be those of nodes */
+    FRAME_MIN = 10,    /* key, version, correlation, client id */
     PARTS_INLINE = 4,
 };
 
@@ -128,7 +129,8 @@ struct net {
     void (*stopped)(void *arg);
     void *stopped_arg;
     struct stream_buffers tls_buffers;
-    struct guests guests[2];    /* 1: those of the controller listener */
+    struct guests guests;       /* connections that haven't logged in yet */
+    struct guests trials;       /* connections on trial: nodes.c */
     struct host_lookups logins; /* threads for steps of GSSAPI */
     size_t login_bytes;         /* of the steps that wait for them */
     uint8_t scratch[SCRATCH_BYTES];
@@ -180,6 +182,10 @@ struct conn {
     struct addr peer;
     struct msg msg; /* from the acceptor to the connection's loop, and back when it has closed */
     int ticket;
+    bool beyond_limits; /* its listener was full, so it doesn't count there */
+    bool on_trial;      /* and it hasn't shown yet that it is a node's */
+    struct guest trial;
+    struct conn_move *move; /* NULL unless it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
     bool memory_wait; /* the handler of its last request waits for memory */
     bool paused;      /* request_pause_connection() */
@@ -206,6 +212,10 @@ struct conn {
 };
 
 void conn_adopt(struct msg *msg); /* on its own loop */
+/* Takes a connection off its loop, and adds what has arrived but isn't parsed to `unread`. False: not yet, because answers
+ * are due. */
+bool conn_leave_loop(struct conn *c, struct bytes *unread);
+void conn_enter_loop(struct conn *c, struct slice unread); /* then, on the loop that c->net names now */
 
 void conn_dispatch(struct net_request *q);
 void conn_close(struct conn *c);  /* at once: answers that are due are dropped */
@@ -229,6 +239,17 @@ void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
 bool identity_of_certificate(struct conn *c);
 void identity_lend(const struct conn *c, struct net_request *q); /* sets its principal and address */
+
+/* ---- Connections of other nodes (nodes.c) ---- */
+
+enum request_route {
+    ROUTE_HERE,
+    ROUTE_MOVES,  /* drop the request: it is read again on the cluster's loop */
+    ROUTE_REFUSED /* close the connection: the listener has no room for a client */
+};
+enum request_route request_route(struct request *r); /* r is decoded */
+void trial_begin(struct conn *c);
+void nodes_conn_closed(struct conn *c);
 
 /* ---- The audit log (authorize.c) ---- */
 
@@ -261,12 +282,15 @@ struct net_listener {
     struct net_shared *shared;
     const struct config_listener *config;
     const struct handler *(*serve)(int16_t key);
-    int limits; /* index into net_limits.listeners; -1: the controller listener, which has no limits */
+    int limits;                         /* index into net_limits.listeners; -1: the controller listener */
     struct listener_security *security; /* for new connections; NULL: plain text without SASL */
     struct key_fetch *keys;             /* NULL: its security needs none */
     bool early; /* the controller listener: accepts connections at once, on the acceptor's loop */
+    bool between_brokers;
+    struct net_loop *cluster; /* listener_open.cluster */
     int32_t connections_max;
     int n_conns;
+    _Atomic int n_on_trial; /* lowered by the connections' loops, too */
     struct rate rate;
     struct list waiting;
     int n_waiting;
@@ -293,7 +317,7 @@ struct net_shared {
     struct net **targets;
     int n_targets;
     struct map ips[2]; /* connections of each address; 1: on the controller listener */
-    int n_conns;
+    int n_conns;       /* that count for max.connections */
     struct rate rate;
     struct timer again; /* when the next waiting connection may be accepted */
 };

@@ -50,7 +50,7 @@ static void listeners_of(const struct config *c, struct net_limits *out)
             out->listeners[at++] = (struct listener_limit){v[i].connections_max, v[i].creation_rate};
 }
 
-/* Half of the file descriptors are for connections; logs need the rest. */
+/* Half of the file descriptors are for connections; logs and the controller listener need the rest. */
 void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)
 {
     int64_t idle_ms = config_int(c, C_connections_max_idle_ms),

@@ -7,15 +7,16 @@
  *  3. Then it goes to the NET loop with the fewest connections.
  *  4. When it has closed, that loop tells the acceptor's loop, which accepts the next one.
  *
- * Connections on the controller listener never wait, because the quorum needs them. They stay on the
- * acceptor's loop. As in Kafka, max.connections.per.ip counts them apart: clients can't use up what the
- * controllers need. The connections of other brokers count with those of clients.
+ * The controller listener is apart, so that clients can't use up what the quorum needs: its connections don't count for
+ * max.connections, have no rate, count apart for max.connections.per.ip, and begin on the acceptor's loop. They may take a
+ * sixteenth of the file descriptors.
  *
- * Unlike in Kafka, max.connections also limits the listener for other brokers. */
+ * If the controller listener is full, or the listener for other brokers in a cluster of several, a new connection doesn't
+ * wait, because it may be a node's. It is let in on trial (nodes.c), and never counts for those limits. */
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
-enum { SECOND = 1000000000 };
+enum { SECOND = 1000000000, CONTROLLER_FILES_PART = 16 };
 
 /* ---- Rates ---- */
 
@@ -122,15 +123,34 @@ static void refuse(struct conn *c, const char *why)
     sock_close(&c->stream.sock);
 }
 
+static bool is_full(const struct net_listener *d)
+{
+    const struct net_shared *s = d->shared;
+
+    return d->n_conns >= d->connections_max || (!d->early && s->n_conns >= s->limits.connections_max);
+}
+
+/* More are let in than the loops have places for, so that those can choose which ones to close. */
+static bool admits_on_trial(const struct net_listener *d)
+{
+    const struct net_shared *s = d->shared;
+    const struct image *image = s->acceptor->owner->image;
+    bool has_nodes = d->early || (d->between_brokers && image && image->brokers.count > 1);
+
+    return has_nodes && atomic_load(&d->n_on_trial) < 2 * TRIAL_PLACES * (d->early ? 1 : s->n_targets);
+}
+
 /* INT64_MAX: it must wait until another connection has closed. */
 static int64_t admission_due(const struct net_listener *d, int64_t now)
 {
     const struct net_shared *s = d->shared;
     int64_t own = rate_due(&d->rate, now), all = rate_due(&s->rate, now);
 
+    if (is_full(d) && !admits_on_trial(d))
+        return INT64_MAX;
     if (d->early)
         return now;
-    if (s->n_targets == 0 || s->n_conns >= s->limits.connections_max || d->n_conns >= d->connections_max)
+    if (s->n_targets == 0)
         return INT64_MAX;
     return own > all ? own : all;
 }
@@ -148,6 +168,19 @@ static struct net *target_of(const struct conn *c)
     return s->targets[best];
 }
 
+static void conn_count(const struct conn *c, int n)
+{
+    struct net_listener *d = c->net_listener;
+
+    if (c->on_trial)
+        atomic_fetch_add(&d->n_on_trial, n);
+    if (c->beyond_limits)
+        return;
+    d->n_conns += n;
+    if (!d->early)
+        d->shared->n_conns += n;
+}
+
 static void admit(struct conn *c)
 {
     struct net_shared *s = c->net_listener->shared;
@@ -157,8 +190,8 @@ static void admit(struct conn *c)
         rate_take(&c->net_listener->rate, now);
         rate_take(&s->rate, now);
     }
-    s->n_conns++;
-    c->net_listener->n_conns++;
+    c->beyond_limits = c->on_trial = is_full(c->net_listener);
+    conn_count(c, 1);
     c->net = target_of(c);
     c->net->n_admitted++;
     c->security = listener_security_ref(c->net_listener->security);
@@ -242,8 +275,7 @@ void listener_conn_closed(struct msg *msg)
     struct net_shared *s = d->shared;
 
     c->net->n_admitted--;
-    s->n_conns--;
-    d->n_conns--;
+    conn_count(c, -1);
     ip_count_remove(d, &c->peer);
     heap_free(s->heap, c);
     admit_waiting(s);
@@ -253,12 +285,14 @@ void listener_conn_closed(struct msg *msg)
 
 static enum err net_listener_open(struct net_shared *s, struct net_listener *d, struct listener_open *v)
 {
-    struct listener_limit limit = {INT32_MAX, INT32_MAX};
+    struct listener_limit limit = {io_files_max(s->io) / CONTROLLER_FILES_PART, INT32_MAX};
     enum err err;
 
     *d = (struct net_listener){
         .shared = s, .config = v->config, .serve = v->serve, .security = v->security, .limits = -1};
     v->security = NULL;
+    d->between_brokers = v->between_brokers;
+    d->cluster = v->cluster;
     d->early = v->config && v->config->controller;
     for (int i = 0; i < s->n_net_listeners && !d->early; i++)
         d->limits += !s->net_listeners[i].early;

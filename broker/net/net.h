@@ -1,11 +1,12 @@
 /* The network side of a node: listeners, connections and their limits.
  *
- *   acceptor (net[0])            loop i
+ *   acceptor                     loop i
  *   listener ──conn──► spread ──msg──► conn: head → budget → frame → dispatch → handler
  *      ▲                                 │                                        │
  *      └────────────── closed ◄──────────┴──── one send ◄──── reply, in order ◄───┘
  *
- * Loop:   the acceptor is the loop of net[0]. It owns the listeners and counts connections. Each NET loop has
+ * Loop:   the acceptor is a NET loop (node.h). It owns the listeners, counts connections, and serves the
+ *         controller listener until a connection turns out to be a node's (nodes.c). Each NET loop has
  *         its own `struct net`. The loops share the budget by atomics and exchange everything else by
  *         message.
  * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. A frame's
@@ -57,8 +58,10 @@ struct listener_open {
     struct listener_security *security;   /* NULL: plain text without SASL. listeners_open() takes it over */
     /* The APIs of this listener, from api/handlers.h. NULL: it doesn't serve that API. */
     const struct handler *(*serve)(int16_t key);
-    int32_t send_bytes;    /* socket.send.buffer.bytes; -1: the kernel sizes it */
-    int32_t receive_bytes; /* socket.receive.buffer.bytes; -1 */
+    bool between_brokers;     /* other brokers connect to it */
+    struct net_loop *cluster; /* the controller listener: the loop that serves other nodes; else NULL */
+    int32_t send_bytes;       /* socket.send.buffer.bytes; -1: the kernel sizes it */
+    int32_t receive_bytes;    /* socket.receive.buffer.bytes; -1 */
 };
 
 /* Reads the limits from a broker's settings. Call it on a DISK loop, because host names are resolved; unknown

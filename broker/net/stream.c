@@ -346,7 +346,7 @@ static void link_open(struct sock *s)
 {
     struct tls_link *l = link_of(s);
 
-    if (l->closing)
+    if (l->closing || l->open) /* open: it has moved to this loop */
         return;
     link_read(l, SLICE_NULL); /* a client speaks first */
 }
@@ -427,6 +427,26 @@ void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops
     if (how && how->context)
         link_new(s, ops, how);
     sock_dial(loop, &s->sock, s->tls ? &link_ops : ops, to);
+}
+
+bool stream_move_out(struct stream *s, int *ticket)
+{
+    struct tls_link *l = s->tls;
+
+    if ((l && (l->writing || l->warming || l->failed)) || !sock_release(&s->sock, ticket))
+        return false;
+    if (l) {
+        timer_stop(&l->again);
+        l->stalled = true;
+    }
+    return true;
+}
+
+void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers)
+{
+    if (s->tls)
+        s->tls->buffers = buffers;
+    sock_adopt(loop, &s->sock, s->sock.ops, ticket);
 }
 
 void stream_send(struct stream *s, struct out *out)

@@ -42,6 +42,10 @@ void stream_adopt(struct stream *s, struct loop *loop, const struct sock_ops *op
                   const struct stream_tls *how);
 void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops, const struct addr *to,
                  const struct stream_tls *how);
+/* Moves an open stream to another loop: as sock_release(), and then, there, stream_move_in(). The owner calls stream_more()
+ * after that. Without TLS, ops->open() comes again. */
+bool stream_move_out(struct stream *s, int *ticket);
+void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers);
 void stream_send(struct stream *s, struct out *out);
 void stream_more(struct stream *s);
 void stream_close(struct stream *s);

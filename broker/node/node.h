@@ -1,7 +1,10 @@
 /* A node: everything that one weir process owns, and how its loops find each other.
  *
  *   control   DISK loop: controller, quorum, images, dynamic settings      (controller/)
- *   net[i]    NET loops: connections, dispatch, handlers                   (net/, api/)
+ *   net[0]    NET loop of the cluster: Raft, liveness, heartbeats; no client (voters/, liveness/, peer/)
+ *   net[1]    NET loop of the acceptor; serves whoever else comes to the controller listener, and forwards
+ *             requests of clients to the active controller
+ *   net[2…]   NET loops of clients, num.network.threads: dispatch, handlers (net/, api/)
  *   disk[i]   DISK loops: partitions and their logs                        (partition/)
  *   reader    DISK loop: reads files ahead for clients that are behind
  *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
@@ -101,10 +104,13 @@ struct audit {
     int lines;
 };
 
+enum { CLUSTER_LOOP, ACCEPTOR_LOOP, FIRST_CLIENT_LOOP }; /* indexes of node.net */
+
 struct net_loop {
     struct node *node;
     struct loop *loop;
     int index;
+    char name[16];
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
@@ -179,3 +185,14 @@ struct node {
     void (*status_answer)(struct request *r);
     struct monitor *monitor; /* NULL: metrics.listener isn't set; constant */
 };
+
+static inline int client_loops(const struct node *n)
+{
+    return n->n_net - FIRST_CLIENT_LOOP;
+}
+
+/* The NET loop on which a DISK loop has its connections to other brokers. */
+static inline struct net_loop *net_of_disk(const struct disk_loop *d)
+{
+    return d->node->net[FIRST_CLIENT_LOOP + d->index % client_loops(d->node)];
+}

@@ -286,7 +286,7 @@ static void stream_go(struct fetch_stream *s)
     if (list_empty(&s->followed) && list_empty(&s->told))
         return;
     if (!f->net)
-        f->net = f->ps->disk->node->net[f->ps->disk->index % f->ps->disk->node->n_net];
+        f->net = net_of_disk(f->ps->disk);
     arena_reset(&s->arena);
     request_make(s);
     s->busy = true;

@@ -32,7 +32,7 @@ static void renewal_pass(struct msg *msg)
         return;
     }
     r->msg.run = listener_renew;
-    loop_post(r->server->node.net[0]->loop, &r->msg);
+    loop_post(r->server->node.net[ACCEPTOR_LOOP]->loop, &r->msg);
 }
 
 static void listener_check(struct server *s, int i)

@@ -37,7 +37,7 @@ static void limits_pass(struct msg *msg)
         return;
     }
     c->msg.run = limits_set;
-    loop_post(c->server->node.net[0]->loop, &c->msg);
+    loop_post(c->server->node.net[ACCEPTOR_LOOP]->loop, &c->msg);
 }
 
 void limits_adopted(struct image_slot *slot, const struct published *old, const struct published *now)

@@ -109,7 +109,7 @@ static void connections_let_in(struct msg *msg)
 {
     struct server *s = container_of(msg, struct server, open);
 
-    listeners_spread(s->node.net_shared, s->node.net, s->node.n_net);
+    listeners_spread(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
 }
 
 /* Accepts the connections that have waited in the listeners. */
@@ -121,7 +121,7 @@ static void started(struct server *s, const char *as_what)
     atomic_store(&s->node.stage, NODE_SERVES);
     server_recovered(s);
     s->open.run = connections_let_in;
-    loop_post(s->node.net[0]->loop, &s->open);
+    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->open);
     for (int i = 0; i < s->n_listeners; i++)
         bound[i] = s->listeners[i].at;
     TRACE(s->node.io, server_started, s->node.id, s->node.cluster_id, as_what);

@@ -1,8 +1,8 @@
 /* Starts a node.
  *
  * 1. The control loop reads the directories.
- * 2. The first NET loop starts and opens the controller listener. The quorum loads its log. If there are several
- *    voters, they talk to each other over that listener.
+ * 2. The NET loops of the cluster and of the acceptor start, and the controller listener opens. The quorum loads its
+ *    log. If there are several voters, they talk to each other over that listener.
  * 3. The other loops start and find their partitions. The first metadata image is published to all loops.
  * 4. The other listeners open. The broker registers and is unfenced.
  * 5. When every loop has an image in which the broker is unfenced, waiting connections are accepted and
@@ -84,8 +84,10 @@ static void disk_adopted(struct image_slot *slot, const struct published *old, c
 static bool files_enough(struct server *s)
 {
     int has = io_files_max(s->node.io);
-    int needs = FILES_OF_NODE + FILES_OF_NET_LOOP * (int)config_int(s->node.config, C_num_network_threads) +
-                FILES_OF_DISK_LOOP * (int)config_int(s->node.config, C_num_io_threads);
+    int needs =
+        FILES_OF_NODE +
+        FILES_OF_NET_LOOP * (FIRST_CLIENT_LOOP + (int)config_int(s->node.config, C_num_network_threads)) +
+        FILES_OF_DISK_LOOP * (int)config_int(s->node.config, C_num_io_threads);
 
     if (has < needs)
         snprintf(s->boot.why, sizeof(s->boot.why),
@@ -110,21 +112,25 @@ static void disk_loops_start(struct server *s)
         t->v[i] = disk_loop_start(s, i);
 }
 
-/* The loop of the controller listener. It starts before there is anything to serve to clients. */
+/* The loops of the controller listener. They start before there is anything to serve to clients. */
 static void net_first_start(struct server *s)
 {
     struct node *n = &s->node;
 
     n->net_shared = net_shared_new(n, &s->limits);
-    n->net = heap_alloc(n->heap, sizeof(struct net_loop *));
-    n->net[0] = net_loop_start(s, 0);
-    n->n_net = 1;
+    n->net = heap_alloc(n->heap, FIRST_CLIENT_LOOP * sizeof(struct net_loop *));
+    for (; n->n_net < FIRST_CLIENT_LOOP; n->n_net++)
+        n->net[n->n_net] = net_loop_start(s, n->n_net);
+    s->acceptor = n->net[ACCEPTOR_LOOP];
+    for (int i = 0; i < s->n_listeners; i++)
+        if (s->listeners[i].config->controller)
+            s->listeners[i].cluster = n->net[CLUSTER_LOOP];
 }
 
 static void net_loops_start(struct server *s)
 {
     struct node *n = &s->node;
-    int wanted = (int)config_int(control_config(n->control), C_num_network_threads);
+    int wanted = FIRST_CLIENT_LOOP + (int)config_int(control_config(n->control), C_num_network_threads);
 
     n->net = heap_resize(n->heap, n->net, (size_t)wanted * sizeof(struct net_loop *));
     for (; n->n_net < wanted; n->n_net++)
@@ -155,7 +161,7 @@ static void listeners_opened(struct msg *msg)
     server_register(s);
 }
 
-/* Opens the listeners of controllers, or all others, on the first NET loop. */
+/* Opens the listeners of controllers, or all others, on the acceptor's loop. */
 static enum err listeners_of(struct server *s, bool controllers)
 {
     enum err err = E_OK;
@@ -163,7 +169,7 @@ static enum err listeners_of(struct server *s, bool controllers)
     for (int i = 0; i < s->n_listeners && !err; i++)
         if (s->listeners[i].config->controller == controllers) {
             s->opening = s->listeners[i].config;
-            err = listeners_open(s->node.net_shared, s->net_first, &s->listeners[i], 1);
+            err = listeners_open(s->node.net_shared, s->acceptor, &s->listeners[i], 1);
         }
     return err;
 }
@@ -206,8 +212,10 @@ enum err listener_prepare(struct io *io, const struct config *c, const struct co
     int found = 1;
     enum err err = E_OK;
     char reason[400];
+    const char *between = config_brokers(c)->listener;
 
     *out = (struct listener_open){.config = l,
+                                  .between_brokers = between && strcmp(between, l->name) == 0,
                                   .serve = l->controller ? handler_find_controller : handler_find_broker,
                                   .send_bytes = buffer_bytes(c, C_socket_send_buffer_bytes),
                                   .receive_bytes = buffer_bytes(c, C_socket_receive_buffer_bytes)};
@@ -323,7 +331,7 @@ static void on_loaded(void *arg, const struct image *image)
     control_publish(n->control);
     atomic_store(&n->stage, NODE_REGISTERS);
     s->open.run = listeners_run;
-    loop_post(n->net[0]->loop, &s->open);
+    loop_post(n->net[ACCEPTOR_LOOP]->loop, &s->open);
 }
 
 static void on_leader(void *arg, bool self)
@@ -408,13 +416,12 @@ static void server_begin(struct msg *msg)
     settings.users = s->boot.users;
     settings.formatted = &s->boot.formatted;
     net_first_start(s);
-    s->net_first = s->node.net[0];
     s->node.control = control_start(&s->node, &settings, &ops);
     monitor_resolve(s);
     if (s->monitor_at.port)
         s->node.monitor = monitor_start(&s->node, s->control_loop, &s->monitor_at, monitor_failed, s);
     s->early.run = early_run;
-    loop_post(s->node.net[0]->loop, &s->early);
+    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->early);
 }
 
 static void signal_came(struct msg *msg)

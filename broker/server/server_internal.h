@@ -51,7 +51,7 @@ struct server {
     bool leaving;                /* a controlled shutdown is in progress */
     bool restarts;               /* the node stops to start again */
     bool serves;                 /* it has the broker role */
-    struct net_loop *net_first;  /* for use on that loop, because the array node.net grows during the start */
+    struct net_loop *acceptor;   /* for use on that loop, because the array node.net grows during the start */
     int io_threads, net_threads; /* as set now; a change takes effect at the next start */
     int pending;                 /* loops that have not finished the current step of the stop */
     bool *dir_ok;                /* for each DISK loop, one value for each directory */

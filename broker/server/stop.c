@@ -235,7 +235,7 @@ static void all_drained(struct server *s)
     if (--s->pending > 0)
         return;
     s->step.run = acceptor_run_last;
-    loop_post(s->node.net[0]->loop, &s->step);
+    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->step);
 }
 
 static void on_net_drained(struct msg *msg)
@@ -332,7 +332,7 @@ static void monitor_stopped(struct msg *msg)
     struct server *s = container_of(msg, struct server, step);
 
     s->step.run = listeners_end;
-    loop_post(s->node.net[0]->loop, &s->step);
+    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->step);
 }
 
 void stop_begin(struct server *s, const char *why)

@@ -70,18 +70,20 @@ struct net_loop *net_loop_start(struct server *s, int index)
     struct net_loop *l = heap_alloc(n->heap, sizeof(*l));
     int slots = (int)config_int(n->config, C_max_incremental_fetch_session_cache_slots);
     int started = (int)config_int(n->config, C_num_network_threads);
-    int loops = n->n_net > started ? n->n_net : started;
-    char name[24];
+    int loops = client_loops(n) > started ? client_loops(n) : started;
     uint64_t seed;
 
     io_random(n->io, &seed, sizeof(seed));
-    snprintf(name, sizeof(name), "net-%d", index);
+    if (index < FIRST_CLIENT_LOOP)
+        snprintf(l->name, sizeof(l->name), "net-%s", index == CLUSTER_LOOP ? "cluster" : "acceptor");
+    else
+        snprintf(l->name, sizeof(l->name), "net-%d", index - FIRST_CLIENT_LOOP);
     l->node = n;
     l->index = index;
     l->config = n->config;
     l->controller = n->controller;
     list_init(&l->broker_connections);
-    l->loop = loop_start(n->io, LOOP_NET, name);
+    l->loop = loop_start(n->io, LOOP_NET, l->name);
     l->names = (struct host_lookups){.io = n->io, .net = l->loop};
     l->codecs = codec_cache_new(n->heap);
     l->sessions = fetch_sessions_new(n->heap, seed, (slots + loops - 1) / loops, FETCH_EVICTION_MS);
@@ -147,5 +149,5 @@ void on_configured(void *arg, const struct config *config)
         log_thread_change(s, "num.io.threads", (int)config_int(config, C_num_io_threads), &s->io_threads,
                           s->node.disks->n);
     log_thread_change(s, "num.network.threads", (int)config_int(config, C_num_network_threads),
-                      &s->net_threads, s->node.n_net);
+                      &s->net_threads, client_loops(&s->node));
 }

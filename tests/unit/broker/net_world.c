@@ -44,11 +44,18 @@ static void test_versions(struct request *r)
         handler_find(API_ApiVersions)->run(r);
 }
 
+static void test_heartbeat(struct request *r)
+{
+    nw_of(r)->n_heartbeats[r->net->index]++;
+    request_reply(r);
+}
+
 static const struct handler *test_serve(int16_t key)
 {
     static const struct handler metadata = {.key = API_Metadata,
                                             .version_min = 0,
                                             .version_max = 13,
+                                            .on = ON_EARLY,
                                             .in = &MetadataRequest_type,
                                             .out = &MetadataResponse_type,
                                             .run = test_metadata};
@@ -60,6 +67,14 @@ static const struct handler *test_serve(int16_t key)
                                             .out = &ApiVersionsResponse_type,
                                             .run = test_versions};
 
+    static const struct handler heartbeat = {.key = API_BrokerHeartbeat,
+                                             .on = ON_EARLY,
+                                             .in = &BrokerHeartbeatRequest_type,
+                                             .out = &BrokerHeartbeatResponse_type,
+                                             .run = test_heartbeat};
+
+    if (key == API_BrokerHeartbeat)
+        return &heartbeat;
     return key == API_Metadata ? &metadata : key == API_ApiVersions ? &versions : handler_find_broker(key);
 }
 
@@ -132,6 +147,12 @@ static void start_run(struct loop *loop, void *arg)
         w->config = small_config(&w->settings, w->properties);
         at.config = config_listeners(w->config, &n);
         CHECK_OK(listener_security_new(w->io, w->config, at.config, why, sizeof(why), &at.security));
+    }
+    if (w->for_nodes) {
+        w->listener = *at.config;
+        w->listener.controller = true;
+        at.config = &w->listener;
+        at.cluster = &w->loops[1];
     }
     w->acceptor = loop;
     w->node.io = w->io;
@@ -422,6 +443,14 @@ int32_t raw_correlation(const struct raw *r, int i)
 void frame_add(struct bytes *to, int16_t key, int version, int32_t correlation, const void *msg)
 {
     CHECK_OK(proto_request_frame(proto_api(key), version, correlation, SLICE("test"), msg, to, NULL));
+}
+
+void frame_heartbeat(struct bytes *to, int32_t correlation)
+{
+    struct BrokerHeartbeatRequest in;
+
+    proto_defaults(&BrokerHeartbeatRequest_type, &in);
+    frame_add(to, API_BrokerHeartbeat, 0, correlation, &in);
 }
 
 void frame_metadata(struct bytes *to, int32_t correlation, size_t topic_bytes)

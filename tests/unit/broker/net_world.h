@@ -21,7 +21,11 @@ struct net_world {
     struct net_shared *shared;
     const char
         *properties; /* settings of a listener with TLS or SASL, set before nw_start(); NULL: plain text */
+    /* Set before nw_start(): the listener is the controller listener, and loops[1] is the cluster's loop. */
+    bool for_nodes;
+    int n_heartbeats[NW_LOOPS]; /* of brokers, by the loop that has answered them */
     struct small_world settings;
+    struct config_listener listener;
     struct config *config;
     size_t heap_before; /* the simulator's own */
     int n_stopped;
@@ -76,5 +80,6 @@ int32_t raw_correlation(const struct raw *r, int i);
 
 /* Frames. */
 void frame_add(struct bytes *to, int16_t key, int version, int32_t correlation, const void *msg);
+void frame_heartbeat(struct bytes *to, int32_t correlation); /* of a broker */
 void frame_metadata(struct bytes *to, int32_t correlation,
                     size_t topic_bytes); /* one topic name of that length */

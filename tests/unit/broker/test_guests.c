@@ -124,7 +124,7 @@ TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
     struct flood f;
 
     flood_begin(&f);
-    f.w->loops[0].net->guests[0].places_max = 10;
+    f.w->loops[0].net->guests.places_max = 10;
     while (f.n < 30)
         flood_add(&f, row->node, row->begins, 0);
     CHECK_EQ(flood_open(&f), 9);
@@ -146,7 +146,7 @@ TEST(guests, what_a_login_keeps_is_counted_and_limited)
         memcpy(first, "n,,n=x,r=", 9);
         handshake_send(r, "SCRAM-SHA-256");
         CHECK_EQ(token_ask(r, slice_of(first, lengths[i])), i ? err_wire(E_SASL_AUTHENTICATION_FAILED) : 0);
-        CHECK(f.w->loops[0].net->guests[0].bytes > 4 * lengths[0]);
+        CHECK(f.w->loops[0].net->guests.bytes > 4 * lengths[0]);
         free(first);
     }
     flood_end(&f);

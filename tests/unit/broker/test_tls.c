@@ -576,6 +576,34 @@ TEST(tls, a_client_leaves_during_an_answer)
     secure_drop(s);
 }
 
+/* A connection keeps its TLS state, and the records that have arrived, when it moves to the cluster's loop. */
+TEST(tls, a_connection_moves_to_another_loop)
+{
+    struct secure *s = secure_new(10, "SSL", DAY_S, "10.0.0.1");
+    struct rude c;
+    struct bytes b;
+
+    s->w->for_nodes = true;
+    nw_start(s->w);
+    c = rude_dial(s);
+    c.raw->deaf = false;
+    bytes_init(&b, c.raw->heap);
+    frame_heartbeat(&b, 1);
+    frame_heartbeat(&b, 2);
+    for (int round = 1; round <= 2; round++) {
+        for (int i = 0; i < 3; i++)
+            CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
+        rude_carry(&c);
+        nw_run(s->w, 100);
+        CHECK_EQ(s->w->n_heartbeats[1], 6 * round);
+    }
+    rude_carry(&c);
+    CHECK(SSL_read(c.ssl, b.p, 8) == 8 && get_be32(b.p + 4) == 1);
+    bytes_drop(&b);
+    rude_drop(&c);
+    secure_drop(s);
+}
+
 /* TLS 1.3 answers each request for new keys. A client that sends many and reads nothing is disconnected. */
 TEST(tls, requests_for_new_keys_cost_no_memory)
 {

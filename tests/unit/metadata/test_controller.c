@@ -132,6 +132,43 @@ TEST(controller, refusal_waits_for_what_it_saw)
     ctl_world_stop(&w);
 }
 
+static void note_place(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    *(int *)out = (*(int *)in)++;
+}
+
+static void noted(struct ctl_request *r, enum err err)
+{
+    CHECK_OK(err);
+}
+
+/* Requests of nodes are decided before those of clients that came earlier, and a large request ends a turn. */
+TEST(controller, nodes_go_before_clients)
+{
+    static const int wanted[] = {2, 0, 3, 1};
+    struct ctl_request requests[4];
+    struct ctl_world w;
+    int places[4], n = 0;
+
+    ctl_world_start(&w);
+    for (int i = 0; i < 4; i++) {
+        requests[i] = (struct ctl_request){.decide = note_place,
+                                           .in = &n,
+                                           .out = &places[i],
+                                           .of_client = i % 2 == 0,
+                                           .cost = i == 0 ? CTL_STEP_MAX : 0,
+                                           .arena = &w.arena,
+                                           .done = noted};
+        ctl_submit(w.c, &requests[i]);
+    }
+    CHECK(ctl_turn(w.c, 1000));
+    CHECK_EQ(n, 3);
+    ctl_world_turns(&w);
+    for (int i = 0; i < 4; i++)
+        CHECK_EQ(places[i], wanted[i]);
+    ctl_world_stop(&w);
+}
+
 /* When leadership is lost, what wasn't committed has never been, and every request that waits is told so. */
 TEST(controller, lost_leadership_undoes_and_fails_all)
 {

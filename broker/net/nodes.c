@@ -1,0 +1,150 @@
+/* Keeps clients out of the way of other nodes. A node is known by what it asks and by its right, CLUSTER_ACTION.
+ *
+ * 1. A connection to the controller listener begins on the acceptor's loop. Its TLS handshake and its login happen there,
+ *    and requests of administrators and in Envelopes are served there.
+ * 2. With the first request that keeps the cluster together (Raft, the metadata log, registrations, heartbeats, the ISR),
+ *    it moves to the cluster's loop for good. Earlier requests are answered first. The request is read again there.
+ * 3. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
+ *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these places between addresses. */
+#include "broker/net/internal.h"
+#include "proto/bigend.h"
+#include "proto_gen.h"
+
+enum { MOVE_RETRY_NS = 1000000 };
+
+static bool keeps_cluster_together(const struct request *r)
+{
+    const struct FetchRequest *fetch = r->in;
+
+    switch (r->handler->key) {
+    case API_Fetch:
+        return (r->version >= 15 ? fetch->replica_state.replica_id : fetch->replica_id) >= 0;
+    case API_FetchSnapshot:
+        return ((const struct FetchSnapshotRequest *)r->in)->replica_id >= 0;
+    case API_RaftHello:
+    case API_Raft:
+    case API_UpdateRaftVoter:
+    case API_ControllerRegistration:
+    case API_BrokerRegistration:
+    case API_BrokerHeartbeat:
+    case API_AlterPartition:
+    case API_AssignReplicasToDirs:
+    case API_AllocateProducerIds:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool has_right(const struct request *r)
+{
+    return may(r, OP_CLUSTER_ACTION, RES_CLUSTER, SLICE("kafka-cluster"));
+}
+
+/* ---- Connections on trial ---- */
+
+void trial_begin(struct conn *c)
+{
+    if (c->on_trial)
+        guest_add(&c->net->trials, &c->trial, c, 1);
+}
+
+/* False: the request shows that the connection is a client's. */
+static bool trial_passes(const struct request *r)
+{
+    struct conn *c = r->conn;
+    int16_t key = r->handler->key;
+
+    if (key == API_ApiVersions || key == API_SaslHandshake || key == API_SaslAuthenticate)
+        return true;
+    if (!c->net_listener->early && !keeps_cluster_together(r) && key != API_OffsetForLeaderEpoch &&
+        key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4))
+        return false;
+    if (!has_right(r))
+        return false;
+    guest_remove(&c->trial);
+    c->on_trial = false;
+    atomic_fetch_sub(&c->net_listener->n_on_trial, 1);
+    return true;
+}
+
+/* ---- Moving to the cluster's loop ---- */
+
+struct conn_move {
+    struct conn *conn;
+    struct timer leave;
+    struct bytes unread; /* the request that moves it, and what has arrived behind that */
+};
+
+static void move_free(struct conn_move *m)
+{
+    struct heap *heap = m->unread.heap;
+
+    timer_stop(&m->leave);
+    bytes_drop(&m->unread);
+    heap_free(heap, m);
+}
+
+static void move_arrive(struct msg *msg)
+{
+    struct conn *c = container_of(msg, struct conn, msg);
+    struct conn_move *m = c->move;
+
+    c->move = NULL;
+    conn_enter_loop(c, bytes_slice(&m->unread));
+    move_free(m);
+}
+
+/* A stop closes the listeners first, on this loop. So no connection is between two loops when they stop. */
+static void move_leave(struct timer *timer)
+{
+    struct conn_move *m = container_of(timer, struct conn_move, leave);
+    struct conn *c = m->conn;
+
+    if (c->state != CONN_OPEN || !c->net_listener->open)
+        return;
+    if (!conn_leave_loop(c, &m->unread)) {
+        timer_set(c->net->loop, timer, loop_now(c->net->loop) + MOVE_RETRY_NS);
+        return;
+    }
+    c->net->n_admitted--;
+    c->net = c->net_listener->cluster->net;
+    c->net->n_admitted++;
+    c->msg.run = move_arrive;
+    loop_post(c->net->loop, &c->msg);
+}
+
+static void move_begin(struct conn *c, struct slice frame)
+{
+    struct conn_move *m = heap_alloc(c->net->heap, sizeof(*m));
+
+    m->conn = c;
+    bytes_init(&m->unread, c->net->heap);
+    put_be32(bytes_more(&m->unread, 4), (uint32_t)frame.len);
+    bytes_add(&m->unread, frame.p, frame.len);
+    m->leave.fire = move_leave;
+    timer_set(c->net->loop, &m->leave, loop_now(c->net->loop));
+    c->move = m;
+}
+
+enum request_route request_route(struct request *r)
+{
+    struct conn *c = r->conn;
+    const struct net_loop *cluster = c->net_listener->cluster;
+
+    if (c->on_trial && !trial_passes(r)) {
+        TRACE(c->net->io, net_refused, "the listener has as many connections as it may have");
+        return ROUTE_REFUSED;
+    }
+    if (!cluster || r->net == cluster || !keeps_cluster_together(r) || !has_right(r))
+        return ROUTE_HERE;
+    move_begin(c, r->frame);
+    return ROUTE_MOVES;
+}
+
+void nodes_conn_closed(struct conn *c)
+{
+    guest_remove(&c->trial);
+    if (c->move)
+        move_free(c->move);
+}

@@ -34,7 +34,7 @@ enum { CHUNK_BYTES = 32 * 1024, KEEP_BYTES = 1024 * 1024, ZSTD_KEEP_BYTES = 4 * 
 enum { ZSTD_WINDOW_LOG_MAX = 27, SNAPPY_EXPANDS = 22, SNAPPY_MAX_BYTES = 128 * 1024 * 1024 };
 enum { SNAPPY_BLOCK_BYTES = 32 * 1024, SNAPPY_HEAD_BYTES = 16, LZ4_BLOCK_BYTES = 64 * 1024 };
 enum { GZIP_PORTION_BYTES = 16 * 1024, ZSTD_PORTION_BYTES = 32 * 1024 };
-enum { SHORT_NS = 5000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
+enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
 /* The best levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 

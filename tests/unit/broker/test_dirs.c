@@ -9,7 +9,7 @@ enum { PARTITIONS = 8 };
 /* Which of the directories the metadata names for t-<p>; -1: none. Directory i has the id 0x11 + i (whole.c). */
 static int dir_of(struct node_world *w, const char *topic, int p)
 {
-    const struct image *image = w->whole->node->net[0]->image;
+    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
     struct uuid dir = partition_dir_of(image_partition(image_topic_by_name(image, SLICE(topic)), p), 1);
 
     return dir.b[0] == dir.b[15] && dir.b[0] >= 0x11 ? dir.b[0] - 0x11 : -1;
@@ -103,7 +103,7 @@ TEST(dirs, empty_partitions_are_described)
 
 static int32_t leader_of(struct node_world *w, const char *topic, int p)
 {
-    const struct image *image = w->whole->node->net[0]->image;
+    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
     return image_partition(image_topic_by_name(image, SLICE(topic)), p)->leader;
 }
 
@@ -124,7 +124,7 @@ TEST(dirs, that_fail_take_their_leaders_along)
     sim_fail_at(w->sim, 1, 2, SIM_EIO); /* the sync */
     CHECK_EQ(append(w, "t", lost), err_wire(E_KAFKA_STORAGE_ERROR));
     node_run(w, 100);
-    CHECK_EQ(image_broker(w->whole->node->net[0]->image, 1)->reg.dirs.n, 1);
+    CHECK_EQ(image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1)->reg.dirs.n, 1);
     for (int p = 0; p < PARTITIONS; p++) {
         bool there = dir_of(w, "t", p) == 0;
         CHECK_EQ(leader_of(w, "t", p), there ? 1 : -1);
@@ -148,7 +148,7 @@ TEST(dirs, that_fail_take_their_leaders_along)
 static bool registered_again(void *arg)
 {
     const struct node_world *w = arg;
-    const struct image_broker *b = image_broker(w->whole->node->net[0]->image, 1);
+    const struct image_broker *b = image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1);
 
     return b && !b->reg.fenced;
 }
@@ -177,7 +177,7 @@ TEST(dirs, that_failed_stay_offline_after_another_registration)
     CHECK_EQ(out->error_code, 0);
     CHECK(sim_run(w->sim, registered_again, w, INT64_C(60) * 1000000000));
     node_run(w, 100);
-    CHECK_EQ(image_broker(w->whole->node->net[0]->image, 1)->reg.dirs.n, 1);
+    CHECK_EQ(image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1)->reg.dirs.n, 1);
     CHECK_EQ(leader_of(w, "t", lost), -1);
     node_world_drop(w);
 }

@@ -136,9 +136,10 @@ static void make_meet(struct world *w, struct meta_record *r)
     case RECORD_PARTITION:
         r->partition.topic = (struct uuid){{few(w)}};
         r->partition.index = few(w);
-        r->partition.dirs.n = few(w) ? r->partition.replicas.n : r->partition.dirs.n;
-        if (r->partition.dirs.n && !r->partition.dirs.v)
+        if (few(w) && r->partition.dirs.n != r->partition.replicas.n) {
+            r->partition.dirs.n = r->partition.replicas.n;
             r->partition.dirs.v = arena_alloc(&w->a, (size_t)r->partition.dirs.n * sizeof(struct uuid));
+        }
         break;
     case RECORD_PARTITION_CHANGE:
         r->partition_change.topic = (struct uuid){{few(w)}};

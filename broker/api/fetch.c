@@ -660,7 +660,7 @@ static int64_t deadline_of(const struct fetch *f)
 {
     const int64_t ms = 1000000, wait = f->in->max_wait_ms * ms, end = loop_now(f->r->net->loop) + wait;
 
-    return f->by.replica < 0 ? end : end - (end + f->by.replica * FOLLOWERS_APART_MS * ms) % wait;
+    return f->by.replica < 0 ? end : end - (end + f->by.replica * ms * FOLLOWERS_APART_MS) % wait;
 }
 
 void fetch(struct request *r)
@@ -679,8 +679,9 @@ void fetch(struct request *r)
     f = fetch_new(r);
     io_random(node->io, &new_id, sizeof(new_id));
     new_id = (new_id & INT32_MAX) | 1;
-    err = fetch_session_open(r->net->sessions, f->in, r->version, new_id, loop_now(r->net->loop) / 1000000,
-                             &f->session);
+    const struct fetch_user user = {.name = r->principal->name, .follower = f->by.replica >= 0 && f->allowed};
+    err = fetch_session_open(r->net->sessions, user, f->in, r->version, new_id,
+                             loop_now(r->net->loop) / 1000000, &f->session);
     if (!err && r->version >= 7 && !isolation_known(f->in)) {
         if (f->session)
             fetch_session_close(r->net->sessions, f->session);

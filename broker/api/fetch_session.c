@@ -2,17 +2,40 @@
 #include "base/check.h"
 #include "metadata/topic_name.h"
 
+/* The sessions of all clients, or of all followers. */
+struct pool {
+    struct map owners;
+    struct list lru; /* least recently used first */
+    int n;
+    size_t bytes, bytes_max, owner_bytes_max;
+};
+
+/* A user who has sessions in a pool. */
+struct fetch_owner {
+    struct pool *pool;
+    struct slice name;
+    int n;
+    size_t bytes;
+};
+
 struct fetch_sessions {
     struct heap *heap;
     uint64_t seed;
     int slots;
     int64_t eviction_ms;
     struct map by_id;
-    struct list lru;    /* least recently used first */
-    int64_t partitions; /* in all sessions */
+    struct pool clients, followers;
 };
 
-struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, int64_t eviction_ms)
+static void pool_init(struct fetch_sessions *s, struct pool *p, size_t bytes_max, size_t owner_bytes_max)
+{
+    *p = (struct pool){.bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
+    map_init(&p->owners, s->heap, s->seed);
+    list_init(&p->lru);
+}
+
+struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, size_t clients_bytes,
+                                          int64_t eviction_ms)
 {
     struct fetch_sessions *s = heap_alloc(h, sizeof(*s));
 
@@ -21,8 +44,32 @@ struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slo
     s->slots = slots;
     s->eviction_ms = eviction_ms;
     map_init(&s->by_id, h, seed);
-    list_init(&s->lru);
+    pool_init(s, &s->clients, clients_bytes, clients_bytes / 2);
+    pool_init(s, &s->followers, FETCH_FOLLOWERS_BYTES, FETCH_FOLLOWERS_BYTES);
     return s;
+}
+
+static struct pool *pool_of(struct fetch_sessions *s, struct fetch_user user)
+{
+    return user.follower ? &s->followers : &s->clients;
+}
+
+static void session_count(struct fetch_session *session, size_t bytes)
+{
+    struct fetch_owner *o = session->owner;
+
+    o->bytes = o->bytes - session->bytes + bytes;
+    o->pool->bytes = o->pool->bytes - session->bytes + bytes;
+    session->bytes = bytes;
+}
+
+/* A map keeps its size when partitions are forgotten, so it is counted as it is. */
+static size_t session_bytes(const struct fetch_session *session)
+{
+    const struct map *m = &session->wishes;
+
+    return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->wish_bytes +
+           m->rows_room * sizeof(*m->rows) + (m->index_mask + 1) * sizeof(*m->index);
 }
 
 static struct slice id_key(const int32_t *id)
@@ -34,12 +81,14 @@ static void wish_free(struct fetch_sessions *s, struct fetch_session *session, s
 {
     map_remove(&session->wishes, w->key);
     list_remove(&w->link);
+    session->wish_bytes -= sizeof(*w) + w->key.len;
     heap_free(s->heap, w);
-    s->partitions--;
 }
 
 static void session_free(struct fetch_sessions *s, struct fetch_session *session)
 {
+    struct fetch_owner *o = session->owner;
+
     ASSERT(!session->busy);
     list_take(&session->order, &session->idle);
     list_each_safe (it, &session->order)
@@ -47,16 +96,23 @@ static void session_free(struct fetch_sessions *s, struct fetch_session *session
     map_drop(&session->wishes);
     map_remove(&s->by_id, id_key(&session->id));
     list_remove(&session->lru);
+    session_count(session, 0);
     heap_free(s->heap, session);
+    o->pool->n--;
+    if (--o->n > 0)
+        return;
+    map_remove(&o->pool->owners, o->name);
+    heap_free(s->heap, o);
 }
 
 void fetch_sessions_drop(struct fetch_sessions *s)
 {
-    list_each_safe (it, &s->lru) {
-        struct fetch_session *session = container_of(it, struct fetch_session, lru);
+    map_each (struct fetch_session, session, &s->by_id) {
         session->busy = false;
         session_free(s, session);
     }
+    map_drop(&s->clients.owners);
+    map_drop(&s->followers.owners);
     map_drop(&s->by_id);
     heap_free(s->heap, s);
 }
@@ -150,7 +206,7 @@ static void wish_put(struct fetch_sessions *s, struct fetch_session *session,
         list_init(&w->link);
         list_add(&session->order, &w->link);
         map_put(&session->wishes, w->key, w);
-        s->partitions++;
+        session->wish_bytes += sizeof(*w) + key.len;
         return;
     }
     wish_wake(session, w);
@@ -187,36 +243,82 @@ static void wishes_forget(struct fetch_sessions *s, struct fetch_session *sessio
     }
 }
 
-static int64_t partitions_in(const struct FetchRequest *in)
+/* The memory for the request's partitions if all are new to the session. A map has room for twice its rows. */
+static size_t bytes_wanted(const struct FetchRequest *in)
 {
-    int64_t n = 0;
+    const size_t each = sizeof(struct fetch_wish) + sizeof(struct uuid) + sizeof(int32_t) +
+                        2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
+    size_t bytes = 0;
 
     for (int32_t i = 0; i < in->topics.n; i++)
-        n += in->topics.v[i].partitions.n;
-    return n;
+        bytes += (size_t)in->topics.v[i].partitions.n * (each + in->topics.v[i].topic.len);
+    return bytes;
 }
 
-static bool has_room(const struct fetch_sessions *s, int slots, int64_t partitions)
+static bool pool_has_room(const struct fetch_sessions *s, const struct pool *p, int slots, size_t bytes)
 {
-    return (int)s->by_id.count + slots <= s->slots &&
-           s->partitions + partitions <= FETCH_SESSION_PARTITIONS_MAX;
+    return p->n + slots <= s->slots && p->bytes + bytes <= p->bytes_max;
 }
 
-/* Finds room for `slots` more sessions and for more partitions, if need be that of sessions that were idle for a while. */
-static bool room_make(struct fetch_sessions *s, int slots, int64_t partitions, int64_t now_ms)
+static bool user_has_room(const struct pool *p, struct slice user, size_t bytes)
 {
-    struct fetch_session *oldest;
+    const struct fetch_owner *o = map_get(&p->owners, user);
 
-    while (!has_room(s, slots, partitions) && (oldest = list_first(&s->lru, struct fetch_session, lru)) &&
-           !oldest->busy && now_ms - oldest->used_ms > s->eviction_ms)
-        session_free(s, oldest);
-    return has_room(s, slots, partitions);
+    return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
 }
 
-static struct fetch_session *session_new(struct fetch_sessions *s, int32_t id, bool by_id, int64_t now_ms)
+/* Finds room for `slots` more sessions and for more bytes, if need be that of sessions that were idle for a while. */
+static bool room_make(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
+                      int64_t now_ms)
+{
+    struct pool *p = pool_of(s, user);
+
+    list_each_safe (it, &p->lru) {
+        struct fetch_session *old = container_of(it, struct fetch_session, lru);
+
+        if (now_ms - old->used_ms <= s->eviction_ms)
+            break;
+        bool in_the_way = user_has_room(p, user.name, bytes) ? !pool_has_room(s, p, slots, bytes)
+                                                             : slice_eq(old->owner->name, user.name);
+        if (in_the_way && !old->busy)
+            session_free(s, old);
+    }
+    return pool_has_room(s, p, slots, bytes) && user_has_room(p, user.name, bytes);
+}
+
+/* NULL: there is no such session, or it is somebody else's. */
+static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch_user user, int32_t id)
+{
+    struct fetch_session *session = map_get(&s->by_id, id_key(&id));
+
+    return session && session->owner->pool == pool_of(s, user) && slice_eq(session->owner->name, user.name)
+               ? session
+               : NULL;
+}
+
+static struct fetch_owner *owner_of(struct fetch_sessions *s, struct fetch_user user)
+{
+    struct pool *p = pool_of(s, user);
+    struct fetch_owner *o = map_get(&p->owners, user.name);
+
+    if (o)
+        return o;
+    o = heap_alloc(s->heap, sizeof(*o) + user.name.len);
+    o->pool = p;
+    o->name = slice_of(o + 1, user.name.len);
+    memcpy(o->name.p, user.name.p, user.name.len);
+    map_put(&p->owners, o->name, o);
+    return o;
+}
+
+static struct fetch_session *session_new(struct fetch_sessions *s, struct fetch_owner *owner, int32_t id,
+                                         bool by_id, int64_t now_ms)
 {
     struct fetch_session *session = heap_alloc(s->heap, sizeof(*session));
 
+    owner->n++;
+    owner->pool->n++;
+    session->owner = owner;
     session->id = id;
     session->epoch = 1;
     session->by_id = by_id;
@@ -226,35 +328,37 @@ static struct fetch_session *session_new(struct fetch_sessions *s, int32_t id, b
     list_init(&session->lru);
     map_init(&session->wishes, s->heap, s->seed);
     map_put(&s->by_id, id_key(&session->id), session);
-    list_add(&s->lru, &session->lru);
+    list_add(&owner->pool->lru, &session->lru);
     return session;
 }
 
-static enum err session_begin(struct fetch_sessions *s, const struct FetchRequest *in, int version,
-                              int32_t new_id, int64_t now_ms, struct fetch_session **out)
+static enum err session_begin(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
+                              int version, int32_t new_id, int64_t now_ms, struct fetch_session **out)
 {
-    struct fetch_session *old = map_get(&s->by_id, id_key(&in->session_id));
+    struct fetch_session *old = session_find(s, user, in->session_id);
+    size_t bytes = bytes_wanted(in);
 
     if (old && !old->busy)
         session_free(s, old);
-    if (in->session_epoch == FETCH_SESSION_FINAL || partitions_in(in) == 0 ||
-        !room_make(s, 1, partitions_in(in), now_ms) || map_get(&s->by_id, id_key(&new_id)))
+    if (in->session_epoch == FETCH_SESSION_FINAL || bytes == 0 || !room_make(s, user, 1, bytes, now_ms) ||
+        map_get(&s->by_id, id_key(&new_id)))
         return E_OK;
-    *out = session_new(s, new_id, version >= 13, now_ms);
+    *out = session_new(s, owner_of(s, user), new_id, version >= 13, now_ms);
     wishes_put(s, *out, in);
+    session_count(*out, session_bytes(*out));
     (*out)->busy = true;
     return E_OK;
 }
 
-enum err fetch_session_open(struct fetch_sessions *s, const struct FetchRequest *in, int version,
-                            int32_t new_id, int64_t now_ms, struct fetch_session **out)
+enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
+                            int version, int32_t new_id, int64_t now_ms, struct fetch_session **out)
 {
     struct fetch_session *session;
 
     *out = NULL;
     if (in->session_epoch == FETCH_SESSION_FINAL || in->session_epoch == FETCH_SESSION_INITIAL)
-        return session_begin(s, in, version, new_id, now_ms, out);
-    session = map_get(&s->by_id, id_key(&in->session_id));
+        return session_begin(s, user, in, version, new_id, now_ms, out);
+    session = session_find(s, user, in->session_id);
     if (!session)
         return E_FETCH_SESSION_ID_NOT_FOUND;
     if (session->epoch != in->session_epoch || session->busy)
@@ -263,13 +367,14 @@ enum err fetch_session_open(struct fetch_sessions *s, const struct FetchRequest 
         return E_FETCH_SESSION_TOPIC_ID_ERROR;
     session->used_ms = now_ms;
     list_remove(&session->lru);
-    list_add(&s->lru, &session->lru);
-    if (!room_make(s, 0, partitions_in(in), now_ms)) {
+    list_add(&session->owner->pool->lru, &session->lru);
+    if (!room_make(s, user, 0, bytes_wanted(in), now_ms)) {
         session_free(s, session);
         return E_FETCH_SESSION_ID_NOT_FOUND;
     }
     wishes_forget(s, session, in);
     wishes_put(s, session, in);
+    session_count(session, session_bytes(session));
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
     session->busy = true;
     *out = session;

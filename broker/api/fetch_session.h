@@ -4,9 +4,10 @@
  *
  * Loop:   a session belongs to the NET loop that created it. A client that reconnects to another loop gets
  *         FETCH_SESSION_ID_NOT_FOUND, as after a restart, and starts a new session.
- * Memory: max.incremental.fetch.session.cache.slots is divided among the loops. The sessions of one loop have
- *         at most FETCH_SESSION_PARTITIONS_MAX partitions together. If there is no room, the client gets an
- *         answer without a session.
+ * Owner:  a session belongs to the user who began it. For every other user it doesn't exist.
+ * Memory: clients and followers have separate room, so neither evicts the other. Each has the loop's part of
+ *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
+ *         clients' bytes. If there is no room, the answer has no session.
  * Idle:   a follower's session may have thousands of partitions, and few of them have news. The others are idle: a
  *         fetch reads them only if they have changed since the last one. Their DISK loop knows that, so a fetch lends
  *         it the session.
@@ -18,7 +19,17 @@
 #include "proto/uuid.h"
 #include "proto_gen.h"
 
-enum { FETCH_SESSION_PARTITIONS_MAX = 200000, FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
+enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
+enum {
+    FETCH_CLIENTS_BYTES = 64 << 20,   /* divided among the loops */
+    FETCH_FOLLOWERS_BYTES = 48 << 20, /* on each loop, because one connection may fetch 200,000 partitions */
+};
+
+/* Who sends a request. */
+struct fetch_user {
+    struct slice name;
+    bool follower; /* it names a replica and has CLUSTER_ACTION */
+};
 
 /* A partition that a client fetches, in a session or in a single request. */
 struct fetch_wish {
@@ -44,6 +55,9 @@ struct fetch_wish {
 };
 
 struct fetch_session {
+    struct fetch_owner *owner;
+    size_t wish_bytes;
+    size_t bytes; /* all its memory, as its owner has counted it */
     int32_t id;
     int32_t epoch; /* expected in the next request */
     bool by_id;
@@ -58,15 +72,16 @@ struct fetch_session {
 };
 
 struct fetch_sessions;
-struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, int64_t eviction_ms);
+struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, size_t clients_bytes,
+                                          int64_t eviction_ms);
 void fetch_sessions_drop(struct fetch_sessions *s);
 int fetch_sessions_count(const struct fetch_sessions *s);
 
 /* Finds the session of a request and applies the request's changes to it.
  * E_OK: *out, or NULL if the request has no session and names all its partitions.
  * E_FETCH_SESSION_ID_NOT_FOUND, E_INVALID_FETCH_SESSION_EPOCH, E_FETCH_SESSION_TOPIC_ID_ERROR: for the whole request */
-enum err fetch_session_open(struct fetch_sessions *s, const struct FetchRequest *in, int version,
-                            int32_t new_id, int64_t now_ms, struct fetch_session **out);
+enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
+                            int version, int32_t new_id, int64_t now_ms, struct fetch_session **out);
 /* The partition had no news: it becomes idle. */
 void fetch_wish_rest(struct fetch_session *session, struct fetch_wish *w);
 /* A partition has changed. Returns its wish, which isn't idle any more. NULL: it wasn't, or there is none. */

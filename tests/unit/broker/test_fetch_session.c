@@ -4,12 +4,15 @@
 #include "tests/unit/broker/node_world.h"
 #include <stdio.h>
 
+enum { CLIENTS_BYTES = 1 << 20, MANY = 500 };
+
 struct rig {
+    struct fetch_user user; /* who sends the next request */
     struct heap *heap;
     struct fetch_sessions *sessions;
     struct FetchRequest request;
     struct FetchRequest_FetchTopic topic;
-    struct FetchRequest_FetchPartition parts[8];
+    struct FetchRequest_FetchPartition parts[MANY];
     struct FetchRequest_ForgottenTopic forgotten;
     int32_t forgotten_parts[8];
 };
@@ -18,7 +21,8 @@ static void rig_init(struct rig *g, int slots)
 {
     memset(g, 0, sizeof(*g));
     g->heap = heap_new(true);
-    g->sessions = fetch_sessions_new(g->heap, 7, slots, 1000);
+    g->sessions = fetch_sessions_new(g->heap, 7, slots, CLIENTS_BYTES, 1000);
+    g->user.name = SLICE("alice");
 }
 
 static void rig_end(struct rig *g)
@@ -49,7 +53,7 @@ static struct FetchRequest *ask(struct rig *g, int32_t id, int32_t epoch, int n,
 static struct fetch_session *begin(struct rig *g, int32_t id, int n)
 {
     struct fetch_session *s;
-    CHECK_OK(fetch_session_open(g->sessions, ask(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id, 0, &s));
+    CHECK_OK(fetch_session_open(g->sessions, g->user, ask(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id, 0, &s));
     CHECK(s && s->id == id);
     fetch_session_close(g->sessions, s);
     return s;
@@ -62,7 +66,7 @@ TEST(fetch_session, remembers_what_it_was_asked_for)
     struct fetch_session *s;
     rig_init(&g, 4);
     begin(&g, 11, 3);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     CHECK_EQ(s->wishes.count, 3);
     CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 5);
     fetch_session_close(g.sessions, s);
@@ -76,13 +80,13 @@ TEST(fetch_session, refuses_wrong_epochs_and_unknown_ids)
     struct fetch_session *s;
     rig_init(&g, 4);
     begin(&g, 11, 1);
-    CHECK(fetch_session_open(g.sessions, ask(&g, 11, 2, 0, 0), 12, 99, 1, &s) ==
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 2, 0, 0), 12, 99, 1, &s) ==
           E_INVALID_FETCH_SESSION_EPOCH);
-    CHECK(fetch_session_open(g.sessions, ask(&g, 12, 1, 0, 0), 12, 99, 1, &s) ==
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 12, 1, 0, 0), 12, 99, 1, &s) ==
           E_FETCH_SESSION_ID_NOT_FOUND);
-    CHECK(fetch_session_open(g.sessions, ask(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
           E_FETCH_SESSION_TOPIC_ID_ERROR);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
@@ -96,7 +100,7 @@ TEST(fetch_session, adds_changes_and_forgets)
     rig_init(&g, 4);
     begin(&g, 11, 2);
     in = ask(&g, 11, 1, 3, 9);
-    CHECK_OK(fetch_session_open(g.sessions, in, 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
     CHECK_EQ(s->wishes.count, 3);
     CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 9);
     fetch_session_close(g.sessions, s);
@@ -108,7 +112,7 @@ TEST(fetch_session, adds_changes_and_forgets)
     g.forgotten.partitions.n = 3;
     in->forgotten_topics_data.v = &g.forgotten;
     in->forgotten_topics_data.n = 1;
-    CHECK_OK(fetch_session_open(g.sessions, in, 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
     CHECK_EQ(s->wishes.count, 0);
     fetch_session_close(g.sessions, s);
     CHECK_EQ(fetch_sessions_count(g.sessions), 0);
@@ -144,7 +148,7 @@ TEST(fetch_session, leaves_out_what_is_idle)
     struct uuid topic = {{7}};
     rig_init(&g, 4);
     g.topic.topic_id = topic;
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11, 0, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11, 0, &s));
     w = container_of(s->order.next, struct fetch_wish, link);
     CHECK(!fetch_session_wake(s, topic, w->partition));
     fetch_wish_rest(s, w);
@@ -153,7 +157,7 @@ TEST(fetch_session, leaves_out_what_is_idle)
     CHECK(s->order.prev == &w->link);
     fetch_wish_rest(s, w);
     fetch_session_close(g.sessions, s);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 11, 1, 1, 6), 13, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 1, 6), 13, 99, 1, &s));
     CHECK(s->order.prev == &w->link && w->offset == 6);
     fetch_wish_rest(s, w);
     fetch_session_close(g.sessions, s);
@@ -167,38 +171,84 @@ TEST(fetch_session, evicts_only_what_is_idle)
     struct fetch_session *s;
     rig_init(&g, 1);
     begin(&g, 11, 1);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
     CHECK(s == NULL);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
     CHECK(s && s->id == 12);
     CHECK_EQ(fetch_sessions_count(g.sessions), 1);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* Idle sessions also give way when all sessions together have too many partitions. */
-TEST(fetch_session, evicts_what_holds_too_many_partitions)
+/* Another user can neither use a session nor end it, and neither can a client that has a follower's name. */
+TEST(fetch_session, belongs_to_its_user)
 {
+    const struct fetch_user owner = {SLICE("alice"), true},
+                            others[] = {{SLICE("eve"), true}, {SLICE("alice"), false}};
     struct rig g;
     struct fetch_session *s;
-    struct FetchRequest *in;
-    struct FetchRequest_FetchPartition *all;
 
-    rig_init(&g, 5);
-    all = heap_alloc(g.heap, FETCH_SESSION_PARTITIONS_MAX * sizeof(*all));
-    in = ask(&g, 0, FETCH_SESSION_INITIAL, 1, 0);
-    for (int i = 0; i < FETCH_SESSION_PARTITIONS_MAX; i++)
-        all[i].partition = i;
-    g.topic.partitions.v = all;
-    g.topic.partitions.n = FETCH_SESSION_PARTITIONS_MAX;
-    CHECK_OK(fetch_session_open(g.sessions, in, 12, 11, 0, &s));
-    CHECK(s != NULL);
+    rig_init(&g, 4);
+    g.user = owner;
+    begin(&g, 11, 1);
+    for (int i = 0; i < 2; i++) {
+        CHECK(fetch_session_open(g.sessions, others[i], ask(&g, 11, 1, 0, 0), 12, 99, 1, &s) ==
+              E_FETCH_SESSION_ID_NOT_FOUND);
+        CHECK_OK(
+            fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_FINAL, 0, 0), 12, 99, 1, &s));
+        CHECK_OK(fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_INITIAL, 0, 0), 12, 99,
+                                    1, &s));
+    }
+    CHECK_OK(fetch_session_open(g.sessions, owner, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     fetch_session_close(g.sessions, s);
-    heap_free(g.heap, all);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
-    CHECK(s == NULL);
-    CHECK_OK(fetch_session_open(g.sessions, ask(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
-    CHECK(s && s->id == 12);
+    rig_end(&g);
+}
+
+/* Begins sessions until there is no room, and returns how many. */
+static int fill(struct rig *g, const char *user, int32_t first_id, int64_t now_ms)
+{
+    struct fetch_session *s;
+
+    g->user.name = SLICE(user);
+    for (int n = 0;; n++) {
+        CHECK_OK(
+            fetch_session_open(g->sessions, g->user, ask(g, 0, 0, MANY, 0), 12, first_id + n, now_ms, &s));
+        if (!s)
+            return n;
+        fetch_session_close(g->sessions, s);
+    }
+}
+
+/* One user's sessions take half of the clients' memory at most, and all of them no more than the whole. Idle ones give way. */
+TEST(fetch_session, memory_is_limited_for_each_user_and_in_total)
+{
+    struct rig g;
+    int n;
+
+    rig_init(&g, 1000);
+    n = fill(&g, "alice", 1000, 0);
+    CHECK(n > 0 && heap_used(g.heap) <= CLIENTS_BYTES / 2);
+    CHECK_EQ(fill(&g, "bob", 2000, 0), n);
+    CHECK(fill(&g, "carol", 3000, 0) < n);
+    CHECK(heap_used(g.heap) <= CLIENTS_BYTES);
+    CHECK_EQ(fill(&g, "dave", 4000, 1001), n);
+    rig_end(&g);
+}
+
+/* Clients neither take a follower's room nor evict its session, however long it was idle. */
+TEST(fetch_session, clients_leave_followers_alone)
+{
+    const struct fetch_user follower = {SLICE("node"), true};
+    struct rig g;
+    struct fetch_session *s;
+
+    rig_init(&g, 2);
+    CHECK_EQ(fill(&g, "eve", 1000, 0), 2);
+    g.user = follower;
+    begin(&g, 11, 1);
+    g.user.follower = false;
+    CHECK_EQ(fill(&g, "eve", 2000, 5000), 2);
+    CHECK_OK(fetch_session_open(g.sessions, follower, ask(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }

@@ -81,7 +81,7 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
     struct stat st;
 
     may_wait();
-    int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : 0644);
+    int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
     if (fd < 0)
         return err_of_errno(errno);
     if (fstat(fd, &st) != 0) {
@@ -115,12 +115,13 @@ void file_unref(struct file *f)
     heap_free(f->heap, f);
 }
 
-int64_t file_size(const struct file *f)
+enum err file_size(const struct file *f, int64_t *size)
 {
     struct stat st;
+    enum err err = of_result(fstat(f->fd, &st));
 
-    ASSERT(fstat(f->fd, &st) == 0);
-    return st.st_size;
+    *size = err ? 0 : st.st_size;
+    return err;
 }
 
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
@@ -143,6 +144,7 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
 enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     struct iovec iov = {.iov_base = to, .iov_len = len};
+    int64_t size;
     ssize_t n;
 
     *got = 0;
@@ -154,7 +156,10 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     if (n < 0)
         return errno == EAGAIN ? E_COLD : err_of_errno(errno);
     *got = (size_t)n;
-    return (size_t)n < len && at + n < file_size(f) ? E_COLD : E_OK;
+    if ((size_t)n == len)
+        return E_OK;
+    enum err err = file_size(f, &size);
+    return !err && at + n < size ? E_COLD : err;
 }
 
 /* The next pieces of v, without its first `skip` bytes. */
@@ -214,7 +219,7 @@ static bool is_warm(struct file *f, int64_t at, size_t len)
         warm = mincore(p, bytes, in) == 0;
         for (size_t i = 0; warm && i < (bytes + (size_t)page - 1) / (size_t)page; i++)
             warm = in[i] & 1;
-        ASSERT(munmap(p, bytes) == 0);
+        (void)munmap(p, bytes);
     }
     return warm;
 }
@@ -292,8 +297,8 @@ enum err file_sync(struct file *const *v, int n)
  * large file as a whole. So it is written in pieces. */
 enum err file_write_back(struct file *f)
 {
-    const int64_t end = file_size(f);
-    enum err err = atomic_load(&f->sync_failed) ? E_IO : E_OK;
+    int64_t end = 0;
+    enum err err = atomic_load(&f->sync_failed) ? E_IO : file_size(f, &end);
 
     may_wait();
     for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES)
@@ -358,7 +363,7 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 enum err dir_make(struct io *io, const char *path)
 {
     may_wait();
-    return of_result(mkdir(path, 0755));
+    return of_result(mkdir(path, DIR_MODE));
 }
 
 enum err dir_sync(struct io *io, const char *path)

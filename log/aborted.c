@@ -26,14 +26,14 @@ static bool row_decode(const uint8_t row[ABORTED_ROW], struct aborted *a)
 
 static enum err rows_load(struct segment *s)
 {
-    struct file *file;
+    int64_t size;
     enum err err;
 
     if (s->aborted_n != INDEX_UNKNOWN)
         return E_OK;
-    err = segment_file(s, SEGMENT_ABORTED, &file);
+    err = segment_file_size(s, SEGMENT_ABORTED, &size);
     if (!err)
-        s->aborted_n = (uint32_t)(file_size(file) / ABORTED_ROW);
+        s->aborted_n = (uint32_t)(size / ABORTED_ROW);
     return err;
 }
 
@@ -136,13 +136,13 @@ enum err aborted_check(struct segment *s, int64_t end)
 {
     int64_t last = s->base - 1;
     struct rows rows;
-    struct file *file;
+    int64_t size;
     enum err err;
 
     if (s->aborted_n == 0)
         return E_OK;
-    err = segment_file(s, SEGMENT_ABORTED, &file);
-    if (!err && file_size(file) % ABORTED_ROW != 0)
+    err = segment_file_size(s, SEGMENT_ABORTED, &size);
+    if (!err && size % ABORTED_ROW != 0)
         err = E_MALFORMED;
     if (!err)
         err = rows_load(s);

@@ -195,6 +195,7 @@ static enum err swap_end(struct io *io, const char *dir, const char *name, int64
     struct batch_view v;
     struct file *f;
     size_t got;
+    int64_t size;
     char *path = path_join(io_heap(io), dir, name);
     enum err err = file_open(io, path, 0, &f);
 
@@ -202,7 +203,8 @@ static enum err swap_end(struct io *io, const char *dir, const char *name, int64
     heap_free(io_heap(io), path);
     if (err)
         return err;
-    for (int64_t at = 0; at < file_size(f) && !err; at += (int64_t)v.len) {
+    err = file_size(f, &size);
+    for (int64_t at = 0; at < size && !err; at += (int64_t)v.len) {
         err = file_read(f, at, head, sizeof(head), &got);
         if (!err && batch_head(slice_of(head, got), &v))
             break;

@@ -170,3 +170,11 @@ enum err segment_indexes_place(struct segment *s)
     s->log->names_loose = true;
     return err;
 }
+
+enum err segment_file_size(struct segment *s, enum segment_file kind, int64_t *size)
+{
+    struct file *file;
+    enum err err = segment_file(s, kind, &file);
+
+    return err ? err : file_size(file, size);
+}

@@ -107,21 +107,18 @@ static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, 
 
 enum err index_rows_load(struct segment *s)
 {
-    struct file *file;
+    int64_t index_bytes, time_bytes;
     enum err err;
 
     if (s->index_n != INDEX_UNKNOWN)
         return E_OK;
-    err = segment_file(s, SEGMENT_INDEX, &file);
+    err = segment_file_size(s, SEGMENT_INDEX, &index_bytes);
+    if (!err)
+        err = segment_file_size(s, SEGMENT_TIME, &time_bytes);
     if (err)
         return err;
-    s->index_n = (uint32_t)(file_size(file) / INDEX_ROW);
-    err = segment_file(s, SEGMENT_TIME, &file);
-    if (err) {
-        s->index_n = INDEX_UNKNOWN;
-        return err;
-    }
-    s->time_n = (uint32_t)(file_size(file) / TIME_ROW);
+    s->index_n = (uint32_t)(index_bytes / INDEX_ROW);
+    s->time_n = (uint32_t)(time_bytes / TIME_ROW);
     return E_OK;
 }
 

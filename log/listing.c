@@ -154,7 +154,7 @@ enum err log_directory_load(struct log *log, const char *path, bool *missing)
 
         err = segment_file(log->segments[i], SEGMENT_LOG, &file);
         if (!err)
-            log->segments[i]->size = file_size(file);
+            err = file_size(file, &log->segments[i]->size);
     }
     return err;
 }

@@ -48,17 +48,23 @@ static enum err rows_good(struct segment *s, int64_t limit, uint32_t *index_n, u
     return err;
 }
 
-static enum err rows_cut(struct segment *s, uint32_t index_n, uint32_t time_n)
+static enum err index_resize(struct segment *s, enum segment_file part, int64_t bytes)
 {
     struct file *file;
-    enum err err = segment_file(s, SEGMENT_INDEX, &file);
+    int64_t size;
+    enum err err = segment_file(s, part, &file);
 
-    if (!err && file_size(file) != (int64_t)index_n * INDEX_ROW)
-        err = file_resize(file, (int64_t)index_n * INDEX_ROW);
     if (!err)
-        err = segment_file(s, SEGMENT_TIME, &file);
-    if (!err && file_size(file) != (int64_t)time_n * TIME_ROW)
-        err = file_resize(file, (int64_t)time_n * TIME_ROW);
+        err = file_size(file, &size);
+    return err || size == bytes ? err : file_resize(file, bytes);
+}
+
+static enum err rows_cut(struct segment *s, uint32_t index_n, uint32_t time_n)
+{
+    enum err err = index_resize(s, SEGMENT_INDEX, (int64_t)index_n * INDEX_ROW);
+
+    if (!err)
+        err = index_resize(s, SEGMENT_TIME, (int64_t)time_n * TIME_ROW);
     s->index_n = index_n;
     s->time_n = time_n;
     index_pages_drop(s);

@@ -30,14 +30,16 @@ static enum err fill(struct io *io, const char *dir, const char *path)
 static enum err is_whole(struct io *io, const char *path, bool *whole)
 {
     struct file *f;
+    int64_t size;
     enum err err = file_open(io, path, 0, &f);
 
     *whole = false;
     if (err)
         return err == E_NOENT ? E_OK : err;
-    *whole = file_size(f) >= LOG_RESERVE_BYTES;
+    err = file_size(f, &size);
+    *whole = size >= LOG_RESERVE_BYTES;
     file_unref(f);
-    return E_OK;
+    return err;
 }
 
 static enum err give_up(struct io *io, const char *dir, const char *path)

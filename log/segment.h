@@ -55,6 +55,7 @@ char *segment_path(const struct segment *s, enum segment_file kind, const char *
 /* An open descriptor, made if there is none, lent until the next call that opens one: file_ref() to keep it
  * longer. */
 enum err segment_file(struct segment *s, enum segment_file kind, struct file **out);
+enum err segment_file_size(struct segment *s, enum segment_file kind, int64_t *size);
 void segment_files_close(struct segment *s);
 
 /* Appends n slices that make up whole batches, which `batches` describes. On an error nothing was appended: the bytes

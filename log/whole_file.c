@@ -13,15 +13,16 @@ enum err whole_file_read(struct io *io, const char *path, size_t max, struct byt
 {
     struct file *f;
     size_t had = out->len, got;
+    int64_t size;
     enum err err = file_open(io, path, 0, &f);
 
     if (err)
         return err;
-    int64_t size = file_size(f);
-    if ((uint64_t)size > max) {
+    err = file_size(f, &size);
+    if (!err && (uint64_t)size > max)
         err = E_MALFORMED;
+    if (err)
         goto out;
-    }
     err = file_read(f, 0, bytes_more(out, (size_t)size), (size_t)size, &got);
     out->len = had + (err ? 0 : got);
 out:

@@ -99,12 +99,12 @@ enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_
 static enum err load_batches(struct snapshot_reader *s, struct file *file, struct heap *h)
 {
     size_t want = READ_AHEAD, used;
-    int64_t at = 0;
+    int64_t at = 0, size;
     struct bytes buf;
-    enum err err = E_OK;
+    enum err err = file_size(file, &size);
 
     bytes_init(&buf, h);
-    while (!err && at < file_size(file)) {
+    while (!err && at < size) {
         struct slice rest;
 
         buf.len = 0;
@@ -164,6 +164,7 @@ enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct sna
                                       struct slice bytes)
 {
     struct file *file;
+    int64_t size;
     enum err err = open_as(io, dir, id, PART, FILE_WRITE | FILE_CREATE, &file);
 
     if (err)
@@ -171,7 +172,9 @@ enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct sna
     if (at == 0)
         err = file_resize(file, 0);
     if (!err)
-        err = file_size(file) == at ? file_write(file, at, &bytes, 1) : E_OFFSET_OUT_OF_RANGE;
+        err = file_size(file, &size);
+    if (!err)
+        err = size == at ? file_write(file, at, &bytes, 1) : E_OFFSET_OUT_OF_RANGE;
     file_unref(file);
     return err;
 }

@@ -489,7 +489,11 @@ static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
 
     if (err)
         return err;
-    r->size = file_size(file);
+    err = file_size(file, &r->size);
+    if (err) {
+        file_unref(file);
+        return err;
+    }
     rest = r->size - r->offset;
     r->range = (struct log_range){.file = file, .at = r->offset};
     if (r->offset < 0 || rest <= 0)

@@ -49,7 +49,12 @@ enum err dump_open(struct dump *d, struct dump_reader *r, const char *path, int6
     enum err err = file_open(d->t->io, path, 0, &r->file);
     if (err)
         return err;
-    r->size = file_size(r->file);
+    err = file_size(r->file, &r->size);
+    if (err) {
+        file_unref(r->file);
+        r->file = NULL;
+        return err;
+    }
     if (r->size > end)
         r->size = end;
     return E_OK;

@@ -115,7 +115,7 @@ static const char *rollback_write(struct tool *t, const struct assignments *befo
         strftime(name, sizeof(name), "rollback-%Y%m%d-%H%M%S.json", &tm);
         path = arena_str(&t->arena, SLICE(name));
     }
-    FILE *f = fopen(path, "wx");
+    FILE *f = tool_file_create(path);
     bytes_init(&text, t->heap);
     assignments_json(before, &text);
     bytes_add(&text, "\n", 1);

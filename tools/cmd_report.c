@@ -287,7 +287,7 @@ static void write_out(struct report *r)
 
     bytes_init(&gzip, t->heap);
     archive_finish(&r->archive, &gzip);
-    FILE *f = fopen(path, "wx");
+    FILE *f = tool_file_create(path);
     bool ok = f && fwrite(gzip.p, 1, gzip.len, f) == gzip.len;
     int error = errno;
     if (f && fclose(f) != 0)

@@ -1,4 +1,5 @@
 #include "tools/processes.h"
+#include "base/io.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -30,7 +31,8 @@ static int spawn(char *const *argv, const char *output, pid_t *out)
     posix_spawn_file_actions_init(&files);
     if (output) {
         posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, output, O_WRONLY | O_CREAT | O_APPEND, 0644);
+        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, output, O_WRONLY | O_CREAT | O_APPEND,
+                                         FILE_MODE);
         posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
     }
     err = posix_spawn(out, argv[0], &files, &how, argv, environ);

@@ -5,6 +5,7 @@
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
 #include "tools/commands.h"
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -345,6 +346,13 @@ const char *tool_error(struct tool *t, int16_t code, struct slice message)
     if (message.len)
         return arena_printf(&t->arena, "%.*s (%s)", (int)message.len, message.p, err_wire_name(code));
     return arena_printf(&t->arena, "%s (%s)", err_text(err_of_wire(code)), err_wire_name(code));
+}
+
+FILE *tool_file_create(const char *path)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+
+    return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
 void tool_exec(struct tool *t, const char *program, const char *command)

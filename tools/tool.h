@@ -31,6 +31,7 @@
 #include "tools/flags.h"
 #include "tools/properties.h"
 #include "tools/table.h"
+#include <stdio.h>
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_AGAIN = 75, EXIT_CONFIG = 78 };
 
@@ -143,6 +144,8 @@ const char *tool_word(const struct tool *t);
 const char *tool_error(struct tool *t, int16_t code, struct slice message);
 /* Reads a properties file. Only on the main thread. false after tool_fail(). */
 bool tool_properties(struct tool *t, const char *path, struct properties *out);
+/* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */
+FILE *tool_file_create(const char *path);
 void tool_exec(struct tool *t, const char *program, const char *command);
 
 /* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL after tool_usage().

@@ -21,8 +21,11 @@ static enum err part_diverges(struct partition *p, struct fetch_part *part)
 
 static void part_take_range(struct partition *p, struct fetch_part *part)
 {
+    int64_t size;
+
+    /* If the size is unknown, the range is read first, which finds out whether the disk has failed. */
     part->warm = part->range.file && part->range.base_offset >= p->warm_from &&
-                 file_size(part->range.file) - part->range.at <= WARM_BYTES;
+                 !file_size(part->range.file, &size) && size - part->range.at <= WARM_BYTES;
 }
 
 /* True if the follower gets no records for now, because leader.replication.throttled.rate is used up. */

@@ -188,13 +188,16 @@ enum err config_read_file(struct io *io, const char *path, struct bytes *to)
 {
     struct file *f;
     size_t got, len;
+    int64_t size;
     enum err err;
 
     err = file_open(io, path, 0, &f);
     if (err)
         return err;
-    len = (size_t)file_size(f);
-    err = file_read(f, 0, bytes_more(to, len), len, &got);
+    err = file_size(f, &size);
+    len = (size_t)size;
+    if (!err)
+        err = file_read(f, 0, bytes_more(to, len), len, &got);
     if (err)
         got = 0;
     to->len -= len - got;

@@ -197,10 +197,14 @@ enum err path_lock(struct io *io, const char *path, struct file **out)
     return E_OK;
 }
 
-int64_t file_size(const struct file *f)
+enum err file_size(const struct file *f, int64_t *size)
 {
+    struct host *h = host_of(f->io);
+    bool fails = h->sizes_until_failure > 0 && --h->sizes_until_failure == 0;
+
     ASSERT(f->refs > 0);
-    return inode_size(f->ino);
+    *size = fails ? 0 : inode_size(f->ino);
+    return fails ? E_IO : E_OK;
 }
 
 /* ---- bytes ---- */

@@ -201,6 +201,15 @@ void sim_fail_at(struct sim *s, int node, int64_t nth, enum sim_fault fault)
     h->fault = fault;
 }
 
+bool sim_size_fail_at(struct sim *s, int node, int64_t nth)
+{
+    struct host *h = host_of(s, node);
+    bool pending = h->sizes_until_failure > 0;
+
+    h->sizes_until_failure = nth;
+    return pending;
+}
+
 int64_t sim_file_calls(const struct sim *s, int node)
 {
     return host_of(s, node)->file_calls;

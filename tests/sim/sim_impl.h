@@ -25,7 +25,9 @@ struct host {
     enum sim_crash crashed; /* the last time */
     uint8_t boot_id[16];
     int64_t file_calls;
-    int64_t fail_at; /* the number of the file call; 0: never */
+    bool log_is_behind;
+    int64_t sizes_until_failure; /* 0: never */
+    int64_t fail_at;             /* the number of the file call; 0: never */
     enum sim_fault fault;
     const char *broken; /* sim_disk_break() */
     int64_t stall_until;

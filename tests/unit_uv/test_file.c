@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -36,6 +37,14 @@ static struct file *make(const char *path, const char *text)
     return f;
 }
 
+static int64_t size_of(const struct file *f)
+{
+    int64_t size;
+
+    CHECK_OK(file_size(f, &size));
+    return size;
+}
+
 /* What is written in many pieces is read where it was put; reading is short only at the end; growing adds
  * zeros. */
 TEST(file, reads_what_was_written)
@@ -55,7 +64,7 @@ TEST(file, reads_what_was_written)
     }
     CHECK_OK(file_open(io, at("a"), FILE_WRITE | FILE_NEW, &f));
     CHECK_OK(file_write(f, 1000, v, 150));
-    CHECK_EQ(file_size(f), 1000 + sizeof(big));
+    CHECK_EQ(size_of(f), 1000 + sizeof(big));
     CHECK_OK(file_read(f, 1000, back, sizeof(back), &got));
     CHECK(got == sizeof(big) && memcmp(back, big, got) == 0);
     CHECK_OK(file_read(f, 0, back, 1000, &got));
@@ -204,7 +213,7 @@ TEST(file, full_disk_recovers)
     CHECK_OK(file_sync(&f, 1));
     CHECK_OK(path_remove(io, at("other")));
     CHECK_OK(file_write(f, size, &v, 1));
-    CHECK_EQ(file_size(f), size + (int64_t)v.len);
+    CHECK_EQ(size_of(f), size + (int64_t)v.len);
     file_unref(f);
     io_uv_drop(io);
 }
@@ -288,5 +297,34 @@ TEST(file, addresses)
     CHECK_OK(addr_find(io, "::1", 9092, v, 4, &n));
     CHECK(n == 1 && v[0].ip[15] == 1 && v[0].ip[10] == 0);
     CHECK(addr_find(io, "no-such-host.invalid", 1, v, 4, &n) != E_OK && n == 0);
+    io_uv_drop(io);
+}
+
+/* Whatever the umask allows, other users can't read what is created. */
+TEST(file, is_hidden_from_other_users)
+{
+    struct stat st;
+
+    io = io_uv_new();
+    umask(0);
+    file_unref(make(at("a"), "x"));
+    CHECK(stat(at("a"), &st) == 0 && (st.st_mode & 0777) == 0640);
+    CHECK_OK(dir_make(io, at("d")));
+    CHECK(stat(at("d"), &st) == 0 && (st.st_mode & 0777) == 0750);
+    io_uv_drop(io);
+}
+
+/* If the kernel can't tell a file's size, the caller gets an error. */
+TEST(file, size_may_fail)
+{
+    int64_t size;
+
+    io = io_uv_new();
+    int fd = dup(STDERR_FILENO); /* the file gets this descriptor */
+    close(fd);
+    struct file *f = make(at("a"), "x");
+    CHECK(close(fd) == 0);
+    CHECK(file_size(f, &size) == E_IO && file_write_back(f) == E_IO);
+    file_unref(f);
     io_uv_drop(io);
 }

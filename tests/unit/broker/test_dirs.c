@@ -283,3 +283,32 @@ TEST(dirs, with_another_id_are_looked_through)
     }
     node_world_drop(w);
 }
+
+/* If the size of a file can't be read, the node doesn't start or the directory goes offline. No record is cut or hidden. */
+TEST(dirs, a_failing_fstat_loses_nothing)
+{
+    int offline = 0;
+    bool reached = true;
+
+    for (int nth = 1; reached; nth++) {
+        struct node_world *w = node_world_new(1, 2, NULL, 0);
+
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        CHECK_EQ(append(w, "t", 0), 0);
+        node_world_crash(w, SIM_PROCESS);
+        (void)sim_size_fail_at(w->sim, 1, nth);
+        if (node_world_try(w)) {
+            const struct FetchResponse_PartitionData *p =
+                node_fetched(node_ask(w, 0, 12, node_fetch_in(w, 0, "t", 0, 0, 0, 1)));
+
+            CHECK(p->error_code || node_records(w, p, 0, 0) == 1);
+            offline += trace_count(io_trace(w->whole->io), TR_log_dir_failed) > 0;
+            reached = !sim_size_fail_at(w->sim, 1, 0);
+            node_world_crash(w, SIM_PROCESS);
+        }
+        node_world_start(w);
+        CHECK(sim_file_size(w->sim, 1, "/data/0/t-0/00000000000000000000.log") > 0 || lies_in(w, "t", 0, 1));
+        node_world_drop(w);
+    }
+    CHECK(offline > 0);
+}

@@ -22,7 +22,9 @@ static void look_run(struct loop *loop, void *arg)
     struct file *f;
 
     CHECK_OK(file_open(w->io, "log", 0, &f));
-    CHECK_OK(tail_torn(io_heap(w->io), f, (int64_t)w->at[w->from], file_size(f), (int64_t)w->from, &w->torn));
+    int64_t size;
+    CHECK_OK(file_size(f, &size));
+    CHECK_OK(tail_torn(io_heap(w->io), f, (int64_t)w->at[w->from], size, (int64_t)w->from, &w->torn));
     file_unref(f);
 }
 

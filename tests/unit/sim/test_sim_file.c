@@ -192,7 +192,9 @@ static void fill_disk(struct loop *loop, void *arg)
         if (t->err)
             break;
     }
-    CHECK_EQ(file_size(t->f), (int64_t)t->n * 4096);
+    int64_t size;
+    CHECK_OK(file_size(t->f, &size));
+    CHECK_EQ(size, (int64_t)t->n * 4096);
     CHECK_OK(file_resize(t->f, 4096));
     CHECK_OK(path_space(t->io, "/d", &bytes_free, &bytes));
     CHECK_EQ(bytes_free, 9 * 4096);
@@ -402,7 +404,9 @@ static void tree(struct loop *loop, void *arg)
     CHECK_EQ(path_move(t->io, "/d/none", "/d/q"), E_NOENT);
     CHECK_OK(path_remove(t->io, "/d"));
     CHECK_EQ(file_open(t->io, "/d/a", 0, &f), E_NOENT);
-    CHECK_EQ(file_size(t->f), 4); /* an open file outlives its name */
+    int64_t size;
+    CHECK_OK(file_size(t->f, &size));
+    CHECK_EQ(size, 4); /* an open file outlives its name */
 }
 
 /* Directories list in name order, paths need no leading slash, locks end with their handle, trees vanish whole. */

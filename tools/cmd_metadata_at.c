@@ -115,7 +115,7 @@ static void text_topic(struct tool *t, const struct image *i, const struct image
     bytes_printf(&t->out, "topic %.*s: id %s, %u partitions\n", TEXT(topic->name), id,
                  topic->partitions.count);
     while ((c = image_configs_next(&configs)))
-        bytes_printf(&t->out, "  %.*s=%.*s\n", TEXT(c->name), TEXT(c->value));
+        bytes_printf(&t->out, "  %.*s=%.*s\n", TEXT(c->name), TEXT(meta_config_value(c)));
     for (; (p = image_partitions_next(&w)); meta_flush(t)) {
         bytes_printf(&t->out, "  %d: ", partition_index(p));
         meta_text_partition(i, p, &t->out);
@@ -152,7 +152,7 @@ static void text_image(struct tool *t, const struct image *i, const char *topic)
     for (; !topic && (c = image_configs_next(&configs)); meta_flush(t))
         if (c->type != CONFIG_TOPIC)
             bytes_printf(&t->out, "config of %s: %.*s=%.*s\n", meta_resource(c->type, c->resource, &t->arena),
-                         TEXT(c->name), TEXT(c->value));
+                         TEXT(c->name), TEXT(meta_config_value(c)));
     if (!topic)
         text_access(t, i);
 }

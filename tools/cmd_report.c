@@ -1,6 +1,7 @@
 /* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
  * answers. A node sends those since its start. For nodes on this machine, the archive also has what their log file or the journal
  * holds, so it works for a node that doesn't answer and has the lines before a restart. */
+#include "broker/config/config.h"
 #include "tools/archive.h"
 #include "tools/commands.h"
 #include "tools/diagnosis.h"
@@ -9,7 +10,6 @@
 #include "tools/screen.h"
 #include <errno.h>
 #include <stdio.h>
-#include <strings.h>
 #include <time.h>
 
 /* clang-format off */
@@ -52,19 +52,6 @@ static void answer_add(struct report *r, const struct client_call *call, const c
 
 /* ---- each broker ---- */
 
-static bool is_secret(struct slice name)
-{
-    static const char *const words[] = {"password", "secret",     "jaas",
-                                        "private",  "credential", "keystore.key"};
-    char text[256] = "";
-
-    memcpy(text, name.p, name.len < sizeof(text) - 1 ? name.len : sizeof(text) - 1);
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strcasestr(text, words[i]))
-            return true;
-    return false;
-}
-
 /* Adds the settings as name=value lines, without secrets. */
 static void settings_add(struct report *r, const struct client_call *call, const char *name)
 {
@@ -77,10 +64,10 @@ static void settings_add(struct report *r, const struct client_call *call, const
     for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
             &out->results.v[0].configs.v[i];
-        bool hidden = c->is_sensitive || is_secret(c->name);
+        struct slice value =
+            c->is_sensitive ? SLICE("(hidden)") : config_value_shown(CONFIG_BROKER, c->name, c->value);
 
-        bytes_printf(&r->text, "%.*s=%.*s%s\n", (int)c->name.len, c->name.p, hidden ? 0 : (int)c->value.len,
-                     c->value.p, hidden ? "(hidden)" : "");
+        bytes_printf(&r->text, "%.*s=%.*s\n", (int)c->name.len, c->name.p, (int)value.len, value.p);
     }
     file_add(r, name);
 }

@@ -158,7 +158,7 @@ void meta_json_config(struct json *j, const char *name, const struct image_confi
     json_int(j, "resourceType", c->type);
     json_text(j, "resource", c->resource);
     json_text(j, "name", c->name);
-    json_text(j, "value", c->value);
+    json_text(j, "value", meta_config_value(c));
     json_close(j, '}');
 }
 

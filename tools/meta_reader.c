@@ -1,4 +1,5 @@
 #include "tools/meta_reader.h"
+#include "broker/config/config.h"
 #include "proto/bigend.h"
 #include "tools/dump.h"
 #include <inttypes.h>
@@ -197,10 +198,28 @@ static void control_json(const struct meta_item *i, struct arena *a, struct byte
     bytes_drop(&text);
 }
 
+/* Returns the record, or a copy of it without its secrets. */
+static const void *without_secrets(const struct record_message *m, struct arena *a)
+{
+    if (m->schema == &ConfigRecord_type) {
+        struct ConfigRecord *c = memcpy(arena_alloc(a, sizeof(*c)), m->v, sizeof(*c));
+
+        c->value = config_value_shown((enum config_resource)c->resource_type, c->name, c->value);
+        return c;
+    }
+    if (m->schema == &UserScramCredentialRecord_type) {
+        struct UserScramCredentialRecord *c = memcpy(arena_alloc(a, sizeof(*c)), m->v, sizeof(*c));
+
+        c->salt = c->stored_key = c->server_key = SLICE("");
+        return c;
+    }
+    return m->v;
+}
+
 void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out)
 {
     if (i->is_control)
         control_json(i, a, out);
     else
-        proto_json(i->message.schema, i->message.version, i->message.v, out);
+        proto_json(i->message.schema, i->message.version, without_secrets(&i->message, a), out);
 }

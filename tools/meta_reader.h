@@ -42,6 +42,6 @@ bool meta_item_record(const struct meta_item *i, struct arena *a, struct meta_re
 enum control_type meta_control_type(const struct meta_item *i);
 /* "…/0….log, position 1234, offset 56" */
 const char *meta_item_where(const struct meta_item *i, struct arena *a);
-/* The type as Kafka prints it, "TOPIC_RECORD", "LeaderChange"; its content as one line of JSON. */
+/* The type as Kafka prints it, "TOPIC_RECORD", "LeaderChange"; its content as one line of JSON, without secrets. */
 const char *meta_item_name(const struct meta_item *i, struct arena *a);
 void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out);

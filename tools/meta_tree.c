@@ -513,7 +513,7 @@ void tree_cat(const struct tree *t, const struct tree_node *f, struct bytes *out
         bytes_printf(out, "%d\n", f->feature->level);
         break;
     case CONFIG:
-        bytes_add(out, f->config->value.p, f->config->value.len);
+        bytes_add(out, meta_config_value(f->config).p, meta_config_value(f->config).len);
         bytes_printf(out, "\n");
         break;
     default:

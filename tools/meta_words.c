@@ -1,4 +1,5 @@
 #include "tools/meta_words.h"
+#include "broker/config/config.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
 #include <inttypes.h>
@@ -336,8 +337,8 @@ static void config(void *arg, const struct image_config *before, const struct im
     struct arena *a = &w->arena;
     const struct image_config *c = before ? before : after;
     const char *of = meta_resource(c->type, c->resource, a), *name = arena_str(a, c->name);
-    const char *was = before ? arena_str(a, before->value) : NULL,
-               *is = after ? arena_str(a, after->value) : NULL;
+    const char *was = before ? arena_str(a, meta_config_value(before)) : NULL,
+               *is = after ? arena_str(a, meta_config_value(after)) : NULL;
 
     if (was && is && slice_eq(before->value, after->value))
         return;
@@ -460,4 +461,9 @@ void meta_changes(const struct image *before, const struct image *after, struct 
     alone(&w);
     image_diff(before, after, &ops);
     arena_drop(&w.arena);
+}
+
+struct slice meta_config_value(const struct image_config *c)
+{
+    return config_value_shown((enum config_resource)c->type, c->name, c->value);
 }

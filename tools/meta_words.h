@@ -29,3 +29,5 @@ const char *meta_acl(const struct AccessControlEntryRecord *acl, struct arena *a
 const char *meta_quota_entity(const struct record_quota *q,
                               struct arena *a); /* "user alice, client-id default" */
 const char *meta_endpoints(const struct endpoint *v, int32_t n, struct arena *a);
+/* The value of a setting; "(hidden)" for a secret. */
+struct slice meta_config_value(const struct image_config *c);

@@ -178,6 +178,8 @@ bool config_is_list(enum config_resource resource, struct slice name); /* APPEND
 const char *config_default(enum config_resource resource, struct slice name);
 /* unknown settings of brokers are sensitive, too */
 bool config_is_sensitive(enum config_resource resource, struct slice name);
+/* The value for logs, reports and dumps: "(hidden)" if the setting is sensitive, or if its name suggests a secret. */
+struct slice config_value_shown(enum config_resource resource, struct slice name, struct slice value);
 /* True for a broker's settings that say how users log in, who they are then, or whom TLS trusts. */
 bool config_is_security(struct slice name);
 

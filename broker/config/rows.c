@@ -169,3 +169,17 @@ bool config_is_sensitive(enum config_resource resource, struct slice name)
     enum config_id id = find_or_none(resource, name);
     return id == CONFIG_COUNT ? resource == CONFIG_BROKER : rows[id].type == CONFIG_PASSWORD;
 }
+
+struct slice config_value_shown(enum config_resource resource, struct slice name, struct slice value)
+{
+    static const char *const words[] = {"password", "secret",     "jaas",
+                                        "private",  "credential", "keystore.key"};
+    char text[256] = "";
+    bool secret = config_is_sensitive(resource, name);
+
+    for (size_t i = 0; i < name.len && i < sizeof(text) - 1; i++)
+        text[i] = (char)name.p[i];
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && !secret; i++)
+        secret = strcasestr(text, words[i]) != NULL;
+    return secret && value.p ? SLICE("(hidden)") : value;
+}

@@ -61,13 +61,15 @@ def dump_equals_kafkas():
     assert p.stdout == expected, "see expected.txt"
 
 
-@test("the JSON of each record holds what Kafka's tool shows")
+@test("the JSON of each record holds what Kafka's tool shows, but no secret of SCRAM")
 def json_equals_kafkas():
     expected, seen = data_of(), 0
     for line in run("metadata", "dump", LOG, "--json").splitlines():
         r = json.loads(line)
         if "version" in r:
             seen += 1
+            if r["type"] == "USER_SCRAM_CREDENTIAL_RECORD":
+                expected[r["offset"]]["data"].update(salt="", storedKey="", serverKey="")
             assert {k: r[k] for k in ("type", "version", "data")} == expected[r["offset"]], line
     assert seen == len(expected) > 70, (seen, len(expected))
 

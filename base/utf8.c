@@ -67,3 +67,60 @@ size_t utf8_encode(uint8_t *to, uint32_t c)
     to[0] = (uint8_t)(first[n] | c);
     return n;
 }
+
+/* Of a valid sequence of n bytes. */
+static uint32_t decode(const uint8_t *p, size_t n)
+{
+    uint32_t c = n == 1 ? *p : *p & (0xffu >> (n + 1));
+
+    for (size_t i = 1; i < n; i++)
+        c = c << 6 | (p[i] & 0x3f);
+    return c;
+}
+
+static bool is_printable(uint32_t c)
+{
+    return c >= ' ' && !(c >= 0x7f && c <= 0x9f) && !(c >= 0x2028 && c <= 0x202e) &&
+           !(c >= 0x2066 && c <= 0x2069);
+}
+
+size_t utf8_printable(struct slice text)
+{
+    size_t at = 0;
+
+    while (at < text.len) {
+        bool ok = true;
+        size_t n = text.p[at] < 0x80 ? 1 : take(text.p + at, text.p + text.len, &ok);
+
+        if (!ok || !is_printable(decode(text.p + at, n)))
+            break;
+        at += n;
+    }
+    return at;
+}
+
+/* Returns how many bytes of `text` it has used. */
+static size_t escape_first(struct bytes *out, struct slice text)
+{
+    bool ok;
+    size_t n = take(text.p, text.p + text.len, &ok);
+
+    if (ok)
+        bytes_printf(out, "\\u%04x", decode(text.p, n));
+    else
+        bytes_printf(out, "\\x%02x", *text.p);
+    return ok ? n : 1;
+}
+
+void utf8_escape(struct bytes *out, struct slice text, const char *keep)
+{
+    while (text.len > 0) {
+        size_t n = *text.p && strchr(keep, *text.p) ? 1 : utf8_printable(text);
+
+        if (n > 0)
+            bytes_add(out, text.p, n);
+        else
+            n = escape_first(out, text);
+        text = slice_of(text.p + n, text.len - n);
+    }
+}

@@ -148,6 +148,8 @@ void cmd_dump(struct tool *t)
     const char *files = flag_text(&t->flags, "files");
     char *rest, *path;
 
+    t->raw = !t->json && t->world->terminal_columns && t->world->terminal_columns(t->world->arg) == 0 &&
+             flag_given(&t->flags, "print-data-log");
     if (!files) {
         tool_usage(t, "--files FILE,FILE is missing");
         return;

@@ -1,4 +1,5 @@
 /* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. */
+#include "base/utf8.h"
 #include "tools/commands.h"
 #include "tools/groups.h"
 #include "tools/screen.h"
@@ -575,19 +576,22 @@ static void watch_text(struct tool *t, struct rows rows)
 /* Overwrites the screen with t->out, without flicker. Lines are cut at its edge, and those below it are left out. */
 static void screen_draw(struct tool *t, int lines)
 {
-    struct bytes text = t->out;
-    const char *line = (const char *)text.p, *end = line + text.len;
+    const uint8_t *line = t->out.p, *end = line + t->out.len;
+    struct bytes screen;
 
-    bytes_init(&t->out, t->heap);
-    bytes_printf(&t->out, "\033[H\033[?7l");
+    bytes_init(&screen, t->heap);
+    bytes_printf(&screen, "\033[H\033[?7l");
     for (int n = 1; line < end && n < lines; n++) {
-        const char *next = memchr(line, '\n', (size_t)(end - line));
+        const uint8_t *next = memchr(line, '\n', (size_t)(end - line));
 
-        bytes_printf(&t->out, "%.*s\033[K\n", (int)(next - line), line);
+        utf8_escape(&screen, slice_of(line, (size_t)(next - line)), "");
+        bytes_printf(&screen, "\033[K\n");
         line = next + 1;
     }
-    bytes_printf(&t->out, "\033[J\033[?7h");
-    bytes_drop(&text);
+    bytes_printf(&screen, "\033[J\033[?7h");
+    t->out.len = 0;
+    tool_control(t, bytes_slice(&screen));
+    bytes_drop(&screen);
 }
 
 static void watch_print(struct tool *t)

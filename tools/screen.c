@@ -91,8 +91,9 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     /* Turns off wrapping, so that a line that is too long is cut instead of leaving a rest on the screen. */
-    bytes_printf(&t->out, "\r\033[?7l%s\033[K\033[?7h", text);
-    tool_flush(t);
+    tool_control(t, SLICE("\r\033[?7l"));
+    bytes_printf(&t->out, "%s", text);
+    tool_control(t, SLICE("\033[K\033[?7h"));
 }
 
 void screen_progress_end(struct tool *t)
@@ -104,7 +105,7 @@ void screen_progress_end(struct tool *t)
 void screen_clear(struct tool *t)
 {
     if (screen_shown(t))
-        bytes_printf(&t->out, "\033[H\033[2J");
+        tool_control(t, SLICE("\033[H\033[2J"));
 }
 
 const char *text_of_bytes(struct arena *a, int64_t bytes)

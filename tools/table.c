@@ -12,6 +12,7 @@ void table_init(struct table *t, struct heap *h, int columns)
 void table_cell(struct table *t, const char *fmt, ...)
 {
     va_list args, again;
+    struct bytes safe;
 
     va_start(args, fmt);
     va_copy(again, args);
@@ -22,9 +23,15 @@ void table_cell(struct table *t, const char *fmt, ...)
         t->room = t->room ? t->room * 2 : 32;
         t->cells = heap_resize(t->heap, t->cells, (size_t)t->room * sizeof(*t->cells));
     }
-    t->cells[t->n] = heap_alloc(t->heap, (size_t)len + 1);
-    vsnprintf(t->cells[t->n++], (size_t)len + 1, fmt, again);
+    char *text = heap_alloc(t->heap, (size_t)len + 1);
+    vsnprintf(text, (size_t)len + 1, fmt, again);
     va_end(again);
+    /* Escaped here already, so that the widths are right and a name can't add a row. */
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, slice_of(text, (size_t)len), "");
+    t->cells[t->n++] = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
+    bytes_drop(&safe);
+    heap_free(t->heap, text);
 }
 
 /* The width in characters: counts only the first byte of each. */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/regex.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
 #include "tools/commands.h"
@@ -19,6 +20,17 @@ void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
     bytes_init(&t->out, t->heap);
 }
 
+/* Names and messages from brokers and files may have escape sequences, so everything that a tool prints passes here. */
+static void write_escaped(struct tool *t, int fd, struct slice text)
+{
+    struct bytes safe;
+
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, text, "\n\t");
+    t->world->write(t->world->arg, fd, bytes_slice(&safe));
+    bytes_drop(&safe);
+}
+
 static void say(struct tool *t, const char *before, const char *fmt, va_list args)
 {
     char text[4096];
@@ -29,7 +41,7 @@ static void say(struct tool *t, const char *before, const char *fmt, va_list arg
     tool_flush(t); /* in the order in which it was written */
     bytes_init(&line, t->heap);
     bytes_printf(&line, "%s%s\n", before, text);
-    t->world->write(t->world->arg, 2, bytes_slice(&line));
+    write_escaped(t, 2, bytes_slice(&line));
     bytes_drop(&line);
 }
 
@@ -66,9 +78,17 @@ void tool_warn(struct tool *t, const char *fmt, ...)
 
 void tool_flush(struct tool *t)
 {
-    if (t->out.len)
+    if (t->out.len && t->raw)
         t->world->write(t->world->arg, 1, bytes_slice(&t->out));
+    else if (t->out.len)
+        write_escaped(t, 1, bytes_slice(&t->out));
     t->out.len = 0;
+}
+
+void tool_control(struct tool *t, struct slice sequences)
+{
+    tool_flush(t);
+    t->world->write(t->world->arg, 1, sequences);
 }
 
 struct json tool_json(struct tool *t)

@@ -67,6 +67,7 @@ struct tool {
     bool restart; /* start this program again with the same arguments */
     struct arena arena;
     struct bytes out; /* stdout, until tool_flush() */
+    bool raw;         /* stdout is records for a file or a program, so nothing is escaped */
     /* while it asks a broker */
     bool running; /* loops have started: main() waits for them */
     struct loop *net;
@@ -96,7 +97,10 @@ void tool_end(struct tool *t);
 void tool_fail(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_usage(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints t->out. As in the sentences above, control characters other than line feeds and tabs are escaped. */
 void tool_flush(struct tool *t);
+/* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
+void tool_control(struct tool *t, struct slice sequences);
 struct json tool_json(struct tool *t); /* writes to t->out */
 
 /* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that asks a broker. */

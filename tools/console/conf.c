@@ -69,7 +69,7 @@ static void quiet(const rd_kafka_t *rk, int level, const char *facility, const c
 {
     (void)rk;
     if (level <= 2)
-        fprintf(stderr, "%s: %s\n", facility, text);
+        console_warn(facility, text);
 }
 
 static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)

@@ -41,6 +41,8 @@ int console_perf_consume(struct console *c);
 
 void console_fail(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void console_usage(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
+void console_warn(const char *from, const char *text);
 void console_flush(struct console *c);
 bool console_stopped(void);   /* Ctrl-C or SIGTERM came */
 int64_t console_now_us(void); /* monotonic */

@@ -1,6 +1,7 @@
 /* main() of weir-console, which has the commands that need librdkafka, and the prompt of
  * `weir metadata shell`. `weir` starts it, with the command's name as the first argument. */
 #include "base/check.h"
+#include "base/utf8.h"
 #include "tools/console/console.h"
 #include "tools/console/shell.h"
 #include <errno.h>
@@ -39,12 +40,26 @@ int64_t console_wall_ms(void)
     return now.tv_sec * 1000ll + now.tv_nsec / 1000000;
 }
 
+void console_warn(const char *from, const char *text)
+{
+    struct heap *heap = heap_new(false);
+    struct bytes safe;
+
+    bytes_init(&safe, heap);
+    utf8_escape(&safe, SLICE(text), "\n\t");
+    bytes_add(&safe, "", 1);
+    fprintf(stderr, "%s: %s\n", from, (char *)safe.p);
+    bytes_drop(&safe);
+    heap_drop(heap);
+}
+
 static void say(struct console *c, const char *fmt, va_list args)
 {
+    char text[4096];
+
     console_flush(c);
-    fputs("weir: ", stderr);
-    vfprintf(stderr, fmt, args);
-    fputs("\n", stderr);
+    vsnprintf(text, sizeof(text), fmt, args);
+    console_warn("weir", text);
     c->failed = true;
 }
 

@@ -73,3 +73,18 @@ TEST(utf8, json_keeps_bytes_that_are_no_text)
     bytes_drop(&out);
     heap_drop(h);
 }
+
+/* What a terminal would obey is escaped, and letters of every language stay. */
+TEST(utf8, escapes_what_a_terminal_would_obey)
+{
+    static const char text[] = "\xc3\xa4\xf0\x9f\x99\x82\n\033[2J\r\0\x7f\xc2\x9b\xe2\x80\xae\xff\xe2\x80";
+    struct heap *h = heap_new(true);
+    struct bytes out;
+
+    bytes_init(&out, h);
+    utf8_escape(&out, slice_of(text, sizeof(text) - 1), "\n");
+    bytes_add(&out, "", 1);
+    CHECK_STR((char *)out.p,
+              "\xc3\xa4\xf0\x9f\x99\x82\n\\u001b[2J\\u000d\\u0000\\u007f\\u009b\\u202e\\xff\\xe2\\x80");
+    heap_drop(h);
+}

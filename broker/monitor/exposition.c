@@ -1,4 +1,5 @@
 #include "broker/monitor/exposition.h"
+#include "base/utf8.h"
 #include "base/version.h"
 #include "proto/wire.h"
 #include <inttypes.h>
@@ -74,20 +75,24 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
 
 /* ---- text ---- */
 
-/* In a label's value, backslashes, quotes and line feeds are escaped. */
+/* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
+ * byte that isn't printable becomes the text \xff, which keeps different names apart. */
 static void label(struct bytes *to, const char *name, struct slice value)
 {
     bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');
     bytes_add(to, name, strlen(name));
     bytes_add(to, "=\"", 2);
-    for (size_t i = 0, from = 0; i <= value.len; i++) {
-        bool plain = i < value.len && value.p[i] != '\\' && value.p[i] != '"' && value.p[i] != '\n';
-        if (plain)
-            continue;
-        bytes_add(to, value.p + from, i - from);
-        if (i < value.len)
-            bytes_add(to, value.p[i] == '\\' ? "\\\\" : value.p[i] == '"' ? "\\\"" : "\\n", 2);
-        from = i + 1;
+    for (size_t i = 0, printable = 0; i < value.len; i++) {
+        uint8_t c = value.p[i];
+
+        if (i >= printable)
+            printable = i + utf8_printable(slice_of(value.p + i, value.len - i));
+        if (c == '\\' || c == '"' || c == '\n')
+            bytes_printf(to, "\\%c", c == '\n' ? 'n' : c);
+        else if (i < printable)
+            *bytes_more(to, 1) = c;
+        else
+            bytes_printf(to, "\\\\x%02x", c);
     }
     bytes_add(to, "\"", 1);
 }

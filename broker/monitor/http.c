@@ -1,6 +1,7 @@
 #include "broker/monitor/http.h"
 #include "base/check.h"
 #include "base/list.h"
+#include <strings.h>
 
 enum { NS_PER_MS = 1000000, CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
 
@@ -151,6 +152,8 @@ static const char *reason_of(int status)
         return "OK";
     case 400:
         return "Bad Request";
+    case 403:
+        return "Forbidden";
     case 404:
         return "Not Found";
     case 405:
@@ -205,7 +208,35 @@ void http_answer_static(struct http_request *r, int status, const char *type, st
 
 #define TEXT_PLAIN "text/plain; charset=utf-8"
 
-/* Reads "GET /path?query HTTP/1.1". The header lines that follow are ignored. */
+/* The value of a header line, without the blanks before it; null: there is none. name: "\r\nName:" */
+static struct slice header_find(const struct conn *c, const char *end, const char *name)
+{
+    const size_t len = strlen(name);
+
+    for (const char *at = c->in; at + len <= end; at++) {
+        if (*at != '\r' || strncasecmp(at, name, len) != 0)
+            continue;
+        for (at += len; *at == ' ' || *at == '\t';)
+            at++;
+        return slice_of(at, (size_t)((const char *)memchr(at, '\r', (size_t)(end - at) + 1) - at));
+    }
+    return SLICE_NULL;
+}
+
+/* end: where the empty line begins. */
+static void headers_read(struct conn *c, const char *end)
+{
+    struct slice host = header_find(c, end, "\r\nHost:"), agent = header_find(c, end, "\r\nUser-Agent:");
+    bool brackets = host.len > 0 && host.p[0] == '[';
+    const uint8_t *stop = host.len ? memchr(host.p, brackets ? ']' : ':', host.len) : NULL;
+
+    c->request.host = stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
+    /* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
+    c->request.from_browser = (agent.len >= 8 && memcmp(agent.p, "Mozilla/", 8) == 0) ||
+                              header_find(c, end, "\r\nAccept-Language:").p;
+}
+
+/* Reads "GET /path?query HTTP/1.1" and the header lines. */
 static void request_read(struct conn *c)
 {
     char *end = memmem(c->in, c->len, "\r\n\r\n", 4), *line, *path, *version;
@@ -233,6 +264,7 @@ static void request_read(struct conn *c)
     for (n = 0; path + 1 + n < version && path[1 + n] != '?'; n++)
         ;
     c->request.path = slice_of(path + 1, n);
+    headers_read(c, end);
     c->http->handler(c->http->arg, &c->request);
 }
 

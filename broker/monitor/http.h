@@ -25,6 +25,8 @@ struct http_body {
 
 struct http_request {
     struct slice path; /* without what follows a '?' */
+    struct slice host; /* of the header Host, without the port and without brackets; null: there is none */
+    bool from_browser; /* it has a header that browsers send and monitoring programs don't */
 };
 
 struct http;

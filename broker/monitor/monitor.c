@@ -1,5 +1,6 @@
 #include "broker/monitor/monitor.h"
 #include "base/check.h"
+#include "base/ip.h"
 #include "broker/controller/control.h"
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
@@ -9,6 +10,7 @@
 #include "broker/monitor/status.h"
 #include "broker/net/request.h"
 #include <proto_gen.h>
+#include <strings.h>
 
 #define TEXT_PLAIN   "text/plain; charset=utf-8"
 #define TEXT_JSON    "application/json; charset=utf-8"
@@ -25,6 +27,8 @@ struct monitor {
     struct net_loop net; /* for its Kafka clients: only node, loop, config and names are set */
     struct loop *loop, *control;
     struct addr at;
+    const char *host; /* of metrics.listener */
+    char machine[256];
     struct image_slot slot; /* the metadata */
     struct health health;
     struct timer recount;
@@ -365,26 +369,68 @@ static void script_get(struct monitor *m, struct http_request *r)
 
 /* ---- dispatch ---- */
 
+/* A web page can make its own host name lead to this port (DNS rebinding), and the browser then lets it read the answers. Such a
+ * request has that name in its header Host. So each path says who gets an answer under a name that this node doesn't know. */
+enum other_names {
+    NOBODY,
+    PROGRAMS, /* anything but a browser, if the port is open to other machines: Prometheus may know this node by any name */
+    EVERYBODY
+};
+
 static const struct route {
     const char *path;
     void (*get)(struct monitor *m, struct http_request *r);
+    enum other_names other_names;
 } routes[] = {
-    {"/", page_get},
-    {"/page.css", style_get},
-    {"/page.js", script_get},
-    {"/status.json", status_json_get},
-    {"/metrics", metrics_get},
-    {"/health/live", live_get},
-    {"/health/ready", ready_get},
+    {"/", page_get, NOBODY},
+    {"/page.css", style_get, NOBODY},
+    {"/page.js", script_get, NOBODY},
+    {"/status.json", status_json_get, NOBODY},
+    {"/metrics", metrics_get, PROGRAMS},
+    {"/health/live", live_get, EVERYBODY},
+    {"/health/ready", ready_get, EVERYBODY},
 };
+
+static bool is_named(struct slice host, const char *name)
+{
+    return host.len == strlen(name) && strncasecmp((const char *)host.p, name, host.len) == 0;
+}
+
+static bool is_own_host(const struct monitor *m, struct slice host)
+{
+    uint8_t ip[IP_BYTES];
+    int n_listeners, n_voters;
+    const struct config_listener *listeners = config_listeners(m->node->config, &n_listeners);
+    const struct config_voter *voters = config_voters(m->node->config, &n_voters);
+    bool own = host.len == 0 || ip_parse(host, ip) || is_named(host, "localhost") ||
+               is_named(host, m->machine) || is_named(host, m->host);
+
+    for (int i = 0; i < n_listeners; i++)
+        own = own || is_named(host, listeners[i].host) || is_named(host, listeners[i].advertised_host);
+    for (int i = 0; i < n_voters; i++)
+        own = own || is_named(host, voters[i].host);
+    return own;
+}
+
+static bool may_get(const struct monitor *m, const struct route *route, const struct http_request *r)
+{
+    return route->other_names == EVERYBODY || is_own_host(m, r->host) ||
+           (route->other_names == PROGRAMS && !r->from_browser && !ip_is_loopback(m->at.ip));
+}
 
 static void request_came(void *arg, struct http_request *r)
 {
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
-        if (slice_eq(r->path, SLICE(routes[i].path))) {
+    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+        if (!slice_eq(r->path, SLICE(routes[i].path)))
+            continue;
+        if (may_get(arg, &routes[i], r))
             routes[i].get(arg, r);
-            return;
-        }
+        else
+            http_answer_static(r, 403, TEXT_PLAIN,
+                               SLICE("This node doesn't know that host name. Use its IP address, or the name "
+                                     "in metrics.listener or advertised.listeners.\n"));
+        return;
+    }
     http_answer_static(r, 404, TEXT_PLAIN, SLICE("Try /, /metrics, /health/live or /health/ready.\n"));
 }
 
@@ -414,12 +460,14 @@ static void health_recount(struct timer *timer)
     health_update(&m->health, m->slot.now->image, io_wall_ms(m->node->io));
 }
 
-struct monitor *monitor_start(struct node *node, struct loop *control, const struct addr *at,
-                              void (*failed)(void *arg, enum err err), void *arg)
+struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
+                              const struct addr *at, void (*failed)(void *arg, enum err err), void *arg)
 {
     struct monitor *m = heap_alloc(node->heap, sizeof(*m));
 
-    *m = (struct monitor){.node = node, .control = control, .at = *at, .failed = failed, .failed_arg = arg};
+    *m = (struct monitor){
+        .node = node, .control = control, .at = *at, .host = host, .failed = failed, .failed_arg = arg};
+    host_name(node->io, m->machine, sizeof(m->machine));
     m->loop = loop_start(node->io, LOOP_NET, "monitor");
     m->net = (struct net_loop){.node = node, .loop = m->loop, .config = node->config};
     m->net.names = (struct host_lookups){.io = node->io, .net = m->loop};

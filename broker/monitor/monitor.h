@@ -13,8 +13,8 @@
 
 struct monitor;
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
-struct monitor *monitor_start(struct node *node, struct loop *control, const struct addr *at,
-                              void (*failed)(void *arg, enum err err), void *arg);
+struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
+                              const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
 void monitor_adopt(struct monitor *m);
 /* Call it with true when too many controllers are dead to elect a leader, and with false when that has ended. */
 void monitor_set_quorum_lost(struct monitor *m, bool is);

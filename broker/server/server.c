@@ -241,20 +241,22 @@ static void monitor_failed(void *arg, enum err err)
 }
 
 /* Sets s->monitor_at to the address of metrics.listener, or its port to 0 if there is none. */
-static void monitor_resolve(struct server *s)
+/* Returns the host of metrics.listener. */
+static const char *monitor_resolve(struct server *s)
 {
     const char *host;
     int found = 1;
     enum err err = E_OK;
 
     if (!config_metrics_listener(s->node.config, &s->arena, &host, &s->monitor_at.port))
-        return;
+        return NULL;
     if (host[0])
         err = addr_find(s->node.io, host, s->monitor_at.port, &s->monitor_at, 1, &found);
     if (!err && found)
-        return;
+        return host;
     monitor_failed(s, err ? err : E_NOENT);
     s->monitor_at.port = 0;
+    return NULL;
 }
 
 /* Warns of plain text on a public address without ACLs: once, because the advice is the same for each listener. */
@@ -417,9 +419,10 @@ static void server_begin(struct msg *msg)
     settings.formatted = &s->boot.formatted;
     net_first_start(s);
     s->node.control = control_start(&s->node, &settings, &ops);
-    monitor_resolve(s);
+    const char *monitor_host = monitor_resolve(s);
     if (s->monitor_at.port)
-        s->node.monitor = monitor_start(&s->node, s->control_loop, &s->monitor_at, monitor_failed, s);
+        s->node.monitor =
+            monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, monitor_failed, s);
     s->early.run = early_run;
     loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->early);
 }

@@ -116,7 +116,7 @@ static void check_answer(struct node_world *w, const char *text, const char *sta
     get_end(g);
 }
 
-#define GET(path) "GET " path " HTTP/1.0\r\nHost: x\r\n\r\n"
+#define GET(path) "GET " path " HTTP/1.0\r\nHost: localhost\r\n\r\n"
 
 /* The records of a producer are counted by topic, by partition and by API, and every metric without labels exists. */
 TEST(monitor, metrics_count_what_clients_did)
@@ -154,6 +154,27 @@ TEST(monitor, metrics_count_what_clients_did)
 #include "broker/monitor/metrics.def"
 #undef METRIC
     get_end(g);
+    node_world_drop(w);
+}
+
+#define GET_AS(path, host, more) "GET " path " HTTP/1.1\r\n" more "hOST: " host "\r\n\r\n"
+
+/* A web page that has made its own name lead to the node reads nothing, but Prometheus and health checks may use any name. */
+TEST(monitor, refuses_web_pages_under_other_names)
+{
+    struct node_world *w = node_world_new(2, 1, sets, 3);
+
+    check_answer(w, GET_AS("/status.json", "evil.example:9404", ""), "HTTP/1.1 403 ", "host name");
+    check_answer(w, GET_AS("/status.json", "localhost.evil.example", ""), "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Prometheus\r\nAccept-Language:\r\n"),
+                 "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "any.example", "User-Agent: Prometheus/3.0\r\n"), "HTTP/1.1 200 ",
+                 "weir_");
+    check_answer(w, GET_AS("/health/ready", "any.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
+                 "");
+    check_answer(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+    check_answer(w, GET_AS("/", "192.0.2.1:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
 }
 

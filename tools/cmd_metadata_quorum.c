@@ -171,9 +171,11 @@ static bool cluster_id_ask(struct tool *t, struct slice *id)
 
     in->endpoint_type = session_is_controller(t) ? 2 : 1;
     const struct DescribeClusterResponse *out = session_ask(t, client_any(), API_DescribeCluster, in);
-    if (out)
-        *id = out->cluster_id;
-    return out != NULL;
+    if (out && out->error_code)
+        tool_fail(t, "the cluster can't be described: %s",
+                  tool_error(t, out->error_code, out->error_message));
+    *id = out ? out->cluster_id : SLICE_NULL;
+    return out && !out->error_code;
 }
 
 static void describe(struct tool *t)

@@ -284,6 +284,15 @@ static void leader_known(struct control_query *l)
     request_reply(r);
 }
 
+static void describe_failed(struct request *r, enum err err)
+{
+    struct DescribeClusterResponse *out = r->out;
+
+    out->error_code = err_wire(err);
+    out->error_message =
+        SLICE("Controllers describe the cluster only with the permission ALTER on the cluster.");
+}
+
 static void controllers_describe(struct request *r)
 {
     struct control_query *l = arena_alloc(&r->arena, sizeof(*l));
@@ -311,12 +320,14 @@ static void brokers_describe(struct request *r)
 }
 
 /* Clients of a broker see the brokers, one of them in the controller's place. On the controller listener they
- * see the controllers and the real leader. */
+ * see the controllers and the real leader, and need ALTER on the cluster, as in Kafka. */
 void describe_cluster(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
     enum endpoint_type here = r->listener && r->listener->controller ? ENDPOINT_CONTROLLER : ENDPOINT_BROKER;
 
+    if (here == ENDPOINT_CONTROLLER && !cluster_allowed(r, OP_ALTER, describe_failed))
+        return;
     if (in->endpoint_type != (int8_t)here) {
         endpoint_refuse(r, here, in->endpoint_type);
         request_reply(r);

@@ -16,7 +16,13 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { ARENAS = 2, MMAP_FROM_BYTES = 256 * 1024, SAY_MAX = 64 * 1024 };
+enum {
+    ARENAS = 2,
+    MMAP_FROM_BYTES = 256 * 1024,
+    SAY_MAX = 64 * 1024,
+    SAY_BEHIND = 8 << 20,
+    SAY_RETRY_MS = 100
+};
 
 /* The signals that ask for a stop. */
 static sigset_t stop_signals(void)
@@ -283,15 +289,29 @@ static bool stderr_is_journal(void)
     return strcmp(stream, text) == 0;
 }
 
-static void write_all(struct slice text)
+static bool say_is_ending(struct say *say)
+{
+    pthread_mutex_lock(&say->lock);
+    bool ending = say->ending;
+    pthread_mutex_unlock(&say->lock);
+    return ending;
+}
+
+/* Waits for a full pipe, and for a full disk until the process ends. */
+static void write_all(struct say *say, struct slice text)
 {
     while (text.len > 0) {
         ssize_t n = write(STDERR_FILENO, text.p, text.len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
+        int error = n < 0 ? errno : 0;
+
+        if (n > 0)
+            text = slice_of(text.p + n, text.len - (size_t)n);
+        else if (error == EAGAIN)
+            (void)poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, -1);
+        else if (err_of_errno(error) == E_FULL && !say_is_ending(say))
+            (void)poll(NULL, 0, SAY_RETRY_MS);
+        else if (error != EINTR)
             return; /* stderr is closed */
-        text = slice_of(text.p + n, text.len - (size_t)n);
     }
 }
 
@@ -312,9 +332,11 @@ static void *say_run(void *arg)
         say->waiting = text;
         if (say->dropped)
             bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)say->dropped);
-        say->dropped = 0;
+        say->dropped = say->droppable = 0;
         pthread_mutex_unlock(&say->lock);
-        write_all(bytes_slice(&taken));
+        write_all(say, bytes_slice(&taken));
+        if (taken.room > 2 * SAY_MAX)
+            bytes_drop(&taken);
         text = taken;
         text.len = 0;
         pthread_mutex_lock(&say->lock);
@@ -342,32 +364,51 @@ void say_end(struct io *io)
     pthread_mutex_unlock(&say->lock);
     if (say->started)
         ASSERT(pthread_join(say->thread, NULL) == 0);
+    else
+        say_run(io);
     bytes_drop(&say->waiting);
     bytes_drop(&say->newest);
     pthread_cond_destroy(&say->some);
     pthread_mutex_destroy(&say->lock);
 }
 
-void io_say(struct io *io, int priority, struct slice line)
+static void say_add(struct io *io, int priority, struct slice line, bool droppable)
 {
     struct say *say = &io->say;
 
     pthread_mutex_lock(&say->lock); /* never held over a write */
-    if (!say->started) {
-        say->started = true;
-        ASSERT(pthread_create(&say->thread, NULL, say_run, io) == 0);
-    }
+    if (!say->started)              /* if there is no thread to be had, the next line tries again */
+        say->started = pthread_create(&say->thread, NULL, say_run, io) == 0;
     bytes_add_line(&say->newest, line, SAID_KEPT);
-    if (say->waiting.len + line.len + 1 > SAY_MAX) {
+    if (droppable && say->droppable + line.len + 1 > SAY_MAX) {
         say->dropped++;
     } else {
         if (say->journal)
             bytes_printf(&say->waiting, "<%d>", priority);
         bytes_add(&say->waiting, line.p, line.len);
         bytes_add(&say->waiting, "\n", 1);
+        say->droppable += droppable ? line.len + 1 : 0;
         pthread_cond_signal(&say->some);
     }
     pthread_mutex_unlock(&say->lock);
+}
+
+void io_say(struct io *io, int priority, struct slice line)
+{
+    say_add(io, priority, line, true);
+}
+
+void io_say_always(struct io *io, int priority, struct slice line)
+{
+    say_add(io, priority, line, false);
+}
+
+bool io_log_is_behind(struct io *io)
+{
+    pthread_mutex_lock(&io->say.lock);
+    bool behind = io->say.waiting.len >= SAY_BEHIND;
+    pthread_mutex_unlock(&io->say.lock);
+    return behind;
 }
 
 struct slice io_said(struct io *io, struct arena *a)

@@ -14,8 +14,9 @@ struct say {
     pthread_cond_t some;
     pthread_t thread;
     bool started, ending;
-    struct bytes waiting; /* at most SAY_MAX bytes */
-    struct bytes newest;  /* for io_said() */
+    struct bytes waiting;
+    size_t droppable;    /* bytes in `waiting` that came from io_say(): at most SAY_MAX */
+    struct bytes newest; /* for io_said() */
     uint64_t dropped;
     bool journal; /* stderr is the journal: a line begins with its priority */
 };

@@ -11,6 +11,7 @@ enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
 /* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a connection and
  * refuse it. Otherwise the listener would stay readable and the loop would spin. */
 struct listening {
+    int64_t quiet_until; /* no line about a failed accept before then */
     struct listener *owner;
     struct loop *loop;
     struct list link; /* of loop->listeners */
@@ -209,7 +210,12 @@ static void on_pause_end(uv_timer_t *timer)
 /* Called when descriptors or the kernel's memory run out. Refuses one connection, or pauses if that isn't possible. */
 static void accept_failed(struct listening *g, int error)
 {
-    TRACE(g->loop->io, accept_failed, strerror(error));
+    if (g->loop->now >= g->quiet_until) { /* clients may try again at once */
+        TRACE(g->loop->io, accept_failed, strerror(error));
+        g->quiet_until = g->loop->now + 1000000000;
+    } else {
+        trace_silently(g->loop->io, TR_accept_failed);
+    }
     if (g->spare_fd >= 0) {
         close(g->spare_fd);
         int fd = accept4(g->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);

@@ -1,5 +1,6 @@
 #include "trace.h"
 #include "check.h"
+#include "utf8.h"
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -93,30 +94,60 @@ bool trace_says(struct io *io, enum trace_id id)
     return rows[id].level <= trace_logger_level(io_trace(io), rows[id].logger);
 }
 
-void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
+void trace_silently(struct io *io, enum trace_id id)
 {
-    struct trace *t = io_trace(io);
-    char line[LINE_MAX_BYTES];
-    va_list ap;
-
     ASSERT(id < TR_COUNT);
-    atomic_fetch_add_explicit(&t->counts[id], 1, memory_order_relaxed);
-    if (!trace_says(io, id))
+    atomic_fetch_add_explicit(&io_trace(io)->counts[id], 1, memory_order_relaxed);
+}
+
+__attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace_id id, bool always,
+                                                       const char *subject, const char *format, va_list ap)
+{
+    char line[LINE_MAX_BYTES];
+
+    trace_silently(io, id);
+    if (!always && !trace_says(io, id))
         return;
 
-    size_t head = (size_t)put_head(line, sizeof(line), io_wall_ms(io), &rows[id]), room = sizeof(line) - head;
-    va_start(ap, format);
-    size_t len = (size_t)vsnprintf(line + head, room, format, ap);
-    va_end(ap);
-    if (len >= room) {
-        len = room - 1;
-        memcpy(line + head + len - 3, "...", 3);
+    size_t len = (size_t)put_head(line, sizeof(line), io_wall_ms(io), &rows[id]);
+    if (subject)
+        len += (size_t)snprintf(line + len, sizeof(line) - len, "%.100s: ", subject);
+    len += (size_t)vsnprintf(line + len, sizeof(line) - len, format, ap);
+    if (len >= sizeof(line)) {
+        len = sizeof(line) - 1;
+        memcpy(line + len - 3, "...", 3);
     }
-    /* Names from clients may have control characters, but an event is one line. */
-    for (size_t i = head; i < head + len; i++)
-        if ((unsigned char)line[i] < ' ' || line[i] == 0x7f)
-            line[i] = '?';
-    io_say(io, syslog_priorities[rows[id].level], slice_of(line, head + len));
+    /* Names from clients may have any bytes, but an event is one line of text. */
+    for (size_t i = 0; (i += utf8_printable(slice_of(line + i, len - i))) < len;)
+        line[i] = '?';
+    (always ? io_say_always : io_say)(io, syslog_priorities[rows[id].level], slice_of(line, len));
+}
+
+void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    emit(io, id, false, NULL, format, ap);
+    va_end(ap);
+}
+
+void trace_about(struct io *io, enum trace_id id, const char *subject, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    emit(io, id, false, subject, format, ap);
+    va_end(ap);
+}
+
+void trace_always(struct io *io, enum trace_id id, const char *format, ...)
+{
+    va_list ap;
+
+    va_start(ap, format);
+    emit(io, id, true, NULL, format, ap);
+    va_end(ap);
 }
 
 uint64_t trace_count(const struct trace *t, enum trace_id id)

@@ -6,7 +6,7 @@
  *          of its own has the level of `root`. Every event is counted, even if its logger's level hides the
  *          line.
  *
- * A line: `2026-11-21T10:15:02.123Z INFO [log] text`. */
+ * Bytes that aren't printable (utf8.h) become question marks. A line: `2026-11-21T10:15:02.123Z INFO [log] text`. */
 #pragma once
 #include "io.h"
 #include <inttypes.h>
@@ -33,6 +33,14 @@ struct trace *trace_new(struct heap *h);
 void trace_drop(struct trace *t, struct heap *h);
 void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The line begins with `subject` and a colon. */
+void trace_about(struct io *io, enum trace_id id, const char *subject, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* No level hides this line, and it is never dropped: see io_say_always(). */
+#define TRACE_ALWAYS(io, name, ...) trace_always(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
+void trace_always(struct io *io, enum trace_id id, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void trace_silently(struct io *io, enum trace_id id); /* counts the event without a line */
 /* Would this event be logged now? Ask before you compute something costly for it. */
 bool trace_says(struct io *io, enum trace_id id);
 uint64_t trace_count(const struct trace *t, enum trace_id id);

@@ -10,6 +10,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
+#include "broker/net/client_log.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport_internal.h"
 #include "metadata/topic_name.h"
@@ -214,8 +215,8 @@ void raft_hello(struct request *r)
             hello_take(r, p);
         known_controllers_fill(r->net->node->raft_transport, &r->arena, out);
     } else {
-        TRACE(r->net->node->io, controller_hello_refused, ((const struct RaftHelloRequest *)r->in)->node_id,
-              why);
+        TRACE_CLIENT(r->net->net, r->peer, controller_hello_refused,
+                     ((const struct RaftHelloRequest *)r->in)->node_id, why);
         out->error_code = err_wire(err);
         out->error_message = SLICE(why);
     }

@@ -161,7 +161,7 @@ static bool delete_refused(const struct request *r, const struct DeleteTopicsReq
     struct slice name = topic ? topic->name : t->name;
 
     if (name.p ? authorize_topic_or_cluster(r, OP_DELETE, name)
-               : may(r, OP_DELETE, RES_CLUSTER, CLUSTER_NAME))
+               : authorize(r, OP_DELETE, RES_CLUSTER, CLUSTER_NAME))
         return false;
     if (!name.p && uuid_is_zero(t->topic_id))
         return false; /* names no topic: the controller answers so */

@@ -161,8 +161,8 @@ void write_txn_markers(struct request *r)
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
     struct scatter *s = scatter_new(r, markers_visit, markers_done);
-    bool allowed = may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME) ||
-                   authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+    bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
+                   authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
     if (allowed)
         request_exempt(r);

@@ -70,7 +70,7 @@ bool guest_frame(struct conn *c, size_t size)
 {
     if (size <= (size_t)c->security->token_max && (c->authentication.bare || size >= FRAME_MIN))
         return true;
-    TRACE(c->net->io, net_token_size, size, c->security->token_max);
+    TRACE_CLIENT(c->net, &c->peer, net_token_size, size, c->security->token_max);
     return false;
 }
 
@@ -95,7 +95,28 @@ void guest_frame_grow(struct conn *c)
 
 /* ---- Who the client is ---- */
 
-/* Without SASL, the client's certificate determines its principal. False: no rule matches the certificate's name. */
+/* With secure=true, the controller listener is for super users, which includes the nodes. */
+static const char *login_refusal(void *arg, struct slice user)
+{
+    const struct conn *c = arg;
+    const struct node *node = c->net->shared->node;
+    const struct principal who = {.type = SLICE("User"), .name = user};
+
+    if (!c->net_listener->config->controller || !node->authorizer || !config_bool(node->config, C_secure) ||
+        authorizer_is_super_user(node->authorizer, &who))
+        return NULL;
+    return "Authentication failed: only nodes and super users may log in on the controller port";
+}
+
+static void login_failed(struct conn *c, struct slice user, const char *mechanism, const char *why)
+{
+    char name[CLIENT_NAME_MAX];
+
+    TRACE_CLIENT(c->net, &c->peer, net_refused_login, c->net_listener->config->name,
+                 user.len ? client_name_text(name, user) : "(unknown)", mechanism, why);
+}
+
+/* Without SASL, the client's certificate determines its principal. False: it may not log in. */
 bool identity_of_certificate(struct conn *c)
 {
     struct bytes subject, name;
@@ -113,12 +134,15 @@ bool identity_of_certificate(struct conn *c)
             c->authentication.name =
                 heap_copy(c->net->heap, slice_of(name.len ? name.p : (uint8_t *)"", name.len));
         else
-            TRACE(c->net->io, net_no_name_rule, (int)subject.len, (char *)subject.p);
+            TRACE_CLIENT(c->net, &c->peer, net_no_name_rule, (int)subject.len, (char *)subject.p);
     }
+    const char *why = ok ? login_refusal(c, c->authentication.name) : NULL;
+    if (why)
+        login_failed(c, c->authentication.name, "TLS", why);
     bytes_drop(&subject);
     bytes_drop(&name);
     guest_leaves(c);
-    return ok;
+    return ok && !why;
 }
 
 /* Copies the principal and the address into the request, because a request may outlive its connection. */
@@ -190,6 +214,7 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_answe
     struct authentication *a = &c->authentication;
     const struct sasl_world world = {.random = random_fill,
                                      .scram = scram_find,
+                                     .refusal = login_refusal,
                                      .arg = c,
                                      .now_ms = io_wall_ms(c->net->io),
                                      .keys = token_keys_newest(c->security ? c->security->keys : NULL)};
@@ -198,10 +223,10 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_answe
                                         c->security ? c->security->session_ms[a->mechanism] : 0, now, out);
 
     if (err == E_SASL_AUTHENTICATION_FAILED || err == E_BUSY)
-        TRACE(c->net->io, net_refused_login, c->net_listener->config->name, sasl_name(a->mechanism),
-              out->detail ? out->detail
-              : out->why  ? out->why
-                          : "the credentials are invalid");
+        login_failed(c, out->user, sasl_name(a->mechanism),
+                     out->detail ? out->detail
+                     : out->why  ? out->why
+                                 : "the credentials are invalid");
     if (err == E_SASL_AUTHENTICATION_FAILED)
         timer_set(c->net->loop, &c->patience, now + c->security->refusal_delay_ns);
     else if (a->state == AUTH_READY)

@@ -118,7 +118,7 @@ static bool frame_begin(struct conn *c)
         return true;
     }
     if (size < FRAME_MIN || size > (size_t)c->net->shared->limits.request_bytes_max) {
-        TRACE(c->net->io, net_frame_size, size, c->net->shared->limits.request_bytes_max);
+        TRACE_CLIENT(c->net, &c->peer, net_frame_size, size, c->net->shared->limits.request_bytes_max);
         conn_close(c);
         return false;
     }
@@ -448,7 +448,7 @@ static void conn_closed(struct sock *s, enum err why)
 
     TRACE(net->io, net_closed, err_name(why));
     if (why == E_TLS)
-        TRACE(net->io, net_tls_failed, c->net_listener->config->name, stream_why(&c->stream));
+        TRACE_CLIENT(net, &c->peer, net_tls_failed, c->net_listener->config->name, stream_why(&c->stream));
     ASSERT(!c->sending);
     c->state = CONN_CLOSING;
     queue_leave(c);
@@ -556,7 +556,8 @@ static void slow_fire(struct timer *timer)
             q->transferred_at = now;
         } else if (now - q->transferred_at >= SLOW_NS && atomic_load(&b->waiting) &&
                    q->r.conn->state != CONN_CLOSING) {
-            TRACE(net->io, net_slow, (long long)bytes, (int)((now - q->transferred_at) / 1000000000));
+            TRACE_CLIENT(net, &q->r.conn->peer, net_slow, (long long)bytes,
+                         (int)((now - q->transferred_at) / 1000000000));
             conn_close(q->r.conn);
         }
     }
@@ -578,8 +579,7 @@ void net_check_stopped(struct net *net)
 
     timer_stop(&net->grace);
     timer_stop(&net->slow);
-    timer_stop(&net->audit);
-    audit_count_left_out(&net->audit);
+    client_log_flush(&net->log);
     net->stopped = NULL;
     stopped(net->stopped_arg);
 }
@@ -683,7 +683,6 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->idle.fire = idle_fire;
     net->grace.fire = grace_fire;
     net->slow.fire = slow_fire;
-    net->audit.fire = audit_count_left_out;
     list_init(&net->slow.link);
     list_init(&net->conns);
     list_init(&net->transfers);

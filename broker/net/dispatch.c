@@ -34,7 +34,7 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
     if (err == E_NOT_CONTROLLER)
         TRACE(q->net->io, net_closed, "this controller is still starting");
     else
-        TRACE(q->net->io, net_bad_request, err_text(err), key, version);
+        TRACE_CLIENT(q->net, &q->r.conn->peer, net_bad_request, err_text(err), key, version);
     drop(q);
     return false;
 }

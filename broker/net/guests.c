@@ -108,7 +108,7 @@ static void guests_limit(struct guests *all)
     while (all->places > all->places_max || all->bytes > all->bytes_max) {
         struct guest *g = all->places > all->places_max ? oldest_of_most(all) : largest_of_most(all);
 
-        TRACE(g->conn->net->io, net_guest_dropped, g->conn->net_listener->config->name);
+        TRACE_CLIENT(g->conn->net, &g->conn->peer, net_guest_dropped, g->conn->net_listener->config->name);
         guest_remove(g);
         conn_close(g->conn);
     }

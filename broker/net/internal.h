@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/trace.h"
 #include "broker/metrics/net_counts.h"
+#include "broker/net/client_log.h"
 #include "broker/net/guests.h"
 #include "broker/net/listener_security.h"
 #include "broker/net/long_answer.h"
@@ -116,8 +117,8 @@ struct net {
     int n_fetches;  /* of keys: key_fetch.c */
     struct timer idle;
     struct timer grace;
-    struct timer slow;  /* runs while there are transfers */
-    struct timer audit; /* runs after a line of the audit log has been left out */
+    struct timer slow; /* runs while there are transfers */
+    struct client_log log;
     struct answer_queue answer_queue;
     struct list pool;
     int n_pool;
@@ -165,6 +166,8 @@ struct net_request {
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
     request_embedded_done inside_done;
+    bool details_logged;  /* the audit log has the request's fields */
+    uint64_t last_logged; /* a hash of the last change that it has */
 };
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_CLOSING };
@@ -251,9 +254,11 @@ enum request_route request_route(struct request *r); /* r is decoded */
 void trial_begin(struct conn *c);
 void nodes_conn_closed(struct conn *c);
 
-/* ---- The audit log (authorize.c) ---- */
+/* ---- The audit log (audit.c) ---- */
 
-void audit_count_left_out(struct timer *timer); /* net.audit: writes how many lines were left out */
+/* Logs a decision if it is a refusal or allows a change. Returns the decision, but false for a change that can't be logged. */
+bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
+           struct slice name);
 
 /* ---- Requests (dispatch.c, reply.c) ---- */
 

@@ -117,7 +117,7 @@ static void refuse(struct conn *c, const char *why)
 {
     struct net_shared *s = c->net_listener->shared;
 
-    TRACE(s->io, net_refused, why);
+    TRACE_CLIENT(s->acceptor, &c->peer, net_refused, why);
     sock_adopt(s->loop, &c->stream.sock, &refused_ops, c->ticket);
     sock_close(&c->stream.sock);
     sock_close(&c->stream.sock);

@@ -133,7 +133,7 @@ enum request_route request_route(struct request *r)
     const struct net_loop *cluster = c->net_listener->cluster;
 
     if (c->on_trial && !trial_passes(r)) {
-        TRACE(c->net->io, net_refused, "the listener has as many connections as it may have");
+        TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has as many connections as it may have");
         return ROUTE_REFUSED;
     }
     if (!cluster || r->net == cluster || !keeps_cluster_together(r) || !has_right(r))

@@ -239,7 +239,7 @@ void request_encoded(struct net_request *q, enum err err)
     ASSERT(!r->ended && r->conn);
     r->ended = true;
     if (err) {
-        TRACE(q->net->io, net_bad_reply, r->handler->out->name, r->version, err_name(err));
+        TRACE_CLIENT(q->net, &r->conn->peer, net_bad_reply, r->handler->out->name, r->version, err_name(err));
         conn_close(r->conn);
         request_leave(q);
         return;

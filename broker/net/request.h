@@ -140,7 +140,7 @@ struct conn_binding *request_binding(const struct request *r, void (*kind)(struc
 struct slice request_range(struct request *r, const struct part *part);
 
 /* Returns true if the client may do `op`. Every handler calls this for each resource before it shows or changes it.
- * The audit log gets each refusal, and each permission to create, delete or alter. */
+ * The audit log gets each refusal, and each permission to create, delete or alter (audit.c). */
 bool authorize(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
 /* The same for creating or deleting a topic: permission for the topic or for the whole cluster is enough. */
 bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic);

@@ -98,12 +98,6 @@ struct api_ranges {
     struct api_range v[FORWARDED_APIS_MAX];
 };
 
-/* Lines of the audit log in the current second. */
-struct audit {
-    int64_t second;
-    int lines;
-};
-
 enum { CLUSTER_LOOP, ACCEPTOR_LOOP, FIRST_CLIENT_LOOP }; /* indexes of node.net */
 
 struct net_loop {
@@ -124,7 +118,6 @@ struct net_loop {
     struct topic_rules_cache *rules;               /* api/topic_rules.h */
     struct producer_ids *producer_ids;             /* api/init_producer_id.c: the rest of this loop's block */
     struct transaction_checks *transaction_checks; /* coordinator/transaction_check.h */
-    struct audit audit;                            /* net/authorize.c */
     struct msg stopping;                           /* used by server/stop.c */
     struct msg alive;                              /* used by server/service.c */
 };

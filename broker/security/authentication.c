@@ -117,8 +117,13 @@ enum err authentication_token(struct authentication *a, struct slice token, cons
         err = E_SASL_AUTHENTICATION_FAILED;
         answer.why = "Cannot change principals during re-authentication";
     }
+    if (!err && answer.done && w->refusal && (answer.why = w->refusal(w->arg, answer.user))) {
+        err = E_SASL_AUTHENTICATION_FAILED;
+        answer.token = SLICE("");
+    }
     out->token = answer.token;
     if (err) {
+        out->user = answer.user.len ? answer.user : a->exchange->server.user;
         a->state = AUTH_FAILED;
         out->why = answer.why;
         out->detail = answer.detail;

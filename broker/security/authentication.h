@@ -51,6 +51,7 @@ struct gssapi *authentication_gssapi(const struct authentication *a);
 
 struct auth_answer {
     struct slice token;  /* lent until authentication_settle() */
+    struct slice user;   /* after an error: whom the client claimed to be, lent too; empty: unknown */
     const char *why;     /* after an error: for the client */
     const char *detail;  /* after an error: for the log */
     int64_t lifetime_ms; /* of the session; 0: without an end */

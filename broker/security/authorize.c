@@ -14,7 +14,7 @@ bool authorizer_init(struct authorizer *a, const struct config *c)
     return name && *name;
 }
 
-static bool is_super_user(const struct authorizer *a, const struct principal *who)
+bool authorizer_is_super_user(const struct authorizer *a, const struct principal *who)
 {
     struct slice rest = a->super_users ? SLICE(a->super_users) : SLICE_NULL, one;
 
@@ -31,7 +31,7 @@ bool authorizer_allows(const struct authorizer *a, const struct image *image, co
 {
     enum acl_answer said;
 
-    if (is_super_user(a, &q->who))
+    if (authorizer_is_super_user(a, &q->who))
         return true;
     if (!image)
         return false;

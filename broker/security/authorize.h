@@ -14,6 +14,7 @@ struct authorizer {
 
 /* Reads the settings, which must outlive `a`. Returns false if no authorizer is configured. */
 bool authorizer_init(struct authorizer *a, const struct config *c);
+bool authorizer_is_super_user(const struct authorizer *a, const struct principal *who);
 /* image NULL: this node has none yet, and only super users may do anything. */
 bool authorizer_allows(const struct authorizer *a, const struct image *image, const struct acl_question *q);
 /* Returns true if the client may do q->op to at least one resource of the type. */

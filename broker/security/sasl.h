@@ -48,6 +48,8 @@ struct sasl_world {
     void (*random)(void *arg, void *to, size_t len);
     /* The credential that the cluster stores. False: there is no such user. */
     bool (*scram)(void *arg, enum sasl_mechanism m, struct slice user, struct scram_credential *out);
+    /* Why a user with valid credentials may not log in here; NULL: the user may. The function may be NULL. */
+    const char *(*refusal)(void *arg, struct slice user);
     void *arg;
     int64_t now_ms;        /* wall clock */
     struct jwt_keys *keys; /* the newest ones, if the listener fetches them; NULL: none yet */

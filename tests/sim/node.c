@@ -352,6 +352,21 @@ void io_say(struct io *io, int priority, struct slice line)
         printf("%12lld n%-3d | %.*s\n", (long long)io->s->now, io->node, (int)line.len, (const char *)line.p);
 }
 
+void io_say_always(struct io *io, int priority, struct slice line)
+{
+    io_say(io, priority, line);
+}
+
+bool io_log_is_behind(struct io *io)
+{
+    return host_of(io->s, io->node)->log_is_behind;
+}
+
+void sim_log_behind(struct sim *s, int node, bool is)
+{
+    host_of(s, node)->log_is_behind = is;
+}
+
 struct slice io_said(struct io *io, struct arena *a)
 {
     return arena_copy(a, bytes_slice(&io->said));

@@ -108,6 +108,7 @@ void sim_disk_new(struct sim *s, int node);
 void sim_disk_stall(struct sim *s, int node, int64_t until_ns); /* file calls begin then, cached ones too */
 /* How long its syncs and cold reads take; NULL: as the options say. */
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk);
+void sim_log_behind(struct sim *s, int node, bool is); /* what io_log_is_behind() says */
 int sim_files_open(const struct sim *s, int node);
 
 /* Looks and changes from outside, past the node: for judges. Anywhere; they cost no time. */

@@ -1,5 +1,6 @@
 #include "base/trace.h"
 #include "world.h"
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -253,6 +254,33 @@ TEST(loop, say_drops_rather_than_waits)
     io_uv_drop(io);
     close(STDERR_FILENO);
     int status;
+    CHECK(waitpid(reader, &status, 0) == reader && WIFEXITED(status));
+    CHECK_EQ(WEXITSTATUS(status), 0);
+}
+
+/* Lines that must not be dropped wait for a reader that is late, and the log says that it is behind before they take much memory. */
+TEST(loop, say_always_keeps_every_line)
+{
+    int fds[2], said = 0, status;
+    char line[1000], text[4096];
+
+    memset(line, 'x', sizeof(line));
+    CHECK(pipe2(fds, O_NONBLOCK) == 0 && dup2(fds[1], STDERR_FILENO) == STDERR_FILENO);
+    close(fds[1]);
+    io = io_uv_new();
+    for (; !io_log_is_behind(io) && said < 20000; said++)
+        io_say_always(io, 6, slice_of(line, sizeof(line)));
+    pid_t reader = fork();
+    if (reader == 0) {
+        int n = 0;
+        close(STDERR_FILENO);
+        (void)fcntl(fds[0], F_SETFL, 0);
+        for (FILE *f = fdopen(fds[0], "r"); fgets(text, sizeof(text), f);)
+            n++;
+        _exit(n == said && said < 20000 ? 0 : 1);
+    }
+    io_uv_drop(io);
+    close(STDERR_FILENO);
     CHECK(waitpid(reader, &status, 0) == reader && WIFEXITED(status));
     CHECK_EQ(WEXITSTATUS(status), 0);
 }

@@ -41,11 +41,11 @@ TEST(trace, a_row_is_a_line)
     struct io *io = begin(path, sizeof(path));
     int y, mo, d, h, mi, s, ms, n = 0;
 
-    TRACE(io, server_stopping, "a\nb\tc\x7f");
+    TRACE(io, server_stopping, "a\nb\tc\x7f\xc2\x9b\xff");
     end(io, path);
     CHECK(sscanf(said, "%4d-%2d-%2dT%2d:%2d:%2d.%3dZ%n", &y, &mo, &d, &h, &mi, &s, &ms, &n) == 7);
     CHECK(y >= 2024 && mo >= 1 && mo <= 12 && d >= 1 && d <= 31 && h < 24 && mi < 60 && s < 60);
-    CHECK_STR(said + n, " INFO [server] stopping: a?b?c?\n");
+    CHECK_STR(said + n, " INFO [server] stopping: a?b?c????\n");
 }
 
 /* The date is the calendar's. */

@@ -1,5 +1,4 @@
 /* Refusals on the wire: a node whose authorizer refuses everything, and each API that there is. */
-#include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
@@ -630,23 +629,6 @@ TEST(authorize, security_settings_need_alter_on_the_cluster)
     allow(w, "User:ANONYMOUS", OP_ALTER, RES_CLUSTER, "kafka-cluster");
     w->whole->node->authorizer = &refuses;
     CHECK_EQ(broker_settings_clear(w), 0);
-    w->whole->node->authorizer = NULL;
-    node_world_drop(w);
-}
-
-/* A client that is refused again and again gets only some lines in the audit log. The number of the others is logged, too, even if
- * nothing more happens. */
-TEST(authorize, lines_left_out_of_the_audit_log_are_counted)
-{
-    struct node_world *w = node_world_new(1, 1, NULL, 0);
-    const struct trace *said = io_trace(w->whole->io);
-
-    w->whole->node->authorizer = &refuses;
-    for (int i = 0; i < 50; i++)
-        (void)node_ask(w, 0, -1, of_acls(w, &w->asks[0].arena));
-    CHECK(trace_count(said, TR_audit_denied) < 50);
-    node_run(w, 1000);
-    CHECK(trace_count(said, TR_audit_left_out) > 0);
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

@@ -1,0 +1,258 @@
+/* The audit log: who was refused, and who was allowed to change what.
+ *
+ *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics)
+ *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
+ *   allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
+ *
+ * 1. A change is allowed only with its line, which no level hides and no limit drops. While the log is too far behind, changes are
+ *    refused. So its memory is bounded, and no loop waits for it.
+ * 2. The request's fields come before its first allowed change. They are taken from the schema, so a new API needs nothing here.
+ *    Fields of bytes and the values of secret settings are never written.
+ * 3. Refusals are limited by address (client_log.h).
+ * 4. A forwarded request is left out, because the broker that the client is connected to has logged it. */
+#include "broker/net/internal.h"
+#include "proto/field.h"
+#include "proto_gen.h"
+#include <stdio.h>
+
+enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
+
+static void who_text(const struct request *r, char to[WHO_MAX])
+{
+    char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
+
+    ip_text(r->peer->ip, ip);
+    (void)snprintf(to, WHO_MAX, "%.*s:%s from %s", (int)r->principal->type.len, r->principal->type.p,
+                   client_name_text(name, r->principal->name), ip);
+}
+
+/* ---- The request's fields ---- */
+
+struct details {
+    struct io *io;
+    const struct request *r;
+    const char *who;
+    bool behind;                   /* the log is: the rest isn't written */
+    enum config_resource resource; /* whose settings follow */
+    struct slice name;             /* the last field "name": the setting that a "value" belongs to */
+    size_t len;
+    char line[DETAILS_LINE_MAX];
+};
+
+static void details_flush(struct details *d)
+{
+    d->behind |= io_log_is_behind(d->io);
+    if (!d->behind)
+        TRACE_ALWAYS(d->io, audit_details, d->who, proto_api(d->r->handler->key)->name, (int)d->len, d->line);
+    d->len = 0;
+}
+
+/* Adds `text` or `field=text`, after a blank if it begins something. A full line is continued in the next one. */
+static void put(struct details *d, const char *field, const char *text)
+{
+    size_t field_len = field ? strlen(field) : 0, text_len = strlen(text);
+
+    if (d->len + field_len + text_len + 2 > sizeof(d->line))
+        details_flush(d);
+    if (d->len > 0 && !strchr("[{", d->line[d->len - 1]) && !strchr("]}", text[0]))
+        d->line[d->len++] = ' ';
+    if (field) {
+        memcpy(d->line + d->len, field, field_len);
+        d->len += field_len;
+        d->line[d->len++] = '=';
+    }
+    memcpy(d->line + d->len, text, text_len);
+    d->len += text_len;
+}
+
+static bool begins(const char *text, const char *with)
+{
+    return strncmp(text, with, strlen(with)) == 0;
+}
+
+/* The word for a code in the requests for ACLs and settings; NULL: there is none. */
+static const char *code_name(struct details *d, const char *field, int code)
+{
+    static const char *const resources[] = {[CONFIG_TOPIC] = "TOPIC",
+                                            [CONFIG_BROKER] = "BROKER",
+                                            [CONFIG_BROKER_LOGGER] = "BROKER_LOGGER",
+                                            [CONFIG_CLIENT_METRICS] = "CLIENT_METRICS",
+                                            [CONFIG_GROUP] = "GROUP"};
+    static const char *const operations[] = {"SET", "DELETE", "APPEND", "SUBTRACT"};
+    int16_t key = d->r->handler->key;
+
+    if (key == API_CreateAcls || key == API_DeleteAcls)
+        return begins(field, "resourceType")     ? acl_resource_name(code)
+               : begins(field, "operation")      ? acl_operation_name(code)
+               : begins(field, "permissionType") ? acl_permission_name(code)
+                                                 : acl_pattern_name(code);
+    if (begins(field, "configOperation"))
+        return code >= 0 && code < 4 ? operations[code] : NULL;
+    if (!begins(field, "resourceType"))
+        return NULL;
+    const char *name = code >= 0 && code <= CONFIG_GROUP ? resources[code] : NULL;
+    d->resource = name ? (enum config_resource)code : CONFIG_BROKER; /* which hides the most */
+    return name;
+}
+
+static const char *string_text(struct details *d, const char *field, struct slice s, char to[CLIENT_NAME_MAX])
+{
+    if (strcmp(field, "name") == 0)
+        d->name = s;
+    if (strcmp(field, "value") == 0)
+        s = config_value_shown(d->resource, d->name, s);
+    return s.p ? client_name_text(to, s) : "null";
+}
+
+/* NULL: the value isn't written. */
+static const char *value_text(struct details *d, const struct proto_field *f, const void *at,
+                              char to[CLIENT_NAME_MAX])
+{
+    const char *word;
+    int64_t number;
+
+    switch (f->kind) {
+    case PROTO_STRING:
+        return string_text(d, f->name, *(const struct slice *)at, to);
+    case PROTO_BOOL:
+        return *(const bool *)at ? "true" : "false";
+    case PROTO_UUID:
+        uuid_text(*(const struct uuid *)at, to);
+        return to;
+    case PROTO_FLOAT64:
+        (void)snprintf(to, CLIENT_NAME_MAX, "%.15g", *(const double *)at);
+        return to;
+    case PROTO_INT8:
+        number = *(const int8_t *)at;
+        word = code_name(d, f->name, (int)number);
+        if (word)
+            return word;
+        break;
+    case PROTO_INT16:
+        number = *(const int16_t *)at;
+        break;
+    case PROTO_UINT16:
+        number = *(const uint16_t *)at;
+        break;
+    case PROTO_INT32:
+        number = *(const int32_t *)at;
+        break;
+    case PROTO_INT64:
+        number = *(const int64_t *)at;
+        break;
+    default:
+        return NULL;
+    }
+    (void)snprintf(to, CLIENT_NAME_MAX, "%" PRId64, number);
+    return to;
+}
+
+static void fields_put(struct details *d, const struct proto_type *type, const void *message);
+
+/* label: NULL for an element of an array. */
+static void value_put(struct details *d, const struct proto_field *f, const char *label, const void *at)
+{
+    char room[CLIENT_NAME_MAX];
+    const char *text = value_text(d, f, at, room);
+
+    if (text)
+        put(d, label, text);
+    if (f->kind != PROTO_STRUCT || (f->flags & PROTO_POINTER))
+        return;
+    put(d, label, "{");
+    fields_put(d, f->sub, at);
+    put(d, NULL, "}");
+}
+
+static void fields_put(struct details *d, const struct proto_type *type, const void *message)
+{
+    for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
+        const void *at = (const char *)message + f->offset;
+        const struct proto_array *array = at;
+
+        if (!proto_in(f->versions, d->r->version) || begins(f->name, "timeoutMs"))
+            continue;
+        if (!(f->flags & PROTO_ARRAY)) {
+            value_put(d, f, f->name, at);
+        } else if (array->n < 0) {
+            put(d, f->name, "null");
+        } else if (array->n > 0) {
+            put(d, f->name, "[");
+            for (int32_t i = 0; i < array->n && !d->behind; i++)
+                value_put(d, f, NULL, (const char *)array->v + (size_t)i * proto_item_size(f));
+            put(d, NULL, "]");
+        }
+    }
+}
+
+/* False: the log is behind. */
+static bool details_log(const struct request *r, const char *who)
+{
+    struct details d = {.io = r->net->node->io, .r = r, .who = who, .resource = CONFIG_TOPIC};
+
+    fields_put(&d, r->handler->in, r->in);
+    details_flush(&d);
+    return !d.behind;
+}
+
+/* ---- Decisions ---- */
+
+static bool is_change(const struct request *r, enum acl_operation op)
+{
+    bool only_reads = r->handler->key == API_DescribeCluster || r->handler->key == API_NodeLog;
+
+    return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS);
+}
+
+/* False if the resource's name says it all: a deletion by name, or a topic that is created automatically. */
+static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
+{
+    int16_t key = r->handler->key;
+
+    return key != API_DeleteGroups && (key != API_DeleteTopics || type != RES_TOPIC) &&
+           (op != OP_CREATE || key == API_CreateTopics);
+}
+
+/* False: the log is behind. */
+static bool change_log(const struct request *r, enum acl_operation op, enum acl_resource type,
+                       struct slice name)
+{
+    struct net_request *q = container_of(r, struct net_request, r);
+    struct io *io = r->net->node->io;
+    uint64_t hash = map_hash((uint64_t)r->came + (op << 8 | type), name);
+    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+
+    if (hash == q->last_logged) /* handlers ask for each partition of a topic */
+        return true;
+    if (io_log_is_behind(io))
+        return false;
+    who_text(r, who);
+    if (!q->details_logged && has_details(r, op, type)) {
+        if (!details_log(r, who))
+            return false;
+        q->details_logged = true;
+    }
+    TRACE_ALWAYS(io, audit_allowed, who, acl_operation_name((int)op), acl_resource_name((int)type),
+                 client_name_text(text, name), proto_api(r->handler->key)->name);
+    q->last_logged = hash;
+    return true;
+}
+
+bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
+           struct slice name)
+{
+    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+
+    if (!r->net->node->authorizer || (allowed && !is_change(r, op)) || request_is_embedded(r))
+        return allowed;
+    if (allowed && change_log(r, op, type, name))
+        return true;
+    if (allowed) {
+        TRACE_CLIENT(r->net->net, r->peer, audit_behind);
+    } else if (client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
+        who_text(r, who);
+        TRACE(r->net->node->io, audit_denied, who, acl_operation_name((int)op), acl_resource_name((int)type),
+              client_name_text(text, name), proto_api(r->handler->key)->name);
+    }
+    return false;
+}

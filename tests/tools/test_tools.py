@@ -37,10 +37,10 @@ def run(*words, code=0, feed=None, program=WEIR):
 class Node:
     """One embedded node on a free port."""
 
-    def __init__(self, data, *more):
+    def __init__(self, data, *more, log=subprocess.DEVNULL):
         self.p = subprocess.Popen([WEIR, "server", "--data", data, "--port", "0", "--json",
                                    "--set", "group.initial.rebalance.delay.ms=0", *more], stdout=subprocess.PIPE,
-                                  stderr=subprocess.DEVNULL, text=True)
+                                  stderr=log, text=True)
         for line in self.p.stdout:
             if line.startswith("{"):
                 self.at = f"127.0.0.1:{json.loads(line)['ports'][0]}"
@@ -447,6 +447,76 @@ def secure(_):
                     assert refused(n.at)
                 finally:
                     assert n.stop() == 0
+
+
+def login_file(path, user, password, more):
+    with open(path, "w") as f:
+        f.write(f'{more}sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule '
+                f'required username="{user}" password="{password}";\n')
+    return ["--command-config", path]
+
+
+@test("under --secure only super users log in on the controller port, and a failed login names its user and address")
+def secure_controller_port(_):
+    with tempfile.TemporaryDirectory() as d, open(f"{d}/log", "w+") as log:
+        broker, controller = (f"127.0.0.1:{p}" for p in free_ports(2))
+        n = Node(f"{d}/data", "--secure", "--set", f"listeners=SASL_SSL://{broker},CONTROLLER://{controller}", log=log)
+        try:
+            admin = ["--command-config", f"{d}/data/client.properties"]
+            with open(admin[1]) as f:
+                bob = login_file(f"{d}/bob", "bob", "SECRET", f.read())
+            n.ask("configs", "--alter", "--entity-type", "users", "--entity-name", "bob", "--add-config", "SCRAM-SHA-512=[password=SECRET]",
+                  *admin)
+            n.ask("cluster", "cluster-id", *bob)
+            run("cluster", "cluster-id", "--bootstrap-controller", controller, *admin)
+            assert "only nodes and super users" in run("cluster", "cluster-id", "--bootstrap-controller", controller, *bob, code=1)
+        finally:
+            assert n.stop() == 0
+        log.seek(0)
+        assert "127.0.0.1: listener CONTROLLER: user bob could not log in" in log.read()
+
+
+@test("a controller describes the cluster only to a user who may alter it")
+def controller_describes(_):
+    with tempfile.TemporaryDirectory() as d:
+        broker, controller = (f"127.0.0.1:{p}" for p in free_ports(2))
+        n = Node(d, "--set", f"listeners=PLAINTEXT://{broker},CONTROLLER://{controller}", "--set", "allow.everyone.if.no.acl.found=true",
+                 "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        try:
+            run("cluster", "cluster-id", "--bootstrap-controller", controller)
+            n.ask("acls", "--add", "--allow-principal", "User:ANONYMOUS", "--cluster", "--operation", "ClusterAction",
+                  "--operation", "Describe")
+            assert "ALTER" in run("cluster", "cluster-id", "--bootstrap-controller", controller, code=1)
+            n.ask("cluster", "cluster-id")
+        finally:
+            assert n.stop() == 0
+
+
+@test("escape sequences in a name from the cluster aren't printed, but those in a record are")
+def escapes(n):
+    name = "\x1b]0;title\x07\r\x9b"
+    n.ask("topics", "--create", "--topic", "escapes")
+    n.ask("produce", "--topic", "escapes", feed="\x1b[1m\n")
+    assert n.ask("consume", "--topic", "escapes", "--group", name, "--from-beginning", "--max-messages", "1") == "\x1b[1m\n"
+    for words in (["consumer-groups", "--list"], ["consumer-groups", "--describe", "--all-groups"], ["groups", "--list"]):
+        assert r"\u001b]0;title\u0007\u000d\u009b" in n.ask(*words), words
+    assert json.dumps(name) in json.dumps(n.json("consumer-groups", "--list"))
+    n.ask("consumer-groups", "--delete", "--group", name)
+    n.ask("topics", "--delete", "--topic", "escapes")
+
+
+@test("no command of `weir metadata` shows a password")
+def metadata_hides_passwords(_):
+    with tempfile.TemporaryDirectory() as d:
+        n, log = Node(d), f"{d}/__cluster_metadata-0"
+        try:
+            n.ask("configs", "--alter", "--broker", "1", "--add-config", "listener.name.plaintext.ssl.key.password=SECRET")
+        finally:
+            assert n.stop() == 0
+        for words in (["dump", log], ["dump", log, "--json"], ["at", log], ["at", log, "--json"], ["diff", log, "0", "1000"],
+                      ["blame", log, "listener.name.plaintext.ssl.key.password"], ["shell", log, "cat", "/image/configs/BROKER:1/*"]):
+            shown = run("metadata", *words)
+            assert "SECRET" not in shown and "(hidden)" in shown, (words, shown)
 
 
 @test("the first machine of a secure cluster creates the authority, and the others say that they need a copy")

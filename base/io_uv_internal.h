@@ -61,7 +61,8 @@ struct loop {
     char name[16];
     pthread_t thread;
     int64_t now;
-    int64_t step_from; /* when the callback under way began */
+    int64_t step_from;     /* when the callback under way began */
+    int64_t computed_from; /* the processor time of the thread then; 0: not measured */
     struct list timers[TIMER_LISTS];
 
     char apart[64];         /* senders' cache line from the loop's own */

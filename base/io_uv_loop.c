@@ -125,21 +125,35 @@ static bool mail_none(struct loop *loop)
     return (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ~(uintptr_t)ASLEEP) == 0;
 }
 
+/* The processor time of this thread. It costs a system call, so it is 0 unless slow callbacks are logged. */
+static int64_t computed_ns(const struct loop *loop)
+{
+    struct timespec ts = {0};
+
+    if (trace_says(loop->io, TR_loop_stalled))
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+    return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
 /* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the program, which
  * nm and addr2line turn into a name (tests/bench/stalls.py). */
 void step_begin(struct loop *loop)
 {
     loop->now = loop->step_from = clock_ns();
+    loop->computed_from = computed_ns(loop);
 }
 
 void step_end(struct loop *loop, const void *what)
 {
     int64_t now = clock_ns(), took = now - loop->step_from;
+    int64_t computed = computed_ns(loop), before = loop->computed_from;
 
     loop->step_from = now;
+    loop->computed_from = computed;
     if (took > STEP_NS_MAX)
         TRACE(loop->io, loop_stalled, loop->name, took / 1000,
-              (size_t)((const char *)what - __executable_start));
+              (size_t)((const char *)what - __executable_start),
+              before && computed ? (computed - before) / 1000 : 0);
 }
 
 static void timer_unlink(struct timer *timer)

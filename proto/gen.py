@@ -16,7 +16,7 @@ A line is: name, type, versions, then any of
     null=10+        versions in which it may be null        tag=0, tag=0@1+   tagged, in these versions; our own fields in
     default=VALUE   else 0, false, "" or empty                                Kafka's messages begin at tag=0x7000
     ignorable       left out where the version lacks it     flexible=none     as in Kafka's schema
-    key, entity=    for readers only
+    key             for readers only                        entity=topicName  what it names; tests/real/sweep.py fills it in
 
 Types: bool int8 int16 uint16 int32 uint32 int64 float64 uuid string bytes records, or a struct. A struct that is used twice is declared
 once, as `struct Name`, at the end of the file. `data Name versions= flexible=` is a message by itself; with `metadata=KEY` it is a record of
@@ -80,7 +80,7 @@ class Field:
         self.nullable = self.versions if kind.endswith('?') else NEVER
         self.kind = kind.removeprefix('[]').removesuffix('?')
         self.tag, self.tagged = 0, NEVER
-        self.default, self.ignorable, self.rigid = None, False, False
+        self.default, self.ignorable, self.rigid, self.entity = None, False, False, None
         for word in words[3:]:
             self.attribute(*word.partition('=')[::2])
         self.c_name = snake(self.name)
@@ -98,7 +98,9 @@ class Field:
             self.ignorable = True
         elif name == 'flexible' and value == 'none':
             self.rigid = True
-        elif name not in ('entity', 'key'):  # those two are for readers
+        elif name == 'entity':
+            self.entity = value
+        elif name != 'key':  # that one is for readers
             raise Bad(f'what does {name!r} mean?')
         if not within(self.tagged, self.versions):
             raise Bad('tag must lie within the versions of the field')
@@ -385,4 +387,5 @@ def main():
             file.write('\n'.join(lines) + '\n')
 
 
-main()
+if __name__ == '__main__':
+    main()

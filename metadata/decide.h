@@ -14,7 +14,9 @@ struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...
 struct api_error api_error_plain(enum err err);
 /* Fills the two fields of a reply. */
 void api_error_set(struct api_error e, int16_t *code, struct slice *text);
-#define SLICE_ARG(s) (int)(s).len, (const char *)(s).p
+/* For "%.*s" in a message. A longer text is cut, because a reply may repeat it for thousands of partitions. */
+enum { QUOTED_BYTES_MAX = 500 };
+#define SLICE_ARG(s) (int)((s).len < QUOTED_BYTES_MAX ? (s).len : QUOTED_BYTES_MAX), (const char *)(s).p
 
 /* A topic's name; E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
 struct api_error check_topic_name(struct ctl_out *o, struct slice name);

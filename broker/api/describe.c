@@ -74,6 +74,9 @@ void describe_producers(struct request *r)
         const struct DescribeProducersRequest_TopicRequest *t = &in->topics.v[i];
         struct producers_part *parts =
             arena_alloc(&r->arena, (size_t)t->partition_indexes.n * sizeof(*parts));
+        bool valid = topic_name_ok(t->name);
+        struct named_topic topic = valid ? topic_resolve(r, t->name, OP_READ) : (struct named_topic){0};
+
         out->topics.v[i].name = t->name;
         PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_PartitionResponse, out->topics.v[i].partitions,
                         t->partition_indexes.n);
@@ -82,8 +85,7 @@ void describe_producers(struct request *r)
             enum err err;
             p->out = &out->topics.v[i].partitions.v[j];
             p->item.partition = p->out->partition_index = t->partition_indexes.v[j];
-            err = topic_name_ok(t->name) ? partition_resolve(r, t->name, OP_READ, &p->item)
-                                         : E_INVALID_TOPIC_EXCEPTION;
+            err = valid ? partition_resolve(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
             p->out->error_code = err_wire(err);
             if (err)
                 p->out->error_message = SLICE(err_text(err));

@@ -40,6 +40,9 @@ enum { FOLLOWERS_FROM = 11 };
 enum { IDLE_READS = 4 };
 /* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
 enum { FOLLOWERS_APART_MS = 7 };
+/* A consumer gets records of this many partitions from each DISK loop, which limits the time of a visit. The others are answered as
+ * if max.bytes were used up. */
+enum { RANGES_MAX = 2000 };
 
 struct fetch_lane {
     struct watcher watcher;
@@ -147,6 +150,7 @@ static int64_t lane_read(struct lane *lane)
     const struct fetch *f = lane->scatter->state;
     struct fetch_lane *fl = lane->state;
     int64_t found = 0;
+    int ranges = 0;
     bool news = false;
 
     if (f->rests)
@@ -155,8 +159,10 @@ static int64_t lane_read(struct lane *lane)
         struct fetch_part *part = container_of(it, struct fetch_part, item);
         fetch_part_drop(part);
         part->diverging.epoch = -1;
+        part->no_room = ranges == RANGES_MAX;
         it->err = fetch_part_read(lane->disk->partitions, &f->by, part, fl->counted);
         found += (int64_t)part->range.len;
+        ranges += f->by.replica < 0 && part->range.len > 0;
         news |= it->err != E_OK || fetch_part_has_news(&f->by, part);
     }
     fl->counted = true;
@@ -311,9 +317,15 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
     }
 }
 
-static bool same_topic(const struct FetchResponse_FetchableTopicResponse *t, const struct fetch_part *p)
+/* The partitions of one topic of a request share its name, which may be long. */
+static bool same_name(struct slice a, struct slice b)
 {
-    return slice_eq(t->topic, p->wish->topic) && uuid_eq(t->topic_id, p->wish->topic_id);
+    return (a.p == b.p && a.len == b.len) || slice_eq(a, b);
+}
+
+static bool same_topic(const struct fetch_wish *a, const struct fetch_wish *b)
+{
+    return same_name(a->topic, b->topic) && uuid_eq(a->topic_id, b->topic_id);
 }
 
 /* Adjacent partitions of the same topic share one topic entry of the answer. */
@@ -321,6 +333,7 @@ static void answer_build(struct fetch *f)
 {
     struct FetchResponse *out = f->r->out;
     struct FetchResponse_FetchableTopicResponse *topic = NULL;
+    const struct fetch_wish *first = NULL; /* of `topic` */
     struct new_leaders leaders = {.request = f->r};
     struct FetchResponse_PartitionData *slots =
         proto_new(&FetchResponse_PartitionData_type, &f->r->arena, f->n);
@@ -336,7 +349,8 @@ static void answer_build(struct fetch *f)
         if (!fetch_wish_tell(f->session, p->wish, part_error(p), p->hw, p->log_start, p->len > 0,
                              p->diverging.epoch >= 0 || p->nearest >= 0))
             continue;
-        if (!topic || !same_topic(topic, p)) {
+        if (!first || !same_topic(first, p->wish)) {
+            first = p->wish;
             topic = &out->responses.v[out->responses.n++];
             topic->topic = arena_copy(&f->r->arena, p->wish->topic); /* the session may end first */
             topic->topic_id = p->wish->topic_id;
@@ -519,7 +533,7 @@ static void fetch_gone(struct request *r)
 /* Asks the authorizer once for consecutive partitions of a topic, because a fetch may name a thousand of them. */
 static bool part_allowed(struct fetch *f, struct slice topic)
 {
-    if (f->by.replica < 0 && (!f->asked.p || !slice_eq(f->asked, topic))) {
+    if (f->by.replica < 0 && (!f->asked.p || !same_name(f->asked, topic))) {
         f->asked = topic;
         f->allowed = authorize(f->r, OP_READ, RES_TOPIC, topic);
     }

@@ -108,7 +108,7 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
     if (part->wish->offset > p->rep.hw && part->wish->offset <= log_end(p->log))
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = -1;
-    if (is_nearer_elsewhere(ps, by, part, p))
+    if (is_nearer_elsewhere(ps, by, part, p) || part->no_room)
         return E_OK;
     limits.up_to = part->hw;
     if (by->reads == READS_COMMITTED) {

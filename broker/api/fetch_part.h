@@ -28,6 +28,7 @@ struct fetch_part {
     bool in_sync;                /* the follower is */
     bool throttled;              /* leader.replication.throttled.rate limits it */
     bool risen;                  /* the follower must be told of the new high watermark */
+    bool no_room;                /* the answer has no room for its records */
     size_t len;                  /* how much of the range is sent */
 };
 

@@ -141,11 +141,9 @@ void delete_groups(struct request *r)
     struct deleted *d = arena_alloc(&r->arena, (size_t)in->groups_names.n * sizeof(*d));
     struct scatter *s = group_scatter_new(r, delete_done);
     struct map seen;
-    uint64_t seed;
 
     r->state = d;
-    io_random(r->net->node->io, &seed, sizeof(seed));
-    map_init(&seen, r->arena.heap, seed);
+    request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, DeleteGroupsResponse_DeletableGroupResult, out->results, in->groups_names.n);
     out->results.n = 0;
     for (int32_t i = 0; i < in->groups_names.n; i++) {
@@ -194,5 +192,6 @@ static void list_done(struct request *r)
 /* Lists the groups that this broker coordinates. If some of them are still being loaded, the answer is only that error. */
 void list_groups(struct request *r)
 {
+    r->in = groups_list_prepare(r->in, &r->arena);
     r->state = group_ask_all(r, list_done);
 }

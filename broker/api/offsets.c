@@ -192,40 +192,49 @@ static void list_done(struct scatter *s)
     request_reply(s->request);
 }
 
-/* Finds another entry of the request for the same partition. -1: none. */
-static int32_t twin_of(const struct ListOffsetsRequest_ListOffsetsTopic *t, int32_t i)
+/* As in Kafka, a partition that is named twice is answered once, with an error. Returns the number of parts, and leaves `seen` empty. */
+static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest_ListOffsetsTopic *in,
+                               struct list_part *parts)
 {
-    for (int32_t j = 0; j < t->partitions.n && j < NAMED_TWICE_MAX; j++)
-        if (j != i && t->partitions.v[j].partition_index == t->partitions.v[i].partition_index)
-            return j;
-    return -1;
+    int32_t n = 0;
+
+    for (int32_t i = 0; i < in->partitions.n; i++) {
+        const struct ListOffsetsRequest_ListOffsetsPartition *asked = &in->partitions.v[i];
+        struct slice key = slice_of(&asked->partition_index, sizeof(asked->partition_index));
+        struct list_part *twin = map_get(seen, key);
+
+        if (twin) {
+            twin->item.err = E_INVALID_REQUEST;
+            continue;
+        }
+        parts[n] = (struct list_part){.item.partition = asked->partition_index,
+                                      .timestamp = asked->timestamp,
+                                      .current_leader_epoch = asked->current_leader_epoch};
+        (void)map_put(seen, key, &parts[n++]);
+    }
+    map_drop(seen);
+    return n;
 }
 
-static void list_topic(struct request *r, struct scatter *s,
+static void list_topic(struct request *r, struct scatter *s, struct map *seen,
                        const struct ListOffsetsRequest_ListOffsetsTopic *in,
                        struct ListOffsetsResponse_ListOffsetsTopicResponse *out)
 {
     int8_t isolation = ((const struct ListOffsetsRequest *)r->in)->isolation_level;
     struct list_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct named_topic topic = topic_resolve(r, in->name, OP_DESCRIBE);
+    int32_t n = list_parts_fill(seen, in, parts);
 
     out->name = in->name;
-    PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsPartitionResponse, out->partitions,
-                    in->partitions.n);
-    out->partitions.n = 0;
-    for (int32_t i = 0; i < in->partitions.n; i++) {
+    PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsPartitionResponse, out->partitions, n);
+    for (int32_t i = 0; i < n; i++) {
         struct list_part *p = &parts[i];
-        int32_t twin = twin_of(in, i);
-        enum err err;
+        enum err err = partition_resolve(r, topic, &p->item);
 
-        if (twin >= 0 && twin < i) /* as in Kafka: the partition gets an error and appears once */
-            continue;
-        p->out = &out->partitions.v[out->partitions.n++];
-        p->timestamp = in->partitions.v[i].timestamp;
-        p->current_leader_epoch = in->partitions.v[i].current_leader_epoch;
-        p->item.partition = p->out->partition_index = in->partitions.v[i].partition_index;
-        err = partition_resolve(r, in->name, OP_DESCRIBE, &p->item);
-        if (twin >= 0)
-            err = E_INVALID_REQUEST;
+        p->out = &out->partitions.v[i];
+        p->out->partition_index = p->item.partition;
+        if (p->item.err)
+            err = p->item.err;
         else if (!err && !special_known(p->timestamp, r->version))
             err = E_UNSUPPORTED_VERSION;
         else if (!err && (isolation < 0 || isolation > 1))
@@ -242,6 +251,7 @@ void list_offsets(struct request *r)
     struct ListOffsetsResponse *out = r->out;
     struct scatter *s = scatter_new(r, list_visit, list_done);
     uint64_t user = request_user_hash(r);
+    struct map seen;
 
     for (int i = 0; i < s->n_lanes; i++) {
         struct list_lane *l = s->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
@@ -253,9 +263,10 @@ void list_offsets(struct request *r)
     }
     r->state = s;
     r->gone = list_gone;
+    request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        list_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
+        list_topic(r, s, &seen, &in->topics.v[i], &out->topics.v[i]);
     scatter_go(s);
 }
 
@@ -297,6 +308,7 @@ static void epoch_topic(struct request *r, struct scatter *s,
                         struct OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult *out)
 {
     struct epoch_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct named_topic topic = topic_resolve(r, in->topic, OP_CLUSTER_ACTION);
 
     out->topic = in->topic;
     PROTO_ARRAY_NEW(&r->arena, OffsetForLeaderEpochResponse_EpochEndOffset, out->partitions,
@@ -308,7 +320,7 @@ static void epoch_topic(struct request *r, struct scatter *s,
         p->current_leader_epoch = in->partitions.v[i].current_leader_epoch;
         p->leader_epoch = in->partitions.v[i].leader_epoch;
         p->item.partition = p->out->partition = in->partitions.v[i].partition;
-        err = partition_resolve(r, in->topic, OP_CLUSTER_ACTION, &p->item);
+        err = partition_resolve(r, topic, &p->item);
         p->out->error_code = err_wire(err);
         if (!err)
             scatter_add(s, &p->item);
@@ -418,6 +430,7 @@ static void delete_topic(struct request *r, struct scatter *s,
                          struct DeleteRecordsResponse_DeleteRecordsTopicResult *out)
 {
     struct delete_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct named_topic topic = topic_resolve(r, in->name, OP_DELETE);
 
     out->name = in->name;
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsPartitionResult, out->partitions,
@@ -429,7 +442,7 @@ static void delete_topic(struct request *r, struct scatter *s,
         p->out->low_watermark = -1;
         p->offset = in->partitions.v[i].offset;
         p->item.partition = p->out->partition_index = in->partitions.v[i].partition_index;
-        err = partition_resolve(r, in->name, OP_DELETE, &p->item);
+        err = partition_resolve(r, topic, &p->item);
         if (!err && topic_is_internal(in->name))
             err = E_INVALID_TOPIC_EXCEPTION;
         p->out->error_code = err_wire(err);

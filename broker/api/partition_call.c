@@ -1,20 +1,24 @@
 #include "partition_call.h"
 #include "broker/partition/partitions.h"
 
-enum err partition_resolve(const struct request *r, struct slice name, enum acl_operation op,
-                           struct scatter_item *item)
+struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op)
 {
-    const struct image_topic *topic = image_topic_by_name(r->net->image, name);
-    const struct image_partition *p;
+    bool allowed = op == OP_CLUSTER_ACTION ? may(r, op, RES_CLUSTER, SLICE("kafka-cluster")) ||
+                                                 authorize(r, OP_DESCRIBE, RES_TOPIC, name)
+                                           : authorize(r, op, RES_TOPIC, name);
 
-    if (op == OP_CLUSTER_ACTION
-            ? !may(r, op, RES_CLUSTER, SLICE("kafka-cluster")) && !authorize(r, OP_DESCRIBE, RES_TOPIC, name)
-            : !authorize(r, op, RES_TOPIC, name))
+    return (struct named_topic){.topic = image_topic_by_name(r->net->image, name), .allowed = allowed};
+}
+
+enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item)
+{
+    const struct image_partition *p = t.topic ? image_partition(t.topic, item->partition) : NULL;
+
+    if (!t.allowed)
         return E_TOPIC_AUTHORIZATION_FAILED;
-    p = topic ? image_partition(topic, item->partition) : NULL;
     if (!p)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(item, topic);
+    scatter_aim(item, t.topic);
     return partition_led(p, r->net->node->id);
 }
 
@@ -22,4 +26,12 @@ bool topic_is_internal(struct slice name)
 {
     return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
            slice_eq(name, SLICE("__share_group_state"));
+}
+
+void request_map_init(const struct request *r, struct map *m)
+{
+    uint64_t seed;
+
+    io_random(r->net->node->io, &seed, sizeof(seed));
+    map_init(m, r->net->node->heap, seed);
 }

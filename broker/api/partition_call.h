@@ -1,17 +1,24 @@
 /* Helpers for handlers of requests that name partitions. The main one finds a partition, and checks that the
  * client may access it and that this broker leads it. */
 #pragma once
+#include "base/map.h"
 #include "broker/net/request.h"
 #include "broker/partition/scatter.h"
 
-enum { NAMED_TWICE_MAX = 4096 }; /* larger requests aren't checked for duplicate partitions */
+/* A topic that a request names, in the loop's image. */
+struct named_topic {
+    const struct image_topic *topic; /* NULL: it doesn't exist */
+    bool allowed;
+};
 
-/* Finds partition item->partition in the loop's image and sets item->topic_id.
- * OP_CLUSTER_ACTION allows brokers, and clients that may describe the topic.
+/* OP_CLUSTER_ACTION allows brokers, and clients that may describe the topic. */
+struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op);
+/* Finds partition item->partition of the topic and sets item->topic_id.
  * E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER */
-enum err partition_resolve(const struct request *r, struct slice topic, enum acl_operation op,
-                           struct scatter_item *item);
+enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
 bool topic_is_internal(struct slice name);
+/* Prepares a map for keys that the client has chosen. */
+void request_map_init(const struct request *r, struct map *m);
 
 /* Iterates over all items of all lanes. */
 #define scatter_each(it, s)                                                                                  \

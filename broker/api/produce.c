@@ -113,15 +113,16 @@ static void batch_add(struct request *r, struct produce *s, struct produce_part 
     produce_batches_add(&s->batches, &p->batch);
 }
 
-static enum err part_prepare(struct request *r, struct produce *s, const struct image_topic *topic,
-                             struct slice name, struct produce_part *p, struct slice records)
+static enum err part_prepare(struct request *r, struct produce *s, struct named_topic named,
+                             struct produce_part *p, struct slice records)
 {
+    const struct image_topic *topic = named.topic;
     const struct image_partition *ip = topic ? image_partition(topic, p->item.partition) : NULL;
     enum err err;
 
     if (!topic && r->version >= 13)
         return E_UNKNOWN_TOPIC_ID;
-    if (!authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : name))
+    if (!named.allowed)
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -452,7 +453,10 @@ static void topic_prepare(struct request *r, struct scatter *sc,
     const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, in->topic_id)
                                                        : image_topic_by_name(r->net->image, in->name);
     struct produce_part *parts = arena_alloc(&r->arena, (size_t)in->partition_data.n * sizeof(*parts));
+    struct named_topic named = {.topic = topic};
 
+    if (!s->refused && (topic || r->version < 13))
+        named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
     out->name = in->name;
     out->topic_id = in->topic_id;
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_PartitionProduceResponse, out->partition_responses,
@@ -462,8 +466,7 @@ static void topic_prepare(struct request *r, struct scatter *sc,
         enum err err;
         p->out = &out->partition_responses.v[i];
         p->out->index = p->item.partition = in->partition_data.v[i].index;
-        err =
-            s->refused ? s->refused : part_prepare(r, s, topic, in->name, p, in->partition_data.v[i].records);
+        err = s->refused ? s->refused : part_prepare(r, s, named, p, in->partition_data.v[i].records);
         if (err)
             part_fail(s, p, err);
     }

@@ -2,6 +2,7 @@
 #include "base/map.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
 #include "proto_gen.h"
 
 typedef struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult user_result;
@@ -62,7 +63,7 @@ void describe_user_scram_credentials(struct request *r)
         request_reply(r);
         return;
     }
-    map_init(&seen, r->net->node->heap, r->net->topics_version);
+    request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult,
                     out->results, in->users.n);
     out->results.n = 0;

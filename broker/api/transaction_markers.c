@@ -131,7 +131,6 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
 {
     struct request *r = s->request;
     const struct image_topic *topic = image_topic_by_name(r->net->image, in->name);
-    struct marker_part *parts = arena_alloc(&r->arena, (size_t)in->partition_indexes.n * sizeof(*parts));
 
     out->name = in->name;
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerPartitionResult, out->partitions,
@@ -139,18 +138,20 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
     for (int32_t i = 0; i < in->partition_indexes.n; i++) {
         int32_t index = in->partition_indexes.v[i];
         const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
-        struct marker_part *part = &parts[i];
+        struct marker_part *part;
         enum err err = refused;
 
         if (!err)
             err = ip ? partition_led(ip, r->net->node->id) : E_UNKNOWN_TOPIC_OR_PARTITION;
-        part->out = &out->partitions.v[i];
-        part->out->partition_index = part->item.partition = index;
-        part->out->error_code = err_wire(err);
-        part->in = marker;
-        part->of_groups = slice_eq(in->name, SLICE("__consumer_offsets"));
+        out->partitions.v[i].partition_index = index;
+        out->partitions.v[i].error_code = err_wire(err);
         if (err)
             continue;
+        part = arena_alloc(&r->arena, sizeof(*part));
+        part->item.partition = index;
+        part->in = marker;
+        part->of_groups = slice_eq(in->name, SLICE("__consumer_offsets"));
+        part->out = &out->partitions.v[i];
         scatter_aim(&part->item, topic);
         scatter_add(s, &part->item);
     }

@@ -204,13 +204,18 @@ void transactional_producer_init(struct request *r)
 
 /* ---- AddPartitionsToTxn ---- */
 
-static enum err partition_check(const struct request *r, struct slice name, int32_t partition)
+static struct named_topic topic_check(const struct request *r, struct slice name)
 {
-    const struct image_topic *topic = image_topic_by_name(r->net->image, name);
+    return (struct named_topic){
+        .topic = image_topic_by_name(r->net->image, name),
+        .allowed = r->version >= 4 || (!topic_is_internal(name) && authorize(r, OP_WRITE, RES_TOPIC, name))};
+}
 
-    if (r->version < 4 && (topic_is_internal(name) || !authorize(r, OP_WRITE, RES_TOPIC, name)))
+static enum err partition_check(struct named_topic t, int32_t partition)
+{
+    if (!t.allowed)
         return E_TOPIC_AUTHORIZATION_FAILED;
-    return topic && image_partition(topic, partition) ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
+    return t.topic && image_partition(t.topic, partition) ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 /* If one partition can't be added, none is. */
@@ -218,11 +223,14 @@ static bool partitions_check(struct request *r,
                              const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
                              struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
 {
+    struct named_topic *topics = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*topics));
     bool ok = true;
 
-    for (int32_t i = 0; i < in->topics.n; i++)
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        topics[i] = topic_check(r, in->topics.v[i].name);
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            ok = ok && !partition_check(r, in->topics.v[i].name, in->topics.v[i].partitions.v[j]);
+            ok = ok && !partition_check(topics[i], in->topics.v[i].partitions.v[j]);
+    }
     if (ok)
         return true;
     PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult, out->topic_results,
@@ -235,7 +243,7 @@ static bool partitions_check(struct request *r,
         PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnPartitionResult,
                         to->results_by_partition, t->partitions.n);
         for (int32_t j = 0; j < t->partitions.n; j++) {
-            enum err err = partition_check(r, t->name, t->partitions.v[j]);
+            enum err err = partition_check(topics[i], t->partitions.v[j]);
             to->results_by_partition.v[j].partition_index = t->partitions.v[j];
             to->results_by_partition.v[j].partition_error_code =
                 err_wire(err ? err : E_OPERATION_NOT_ATTEMPTED);
@@ -490,8 +498,6 @@ static void list_done(struct request *r)
 
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
-        else if (!part->error_code)
-            out->unknown_state_filters = part->unknown_state_filters; /* of each partition the same */
         for (int32_t i = 0; i < part->transaction_states.n; i++)
             out->transaction_states.v[n++] = part->transaction_states.v[i];
     }
@@ -502,6 +508,7 @@ void list_transactions(struct request *r)
 {
     struct scatter *s = ask_new(r, all_visit, list_done);
 
+    r->in = transactions_list_prepare(r->in, r->out, &r->arena);
     r->state = s;
     scatter_go_all(s);
 }

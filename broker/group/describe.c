@@ -29,6 +29,39 @@ static bool chosen(const struct slice *filter, int32_t n, const char *word)
     return n == 0;
 }
 
+/* Replaces a filter by one entry for each state and type that a group can have. The entry is empty if the filter lacks the word. */
+static void filter_shorten(struct arena *a, struct slice **filter, int32_t *n)
+{
+    static const char *const words[] = {"Empty",
+                                        "PreparingRebalance",
+                                        "CompletingRebalance",
+                                        "Stable",
+                                        "Assigning",
+                                        "Reconciling",
+                                        "classic",
+                                        "consumer"};
+    enum { WORDS = sizeof(words) / sizeof(words[0]) };
+    struct slice *shorter;
+
+    if (*n <= 0)
+        return;
+    shorter = arena_alloc(a, WORDS * sizeof(*shorter));
+    for (int i = 0; i < WORDS; i++)
+        shorter[i] = SLICE(chosen(*filter, *n, words[i]) ? words[i] : "");
+    *filter = shorter;
+    *n = WORDS;
+}
+
+const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a)
+{
+    struct ListGroupsRequest *shorter = arena_alloc(a, sizeof(*shorter));
+
+    *shorter = *in;
+    filter_shorten(a, &shorter->states_filter.v, &shorter->states_filter.n);
+    filter_shorten(a, &shorter->types_filter.v, &shorter->types_filter.n);
+    return shorter;
+}
+
 void groups_list(struct step *s, struct group_request *r)
 {
     const struct ListGroupsRequest *in = r->in;

@@ -33,6 +33,7 @@
 #include "proto/batch.h"
 #include "proto/uuid.h"
 
+struct ListGroupsRequest;
 struct groups;
 struct group_request;
 struct image;
@@ -112,6 +113,8 @@ struct group_request {
  * …) into the answer, where Kafka has it for that API: at the top, or for each group, topic, partition or
  * member. Overwrites `out`. */
 void group_refuse(struct group_request *r, enum err err);
+/* A ListGroups that means the same and has short filters. Each partition compares them with each of its groups. Any loop. */
+const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a);
 
 /* What the caller has to do for a step. */
 struct group_effects {

@@ -215,12 +215,14 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
         const struct OffsetFetchRequest_OffsetFetchRequestTopics *from = &in->topics.v[i];
         struct OffsetFetchResponse_OffsetFetchResponseTopics *to = &out->topics.v[i];
         struct uuid id = uuid_is_zero(from->topic_id) ? id_by_name(gs, from->name) : from->topic_id;
+        bool any = g && map_get(&g->topics, from->name); /* a long name isn't hashed for each partition */
         to->name = from->name;
         to->topic_id = from->topic_id;
         PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponsePartitions, to->partitions,
                         from->partition_indexes.n);
         for (int32_t j = 0; j < from->partition_indexes.n; j++) {
-            const struct committed *c = committed_find(g, from->name, from->partition_indexes.v[j]);
+            const struct committed *c =
+                any ? committed_find(g, from->name, from->partition_indexes.v[j]) : NULL;
             if (c && other_topic(c->topic_id, id) && !(stable && c->pending))
                 c = NULL;
             to->partitions.v[j].partition_index = from->partition_indexes.v[j];

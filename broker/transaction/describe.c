@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "broker/transaction/transaction_internal.h"
+#include <stdlib.h>
 
 /* Answers ListTransactions and DescribeTransactions, and fills in the errors of all transaction APIs. */
 
@@ -17,34 +18,70 @@ enum { NAMES = sizeof(names) / sizeof(names[0]) };
 
 /* ---- ListTransactions ---- */
 
-/* The states that are asked for, as bits. Names that aren't states go into the answer. */
-static uint32_t states_asked(const struct transaction_request *r)
+/* NAMES: it isn't a state. */
+static uint32_t state_of(struct slice name)
 {
-    const struct ListTransactionsRequest *in = r->in;
-    struct ListTransactionsResponse *out = r->out;
+    uint32_t state = 0;
+
+    while (state < NAMES && !slice_eq(name, SLICE(names[state])))
+        state++;
+    return state;
+}
+
+static int id_compare(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+const struct ListTransactionsRequest *transactions_list_prepare(const struct ListTransactionsRequest *in,
+                                                                struct ListTransactionsResponse *out,
+                                                                struct arena *a)
+{
+    struct ListTransactionsRequest *to = arena_alloc(a, sizeof(*to));
+    uint32_t seen = 0;
+
+    *to = *in;
+    to->state_filters.v = arena_alloc(a, (NAMES + 1) * sizeof(struct slice));
+    to->state_filters.n = 0;
+    out->unknown_state_filters.v = arena_alloc(a, (size_t)in->state_filters.n * sizeof(struct slice));
+    for (int32_t i = 0; i < in->state_filters.n; i++) {
+        uint32_t state = state_of(in->state_filters.v[i]);
+
+        if (state == NAMES)
+            out->unknown_state_filters.v[out->unknown_state_filters.n++] = in->state_filters.v[i];
+        if (!(seen >> state & 1))
+            to->state_filters.v[to->state_filters.n++] = in->state_filters.v[i];
+        seen |= 1u << state;
+    }
+    if (in->producer_id_filters.n > 1) {
+        size_t n = (size_t)in->producer_id_filters.n;
+
+        to->producer_id_filters.v =
+            memcpy(arena_alloc(a, n * sizeof(int64_t)), in->producer_id_filters.v, n * sizeof(int64_t));
+        qsort(to->producer_id_filters.v, n, sizeof(int64_t), id_compare);
+    }
+    return to;
+}
+
+/* The states that are asked for, as bits. */
+static uint32_t states_asked(const struct ListTransactionsRequest *in)
+{
     uint32_t asked = in->state_filters.n > 0 ? 0 : UINT32_MAX;
 
-    out->unknown_state_filters.v =
-        arena_alloc(r->arena, (size_t)in->state_filters.n * sizeof(out->unknown_state_filters.v[0]));
-    for (int32_t i = 0; i < in->state_filters.n; i++) {
-        uint32_t state = 0;
-        while (state < NAMES && !slice_eq(in->state_filters.v[i], SLICE(names[state])))
-            state++;
-        if (state < NAMES)
-            asked |= 1u << state;
-        else
-            out->unknown_state_filters.v[out->unknown_state_filters.n++] = in->state_filters.v[i];
-    }
+    for (int32_t i = 0; i < in->state_filters.n; i++)
+        asked |= 1u << state_of(in->state_filters.v[i]);
     return asked;
 }
 
 static bool is_asked(const struct ListTransactionsRequest *in, const struct TransactionLogValue *is,
                      uint32_t states, int64_t now_ms)
 {
-    bool asked = in->producer_id_filters.n <= 0;
+    bool asked = in->producer_id_filters.n <= 0 ||
+                 bsearch(&is->producer_id, in->producer_id_filters.v, (size_t)in->producer_id_filters.n,
+                         sizeof(int64_t), id_compare);
 
-    for (int32_t i = 0; i < in->producer_id_filters.n; i++)
-        asked |= in->producer_id_filters.v[i] == is->producer_id;
     return asked && (states >> is->transaction_status & 1) &&
            (in->duration_filter < 0 || now_ms - is->transaction_start_timestamp_ms > in->duration_filter);
 }
@@ -53,7 +90,7 @@ void transactions_list(struct step *s, struct transaction_request *r)
 {
     const struct ListTransactionsRequest *in = r->in;
     struct ListTransactionsResponse *out = r->out;
-    uint32_t states = states_asked(r);
+    uint32_t states = states_asked(in);
     struct slice *ids = arena_alloc(&s->fx->arena, s->ts->by_id.count * sizeof(ids[0]));
     int32_t n = 0;
 

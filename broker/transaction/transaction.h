@@ -35,6 +35,8 @@
 #include "base/mem.h"
 #include "proto/batch.h"
 
+struct ListTransactionsRequest;
+struct ListTransactionsResponse;
 struct transactions;
 
 /* Deadlines go by `ms`, which is monotonic; timestamps in records by `wall_ms`. */
@@ -75,6 +77,11 @@ struct transaction_request {
 
 /* Answers with an error as Kafka does for that API: at the top, or for each partition or id. */
 void transaction_refuse(struct transaction_request *r, enum err err);
+/* Makes the ListTransactions that partitions get: it names each state once, and its producer ids are sorted. Filters that aren't
+ * states go into `out`. Any loop. */
+const struct ListTransactionsRequest *transactions_list_prepare(const struct ListTransactionsRequest *in,
+                                                                struct ListTransactionsResponse *out,
+                                                                struct arena *a);
 
 /* A transaction that ends, and the partitions that need a marker. Partitions are known only by name. One that
  * no longer exists, or whose topic was deleted and created again, counts as written. */

@@ -40,15 +40,18 @@ TEST_EACH(transaction, list_is_filtered, filters)
                                          .duration_filter = row->duration_ms};
     const struct ListTransactionsResponse *out;
     struct transaction_world w;
+    struct ListTransactionsResponse prepared = {0};
     char found[4] = "";
 
     three_ids(&w);
-    out = transaction_world_ask(&w, API_ListTransactions, 2, &in)->r.out;
+    out = transaction_world_ask(&w, API_ListTransactions, 2,
+                                transactions_list_prepare(&in, &prepared, &w.arena))
+              ->r.out;
     for (int32_t i = 0; i < out->transaction_states.n; i++)
         found[i] = (char)out->transaction_states.v[i].transactional_id.p[0];
     CHECK_STR(found, row->found);
     CHECK_EQ(out->error_code, 0);
-    CHECK_EQ(out->unknown_state_filters.n, row->unknown);
+    CHECK_EQ(prepared.unknown_state_filters.n, row->unknown);
     transaction_world_drop(&w);
 }
 

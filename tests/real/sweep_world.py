@@ -1,0 +1,346 @@
+"""What the sweep's requests find in a cluster, and a valid request of each API that names it.
+
+A field gets its value from World.values() by its name, else by what its schema says that it names, else it keeps its default. So a new API
+needs a line here only if that request would be refused, or if it changes something that must be put back."""
+import itertools
+import os
+import re
+import struct
+import uuid
+from contextlib import contextmanager
+
+import wire
+from messages import Client, Codec, Nested, errors, request
+from node import ROOT, free_port
+from quorum import CLUSTER, until
+
+USERS = ("admin", "owner", "nobody")  # a super user, a user whose ACLs allow everything, and a user without ACLs
+PARTITIONS, PRODUCERS, GROUPS, MEMBERS, TRANSACTIONS, ACLS, QUOTAS = 200, 500, 200, 20, 200, 1000, 200
+HOUR_MS = 3600000
+GHOST = 77  # a broker that is registered and never runs
+TOPIC, GROUP, CLUSTER_RESOURCE, TRANSACTIONAL_ID = 2, 3, 4, 5  # types of resources in ACLs
+LITERAL, PREFIXED, ALL, READ, ALLOW = 3, 4, 2, 3, 3
+BROKER_LOGGER = 8
+PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
+METADATA_LOG = "__cluster_metadata"
+with open(os.path.join(ROOT, "metadata", "features.h")) as header:
+    FEATURES = [dict(Name=name, MaxSupportedVersion=100) for name in re.findall(r'#define \w+ +"([\w.]+\.version)"', header.read())]
+SETTINGS = """\
+listeners=SASL_PLAINTEXT://127.0.0.1:{v.port},CONTROLLER://127.0.0.1:{v.controller}
+listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+security.inter.broker.protocol=SASL_PLAINTEXT
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+sasl.mechanism.controller.protocol=PLAIN
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin" {users};
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin
+metrics.listener=127.0.0.1:{http}
+offsets.topic.replication.factor={n}
+transaction.state.log.replication.factor={n}
+transaction.state.log.min.isr=1
+transaction.max.timeout.ms={hour}
+group.initial.rebalance.delay.ms=0
+group.max.session.timeout.ms={hour}
+group.consumer.max.session.timeout.ms={hour}
+group.consumer.session.timeout.ms={hour}
+group.consumer.assignment.interval.ms=0
+"""
+
+
+def configure(quorum):
+    for v in quorum.voters:
+        with open(v.properties, "a") as f:
+            f.write(SETTINGS.format(v=v, n=len(quorum.voters), hour=HOUR_MS, http=free_port(),
+                                    users=" ".join(f'user_{u}="{u}"' for u in USERS)))
+
+
+def batch(producer=-1, epoch=-1, sequence=-1):
+    tail = bytearray(wire.batch(wire.record(0, b"swept"))[21:])
+    struct.pack_into(">qhi", tail, 22, producer, epoch, sequence)
+    return struct.pack(">qiibI", 0, len(tail) + 9, 0, 2, wire.crc32c(tail)) + tail
+
+
+def acl(kind, name, user, operation=ALL, pattern=LITERAL):
+    return dict(ResourceType=kind, ResourceName=name, ResourcePatternType=pattern, Principal=f"User:{user}", Host="*",
+                Operation=operation, PermissionType=ALLOW)
+
+
+def fill(codec, values, of=None):
+    """A message or a struct with one element in each array. A key of `values` is a field's name, Parent.Name, or an entity."""
+    out = {}
+    for f in codec.fields(of):
+        key = next((k for k in (of and f"{of.name}.{f.name}", f.name, f.entity) if k in values), None)
+        if key:
+            value = values[key]
+        elif f.is_struct():
+            value = fill(codec, values, f)
+        elif f.array:
+            value = "swept" if f.kind == "string" else bytes(16) if f.kind == "uuid" else 0
+        else:
+            value = codec.default(f)
+        out[f.name] = [value] if f.array and value is not None and not isinstance(value, list) else value
+    return out
+
+
+class World:
+    """The active controller leads the partitions and coordinates the groups and transactions that the requests name."""
+
+    def __init__(self, nodes):
+        self.nodes, self.new_groups, self.serial = nodes, [], itertools.count()
+        self.node = until("an active controller", 60, self.find_controller)
+        self.admin = Client(self.node.port, "admin")
+        self.controller = Client(self.node.controller, "admin")
+        self.do("CreateAcls", 1, Creations=[
+            *(acl(kind, "*", "owner") for kind in (TOPIC, GROUP, TRANSACTIONAL_ID)), acl(CLUSTER_RESOURCE, "kafka-cluster", "owner"),
+            *(acl((TOPIC, GROUP, TRANSACTIONAL_ID)[i % 3], f"other-{i}", f"other-{i % 50}", READ, (LITERAL, PREFIXED)[i % 2])
+              for i in range(ACLS))])
+        self.do("AlterClientQuotas", 0, Entries=[dict(Entity=[dict(EntityType="user", EntityName=f"other-{i}")],
+                                                      Ops=[dict(Key="producer_byte_rate", Value=1e9)]) for i in range(QUOTAS)])
+        self.do("AlterUserScramCredentials", 0, Upsertions=[dict(PASSWORD, Name=f"other-{i}") for i in range(QUOTAS)])
+        self.topic_id = self.create_topic("swept", PARTITIONS)
+        self.spare_id = self.create_topic("spare", 2)
+        self.produce("swept", range(PARTITIONS), batch())
+        for producer in range(PRODUCERS):
+            self.produce("swept", [0], batch(1000000 + producer, 0, 0))
+        self.make_groups()
+        self.make_transactions()
+        self.ghost = dict(BrokerId=GHOST, ClusterId=CLUSTER, IncarnationId=uuid.uuid4().bytes, Features=FEATURES, Rack="rack",
+                          Listeners=[dict(Name="SASL_PLAINTEXT", Host="127.0.0.1", Port=1)], LogDirs=[uuid.uuid4().bytes])
+        self.topics = self.list_topics()
+        self.epoch = self.metadata_log()["LeaderEpoch"]
+
+    def find_controller(self):
+        for node in self.nodes:
+            client = Client(node.controller, "admin")
+            answer = client.ask("DescribeQuorum", 0, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])
+            client.close()
+            if not errors(answer):
+                return node
+        return None
+
+    def do(self, api, version, client=None, **values):
+        """Repeats a request until it succeeds: a leader or a coordinator may not be ready yet."""
+        def attempt():
+            answer = (client or self.admin).ask(api, version, **values)
+            assert not errors(answer), f"errors {errors(answer)}"
+            return answer
+        return until(api, 60, attempt)
+
+    def log_slow_callbacks(self):
+        self.do("IncrementalAlterConfigs", 0, Resources=[dict(ResourceType=BROKER_LOGGER, ResourceName=str(self.node.id),
+                                                              Configs=[dict(Name="server", Value="DEBUG")])])
+
+    def replicas(self):
+        return [self.node.id, *(n.id for n in self.nodes if n is not self.node)]
+
+    def create_topic(self, name, partitions):
+        return self.do("CreateTopics", 7, Topics=[dict(
+            Name=name, NumPartitions=-1, ReplicationFactor=-1, Configs=[dict(Name="retention.ms", Value=str(24 * HOUR_MS))],
+            Assignments=[dict(PartitionIndex=i, BrokerIds=self.replicas()) for i in range(partitions)])])["Topics"][0]["TopicId"]
+
+    def list_topics(self):
+        return {r["ResourceName"] for r in self.do("ListConfigResources", 1, ResourceTypes=[TOPIC])["ConfigResources"]}
+
+    def produce(self, topic, partitions, records):
+        self.do("Produce", 7, Acks=1, TimeoutMs=30000,
+                TopicData=[dict(Name=topic, PartitionData=[dict(Index=i, Records=records) for i in partitions])])
+
+    def coordinated(self, prefix, key_type, n=1):
+        """Names of groups (0) or transactions (1) that this node coordinates."""
+        found = self.do("FindCoordinator", 4, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}" for i in range(4 * n + 50)])
+        return [c["Key"] for c in found["Coordinators"] if c["NodeId"] == self.node.id][:n]
+
+    def commit(self, group, partitions, metadata="", **member):
+        self.do("OffsetCommit", 2, GroupId=group, **member, Topics=[dict(Name="swept", Partitions=[
+            dict(PartitionIndex=i, CommittedOffset=1, CommittedMetadata=metadata) for i in range(partitions)])])
+
+    def join_classic(self, group, user_data=b""):
+        joined = self.do("JoinGroup", 3, GroupId=group, SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=100, ProtocolType="consumer", Protocols=[
+            dict(Name="range", Metadata=Nested("ConsumerProtocolSubscription", 0, Topics=["swept"], UserData=user_data))])
+        return dict(GroupId=group, MemberId=joined["MemberId"], GenerationId=joined["GenerationId"])
+
+    def join_consumer(self, group, member, topics):
+        return self.do("ConsumerGroupHeartbeat", 1, GroupId=group, MemberId=member, RebalanceTimeoutMs=HOUR_MS,
+                       SubscribedTopicNames=topics, TopicPartitions=[])["MemberEpoch"]
+
+    def make_groups(self):
+        self.classic, self.consumer, self.own_group, *idle = self.coordinated("group", 0, GROUPS)
+        for group in idle:
+            self.commit(group, 1)
+        self.commit(self.classic, PARTITIONS, "m" * 4000)
+        self.do("SyncGroup", 2, **self.join_classic(self.classic, bytes(500000)))
+        for i in range(MEMBERS):
+            self.join_consumer(self.consumer, f"member-{i}", ["swept", *(f"absent-{j}-" + "x" * 100 for j in range(100))])
+
+    def begin_transaction(self, name, partitions):
+        """Aborts the transaction that is open under this name."""
+        producer = self.do("InitProducerId", 1, TransactionalId=name, TransactionTimeoutMs=HOUR_MS)
+        values = dict(transactionalId=name, TransactionalId=name, producerId=producer["ProducerId"],
+                      ProducerEpoch=producer["ProducerEpoch"], V3AndBelowProducerEpoch=producer["ProducerEpoch"])
+        self.do("AddPartitionsToTxn", 3, **fill(Codec("AddPartitionsToTxnRequest", 3),
+                                                dict(values, topicName="swept", Partitions=list(partitions))))
+        return values
+
+    def make_transactions(self):
+        self.transaction, self.own_transaction, *others = self.coordinated("transaction", 1, TRANSACTIONS)
+        for name in others:
+            self.begin_transaction(name, [1])
+        self.begin_transaction(self.transaction, range(1, PARTITIONS))
+
+    def values(self, api, listener):
+        """The fields of a valid request, but for those that its scene gives."""
+        subscription = Nested("ConsumerProtocolSubscription", 3, Topics=["swept"], UserData=b"", GenerationId=1, RackId="rack",
+                              OwnedPartitions=[dict(Topic="swept", Partitions=[0])])
+        setting = {"ResourceType": TOPIC, "ResourceName": "spare", "Name": "retention.ms", "Value": "1000000"}
+        acls = {name + end: value for name, value in acl(TOPIC, "spare", "swept", READ).items() for end in ("", "Filter")}
+        log = dict(topicName=METADATA_LOG, TopicId=bytes(15) + b"\1", CurrentLeaderEpoch=self.epoch)
+        voter = dict(VoterId=GHOST, VoterDirectoryId=self.ghost["LogDirs"][0], Name="CONTROLLER", Host="127.0.0.1", Port=1,
+                     CurrentLeaderEpoch=self.epoch)
+        return {
+            "topicName": "swept", "TopicId": self.topic_id, "groupId": self.classic, "transactionalId": self.transaction,
+            "ClusterId": CLUSTER, "TimeoutMs": 5000, "timeoutMs": 5000, "BrokerIds": self.replicas(), "Replicas": self.replicas(),
+            "IncludeAuthorizedOperations": True, "IncludeTopicAuthorizedOperations": True, "IncludeSynonyms": True,
+            "IncludeDocumentation": True, "IncludeClusterAuthorizedOperations": True,
+            **{
+                "Produce": dict(TransactionalId=None, Acks=-1, Records=batch()),
+                "Fetch": dict(MaxWaitMs=10, MinBytes=1, PartitionMaxBytes=1 << 20, ForgottenTopicsData=[dict(Topic="spare", Partitions=[0])],
+                              **(log if listener == "controller" else {})),
+                "DescribeCluster": dict(EndpointType=2 if listener == "controller" else 1),
+                "ListOffsets": dict(ReplicaId=-1, Timestamp=1),
+                "FindCoordinator": dict(Key=self.classic),
+                "JoinGroup": dict(SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=100, ProtocolType="consumer", Name="range", Metadata=subscription),
+                "SyncGroup": dict(ProtocolType="consumer", ProtocolName="range", Assignment=Nested(
+                    "ConsumerProtocolAssignment", 3, AssignedPartitions=[dict(Topic="swept", Partitions=[0])], UserData=b"")),
+                "ListGroups": dict(StatesFilter="Empty", TypesFilter="classic"),
+                "SaslHandshake": dict(Mechanism="PLAIN"),
+                "ApiVersions": dict(ClientSoftwareName="sweep", ClientSoftwareVersion="1"),
+                "CreateTopics": {**setting, "Topics.Name": "created", "NumPartitions": -1, "ReplicationFactor": -1},
+                "InitProducerId": dict(TransactionTimeoutMs=HOUR_MS),
+                "WriteTxnMarkers": dict(producerId=2000000 + next(self.serial), TransactionVersion=1),
+                **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), acls),
+                "DescribeConfigs": dict(setting, ConfigurationKeys=None),
+                **dict.fromkeys(("AlterConfigs", "IncrementalAlterConfigs"), setting),
+                "AlterReplicaLogDirs": dict(Path=os.path.realpath(self.node.data)),
+                "CreatePartitions": dict(Count=3),
+                "DescribeClientQuotas": dict(EntityType="user", MatchType=2, Match=None),
+                "AlterClientQuotas": dict(EntityType="user", EntityName="swept", Key="producer_byte_rate", Value=1e9),
+                "DescribeQuorum": log,
+                "FetchSnapshot": log,
+                "DescribeUserScramCredentials": dict(Name="other-0"),
+                "AlterUserScramCredentials": {**PASSWORD, "Deletions.Name": "deleted", "Name": "swept"},
+                "UpdateFeatures": dict(Feature="group.version", MaxVersionLevel=1),
+                "Envelope": dict(RequestData=request("ListPartitionReassignments", 0, {}), ClientHostAddress=bytes([127, 0, 0, 1]),
+                                 RequestPrincipal=Nested("DefaultPrincipalData", 0, Type="User", Name="owner")),
+                "BrokerRegistration": self.ghost,
+                "BrokerHeartbeat": dict(WantFence=True, OfflineLogDirs=self.ghost["LogDirs"]),
+                "ListTransactions": dict(StateFilters="Ongoing"),
+                "ConsumerGroupHeartbeat": dict(RebalanceTimeoutMs=HOUR_MS, ServerAssignor="uniform"),
+                "ConsumerGroupDescribe": dict(groupId=self.consumer),
+                "ControllerRegistration": dict(self.ghost, ControllerId=GHOST),
+                "AssignReplicasToDirs": dict(Id=self.ghost["LogDirs"][0]),
+                "ListConfigResources": dict(ResourceTypes=TOPIC),
+                **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
+                "NodeStatus": dict(NodeId=self.node.id),
+            }.get(api, {})}
+
+    # Scenes. Each makes what a request needs and may destroy, yields its values, and removes what the request has left.
+
+    def metadata_log(self):
+        log = self.do("DescribeQuorum", 0, self.controller, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])
+        return log["Topics"][0]["Partitions"][0]
+
+    @contextmanager
+    def topics_scene(self):
+        before = self.metadata_log()["HighWatermark"]
+        yield dict(topicName="spare", TopicId=self.spare_id, **{"Topics.TopicId": self.spare_id})
+        if self.metadata_log()["HighWatermark"] != before:
+            def remove():
+                names = sorted(self.list_topics() - self.topics | {"spare"})
+                self.admin.ask("DeleteTopics", 3, TopicNames=names[-1000:], TimeoutMs=30000)
+                return len(names) == 1
+            until("the topics of a request are deleted", 120, remove)
+            self.spare_id = self.create_topic("spare", 2)
+
+    @contextmanager
+    def deletion_scene(self):
+        with self.topics_scene() as values:
+            yield {**values, "Topics.TopicId": bytes(16)}  # a name or an id, not both
+
+    @contextmanager
+    def offsets_scene(self):
+        self.commit(self.own_group, 1)
+        yield dict(groupId=self.own_group)
+        self.admin.ask("DeleteGroups", 0, GroupsNames=[self.own_group])
+
+    @contextmanager
+    def classic_scene(self):
+        """A new group each time: a member that a request has added would hold up the next rebalance."""
+        self.new_groups = self.new_groups or self.coordinated(uuid.uuid4().hex, 0, 100)
+        member = self.join_classic(self.new_groups.pop())
+        yield member
+        self.admin.ask("LeaveGroup", 0, **member)
+        self.admin.ask("DeleteGroups", 0, GroupsNames=[member["GroupId"]])
+
+    @contextmanager
+    def consumer_scene(self):
+        member = dict(GroupId=self.consumer, MemberId="own")
+        yield dict(member, MemberEpoch=self.join_consumer(self.consumer, "own", ["spare"]))
+        self.admin.ask("ConsumerGroupHeartbeat", 1, **member, MemberEpoch=-1)
+
+    @contextmanager
+    def transaction_scene(self):
+        values = dict(self.begin_transaction(self.own_transaction, [1]), groupId=self.own_group)
+        self.do("AddOffsetsToTxn", 0, **fill(Codec("AddOffsetsToTxnRequest", 0), values))
+        yield values
+
+    @contextmanager
+    def acls_scene(self):
+        yield {}
+        self.do("DeleteAcls", 1, Filters=[dict(ResourceTypeFilter=1, ResourceNameFilter=None, PatternTypeFilter=1, HostFilter=None,
+                                               PrincipalFilter="User:swept", Operation=1, PermissionType=1)])
+
+    @contextmanager
+    def passwords_scene(self):
+        self.do("AlterUserScramCredentials", 0, Upsertions=[dict(PASSWORD, Name="deleted")])
+        yield {}
+
+    @contextmanager
+    def ghost_scene(self):
+        epoch = self.do("BrokerRegistration", 3, self.controller, **self.ghost)["BrokerEpoch"]
+        yield dict(BrokerId=GHOST, BrokerEpoch=epoch, NewIsr=[GHOST])
+        self.controller.ask("UnregisterBroker", 0, BrokerId=GHOST)
+
+    @contextmanager
+    def plain_scene(self):
+        yield {}
+
+    def scene(self, api):
+        return getattr(self, next((scene for scene, apis in SCENES.items() if api in apis), "plain") + "_scene")()
+
+
+SCENES = {
+    "topics": ("Metadata", "CreateTopics", "DeleteRecords", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs",
+               "AlterPartitionReassignments"),
+    "deletion": ("DeleteTopics",),
+    "offsets": ("OffsetCommit", "OffsetDelete", "DeleteGroups"),
+    "classic": ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup"),
+    "consumer": ("ConsumerGroupHeartbeat",),
+    "transaction": ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "TxnOffsetCommit"),
+    "acls": ("CreateAcls",),
+    "passwords": ("AlterUserScramCredentials",),
+    "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
+}
+
+# APIs whose request from here gets an error even with all rights, and why.
+REFUSED = {
+    "SaslHandshake": "the user has logged in",
+    "SaslAuthenticate": "the user has logged in",
+    "ElectLeaders": "the preferred replica leads",
+    "DescribeCluster": "version 0 can't ask for controllers",
+    "BrokerRegistration": "version 0 has no directories",
+    "FetchSnapshot": "there is no snapshot yet",
+    **dict.fromkeys(("AlterPartition", "AssignReplicasToDirs"), "the broker has no replicas"),
+    **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are those of a setting"),
+    **dict.fromkeys(("RaftHello", "Raft"), "the sweep isn't a voter; door.py is"),
+}

@@ -19,6 +19,8 @@ import quorum
 import replicas
 import secured
 import split
+import sweep
+import sweep_load
 import takeover
 import transactions
 import vanish
@@ -93,12 +95,15 @@ ALL = {
     **{f"hostile-{c.__name__}": against(c, "asan") for c in (hostile.frames, hostile.bodies, hostile.batches)},
     **{f"hostile-{c.__name__}": against(c, "opt") for c in (hostile.bombs, hostile.slow, hostile.deaf, hostile.idle,
                                                             hostile.huge, hostile.many)},
+    "sweep-in-order": sweep.in_order,
 }
 
 # Tests that take long or need a browser. `run.py --long` and `make interop-full` run them.
 LONG = {
     **{f"moves-{c.__name__.replace('_', '-')}-long": moves.large(c) for c in (
         moves.between_brokers, moves.drained, moves.between_directories)},
+    "sweep-long": lambda directory: sweep.sweep(directory, long=True),
+    "sweep-under-load": sweep_load.under_load,
     "monitoring-faults": monitoring.faults,
     "monitoring-many": monitoring.many,
     "monitoring-page": monitoring.page,

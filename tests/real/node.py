@@ -98,9 +98,12 @@ class Node:
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
-    def rss(self):
+    def memory(self, figure):
         with open(f"/proc/{self.process.pid}/status") as f:
-            return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) * 1024
+            return int(re.search(figure + r":\s+(\d+)", f.read()).group(1)) * 1024
+
+    def rss(self):
+        return self.memory("VmRSS")
 
     def fds(self):
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))

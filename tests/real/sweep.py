@@ -23,14 +23,16 @@ from contextlib import contextmanager
 import messages
 from messages import NUMBERS, Client, Codec, Encoded, Nested
 from quorum import Quorum, ready
-from sweep_world import REFUSED, World, configure, fill
+from sweep_world import REFUSED, World, batch, configure, fill
 
 CALLBACK_MS = 20  # processor time
 REQUEST_BYTES = 128 << 20  # by which a request may raise the node's resident memory
 TRIES = 3  # A case fails if it is over a bound each time. The kernel charges a thread for work of others now and then.
-HUGE = (20000,)  # elements of a request, in all its arrays
-HUGE_LONG = (1000, 20000, 1000000)
+HUGE = (16000,)  # elements of a request, in all its arrays
+HUGE_LONG = (1000, 16000, 1000000)
+TOO_MANY = 500000  # more than anybody may send
 LONG_STRING, LONG_BYTES, LONG_ARRAY_BYTES = 32767, 1 << 20, 4 << 20
+CLUSTER_AUTHORIZATION_FAILED = 31
 SLOW = re.compile(r"loop (\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
 
 Target = namedtuple("Target", "api version listener user")
@@ -123,6 +125,8 @@ def cases(codec, valid, sizes):
             yield f"{name(p)} empty", setting(p, [])
             for size, how in itertools.product(sizes, (distinct, duplicates)):
                 yield f"{name(p)} {size} {how.__name__}", filling(p, how, size)
+            if len(p.path) == 1:
+                yield f"{name(p)} {TOO_MANY} duplicates", filling(p, duplicates, TOO_MANY)
             if f.kind == "string" or f.is_struct() and p.codec.fields(f)[0].kind == "string":
                 yield f"{name(p)} of long names", filling(p, distinct, LONG_ARRAY_BYTES // LONG_STRING, LONG_STRING)
             # A name beside or above an array may be copied for each of its elements.
@@ -175,10 +179,6 @@ class Sweep:
             assert time.monotonic() < end, "the node is still at work after a minute"
             time.sleep(0.0005)
 
-    def memory(self, name):
-        with open(f"{self.proc}/status") as f:
-            return int(re.search(name + r":\s+(\d+)", f.read()).group(1)) * 1024
-
     def port(self, target):
         return self.node.controller if target.listener == "controller" else self.node.port
 
@@ -203,6 +203,16 @@ class Sweep:
         valid = fill(Codec(target.api + "Request", target.version), {**self.world.values(target.api, target.listener), **scene})
         return messages.request(target.api, target.version, make(valid))
 
+    def with_rights(self, target):
+        """The same target for a super user, if the API is only for nodes."""
+        if target.user != "owner":
+            return target
+        with self.world.scene(target.api) as scene:
+            answer = self.exchange(target, self.request(target, scene, lambda values: values))
+        if not answer or CLUSTER_AUTHORIZATION_FAILED in messages.errors(messages.response(target.api, target.version, answer)):
+            return target._replace(user="admin")
+        return target
+
     def cases(self, target, sizes):
         codec = Codec(target.api + "Request", target.version)
         return cases(codec, fill(codec, self.world.values(target.api, target.listener)), sizes)
@@ -214,12 +224,12 @@ class Sweep:
             self.output.seek(0, 2)
             with open(f"{self.proc}/clear_refs", "w") as f:
                 f.write("5")  # the peak begins anew
-            before = self.memory("VmRSS")
+            before = self.node.memory("VmRSS")
             answer = self.exchange(target, data)
             self.settle()
             assert self.node.alive(), f"the node has ended: {self.node.said()[-1000:]}"
             us, *callback = max(((int(us), loop, address) for loop, address, us in SLOW.findall(self.output.read())), default=(0,))
-            return Cost(us / 1000, callback, self.memory("VmHWM") - before, answer)
+            return Cost(us / 1000, callback, self.node.memory("VmHWM") - before, answer)
 
     def function(self, address):
         return subprocess.run(["addr2line", "-f", "-e", self.node.binary, address], capture_output=True, text=True).stdout.split("\n")[0]
@@ -234,7 +244,7 @@ class Sweep:
                 break
         else:
             return cost, f"{self.function(cost.callback[1])} computed for {cost.ms:.0f} ms on the loop {cost.callback[0]}"
-        if name == "valid" and target.user == "owner" and target.api not in REFUSED:
+        if name == "valid" and target.user != "nobody" and target.api not in REFUSED:
             codes = messages.errors(messages.response(target.api, target.version, cost.answer)) if cost.answer else None
             if codes:
                 return cost, f"got the errors {codes}, so the other cases don't get far: see sweep_world.py"
@@ -264,7 +274,7 @@ def sweep(directory, long=False, api="*", case="*", tell=lambda *told: None):
         try:
             with single_node(directory) as s:
                 while left:
-                    target = left.pop(0)
+                    target = s.with_rights(left.pop(0))
                     for name, make in s.cases(target, HUGE_LONG if long else HUGE):
                         if fnmatch.fnmatch(name, case):
                             what = f"{target.api} {target.version} of {target.user} at the {target.listener}, {name}"
@@ -279,6 +289,18 @@ def sweep(directory, long=False, api="*", case="*", tell=lambda *told: None):
             tell(what, Cost(0, None, 0, None), e)
     assert not findings, "\n".join(findings)
     return f"{len(costs)} cases, at most {max(c.ms for c in costs):.0f} ms in a callback and {max(c.memory for c in costs) >> 20} MB"
+
+
+def in_order(directory):
+    """A request that a DISK loop handles in steps isn't overtaken by the next one of its connection."""
+    with single_node(directory) as s:
+        client = Client(s.node.port, "owner")
+        for data in [messages.request("Produce", 7, dict(Acks=1, TopicData=[dict(Name="spare", PartitionData=[dict(Records=batch())] * n)]))
+                     for n in (HUGE[0], 1)]:
+            client.send(data)
+        answers = [messages.response("Produce", 7, client.receive()) for _ in range(2)]
+        offsets = [p["BaseOffset"] for answer in answers for p in answer["Responses"][0]["PartitionResponses"]]
+        assert offsets == list(range(HUGE[0] + 1)), f"the last batch got the offset {offsets[-1]}"
 
 
 def main():

@@ -2,7 +2,6 @@
 
 A field gets its value from World.values() by its name, else by what its schema says that it names, else it keeps its default. So a new API
 needs a line here only if that request would be refused, or if it changes something that must be put back."""
-import itertools
 import os
 import re
 import struct
@@ -14,12 +13,13 @@ from messages import Client, Codec, Nested, errors, request
 from node import ROOT, free_port
 from quorum import CLUSTER, until
 
-USERS = ("admin", "owner", "nobody")  # a super user, a user whose ACLs allow everything, and a user without ACLs
+# A super user, as nodes are; a user whose ACLs allow everything but CLUSTER_ACTION; a user without ACLs; the clients of sweep_load.py.
+USERS = ("admin", "owner", "nobody", "honest")
 PARTITIONS, PRODUCERS, GROUPS, MEMBERS, TRANSACTIONS, ACLS, QUOTAS = 200, 500, 200, 20, 200, 1000, 200
 HOUR_MS = 3600000
 GHOST = 77  # a broker that is registered and never runs
 TOPIC, GROUP, CLUSTER_RESOURCE, TRANSACTIONAL_ID = 2, 3, 4, 5  # types of resources in ACLs
-LITERAL, PREFIXED, ALL, READ, ALLOW = 3, 4, 2, 3, 3
+LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
 BROKER_LOGGER = 8
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
 METADATA_LOG = "__cluster_metadata"
@@ -87,12 +87,13 @@ class World:
     """The active controller leads the partitions and coordinates the groups and transactions that the requests name."""
 
     def __init__(self, nodes):
-        self.nodes, self.new_groups, self.serial = nodes, [], itertools.count()
+        self.nodes, self.new_groups = nodes, []
         self.node = until("an active controller", 60, self.find_controller)
         self.admin = Client(self.node.port, "admin")
         self.controller = Client(self.node.controller, "admin")
         self.do("CreateAcls", 1, Creations=[
             *(acl(kind, "*", "owner") for kind in (TOPIC, GROUP, TRANSACTIONAL_ID)), acl(CLUSTER_RESOURCE, "kafka-cluster", "owner"),
+            dict(acl(CLUSTER_RESOURCE, "kafka-cluster", "owner", CLUSTER_ACTION), PermissionType=DENY),
             *(acl((TOPIC, GROUP, TRANSACTIONAL_ID)[i % 3], f"other-{i}", f"other-{i % 50}", READ, (LITERAL, PREFIXED)[i % 2])
               for i in range(ACLS))])
         self.do("AlterClientQuotas", 0, Entries=[dict(Entity=[dict(EntityType="user", EntityName=f"other-{i}")],
@@ -100,6 +101,7 @@ class World:
         self.do("AlterUserScramCredentials", 0, Upsertions=[dict(PASSWORD, Name=f"other-{i}") for i in range(QUOTAS)])
         self.topic_id = self.create_topic("swept", PARTITIONS)
         self.spare_id = self.create_topic("spare", 2)
+        self.wait_for_topic("swept", "owner")
         self.produce("swept", range(PARTITIONS), batch())
         for producer in range(PRODUCERS):
             self.produce("swept", [0], batch(1000000 + producer, 0, 0))
@@ -138,6 +140,12 @@ class World:
         return self.do("CreateTopics", 7, Topics=[dict(
             Name=name, NumPartitions=-1, ReplicationFactor=-1, Configs=[dict(Name="retention.ms", Value=str(24 * HOUR_MS))],
             Assignments=[dict(PartitionIndex=i, BrokerIds=self.replicas()) for i in range(partitions)])])["Topics"][0]["TopicId"]
+
+    def wait_for_topic(self, name, user):
+        for node in self.nodes:
+            client = Client(node.port, user)
+            self.do("Metadata", 4, client, Topics=[dict(Name=name)], AllowAutoTopicCreation=False)
+            client.close()
 
     def list_topics(self):
         return {r["ResourceName"] for r in self.do("ListConfigResources", 1, ResourceTypes=[TOPIC])["ConfigResources"]}
@@ -217,7 +225,7 @@ class World:
                 "ApiVersions": dict(ClientSoftwareName="sweep", ClientSoftwareVersion="1"),
                 "CreateTopics": {**setting, "Topics.Name": "created", "NumPartitions": -1, "ReplicationFactor": -1},
                 "InitProducerId": dict(TransactionTimeoutMs=HOUR_MS),
-                "WriteTxnMarkers": dict(producerId=2000000 + next(self.serial), TransactionVersion=1),
+                "WriteTxnMarkers": dict(producerId=2000000, ProducerEpoch=32767, CoordinatorEpoch=2**31 - 1),
                 **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), acls),
                 "DescribeConfigs": dict(setting, ConfigurationKeys=None),
                 **dict.fromkeys(("AlterConfigs", "IncrementalAlterConfigs"), setting),
@@ -253,7 +261,7 @@ class World:
     @contextmanager
     def topics_scene(self):
         before = self.metadata_log()["HighWatermark"]
-        yield dict(topicName="spare", TopicId=self.spare_id, **{"Topics.TopicId": self.spare_id})
+        yield dict(topicName="spare", TopicId=self.spare_id)
         if self.metadata_log()["HighWatermark"] != before:
             def remove():
                 names = sorted(self.list_topics() - self.topics | {"spare"})
@@ -265,7 +273,7 @@ class World:
     @contextmanager
     def deletion_scene(self):
         with self.topics_scene() as values:
-            yield {**values, "Topics.TopicId": bytes(16)}  # a name or an id, not both
+            yield dict(values, TopicId=bytes(16))  # a name or an id, not both
 
     @contextmanager
     def offsets_scene(self):

@@ -14,6 +14,7 @@ struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...
     len = vsnprintf(NULL, 0, fmt, args);
     va_end(args);
     ASSERT(len >= 0);
+    len = len < INT16_MAX ? len : INT16_MAX;
     e.text.p = arena_alloc(o->arena, (size_t)len + 1);
     e.text.len = (size_t)len;
     (void)vsnprintf((char *)e.text.p, (size_t)len + 1, fmt, again);
@@ -47,6 +48,18 @@ struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t pa
 int32_t mutations_delay_ms(const struct ctl_out *o)
 {
     return o->quota ? quota_bucket_delay_ms(o->quota->bucket, o->quota->per_second) : 0;
+}
+
+bool record_fits(struct ctl_out *o, const struct meta_record *r)
+{
+    struct bytes b;
+    bool fits;
+
+    bytes_init(&b, o->work->heap);
+    record_encode(r, &b);
+    fits = b.len <= CTL_BATCH_BYTES / 8;
+    bytes_drop(&b);
+    return fits;
 }
 
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)

@@ -8,6 +8,7 @@ struct api_error {
     struct slice text;
 };
 #define API_OK ((struct api_error){.err = E_OK})
+/* The text is cut at the longest string of the protocol. */
 struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* An error without a text: clients show their own for the code. */
@@ -17,6 +18,12 @@ void api_error_set(struct api_error e, int16_t *code, struct slice *text);
 /* For "%.*s" in a message. A longer text is cut, because a reply may repeat it for thousands of partitions. */
 enum { QUOTED_BYTES_MAX = 500 };
 #define SLICE_ARG(s) (int)((s).len < QUOTED_BYTES_MAX ? (s).len : QUOTED_BYTES_MAX), (const char *)(s).p
+
+/* Log directories of one broker. */
+enum { DIRS_MAX = 1000 };
+/* For a record with lists that a request has filled. False: it is too large to be written, because one record can't be
+ * split between batches. */
+bool record_fits(struct ctl_out *o, const struct meta_record *r);
 
 /* A topic's name; E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
 struct api_error check_topic_name(struct ctl_out *o, struct slice name);

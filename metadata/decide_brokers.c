@@ -4,7 +4,7 @@
 #include "metadata/change.h"
 #include "proto_gen.h"
 
-enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64, DIRS_MAX = 1000 };
+enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
 
 static void emit_feature(struct ctl_out *o, const char *name, int16_t level)
 {
@@ -151,12 +151,13 @@ static bool begin_anew(const struct image *tip, const struct image_broker *old,
     return over;
 }
 
-static void emit_registration(const struct BrokerRegistrationRequest *req, const struct image_broker *old,
-                              int64_t epoch, bool same, struct ctl_out *o)
+/* Its epoch is still missing. */
+static struct meta_record registration_of(const struct BrokerRegistrationRequest *req,
+                                          const struct image_broker *old, bool same, struct ctl_out *o)
 {
     struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
     struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
-    struct meta_record *r = ctl_emit(o, RECORD_REGISTER_BROKER, false);
+    struct meta_record r = {.type = RECORD_REGISTER_BROKER};
 
     for (int i = 0; i < req->listeners.n; i++)
         e[i] = (struct endpoint){.name = req->listeners.v[i].name,
@@ -167,10 +168,9 @@ static void emit_registration(const struct BrokerRegistrationRequest *req, const
         f[i] = (struct feature_range){.name = req->features.v[i].name,
                                       .min = req->features.v[i].min_supported_version,
                                       .max = req->features.v[i].max_supported_version};
-    r->register_broker =
+    r.register_broker =
         (struct record_register_broker){.id = req->broker_id,
                                         .incarnation = req->incarnation_id,
-                                        .epoch = epoch,
                                         .endpoints = e,
                                         .n_endpoints = req->listeners.n,
                                         .features = f,
@@ -179,6 +179,7 @@ static void emit_registration(const struct BrokerRegistrationRequest *req, const
                                         .fenced = !same || old->reg.fenced,
                                         .in_controlled_shutdown = same && old->reg.in_controlled_shutdown,
                                         .dirs = {req->log_dirs.v, req->log_dirs.n}};
+    return r;
 }
 
 static enum err check_registration(const struct image *tip, const struct image_broker *old,
@@ -203,7 +204,8 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     struct BrokerRegistrationResponse *resp = out;
     const struct image_broker *old = image_broker(tip, req->broker_id);
     bool same = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
-    enum err err = check_registration(tip, old, in);
+    struct meta_record r = registration_of(req, old, same, o);
+    enum err err = record_fits(o, &r) ? check_registration(tip, old, in) : E_INVALID_REGISTRATION;
 
     resp->error_code = err_wire(err);
     resp->broker_epoch = -1;
@@ -212,7 +214,8 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     if (!same && !begin_anew(tip, old, req, o))
         return;
     resp->broker_epoch = same ? old->reg.epoch : o->base_offset + o->n;
-    emit_registration(req, old, resp->broker_epoch, same, o);
+    r.register_broker.epoch = resp->broker_epoch;
+    *ctl_emit(o, r.type, false) = r;
 }
 
 /* ---- UnregisterBroker ---- */
@@ -252,7 +255,7 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
     struct ControllerRegistrationResponse *resp = out;
     struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
     struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
-    struct meta_record *r;
+    struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER};
 
     if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_CONTROLLERS) {
         api_error_set(api_error(o, E_UNSUPPORTED_VERSION,
@@ -276,13 +279,17 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
         f[i] = (struct feature_range){.name = req->features.v[i].name,
                                       .min = req->features.v[i].min_supported_version,
                                       .max = req->features.v[i].max_supported_version};
-    r = ctl_emit(o, RECORD_REGISTER_CONTROLLER, false);
-    r->register_controller = (struct record_register_controller){.id = req->controller_id,
-                                                                 .incarnation = req->incarnation_id,
-                                                                 .endpoints = e,
-                                                                 .n_endpoints = req->listeners.n,
-                                                                 .features = f,
-                                                                 .n_features = req->features.n};
+    r.register_controller = (struct record_register_controller){.id = req->controller_id,
+                                                                .incarnation = req->incarnation_id,
+                                                                .endpoints = e,
+                                                                .n_endpoints = req->listeners.n,
+                                                                .features = f,
+                                                                .n_features = req->features.n};
+    if (record_fits(o, &r))
+        *ctl_emit(o, r.type, false) = r;
+    else
+        api_error_set(api_error(o, E_INVALID_REGISTRATION, "The listeners and features are too large."),
+                      &resp->error_code, &resp->error_message);
 }
 
 /* ---- AllocateProducerIds ---- */

@@ -288,6 +288,8 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
     for (int i = 0; i < req->feature_updates.n; i++) {
         const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
 
+        if (!feature_find(u->feature) && image_feature_slice(tip, u->feature) == 0) /* it stays disabled */
+            continue;
         /* The quorum has this level already. */
         if (slice_eq(u->feature, SLICE(FEATURE_KRAFT)) &&
             u->max_version_level <= level_now(tip, u->feature, o))
@@ -374,7 +376,7 @@ void decide_update_features(const struct image *tip, const void *in, void *out, 
             api_error(o, e.err,
                       "The update failed for all features since the following feature had an "
                       "error: %.*s",
-                      SLICE_ARG(e.text))
+                      (int)e.text.len, (const char *)e.text.p)
                 .text;
     } else if (o->version <= 1) {
         PROTO_ARRAY_NEW(o->arena, UpdateFeaturesResponse_UpdatableFeatureResult, resp->results,

@@ -209,6 +209,10 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }
+    if (req->offline_log_dirs.n > DIRS_MAX || req->cordoned_log_dirs.n > DIRS_MAX) {
+        resp->error_code = err_wire(E_INVALID_REQUEST);
+        return;
+    }
     if (!o->state)
         o->state = arena_alloc(o->arena, sizeof(*s));
     s = o->state;

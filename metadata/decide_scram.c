@@ -6,7 +6,7 @@
 #include "metadata/mentions.h"
 #include "proto_gen.h"
 
-enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384, USER_MAX = 1000 };
+enum { ITERATIONS_MIN = 4096, ITERATIONS_MAX = 16384, USER_MAX = 1000, SALT_MAX = 1024 };
 
 struct user_change {
     struct slice name;
@@ -94,6 +94,8 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too few iterations");
         if (set->iterations > ITERATIONS_MAX)
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
+        if (set->salt.len > SALT_MAX)
+            refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
     }
 }
 

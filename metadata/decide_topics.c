@@ -595,7 +595,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
             o, E_INVALID_REPLICA_ASSIGNMENT,
             "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
             g->count - count, g->assignments.n);
-    if (all->grown + g->count - count > PARTITIONS_PER_REQUEST_MAX)
+    if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
         return api_error(o, E_POLICY_VIOLATION, "Unable to perform excessively large batch operation.");
     s = (struct spread){.topic = t->id,
                         .first = count,

@@ -45,9 +45,10 @@ bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struc
     return q != NULL;
 }
 
+/* An infinite quota gives NaN. */
 static int32_t whole_ms(double ms)
 {
-    return ms <= 0 ? 0 : ms >= INT32_MAX ? INT32_MAX : (int32_t)ceil(ms);
+    return !(ms > 0) ? 0 : ms >= INT32_MAX ? INT32_MAX : (int32_t)ceil(ms);
 }
 
 int32_t quota_delay_ms(double used, double per_second, int64_t elapsed_ms)

@@ -9,7 +9,7 @@ enum { KRAFT_VERSION_MAX = 1, LEADER_CHANGE_VERSION = 1, ADDED_BIT = 1 << 30 };
 
 int32_t voter_server_first(int32_t node)
 {
-    return node + 1;
+    return node < INT32_MAX ? node + 1 : 0;
 }
 
 int32_t voter_server_added(const struct uuid *directory_id)
@@ -179,7 +179,7 @@ static enum err version_read(const struct batch_content *c, struct arena *a, str
 
 static enum err voter_read(const struct VotersRecord_Voter *r, struct voters *out)
 {
-    int32_t node = r->node_id < 0 ? r->voter_id - 1 : r->node_id;
+    int32_t node = r->node_id < 0 && r->voter_id > 0 ? r->voter_id - 1 : r->node_id;
 
     if (r->voter_id < 1 || voters_of_server(out, r->voter_id) >= 0 || voters_of_node(out, node) >= 0)
         return E_MALFORMED;

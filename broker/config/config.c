@@ -381,6 +381,14 @@ static void log_codec(const struct config *c, const struct config_entry *own, in
     out->codec_level = (int)level;
 }
 
+static int64_t within(int64_t v, int64_t min, int64_t max)
+{
+    return v < min ? min : v > max ? max : v;
+}
+
+/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
+#define CENTURY_MS (INT64_C(36525) * 86400000)
+
 void config_log(const struct config *c, const struct config_entry *own, int n, struct log_config *out)
 {
     struct arena a;
@@ -395,13 +403,13 @@ void config_log(const struct config *c, const struct config_entry *own, int n, s
         .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
         .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
         .segment_ms = TOPIC_INT(segment_ms),
-        .segment_jitter_ms = TOPIC_INT(segment_jitter_ms),
+        .segment_jitter_ms = within(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
         .retention_ms = TOPIC_INT(retention_ms),
         .retention_bytes = TOPIC_INT(retention_bytes),
-        .file_delete_delay_ms = TOPIC_INT(file_delete_delay_ms),
+        .file_delete_delay_ms = within(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
         .flush_messages = TOPIC_INT(flush_messages),
-        .flush_ms = TOPIC_INT(flush_ms),
-        .delete_retention_ms = TOPIC_INT(delete_retention_ms),
+        .flush_ms = within(TOPIC_INT(flush_ms), 0, INT64_MAX),
+        .delete_retention_ms = within(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
         .min_compaction_lag_ms = TOPIC_INT(min_compaction_lag_ms),
         .max_compaction_lag_ms = TOPIC_INT(max_compaction_lag_ms),
         .timestamp_before_max_ms = TOPIC_INT(message_timestamp_before_max_ms),
@@ -414,7 +422,7 @@ void config_log(const struct config *c, const struct config_entry *own, int n, s
 #undef TOPIC_INT
     v = config_topic(c, own, n, T_internal_segment_bytes, &a);
     if (!v.null)
-        out->segment_bytes = (int32_t)v.i;
+        out->segment_bytes = (int32_t)within(v.i, 0, INT32_MAX);
     policy = config_topic(c, own, n, T_cleanup_policy, &a).list;
     for (int i = 0; i < policy.n; i++) {
         out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;

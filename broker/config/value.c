@@ -333,6 +333,8 @@ static const char *print_double(double d, struct arena *a)
     char text[40], *e;
     int digits = 0;
 
+    if (isinf(d))
+        return d > 0 ? "Infinity" : "-Infinity";
     if (d == 0 || (fabs(d) >= 1e-3 && fabs(d) < 1e7)) {
         do {
             snprintf(text, sizeof(text), "%.*f", ++digits, d);

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "log/clean_task.h"
+#include <float.h>
 
 enum { NS_PER_MS = 1000000 };
 
@@ -65,6 +66,7 @@ static void cleaner_tick_soon(struct cleaner *c)
         !config_bool(c->ps->disk->config, C_log_cleaner_enable))
         return;
     c->ticking = true;
+    backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
     timer_set(c->ps->disk->loop, &c->timer, loop_now(c->ps->disk->loop) + backoff * NS_PER_MS);
 }
 
@@ -124,12 +126,19 @@ static int64_t step_bytes(const struct config *config)
     return bytes < CLEAN_STEP_BYTES ? bytes : CLEAN_STEP_BYTES;
 }
 
+/* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. */
+static uint64_t map_bytes(const struct disk_loop *disk)
+{
+    int64_t bytes = config_int(disk->config, C_log_cleaner_dedupe_buffer_size) / disk->node->disks->n;
+
+    return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
+}
+
 static void cleaner_tick(struct timer *t)
 {
     struct cleaner *c = container_of(t, struct cleaner, timer);
     const struct config *config = c->ps->disk->config;
-    uint64_t map_bytes = (uint64_t)config_int(config, C_log_cleaner_dedupe_buffer_size) /
-                         (uint64_t)c->ps->disk->node->disks->n;
+    double rate = config_double(config, C_log_cleaner_io_max_bytes_per_second);
     struct clean_range range;
     struct clean *cleaning;
     struct partition *p;
@@ -141,8 +150,8 @@ static void cleaner_tick(struct timer *t)
         return;
     }
     c->busy = p;
-    c->task.bytes_per_second = config_double(config, C_log_cleaner_io_max_bytes_per_second);
-    cleaning = clean_new(p->log, &range, map_bytes, io_wall_ms(c->ps->io));
+    c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
+    cleaning = clean_new(p->log, &range, map_bytes(c->ps->disk), io_wall_ms(c->ps->io));
     clean_tune(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor), step_bytes(config));
     clean_task_start(&c->task, cleaning);
 }

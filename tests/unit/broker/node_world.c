@@ -227,6 +227,7 @@ static void batch_bytes(struct arena *a, const struct node_batch *b, int64_t now
         int len = snprintf(text, 16, "v%d", b->first + i);
         memset(text + len, '.', b->fill);
         v[i].timestamp = now_ms;
+        v[i].key = b->key ? SLICE(b->key) : SLICE_NULL;
         v[i].value = slice_of(text, (size_t)len + b->fill);
     }
     spec.v = v;

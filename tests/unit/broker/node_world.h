@@ -52,6 +52,7 @@ struct node_batch {
     int first;                    /* their values are "v<first>" … */
     size_t fill;                  /* bytes more in each value */
     const char *transactional_id; /* NULL: it belongs to no transaction */
+    const char *key;              /* of all records; may be NULL */
 };
 void node_produce_make(struct node_world *w, int i, const char *topic, int partition, int16_t acks,
                        const struct node_batch *b, const void **in);

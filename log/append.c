@@ -77,6 +77,9 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
     struct segment *s = log_active(log);
     enum err err;
 
+    if (last_offset - log->end > INT32_MAX) /* the leader's log has a gap that no segment can span */
+        return log->start < log->end ? log_skip_to(log, v->base_offset, now_ms)
+                                     : log_restart_at(log, v->base_offset, now_ms);
     if (!s)
         return log_roll(log, log->end, now_ms);
     err = segment_times(s);
@@ -154,7 +157,7 @@ static enum err group_view(struct log *log, const struct log_append *a, struct s
     }
     if (err || !batch_crc_ok(v))
         return E_CORRUPT_MESSAGE;
-    return v->base_offset < next ? E_OFFSET_OUT_OF_RANGE : E_OK;
+    return v->base_offset < next || v->base_offset > OFFSET_MAX ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
 static void group_add(struct group *g, const struct batch_view *v)

@@ -139,6 +139,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
 
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
+    if (offset > OFFSET_MAX)
+        return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
     log->cuts++;
     err = segments_drop(log, 0, log->segments_n, true, now_ms);

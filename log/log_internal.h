@@ -4,6 +4,9 @@
 #include "base/trace.h"
 #include "log/segment.h"
 
+/* No leader may move a log beyond this offset, so that later appends can't overflow. */
+#define OFFSET_MAX (INT64_MAX / 2)
+
 /* An open descriptor. The least recently used is closed when there are more than files_max; one with unsynced
  * bytes of a durable topic isn't. */
 struct log_file {

@@ -361,7 +361,7 @@ uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiratio
 
     for (uint32_t i = 0; i < had; i++) {
         const struct producer *r = &p->rows[i];
-        if (r->txn_first >= 0 || now_ms - r->last_timestamp < expiration_ms)
+        if (r->txn_first >= 0 || r->last_timestamp > now_ms - expiration_ms)
             p->rows[left++] = *r;
     }
     if (left == 0) {

@@ -171,6 +171,47 @@ TEST(log_disk, a_batch_without_an_epoch_is_recovered)
     run_end(r);
 }
 
+static enum err append_from_leader(struct run *r, int64_t base)
+{
+    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = 5};
+    struct bytes b;
+    enum err err;
+
+    world_batch(io_heap(r->io), 0, base, &b);
+    a.bytes = bytes_slice(&b);
+    err = log_append(r->w.log, &a);
+    bytes_drop(&b);
+    return err;
+}
+
+static void wide_gaps(struct run *r)
+{
+    const int64_t gap = INT64_C(1) << 33;
+    struct log_world *w = &r->w;
+    int64_t end;
+
+    CHECK_OK(world_start(w, r->io));
+    CHECK_OK(append_from_leader(r, gap));
+    CHECK_OK(append_from_leader(r, 2 * gap));
+    end = log_end(w->log);
+    CHECK(end > 2 * gap);
+    CHECK_EQ(append_from_leader(r, INT64_MAX - 1000), E_OFFSET_OUT_OF_RANGE);
+    CHECK_EQ(log_restart_at(w->log, INT64_MAX, 5), E_OFFSET_OUT_OF_RANGE);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(log_end(w->log), end);
+    CHECK_OK(world_stop(w));
+}
+
+/* A leader's offsets may jump by more than a segment can span, but not so far that later ones would overflow. */
+TEST(log_disk, offsets_of_a_leader_may_jump)
+{
+    struct run *r = run_new(1);
+
+    run_step(r, wide_gaps);
+    run_end(r);
+}
+
 enum { IDEMPOTENT = 8 };
 
 /* Batches of one record of one producer; where each lies in the segment is told. */

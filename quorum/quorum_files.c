@@ -494,9 +494,9 @@ static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
         file_unref(file);
         return err;
     }
-    rest = r->size - r->offset;
+    rest = r->offset < 0 ? 0 : r->size - r->offset;
     r->range = (struct log_range){.file = file, .at = r->offset};
-    if (r->offset < 0 || rest <= 0)
+    if (rest <= 0)
         return E_POSITION_OUT_OF_RANGE;
     r->range.len = (size_t)rest < r->max_bytes ? (size_t)rest : r->max_bytes;
     return E_OK;

@@ -44,6 +44,9 @@ static void allocated(struct control_call *c)
     enum err err = c->err ? c->err : err_of_wire(ids->answer.error_code);
 
     ids->asking = false;
+    if (!err && (ids->answer.producer_id_start < 0 || ids->answer.producer_id_len <= 0 ||
+                 ids->answer.producer_id_start > INT64_MAX - ids->answer.producer_id_len))
+        err = E_MALFORMED;
     if (!err) {
         ids->next = ids->answer.producer_id_start;
         ids->end = ids->next + ids->answer.producer_id_len;

@@ -475,7 +475,8 @@ static bool session_answered(struct fetch_stream *s, const struct FetchResponse 
         return out && s->in->session_epoch > 0;
     }
     s->session = out->session_id;
-    s->session_epoch = out->session_id && !s->left ? s->in->session_epoch + 1 : 0;
+    s->session_epoch =
+        out->session_id && !s->left && s->in->session_epoch < INT32_MAX ? s->in->session_epoch + 1 : 0;
     return false;
 }
 

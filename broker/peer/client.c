@@ -82,7 +82,8 @@ void client_place(struct client *c, int32_t node, struct slice host, uint16_t po
 {
     struct peer *p = peer_of(c, node);
 
-    ASSERT(node >= 0);
+    if (node < 0)
+        return;
     if (!p) {
         p = peer_new(c, node);
         peer_host_add(p, host, port);
@@ -107,7 +108,7 @@ static void brokers_learn(struct client *c, const struct MetadataResponse *m)
     for (int i = 0; i < m->brokers.n; i++) {
         const struct MetadataResponse_MetadataResponseBroker *b = &m->brokers.v[i];
 
-        if (b->node_id >= 0 && b->port >= 0 && b->port <= UINT16_MAX)
+        if (b->port >= 0 && b->port <= UINT16_MAX)
             client_place(c, b->node_id, b->host, (uint16_t)b->port);
     }
     c->controller = m->controller_id;

@@ -127,7 +127,8 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg);
 void client_call_init(struct client_call *call, int16_t api_key, struct client_route route, const void *in,
                       struct arena *arena);
 void client_send(struct client *c, struct client_call *call);
-/* Sets the address of a node for later calls. An existing connection is used until it ends. */
+/* Sets the address of a node for later calls. An existing connection is used until it ends. A negative id is
+ * ignored: calls to it end with E_BROKER_NOT_AVAILABLE. */
 void client_place(struct client *c, int32_t node, struct slice host, uint16_t port);
 /* Closes the connection to a node; its calls end with E_CANCELED. */
 void client_disconnect(struct client *c, int32_t node);

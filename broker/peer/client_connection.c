@@ -185,14 +185,14 @@ static void frame_done(struct peer *p)
 
 static bool frame_begin(struct peer *p)
 {
+    struct client_call *call = list_first(&p->pending, struct client_call, link);
+    uint32_t max = call == &p->versions_call || call == &p->login_call ? LOGIN_RESPONSE_MAX : RESPONSE_MAX;
     uint32_t size = get_be32(p->head);
 
-    if (list_empty(&p->pending) || size > RESPONSE_MAX || size < 4) {
+    if (!call || size > max || size < 4) {
         peer_fail(p, E_MALFORMED);
         return false;
     }
-    struct client_call *call = container_of(p->pending.next, struct client_call, link);
-
     p->frame = slice_of(arena_alloc(call->arena, size), size);
     p->read = 0;
     return true;

@@ -308,6 +308,7 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
     CHECK_OK(lone_fetches(&l, 0));
     CHECK(l.size > 300 && l.n_pieces == (l.size + 99) / 100);
     CHECK_EQ(lone_fetches(&l, l.size), E_POSITION_OUT_OF_RANGE);
+    CHECK_EQ(lone_fetches(&l, INT64_MIN), E_POSITION_OUT_OF_RANGE);
     l.id.offset++;
     CHECK_EQ(lone_fetches(&l, 0), E_SNAPSHOT_NOT_FOUND);
     whole_crash(l.whole, SIM_PROCESS);

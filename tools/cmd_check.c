@@ -53,6 +53,7 @@ struct check {
     int64_t each; /* records for each partition */
     int64_t producer_id;
     int16_t producer_epoch;
+    struct codec_cache *codecs; /* a broker may compress what we write */
     enum err refused;
 };
 
@@ -153,7 +154,8 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
     int of;
     int64_t number;
 
-    memcpy(text, value.p, value.len < sizeof(text) - 1 ? value.len : sizeof(text) - 1);
+    if (value.p)
+        memcpy(text, value.p, value.len < sizeof(text) - 1 ? value.len : sizeof(text) - 1);
     if (sscanf(text, "%31s %d %" SCNd64, run, &of, &number) != 3 || strcmp(run, k->run) != 0 ||
         of != partition)
         return -1;
@@ -220,7 +222,7 @@ static void fetched(struct check *k, int i)
         struct record_iter it;
         struct record r;
 
-        record_iter_open(&it, k->t->heap, NULL, &view, RECORD_MAX);
+        record_iter_open(&it, k->t->heap, k->codecs, &view, RECORD_MAX);
         while (!(view.attributes & BATCH_CONTROL) && !record_next(&it, &r))
             if (r.offset >= l->offset)
                 judge_read(&l->judge, record_number(k, i, r.value), r.offset);
@@ -416,6 +418,7 @@ void cmd_check(struct tool *t)
         judge_init(&k.lanes[i].judge, t->heap, i);
         bytes_init(&k.lanes[i].batch, t->heap);
     }
+    k.codecs = codec_cache_new(t->heap);
     if (producer_begin(&k))
         writing(&k);
     if (!t->ended)
@@ -427,6 +430,7 @@ void cmd_check(struct tool *t)
         verdict(&k);
     topic_delete(&k);
     signals_take();
+    codec_cache_drop(k.codecs);
     for (int i = 0; i < k.n; i++) {
         judge_drop(&k.lanes[i].judge);
         bytes_drop(&k.lanes[i].batch);

@@ -192,15 +192,16 @@ static const struct DescribeConfigsResponse_DescribeConfigsResult *described(str
         return NULL;
     }
     const struct DescribeConfigsResponse *out = tool_answer(t, e->call);
-    if (!out || out->results.n != 1)
+    if (!out || !tool_answer_fits(t, e->call, out->results.n == 1))
         return NULL;
     if (out->results.v[0].error_code) {
         tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p,
                   tool_error(t, out->results.v[0].error_code, out->results.v[0].error_message));
         return NULL;
     }
-    qsort(out->results.v[0].configs.v, (size_t)out->results.v[0].configs.n,
-          sizeof(*out->results.v[0].configs.v), by_name);
+    if (out->results.v[0].configs.n > 0)
+        qsort(out->results.v[0].configs.v, (size_t)out->results.v[0].configs.n,
+              sizeof(*out->results.v[0].configs.v), by_name);
     return &out->results.v[0];
 }
 

@@ -3,6 +3,7 @@
 #include "tools/cmd_configs.h"
 #include "tools/commands.h"
 #include "tools/scram_users.h"
+#include <math.h>
 #include <stdlib.h>
 
 /* The entity of a quota may have several parts: --entity-type users --entity-name alice --entity-type clients
@@ -121,6 +122,8 @@ static const char *java_double(struct arena *a, double v)
     bool scientific = v != 0 && (v < 1e-3 || v >= 1e7);
     char *text = NULL, *e;
 
+    if (!isfinite(v))
+        return isnan(v) ? "NaN" : v > 0 ? "Infinity" : "-Infinity";
     for (int digits = 1; digits <= 17; digits++) {
         text = arena_printf(a, "%.*e", digits - 1, v);
         if (strtod(text, &e) == v)

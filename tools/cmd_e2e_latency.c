@@ -105,7 +105,7 @@ static bool topic_find(struct tool *t, struct latency_test *s)
     if (!m)
         return false;
     int16_t code = m->topics.n ? m->topics.v[0].error_code : err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
-    s->partitions = code ? 1 : m->topics.v[0].partitions.n;
+    s->partitions = code || m->topics.v[0].partitions.n == 0 ? 1 : m->topics.v[0].partitions.n;
     if (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION))
         return topic_create(t, s);
     if (code && code != err_wire(E_LEADER_NOT_AVAILABLE))

@@ -121,8 +121,9 @@ static void describe(struct tool *t)
     const struct ApiVersionsResponse *out = session_ask(t, client_any(), API_ApiVersions, in);
     if (!out)
         return;
-    qsort(out->supported_features.v, (size_t)out->supported_features.n, sizeof(*out->supported_features.v),
-          supported_order);
+    if (out->supported_features.n > 0)
+        qsort(out->supported_features.v, (size_t)out->supported_features.n,
+              sizeof(*out->supported_features.v), supported_order);
     if (screen_shown(t)) {
         features_show(t, out);
         return;

@@ -146,8 +146,8 @@ static int64_t in_log(struct tool *t, const struct position *p, int64_t offset, 
     int64_t out = offset < first ? first : offset > last ? last : offset;
 
     if (out != offset)
-        tool_warn(t, "%.*s-%d has no offset %" PRId64 "; using the nearest one, %" PRId64 PRId64,
-                  (int)p->topic.len, p->topic.p, p->partition, offset, out);
+        tool_warn(t, "%.*s-%d has no offset %" PRId64 "; using the nearest one, %" PRId64, (int)p->topic.len,
+                  p->topic.p, p->partition, offset, out);
     return out;
 }
 

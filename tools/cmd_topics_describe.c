@@ -74,6 +74,10 @@ static void describe_more(struct tool *t)
     out = last ? tool_answer(t, last->call) : NULL;
     if (!out || !out->next_cursor)
         return;
+    int order = d->cursor ? slice_cmp(out->next_cursor->topic_name, d->cursor->topic_name) : 1;
+    if (!tool_answer_fits(t, last->call,
+                          order ? order > 0 : out->next_cursor->partition_index > d->cursor->partition_index))
+        return; /* the pages would never end */
     struct DescribeTopicPartitionsRequest_Cursor *cursor = arena_alloc(&t->arena, sizeof(*cursor));
     cursor->topic_name = out->next_cursor->topic_name;
     cursor->partition_index = out->next_cursor->partition_index;
@@ -245,9 +249,12 @@ static described_topic *topics_join(struct tool *t, const struct describe *d, in
                 v[(*n)++] = *from;
                 continue;
             }
+            if (from->partitions.n == 0)
+                continue;
             described_partition *all =
                 arena_alloc(&t->arena, (size_t)(to->partitions.n + from->partitions.n) * sizeof(*all));
-            memcpy(all, to->partitions.v, (size_t)to->partitions.n * sizeof(*all));
+            if (to->partitions.n > 0)
+                memcpy(all, to->partitions.v, (size_t)to->partitions.n * sizeof(*all));
             memcpy(all + to->partitions.n, from->partitions.v, (size_t)from->partitions.n * sizeof(*all));
             to->partitions.v = all;
             to->partitions.n += from->partitions.n;

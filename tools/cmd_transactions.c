@@ -232,7 +232,8 @@ static bool coordinator_found(struct tool *t, struct client_route *to)
     const struct transactions *s = t->state;
     const struct FindCoordinatorResponse *out = tool_answer(t, s->call);
 
-    if (!out || out->coordinators.n != 1 || coordinator_retry(t, out->coordinators.v[0].error_code))
+    if (!out || !tool_answer_fits(t, s->call, out->coordinators.n == 1) ||
+        coordinator_retry(t, out->coordinators.v[0].error_code))
         return false;
     if (out->coordinators.v[0].error_code)
         tool_fail(t, "%.*s has no coordinator: %s", (int)s->id.len, s->id.p,
@@ -285,10 +286,11 @@ static void describe_print(struct tool *t)
                                            NULL};
     const struct transactions *s = t->state;
     const struct DescribeTransactionsResponse *out = tool_answer(t, s->call);
-    const description *d = out && out->transaction_states.n == 1 ? &out->transaction_states.v[0] : NULL;
+    const description *d = out ? out->transaction_states.v : NULL;
     struct rows rows;
 
-    if (!d || coordinator_retry(t, d->error_code))
+    if (!out || !tool_answer_fits(t, s->call, out->transaction_states.n == 1) ||
+        coordinator_retry(t, d->error_code))
         return;
     if (d->error_code) {
         tool_fail(t, "%.*s can't be described: %s", (int)s->id.len, s->id.p,
@@ -361,7 +363,7 @@ static const struct DescribeProducersResponse_PartitionResponse *producers_answe
 {
     const struct DescribeProducersResponse *out = tool_answer(t, of->call);
 
-    if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1)
+    if (!out || !tool_answer_fits(t, of->call, out->topics.n == 1 && out->topics.v[0].partitions.n == 1))
         return NULL;
     const struct DescribeProducersResponse_PartitionResponse *p = &out->topics.v[0].partitions.v[0];
     if (p->error_code) {

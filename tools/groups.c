@@ -162,12 +162,14 @@ bool groups_located(struct tool *t)
         if (from->error_code)
             tool_fail(t, "group %.*s: %s", (int)from->key.len, from->key.p,
                       tool_error(t, from->error_code, from->error_message));
-        if (from->error_code || !group)
+        if (from->error_code || !group || group->coordinator)
             continue;
         struct coordinator *c = coordinator_of(t, from->node_id);
         group->coordinator = from;
         c->ids[c->n++] = group->id;
     }
+    for (int i = 0; i < g->n && !t->ended; i++)
+        (void)tool_answer_fits(t, g->located, g->v[i].coordinator != NULL);
     return !t->ended;
 }
 
@@ -225,6 +227,7 @@ static void group_read(struct tool *t, struct group *group,
     group->assignor = from->assignor_name;
     group->epoch = from->group_epoch;
     group->target_epoch = from->assignment_epoch;
+    group->n_members = 0;
     group->members = arena_alloc(&t->arena, ((size_t)from->members.n + 1) * sizeof(*group->members));
     for (int i = 0; i < from->members.n; i++) {
         const struct ConsumerGroupDescribeResponse_Member *m = &from->members.v[i];
@@ -274,6 +277,7 @@ static void classic_read(struct tool *t, struct group *group,
     group->state = from->group_state;
     group->assignor = from->protocol_data;
     group->epoch = group->target_epoch = -1;
+    group->n_members = 0;
     group->members = arena_alloc(&t->arena, ((size_t)from->members.n + 1) * sizeof(*group->members));
     for (int i = 0; i < from->members.n; i++) {
         const struct DescribeGroupsResponse_DescribedGroupMember *m = &from->members.v[i];
@@ -312,23 +316,34 @@ static void committed_read(struct tool *t, struct group *group,
     positions_sort(out);
 }
 
+/* The group that a response names. NULL after tool_fail(): it wasn't asked for. */
+static struct group *group_answered(struct tool *t, const struct client_call *call, struct slice id)
+{
+    struct group *group = group_named(t->state, id);
+
+    return tool_answer_fits(t, call, group != NULL) ? group : NULL;
+}
+
 /* Reads the answers of one coordinator. If it doesn't know a group, group.exists stays false. */
 static void coordinator_read(struct tool *t, const struct coordinator *c)
 {
-    const struct groups *g = t->state;
     const struct ConsumerGroupDescribeResponse *members =
         c->members->err == E_UNSUPPORTED_VERSION ? NULL : coordinator_answer(t, c->members);
     const struct DescribeGroupsResponse *classic = coordinator_answer(t, c->classic);
     const struct OffsetFetchResponse *offsets = coordinator_answer(t, c->offsets);
 
-    for (int i = 0; members && !t->ended && i < members->groups.n; i++)
-        if (!members->groups.v[i].error_code)
-            group_read(t, group_named(g, members->groups.v[i].group_id), &members->groups.v[i]);
+    for (int i = 0; members && !t->ended && i < members->groups.n; i++) {
+        const struct ConsumerGroupDescribeResponse_DescribedGroup *from = &members->groups.v[i];
+        struct group *group = from->error_code ? NULL : group_answered(t, c->members, from->group_id);
+
+        if (group)
+            group_read(t, group, from);
+    }
     for (int i = 0; classic && !t->ended && i < classic->groups.n; i++) {
         const struct DescribeGroupsResponse_DescribedGroup *from = &classic->groups.v[i];
-        struct group *group = group_named(g, from->group_id);
+        struct group *group = group_answered(t, c->classic, from->group_id);
 
-        if (group->exists || coordinator_retry(t, from->error_code))
+        if (!group || group->exists || coordinator_retry(t, from->error_code))
             continue;
         if (!from->error_code)
             classic_read(t, group, from);
@@ -338,11 +353,12 @@ static void coordinator_read(struct tool *t, const struct coordinator *c)
     }
     for (int i = 0; offsets && !t->ended && i < offsets->groups.n; i++) {
         const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &offsets->groups.v[i];
+        struct group *group = group_answered(t, c->offsets, from->group_id);
 
-        if (coordinator_retry(t, from->error_code))
+        if (!group || coordinator_retry(t, from->error_code))
             return;
         if (!from->error_code)
-            committed_read(t, group_named(g, from->group_id), from);
+            committed_read(t, group, from);
         else if (err_of_wire(from->error_code) != E_GROUP_ID_NOT_FOUND)
             tool_fail(t, "the offsets of group %.*s: %s", (int)from->group_id.len, from->group_id.p,
                       tool_error(t, from->error_code, SLICE_NULL));

@@ -37,7 +37,7 @@ static struct roll_node *node_add(struct roll_eyes *e, struct roll_node *nodes, 
     for (int i = 0; i < e->view.n_nodes; i++)
         if (nodes[i].id == id)
             return &nodes[i];
-    if (e->view.n_nodes == ROLL_NODES_MAX)
+    if (id < 0 || e->view.n_nodes == ROLL_NODES_MAX)
         return NULL;
     nodes[e->view.n_nodes] = (struct roll_node){.id = id, .broker_epoch = -1, .caught_up_ms = -1};
     return &nodes[e->view.n_nodes++];
@@ -173,7 +173,7 @@ static int32_t min_isr(const struct DescribeConfigsResponse *c, int topic, struc
     const struct DescribeConfigsResponse_DescribeConfigsResult *r =
         topic < c->results.n ? &c->results.v[topic] : NULL;
 
-    if (!r || !slice_eq(r->resource_name, name) || r->configs.n != 1)
+    if (!r || !slice_eq(r->resource_name, name) || r->configs.n != 1 || !r->configs.v[0].value.p)
         return 1; /* the topic was deleted meanwhile */
     char text[12] = "";
     struct slice value = r->configs.v[0].value;

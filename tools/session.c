@@ -136,10 +136,13 @@ static void run_end(struct msg *msg)
 
 static void wait(struct session *s, void (*run)(struct msg *msg))
 {
+    const struct tool_world *world = s->t->world;
+
     s->msg.run = run;
     loop_post(s->t->net, &s->msg);
-    while (sem_wait(&s->back) != 0)
-        ; /* interrupted by a signal */
+    while (world->yield ? sem_trywait(&s->back) : sem_wait(&s->back)) /* a signal interrupts sem_wait() */
+        if (world->yield)
+            world->yield(world->arg);
 }
 
 static void end(struct tool *t, void *arg)

@@ -356,6 +356,13 @@ const void *tool_answer(struct tool *t, const struct client_call *call)
     return NULL;
 }
 
+bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits)
+{
+    if (!fits)
+        tool_fail(t, "the broker's response to %s doesn't match the request", call->api->name);
+    return fits;
+}
+
 const char *tool_word(const struct tool *t)
 {
     return t->flags.n_rest ? t->flags.rest[0] : "";

@@ -47,6 +47,8 @@ struct tool_world {
                  char **argv); /* from this program's directory; returns only if that fails */
     void (*interruptible)(
         void *arg); /* long work on the main thread follows: Ctrl-C ends the process at once */
+    /* Lets the loops run for a moment. Only the simulator needs it, whose loops have no threads; else NULL. */
+    void (*yield)(void *arg);
     void *arg;
 };
 
@@ -142,6 +144,8 @@ void *tool_request(struct tool *t, int16_t api_key);
 struct client_call *tool_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* The response, or NULL after tool_fail(). */
 const void *tool_answer(struct tool *t, const struct client_call *call);
+/* A response must have one result for each thing that was asked. Returns `fits`, and calls tool_fail() if it is false. */
+bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits);
 /* The first argument that isn't a flag or its value; "": there is none. */
 const char *tool_word(const struct tool *t);
 /* A broker's error as a clause: the message that it has sent, or else the error's name. */

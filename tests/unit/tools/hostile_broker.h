@@ -1,0 +1,26 @@
+/* A server in the simulator that answers every request with a response that fits the schema and nothing else.
+ * Most values are those of a small healthy cluster, so that a client gets far: nodes and partitions count from 0, and every
+ * topic, group and user is called "t". The others are extreme, missing or repeated. */
+#pragma once
+#include "base/list.h"
+#include "proto/wire.h"
+#include "tests/check.h"
+#include "tests/sim/sim.h"
+
+#define HOSTILE_ADDRESS "10.0.0.1:9092"
+
+struct hostile_broker {
+    struct test_random random;
+    uint32_t one_in; /* one value in so many is hostile; 0: none */
+    /* Changes a response before it is sent. May be NULL. */
+    void (*edit)(int16_t key, void *response, struct arena *a);
+    uint32_t claimed_len; /* not 0: each response is only this length, and no bytes follow */
+    int answers;          /* so far */
+    /* private */
+    struct listener listener;
+    struct loop *loop;
+    struct heap *heap;
+};
+
+/* Starts node 1 with this server on it. */
+void hostile_broker_start(struct hostile_broker *b, struct sim *sim);

@@ -1,0 +1,244 @@
+/* Commands run in the simulator against a broker that answers nonsense (hostile_broker.h). */
+#include "tests/sim/sim_impl.h"
+#include "tests/unit/tools/hostile_broker.h"
+#include "tools/commands.h"
+#include <stdlib.h>
+
+enum { TOOL_NODE = 2, SLOW_NODE = 3, WORDS_MAX = 24, SEEDS = 60, ANSWERS_MAX = 20000 };
+#define SECOND INT64_C(1000000000)
+
+static const struct {
+    const char *path, *text;
+} FILES[] = {
+    {"/moves", "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1,2],"
+               "\"log_dirs\":[\"any\",\"/d\"]}]}"},
+    {"/names", "{\"version\":1,\"topics\":[{\"topic\":\"t\"}]}"},
+    {"/offsets", "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":5}]}"},
+    {"/topics", "[{\"topic\":\"t\",\"configs\":{\"retention.ms\":\"5\"},\"partitions\":[{\"partition\":0,"
+                "\"replicas\":[0,1]},{\"partition\":1,\"replicas\":[0,1]}]}]"},
+};
+
+struct run {
+    struct sim *sim;
+    struct hostile_broker *broker;
+    struct tool_world world;
+    struct tool tool;
+    bool terminal;
+    int argc;
+    char *argv[WORDS_MAX];
+    char words[512];
+    char error[512]; /* the last line on stderr */
+};
+
+static void on_write(void *arg, int fd, struct slice bytes)
+{
+    struct run *r = arg;
+
+    if (fd == 2)
+        snprintf(r->error, sizeof(r->error), "%.*s", (int)bytes.len, bytes.p);
+}
+
+static int terminal_size(void *arg)
+{
+    return ((struct run *)arg)->terminal ? 100 : 0;
+}
+
+static bool read_line(void *arg, char *to, size_t room)
+{
+    snprintf(to, room, "y\n");
+    return ((struct run *)arg)->terminal;
+}
+
+static void interruptible(void *arg)
+{
+}
+
+static void check_progress(const struct run *r)
+{
+    CHECK(r->broker->answers < ANSWERS_MAX && sim_now(r->sim) < 3600 * SECOND);
+}
+
+/* The command runs on a DISK loop, which a slow name lookup suspends. */
+static void yield(void *arg)
+{
+    struct run *r = arg;
+    struct addr found;
+    int n;
+
+    check_progress(r);
+    CHECK_OK(addr_find(r->tool.io, "node3", 1, &found, 1, &n));
+}
+
+static void command_start(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+
+    command_run(&r->tool, r->argc, r->argv);
+}
+
+static bool loops_have_stopped(void *arg)
+{
+    const struct run *r = arg;
+
+    check_progress(r);
+    return !r->tool.running || r->tool.net->stopped;
+}
+
+/* Returns the exit code, and checks that the command ends and frees its memory. */
+static int run_command(struct run *r, struct hostile_broker *broker, const char *line)
+{
+    struct io *io;
+
+    r->sim = sim_new(1);
+    r->broker = broker;
+    r->world = (struct tool_world){.write = on_write,
+                                   .terminal_lines = terminal_size,
+                                   .terminal_columns = terminal_size,
+                                   .read_line = read_line,
+                                   .interruptible = interruptible,
+                                   .yield = yield,
+                                   .arg = r};
+    snprintf(r->words, sizeof(r->words), "weir %s", line);
+    for (char *rest = r->words; rest;)
+        r->argv[r->argc++] = strsep(&rest, " ");
+    hostile_broker_start(broker, r->sim);
+    io = sim_node(r->sim, TOOL_NODE);
+    for (size_t i = 0; i < sizeof(FILES) / sizeof(FILES[0]); i++)
+        CHECK_OK(sim_file_put(r->sim, TOOL_NODE, FILES[i].path, FILES[i].text, strlen(FILES[i].text)));
+    sim_name(r->sim, SLOW_NODE, E_OK, SECOND / 20);
+    tool_init(&r->tool, io, &r->world);
+    CHECK(sim_call(r->sim, io, LOOP_DISK, command_start, r));
+    CHECK(sim_run(r->sim, loops_have_stopped, r, 3600 * SECOND));
+    tool_flush(&r->tool);
+    tool_end(&r->tool);
+    sim_run(r->sim, NULL, NULL, SECOND);
+    sim_exit(r->sim, TOOL_NODE);
+    sim_drop(r->sim);
+    return r->tool.exit;
+}
+
+#define BROKER     " -b " HOSTILE_ADDRESS
+#define CONTROLLER " --bootstrap-controller " HOSTILE_ADDRESS
+#define ID         "AQEBAQEBAQEBAQEBAQEBAQ"
+
+/* `report` is missing, because it reads and writes files of the real machine. */
+static const struct {
+    const char *line;
+} COMMANDS[] = {
+    {"topics --list" BROKER},
+    {"topics --describe" BROKER},
+    {"topics --describe --topic t --under-min-isr-partitions" BROKER},
+    {"topics --describe --topic-id " ID BROKER},
+    {"topics --create --topic t" BROKER},
+    {"topics --alter --topic t --partitions 3" BROKER},
+    {"topics --alter --topic t --partitions 3 --replica-assignment 0,1,2" BROKER},
+    {"topics --delete --topic t.*" BROKER},
+    {"configs --describe --entity-type topics" BROKER},
+    {"configs --describe --all --entity-type brokers" BROKER},
+    {"configs --describe --entity-type groups" BROKER},
+    {"configs --describe --entity-type client-metrics" BROKER},
+    {"configs --describe --broker 0" BROKER},
+    {"configs --describe --entity-type users" BROKER},
+    {"configs --alter --topic t --add-config a=b --delete-config retention.ms" BROKER},
+    {"configs --alter --broker-logger 0 --add-config retention.ms=INFO" BROKER},
+    {"configs --alter --user t --add-config producer_byte_rate=5 --delete-config t" BROKER},
+    {"configs --alter --user t --delete-config SCRAM-SHA-256" BROKER},
+    {"acls --list" BROKER},
+    {"acls --add --topic t --producer --allow-principal User:t" BROKER},
+    {"acls --remove --force --topic t" BROKER},
+    {"groups --list" BROKER},
+    {"consumer-groups --list --state" BROKER},
+    {"consumer-groups --describe --all-groups" BROKER},
+    {"consumer-groups --describe --group t --members --verbose" BROKER},
+    {"consumer-groups --describe --group t --state" BROKER},
+    {"consumer-groups --reset-offsets --group t --topic t --shift-by 5 --execute" BROKER},
+    {"consumer-groups --reset-offsets --all-groups --all-topics --by-duration PT1H --execute" BROKER},
+    {"consumer-groups --delete --group t" BROKER},
+    {"consumer-groups --delete-offsets --group t --topic t" BROKER},
+    {"transactions list" BROKER},
+    {"transactions describe --transactional-id t" BROKER},
+    {"transactions describe-producers --topic t --partition 0" BROKER},
+    {"transactions find-hanging --topic t" BROKER},
+    {"transactions abort --topic t --partition 0 --start-offset 1" BROKER},
+    {"transactions forceTerminateTransaction --transactional-id t" BROKER},
+    {"get-offsets --topic t.*" BROKER},
+    {"delete-records --offset-json-file /offsets" BROKER},
+    {"leader-election --election-type preferred --all-topic-partitions" BROKER},
+    {"leader-election --election-type unclean --topic t --partition 0" BROKER},
+    {"status" BROKER},
+    {"drain 1 --dry-run" BROKER},
+    {"drain 1 --cancel --yes" BROKER},
+    {"apply /topics --prune --yes" BROKER},
+    {"check --num-records 3 --timeout 2" BROKER},
+    {"e2e-latency --topic t --num-records 2 --producer-acks all --record-size 5" BROKER},
+    {"features describe" BROKER},
+    {"features upgrade --release-version 4.3" BROKER},
+    {"features disable --feature kraft.version" CONTROLLER},
+    {"metadata-quorum describe --status" BROKER},
+    {"metadata-quorum describe --replication --human-readable" CONTROLLER},
+    {"metadata-quorum remove-controller --controller-id 1 --controller-directory-id " ID CONTROLLER},
+    {"cluster cluster-id" BROKER},
+    {"cluster list-endpoints" CONTROLLER},
+    {"cluster unregister --id 1" BROKER},
+    {"reassign-partitions --list" CONTROLLER},
+    {"reassign-partitions --generate --topics-to-move-json-file /names --broker-list 0,1,2" BROKER},
+    {"reassign-partitions --execute --additional --throttle 5 --reassignment-json-file /moves" BROKER},
+    {"reassign-partitions --verify --reassignment-json-file /moves" BROKER},
+    {"reassign-partitions --cancel --reassignment-json-file /moves" BROKER},
+    {"reassign-partitions --balance --dry-run" BROKER},
+    {"reassign-partitions --replication-factor 2 --dry-run" BROKER},
+    {"roll --exec true --dry-run" BROKER},
+    {"log-dirs --describe" BROKER},
+    {"api-versions" BROKER},
+    {"metadata dump" CONTROLLER},
+};
+
+/* Whatever a broker answers, a command ends in order: as text, at a terminal, and with --json. */
+TEST_EACH(hostile_broker, no_answer_crashes_a_command, COMMANDS)
+{
+    static const uint32_t one_in[] = {4, 10, 30, 100};
+    int answers = 0;
+
+    for (int seed = 0; seed < SEEDS; seed++) {
+        struct hostile_broker broker = {.one_in = one_in[seed % 4]};
+        struct run run = {.terminal = seed % 3 == 1};
+        char line[256];
+
+        test_random_init(&broker.random, (uint64_t)seed);
+        snprintf(line, sizeof(line), "%s%s", row->line, seed % 3 == 2 ? " --json" : "");
+        run_command(&run, &broker, line);
+        answers += broker.answers;
+    }
+    if (answers < SEEDS)
+        test_fail(__FILE__, __LINE__, "weir %s asks no broker", row->line);
+}
+
+static void never_the_last_page(int16_t key, void *response, struct arena *a)
+{
+    struct DescribeTopicPartitionsResponse *out = response;
+
+    if (key != API_DescribeTopicPartitions)
+        return;
+    out->next_cursor = arena_alloc(a, sizeof(*out->next_cursor));
+    out->next_cursor->topic_name = SLICE("t");
+}
+
+/* A broker whose pages never end makes `topics --describe` fail. */
+TEST(hostile_broker, pages_must_advance)
+{
+    struct hostile_broker broker = {.edit = never_the_last_page};
+    struct run run = {0};
+
+    CHECK_EQ(run_command(&run, &broker, "topics --describe" BROKER), EXIT_FAILED);
+    CHECK(broker.answers < 10);
+}
+
+/* A server that hasn't even told its versions can't make a client allocate a large frame and wait for it. */
+TEST(hostile_broker, first_response_is_small)
+{
+    struct hostile_broker broker = {.claimed_len = 500 << 20};
+    struct run run = {0};
+
+    CHECK_EQ(run_command(&run, &broker, "topics --list" BROKER), EXIT_FAILED);
+    CHECK(strstr(run.error, "doesn't speak Kafka's protocol"));
+}

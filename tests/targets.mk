@@ -33,19 +33,24 @@ $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c) $(L
 FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 FUZZ_WITH = $(call obj,$(SIM_SRC)) $(LIB)
 SECONDS ?= 60
-fuzz: ## SECONDS=n of fuzzing, shared by every decoder; the planted bug must be found first
+fuzz: ## SECONDS=n of fuzzing, shared by every target (ONLY=name for one); the planted bug must be found first
 	@$(BUILD) V=fuzz CC=clang WERROR= fuzz-build
-	tests/fuzz/run.sh build/fuzz $(SECONDS)
-fuzz-build: $(FUZZ:%=$(B)/fuzz_%) $(FUZZ:%=$(B)/canary_%)
-$(B)/fuzz_%: tests/fuzz/fuzz_%.c tests/fuzz/fuzz.h $(FUZZ_WITH)
+	tests/fuzz/run.sh build/fuzz $(SECONDS) $(or $(ONLY),$(FUZZ))
+fuzz-canaries: ## plant three crashes that weir once had; the fuzzer of requests must find each
+	@$(BUILD) V=fuzz CC=clang WERROR= build/fuzz/fuzz_requests
+	V=fuzz WERROR= tests/sim/canaries.sh $(ONLY)
+fuzz-build: $(foreach name,$(or $(ONLY),$(FUZZ)),$(B)/fuzz_$(name) $(B)/canary_$(name))
+COMPARISONS := $(foreach n,1 2 4 8,__sanitizer_cov_trace_cmp$(n) __sanitizer_cov_trace_const_cmp$(n)) __sanitizer_cov_trace_switch
+$(B)/fuzz_requests $(B)/canary_requests: private ALL_LDFLAGS += $(foreach f,$(COMPARISONS),-Wl,--defsym=$(f)=ignore_comparison)
+$(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
-$(B)/canary_%: tests/fuzz/fuzz_%.c tests/fuzz/fuzz.h $(FUZZ_WITH)
+$(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
 interop-wire: ## the codec beside Kafka's own classes, both ways (SEED=n ROUNDS=n; needs Java and Maven)
 	tests/interop/wire/run.sh $(SEED) $(ROUNDS)
 
-.PHONY: fuzz fuzz-build interop-wire
+.PHONY: fuzz fuzz-build fuzz-canaries interop-wire
 
 # What a newcomer and a packager type. DATA and PORT are make run's.
 DATA ?= ./data

@@ -1,148 +1,429 @@
-/* A whole node, and a client that sends it one request after the other without waiting: each must be answered within its
- * time, or the connection closed (tests/sim/pipeline.h). What of the input is no request doesn't leave; fuzz_wire has those.
+/* Whole nodes in the simulator, and a few clients that send them a sequence of valid requests (valid.h). The clients also act as
+ * brokers and as a voter that have logged in. Compaction and a restart follow each sequence.
  *
- *     input   requests: which API 1, version 1, bytes of its body 2, body
+ * A finding is a report of a sanitizer, an assertion, an answer that can't be decoded, a stack deeper than a loop's, an allocation
+ * above 24 MB, a heap above HEAP_MAX, or a single node that can't start again.
  *
- * FUZZ_CANARY: a node that fails if a ListOffsets comes after a Metadata. */
-#include "fuzz.h"
-#include "tests/sim/pipeline.h"
+ *     input   steps of 32 bytes (struct step). The first one only chooses the cluster.
+ *
+ * FUZZ_REQUESTS=1 in the environment prints each request and answer. With ASAN_OPTIONS=malloc_context_size=20, a
+ * report says where the memory was allocated.
+ * FUZZ_CANARY: fails when a member of a classic group gets an assignment. */
+#include "broker/api/handlers.h"
+#include "tests/sim/client_wire.h"
 #include "tests/sim/whole.h"
+#include "valid.h"
+#include <stdlib.h>
 
-enum { NODE = 1, CLIENT = 2, HEAD = 4 };
-static const int64_t START_NS = 60000000000, ALL_NS = 300000000000;
+enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };
+static const int64_t MS = 1000000;
 
-struct sender {
-    struct pipeline pipeline;
-    struct msg start;
-    struct slice input;
-    bool over;
+/* Steps that aren't requests, numbered below the APIs' keys. */
+enum { WAIT = -1, RESTART = -2, DISCONNECT = -3, ANY_API = -4, END = -5 };
+
+struct step {
+    uint8_t kind; /* a row of the handlers' table; the numbers behind it are WAIT, RESTART and DISCONNECT */
+    uint8_t version;
+    uint8_t
+        client; /* from the lowest bits on: the client, its group, and whether it prefers the controller port */
+    uint8_t seed[5];
+    uint8_t odd[ODD_BYTES];
 };
 
+struct ask {
+    struct wire_ask wire_ask;
+    struct client_state *client;
+};
+
+struct world {
+    struct sim *s;
+    struct whole *nodes[VOTERS_N];
+    int nodes_n;
+    struct io *io; /* of the clients */
+    struct codec_cache *codecs;
+    struct known known;
+    struct wire wires[CLIENTS + 1]; /* the last one is to the controller port */
+    int hello_opens;                /* wire.opens of that one when it sent RaftHello */
+    struct ask asks[ASKS];
+    bool print;
+
+    /* The request that is being sent. */
+    const struct step *step;
+    const struct handler *handler;
+    struct wire *wire;
+    struct wire_ask *ask;
+};
+
+const char *__asan_default_options(void);
+const char *__asan_default_options(void)
+{
+    return "max_allocation_size_mb=24:quarantine_size_mb=32:malloc_context_size=0";
+}
+
+/* libFuzzer looks for the operands of comparisons in the input. They aren't there, and looking takes a third of the time. So the
+ * linker sends those calls here. */
+void ignore_comparison(void);
+__attribute__((no_sanitize("coverage"), used)) void ignore_comparison(void)
+{
+}
+
+static int handlers_n(void)
+{
+    int n = 0;
+
+    for (const struct handler *h = handler_next(NULL); h; h = handler_next(h))
+        n++;
+    return n;
+}
+
+/* ---- Clients ---- */
+
+static void print_message(struct wire_ask *a, const struct proto_type *t, const void *msg)
+{
+    struct bytes b;
+
+    bytes_init(&b, a->arena.heap);
+    proto_json(t, a->version, msg, &b);
+    printf("%s v%d %.*s\n", t->name, a->version, b.len < 1000 ? (int)b.len : 1000, (const char *)b.p);
+    fflush(stdout);
+    bytes_drop(&b);
+}
+
+static void answered(struct wire_ask *a)
+{
+    struct world *w = a->arg;
+
+    if (a->err || a->silent)
+        return;
+    if (w->print)
+        print_message(a, a->api->response, a->out);
+    learn(&w->known, container_of(a, struct ask, wire_ask)->client, a->api->response, a->out);
 #ifdef FUZZ_CANARY
-static void believe(bool *asked, int16_t key)
-{
-    ASSERT(!*asked || key != API_ListOffsets);
-    *asked |= key == API_Metadata;
-}
-#else
-static void believe(bool *asked, int16_t key)
-{
-}
+    ASSERT(a->api->key != API_SyncGroup || ((struct SyncGroupResponse *)a->out)->assignment.len == 0);
 #endif
+}
 
-/* ---- the client ---- */
-
-static void send_all(struct wire *w)
+static void clients_init(struct loop *loop, void *arg)
 {
-    struct sender *c = w->arg;
-    struct slice in = c->input;
-    bool asked = false;
+    struct world *w = arg;
 
-    while (in.len >= HEAD) {
-        struct wire_ask *a = pipeline_next(&c->pipeline);
-        size_t len = get_be16(in.p + 2);
-        int version;
-        const struct proto_api *api = request_choose(in.p[0], in.p[1], &version);
-        void *msg;
-
-        if (!a)
-            break;
-        msg = wire_in(a, api->key);
-        len = len < in.len - HEAD ? len : in.len - HEAD;
-        if (proto_decode(api->request, version, slice_of(in.p + HEAD, len), &a->arena, msg) == E_OK) {
-            believe(&asked, api->key);
-            (void)pipeline_send(&c->pipeline, a, version, msg);
-        }
-        in = slice_of(in.p + HEAD + len, in.len - HEAD - len);
+    w->codecs = codec_cache_new(io_heap(w->io));
+    for (int i = 0; i <= CLIENTS; i++) {
+        wire_init(&w->wires[i], w->io, loop);
+        w->wires[i].client_id = "__admin_client"; /* may produce to the internal topics */
     }
-    c->over = c->pipeline.in_flight == 0;
+    for (int i = 0; i < CLIENTS; i++)
+        w->known.clients[i] = (struct client_state){
+            .generation = -1, .producer_id = -1, .producer_epoch = -1, .broker_epoch = -1};
+    for (int i = 0; i < ASKS; i++) {
+        wire_ask_init(&w->asks[i].wire_ask, w->io);
+        w->asks[i].wire_ask.done = answered;
+        w->asks[i].wire_ask.arg = w;
+    }
 }
 
-static void on_empty(struct pipeline *p)
+static void dial(struct loop *loop, void *arg)
 {
-    ((struct sender *)p->arg)->over = true;
+    struct world *w = arg;
+    struct addr to = sim_addr(NODE, w->wire == &w->wires[CLIENTS] ? WHOLE_CONTROL_PORT : WHOLE_PORT);
+
+    if (!w->wire->dialled)
+        wire_dial(w->wire, &to);
 }
 
-static void on_lost(struct wire *w, enum err why)
+static bool dial_ended(void *arg)
 {
-    ((struct sender *)w->arg)->over = true;
+    const struct wire *wire = arg;
+
+    return wire->open || !wire->dialled;
 }
 
-static void start(struct msg *msg)
+static void disconnect(struct loop *loop, void *arg)
 {
-    struct sender *c = container_of(msg, struct sender, start);
-    struct addr to = sim_addr(NODE, WHOLE_PORT);
-
-    wire_dial(&c->pipeline.wire, &to);
+    wire_cut(arg);
 }
 
-static bool is_over(void *arg)
+/* Returns a request with defaults, and sets w->ask. NULL: too many wait for their answers. */
+static void *request_new(struct world *w, int16_t key, int client)
 {
-    return ((struct sender *)arg)->over;
+    for (int i = 0; i < ASKS; i++)
+        if (!w->asks[i].wire_ask.wire) {
+            w->asks[i].client = &w->known.clients[client];
+            w->ask = &w->asks[i].wire_ask;
+            w->ask->silent = false;
+            return wire_in(w->ask, key);
+        }
+    return NULL;
+}
+
+static void send_step(struct loop *loop, void *arg)
+{
+    struct world *w = arg;
+    const struct handler *h = w->handler;
+    const struct proto_api *api = proto_api(h->key);
+    int first = h->version_min > api->version_min ? h->version_min : api->version_min;
+    int version =
+        w->step->version < 96 ? h->version_max : first + w->step->version % (h->version_max - first + 1);
+    struct maker m = {.known = &w->known,
+                      .client = w->step->client % CLIENTS,
+                      .odd = w->step->odd,
+                      .now_ms = sim_wall_ms(w->s, CLIENTS_MACHINE),
+                      .codecs = w->codecs,
+                      .api = h->key,
+                      .resource = CONFIG_TOPIC};
+    struct client_state *c = &w->known.clients[m.client];
+    int group = w->step->client / CLIENTS % (int)COUNT(group_names);
+    void *in = request_new(w, h->key, m.client);
+
+    if (!in)
+        return;
+    if (c->group != group)
+        forget_membership(c);
+    c->group = group;
+    m.arena = &w->ask->arena;
+    memcpy(&m.random.state, w->step->seed, sizeof(w->step->seed));
+    make_struct(&m, api->request, version, in);
+    w->ask->silent = h->key == API_Produce && ((struct ProduceRequest *)in)->acks == 0;
+    if (wire_ask(w->wire, w->ask, version, in) && w->print)
+        print_message(w->ask, api->request, in);
+}
+
+/* Creates the topics of the pool but "c", and learns their ids. */
+static void send_metadata(struct loop *loop, void *arg)
+{
+    struct world *w = arg;
+    struct MetadataRequest *in = request_new(w, API_Metadata, 0);
+
+    if (!in)
+        return;
+    PROTO_ARRAY_NEW(&w->ask->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS - 1);
+    for (int i = 0; i < in->topics.n; i++)
+        in->topics.v[i].name = SLICE(topic_names[i < 2 ? i : i + 1]);
+    (void)wire_ask(w->wire, w->ask, -1, in);
+}
+
+static bool is_answered(void *arg)
+{
+    const struct world *w = arg;
+
+    return !w->ask || !w->ask->wire;
+}
+
+/* A request that takes long, such as JoinGroup, stays under way while the next steps run. */
+static void exchange(struct world *w, struct wire *wire, void (*send)(struct loop *loop, void *arg))
+{
+    w->wire = wire;
+    w->ask = NULL;
+    ASSERT(sim_call(w->s, w->io, LOOP_NET, dial, w));
+    (void)sim_run(w->s, dial_ended, wire, 100 * MS);
+    ASSERT(sim_call(w->s, w->io, LOOP_NET, send, w));
+    (void)sim_run(w->s, is_answered, w, 100 * MS);
+}
+
+static void request(struct world *w, const struct handler *h, const struct step *step)
+{
+    bool to_controller = !(h->on & ON_BROKER) || (h->on & ON_CONTROLLER && step->client >= 224);
+
+    w->handler = h;
+    w->step = step;
+    exchange(w, &w->wires[to_controller ? CLIENTS : step->client % CLIENTS], send_step);
+}
+
+/* ---- Nodes ---- */
+
+static void restart(struct world *w, uint8_t how)
+{
+    struct whole *node = w->nodes[0];
+
+    if (w->print)
+        printf("restart\n");
+    if (how % 3 == 0 && node->io) {
+        whole_stop(node);
+        (void)sim_run(w->s, whole_over, node, 5000 * MS);
+    }
+    whole_crash(node, how % 3 == 1 ? SIM_POWER : SIM_PROCESS);
+    whole_start(node);
+    (void)sim_run(w->s, whole_up, node, 15000 * MS);
+    if (node->stopped &&
+        w->nodes_n == 1) /* in a cluster, a voter that lies may leave a log that it refuses */
+        check_failed(__FILE__, __LINE__, node->text);
+    (void)sim_run(w->s, NULL, NULL, 50 * MS);
+}
+
+/* One input in eight has three voters. The clients take the place of the third. */
+static void world_start(struct world *w, const struct step *first)
+{
+    const char *sets[20] = {"num.partitions=2",
+                            "offsets.topic.num.partitions=1",
+                            "transaction.state.log.num.partitions=1",
+                            "group.initial.rebalance.delay.ms=0",
+                            "group.consumer.assignment.interval.ms=0",
+                            "log.cleanup.policy=compact,delete",
+                            "log.roll.ms=500",
+                            "log.cleaner.backoff.ms=500",
+                            "log.cleaner.max.compaction.lag.ms=500",
+                            "log.retention.check.interval.ms=2000",
+                            "offsets.retention.check.interval.ms=2000",
+                            "allow.everyone.if.no.acl.found=true"};
+    int n = 12;
+
+    w->s = sim_new(first->seed[0]);
+    w->nodes_n = first->version % 8 == 7 ? VOTERS_N : 1;
+    if (w->nodes_n > 1)
+        sets[n++] = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
+    else if (first->client % 4 == 3)
+        sets[n++] = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    for (int i = 0; i < w->nodes_n; i++)
+        whole_start(w->nodes[i] = whole_new(w->s, NODE + i, 2, sets, n));
+    for (int i = 0; i < w->nodes_n; i++)
+        ASSERT(sim_run(w->s, whole_ready, w->nodes[i], 60000 * MS));
+    w->io = sim_node(w->s, CLIENTS_MACHINE);
+    ASSERT(sim_call(w->s, w->io, LOOP_NET, clients_init, w));
+    for (int i = 0; i < 2; i++) {
+        exchange(w, &w->wires[0], send_metadata);
+        (void)sim_run(w->s, NULL, NULL, 50 * MS);
+    }
+    if (w->nodes_n > 1)
+        whole_crash(w->nodes[FAKE_VOTER - 1], SIM_PROCESS);
+}
+
+static void run_step(struct world *w, const struct step *step)
+{
+    static const struct step usual;
+    int row = step->kind % (handlers_n() - DISCONNECT), kind = handlers_n() - 1 - row;
+    const struct handler *h = handler_next(NULL);
+    struct wire *controller = &w->wires[CLIENTS];
+
+    if (kind == WAIT) {
+        (void)sim_run(w->s, NULL, NULL, (step->version < 240 ? step->version * 4 : 11000) * MS);
+    } else if (kind == RESTART) {
+        restart(w, step->version);
+    } else if (kind == DISCONNECT) {
+        ASSERT(sim_call(w->s, w->io, LOOP_NET, disconnect, &w->wires[step->client % (CLIENTS + 1)]));
+    } else {
+        while (row-- > 0)
+            h = handler_next(h);
+        if (h->key == API_Raft && (!controller->open || w->hello_opens != controller->opens)) {
+            request(w, handler_find(API_RaftHello), &usual);
+            w->hello_opens = controller->opens;
+        }
+        request(w, h, step);
+    }
+    ASSERT(!w->nodes[0]->io || heap_used(io_heap(w->nodes[0]->io)) < HEAP_MAX);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
-    struct sim *s = sim_new(1);
-    struct whole *node = whole_new(s, NODE, 1, NULL, 0);
-    struct io *io = sim_node(s, CLIENT);
-    struct sender *c = heap_alloc(io_heap(io), sizeof(*c));
-    struct loop *loop = loop_start(io, LOOP_NET, "client");
+    const struct step *steps = (const struct step *)data;
+    struct world *w;
 
-    whole_start(node);
-    ASSERT(sim_run(s, whole_ready, node, START_NS));
-    c->input = slice_of(data, len);
-    pipeline_init(&c->pipeline, io, loop);
-    c->pipeline.empty = on_empty;
-    c->pipeline.wire.opened = send_all;
-    c->pipeline.wire.lost = on_lost;
-    c->pipeline.arg = c->pipeline.wire.arg = c;
-    c->start.run = start;
-    loop_post(loop, &c->start);
-    ASSERT(sim_run(s, is_over, c, ALL_NS) && node->ready);
-    whole_drop(node);
-    sim_drop(s);
+    if (len < 2 * sizeof(*steps))
+        return 0;
+    w = calloc(1, sizeof(*w));
+    w->print = getenv("FUZZ_REQUESTS") != NULL;
+    world_start(w, &steps[0]);
+    for (size_t i = 1; i < len / sizeof(*steps); i++)
+        run_step(w, &steps[i]);
+    (void)sim_run(w->s, NULL, NULL, 2000 * MS); /* compaction */
+    restart(w, steps[0].kind);
+    (void)sim_run(w->s, NULL, NULL, 600 * MS);
+    for (int i = 0; i < w->nodes_n; i++)
+        whole_drop(w->nodes[i]);
+    codec_cache_drop(w->codecs);
+    sim_drop(w->s);
+    free(w);
     return 0;
 }
 
-/* Adds a request of random values, if it fits. */
-static size_t request_add(uint8_t *data, size_t len, size_t max, struct test_random *r)
-{
-    struct heap *heap = heap_new(true);
-    uint8_t choice[] = {(uint8_t)test_random_next(r), (uint8_t)test_random_next(r)};
-    struct arena arena;
-    struct bytes out;
-    int version;
-    const struct proto_api *api = request_choose(choice[0], choice[1], &version);
-    void *msg;
+/* ---- Mutations ---- */
 
-    arena_init(&arena, heap, SIZE_MAX);
-    bytes_init(&out, heap);
-    msg = arena_alloc(&arena, api->request->size);
-    request_random(api->request, version, r, SLICE("topic"), &arena, msg);
-    ASSERT(proto_encode(api->request, version, msg, &out, NULL) == E_OK);
-    if (len + HEAD + out.len <= max && out.len <= UINT16_MAX) {
-        memcpy(data + len, choice, sizeof(choice));
-        put_be16(data + len + 2, (uint16_t)out.len);
-        memcpy(data + len + HEAD, out.p, out.len);
-        len += HEAD + out.len;
-    }
-    heap_drop(heap);
-    return len;
+/* Steps that belong together, in the order in which a client would take them. */
+static const int16_t themes[][16] = {
+    {API_JoinGroup, API_JoinGroup, API_SyncGroup, API_Heartbeat, API_OffsetCommit, API_ConsumerGroupHeartbeat,
+     API_ConsumerGroupHeartbeat, API_DescribeGroups, API_ConsumerGroupDescribe, API_LeaveGroup, WAIT, END},
+    {API_InitProducerId, API_AddPartitionsToTxn, API_Produce, API_AddOffsetsToTxn, API_TxnOffsetCommit,
+     API_EndTxn, API_WriteTxnMarkers, API_OffsetFetch, API_ListTransactions, API_DescribeTransactions, WAIT,
+     END},
+    {API_Produce, API_Produce, API_Produce, WAIT, API_Fetch, API_ListOffsets, API_DeleteRecords, END},
+    {API_Produce, API_Produce, API_Produce, API_Produce, RESTART, API_ConsumerGroupHeartbeat, API_JoinGroup,
+     API_LeaveGroup, API_InitProducerId, API_EndTxn, API_ConsumerGroupDescribe, END},
+    {API_CreateTopics, API_IncrementalAlterConfigs, API_IncrementalAlterConfigs, API_AlterConfigs,
+     API_DescribeConfigs, API_Produce, END},
+    {API_BrokerRegistration, API_BrokerHeartbeat, API_CreateTopics, API_AlterPartitionReassignments,
+     API_Metadata, API_Fetch, API_AlterPartition, API_AssignReplicasToDirs, API_ElectLeaders, API_Envelope,
+     API_Raft, API_Raft, END},
+    {ANY_API, END},
+};
+
+static uint8_t kind_of(int16_t key, struct test_random *r)
+{
+    uint8_t row = 0;
+
+    if (key == ANY_API)
+        return (uint8_t)test_random_below(r, (uint64_t)(handlers_n() - DISCONNECT));
+    if (key < 0)
+        return (uint8_t)(handlers_n() - 1 - key);
+    for (const struct handler *h = handler_next(NULL); h->key != key; h = handler_next(h))
+        row++;
+    return row;
 }
 
-/* Every other time new requests at the end, or in place of the old ones. There are many, because a node takes much longer to start
- * than to answer them. */
+/* Few values are odd: a request with many would be refused for the first. */
+static void step_randomize(struct step *step, struct test_random *r)
+{
+    step->version = (uint8_t)test_random_next(r);
+    for (size_t i = 0; i < sizeof(step->seed); i++)
+        step->seed[i] = (uint8_t)test_random_next(r);
+    memset(step->odd, 0, sizeof(step->odd));
+    while (test_random_below(r, 2))
+        step->odd[test_random_below(r, ODD_BYTES)] = (uint8_t)test_random_next(r) | ODD_FROM;
+}
+
+/* Fills the steps from one theme. Mostly a client takes the theme's next step, else any client takes any of them. */
+static void steps_fill(struct step *steps, size_t n, struct test_random *r)
+{
+    const int16_t *theme = themes[test_random_below(r, COUNT(themes))];
+    uint8_t client = (uint8_t)test_random_next(r);
+    size_t len = 0, at = 0;
+
+    while (theme[len] != END)
+        len++;
+    for (size_t i = 0; i < n; i++, at = (at + 1) % len) {
+        if (test_random_below(r, 6) == 0) {
+            at = test_random_below(r, len);
+            client ^= (uint8_t)test_random_below(r, CLIENTS);
+        }
+        steps[i] = (struct step){.kind = kind_of(theme[at], r), .client = client};
+        step_randomize(&steps[i], r);
+    }
+}
+
+/* Changes much at once, because a node takes longer to start than to answer many requests. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
+    struct step *steps = (struct step *)data;
+    size_t n = len / sizeof(*steps), room = max / sizeof(*steps), at, more;
     struct test_random r;
 
-    if (seed % 2 != 0)
-        return LLVMFuzzerMutate(data, len, max);
     test_random_init(&r, seed);
-    if (len > max / 2)
-        len = 0;
-    for (uint64_t n = 1 + test_random_below(&r, PIPELINE_MAX); n > 0; n--)
-        len = request_add(data, len, max, &r);
-    return len;
+    if (n > 1 && test_random_below(&r, 2)) {
+        for (uint64_t i = 1 + test_random_below(&r, n); i > 0; i--) {
+            struct step *step = &steps[test_random_below(&r, n)];
+
+            if (test_random_below(&r, 4) == 0)
+                step_randomize(step, &r);
+            else
+                step->odd[test_random_below(&r, ODD_BYTES)] = (uint8_t)test_random_next(&r);
+        }
+        return n * sizeof(*steps);
+    }
+    if (room < 2)
+        return len;
+    /* New steps anywhere. Those behind them stay if there is room. */
+    at = test_random_below(&r, 4) == 0 ? 0 : test_random_below(&r, n < room ? n + 1 : room);
+    more = 1 + test_random_below(&r, room - at < 64 ? room - at : 64);
+    n = n + more > room ? room : n + more;
+    memmove(steps + at + more, steps + at, (n - at - more) * sizeof(*steps));
+    steps_fill(steps + at, more, &r);
+    return n * sizeof(*steps);
 }

@@ -1,10 +1,11 @@
 #!/bin/bash
-# run.sh BUILD SECONDS: first the canaries, whose planted bugs must be found, then every target for its share of the time.
+# run.sh BUILD SECONDS NAME...: first the canaries, whose planted bugs must be found, then every target for its share of the time.
 # What a target finds stays in BUILD/found, the inputs worth keeping in BUILD/corpus.
 build=$1 seconds=$2
+shift 2
 mkdir -p "$build/found" "$build/canary"
 
-for canary in "$build"/canary_*; do
+for canary in "${@/#/$build/canary_}"; do
     name=$(basename "$canary")
     (ulimit -t 60 && exec "$canary" -max_len=4096 -artifact_prefix="$build/canary/$name-") >"$build/canary/$name.log" 2>&1
     if ! grep -qE 'heap-buffer-overflow|assertion failed' "$build/canary/$name.log"; then
@@ -14,14 +15,16 @@ for canary in "$build"/canary_*; do
     echo "$name: the planted bug was found"
 done
 
-targets=("$build"/fuzz_*)
+targets=("${@/#/$build/fuzz_}")
 share=$((seconds / ${#targets[@]}))
 passed=0 failed=0
 for target in "${targets[@]}"; do
     name=$(basename "$target")
     mkdir -p "$build/corpus/$name"
-    if "$target" -max_total_time=$((share > 0 ? share : 1)) -max_len=4096 -rss_limit_mb=1024 -timeout=10 \
-        -artifact_prefix="$build/found/$name-" "$build/corpus/$name" >"$build/found/$name.log" 2>&1; then
+    # A decoder runs on the main stack, which gets the size of a loop's. An input of fuzz_requests runs a whole cluster.
+    timeout=$([ "$name" = fuzz_requests ] && echo 60 || echo 10)
+    if (ulimit -s 256 && exec "$target" -max_total_time=$((share > 0 ? share : 1)) -max_len=4096 -rss_limit_mb=1024 \
+        -timeout="$timeout" -artifact_prefix="$build/found/$name-" "$build/corpus/$name") >"$build/found/$name.log" 2>&1; then
         passed=$((passed + 1))
         grep -E '^Done' "$build/found/$name.log" | sed "s/^/$name: /"
     else

@@ -243,7 +243,7 @@ TEST(clean_batch, map_takes_keys_from_the_dirty_part)
 TEST(clean_batch, headers_are_copied_as_bytes)
 {
     enum { HEADERS = 1000 };
-    uint8_t headers[2 * HEADERS];
+    uint8_t headers[2 * HEADERS] = {0};
     struct record r = {
         .key = SLICE("k"), .headers = slice_of(headers, sizeof(headers)), .headers_n = HEADERS};
     struct batch_builder builder;

@@ -33,7 +33,8 @@ HUGE_LONG = (1000, 16000, 1000000)
 TOO_MANY = 500000  # more than anybody may send
 LONG_STRING, LONG_BYTES, LONG_ARRAY_BYTES = 32767, 1 << 20, 4 << 20
 CLUSTER_AUTHORIZATION_FAILED = 31
-SLOW = re.compile(r"loop (\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
+# The unpacker exists for long work and serves no connection, so its callbacks do not count.
+SLOW = re.compile(r"loop (?!unpacker)(\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
 
 Target = namedtuple("Target", "api version listener user")
 Place = namedtuple("Place", "path codec field")  # of a field in a request

@@ -104,6 +104,7 @@ static bool settings_read(struct tool *t, struct apply *s)
 
             if (!slice_eq(SLICE(topic->name), r->resource_name))
                 continue;
+            topic->n_settings = 0; /* the response may name the topic twice */
             topic->settings = arena_alloc(&t->arena, ((size_t)r->configs.n + 1) * sizeof(*topic->settings));
             for (int c = 0; c < r->configs.n; c++)
                 topic->settings[topic->n_settings++] = (struct present_setting){

@@ -233,6 +233,27 @@ TEST(hostile_broker, pages_must_advance)
     CHECK(broker.answers < 10);
 }
 
+static void settings_twice(int16_t key, void *response, struct arena *a)
+{
+    struct DescribeConfigsResponse *out = response;
+    struct DescribeConfigsResponse_DescribeConfigsResult first;
+
+    if (key != API_DescribeConfigs)
+        return;
+    first = out->results.v[0];
+    PROTO_ARRAY_NEW(a, DescribeConfigsResponse_DescribeConfigsResult, out->results, 2);
+    out->results.v[0] = out->results.v[1] = first;
+}
+
+/* `apply` takes the settings of a topic once, even if the response has them twice. */
+TEST(hostile_broker, settings_may_come_twice)
+{
+    struct hostile_broker broker = {.edit = settings_twice};
+    struct run run = {0};
+
+    CHECK_EQ(run_command(&run, &broker, "apply /topics --yes" BROKER), EXIT_OK);
+}
+
 /* A server that hasn't even told its versions can't make a client allocate a large frame and wait for it. */
 TEST(hostile_broker, first_response_is_small)
 {

@@ -392,7 +392,7 @@ static size_t bytes_asked(const new_topic *t, const struct ctl_out *o)
 static bool has_large(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     for (int i = 0; i < req->topics.n; i++)
-        if (partitions_asked(&req->topics.v[i], o) + req->topics.v[i].configs.n >= CTL_BATCH_MAX ||
+        if (partitions_asked(&req->topics.v[i], o) >= CTL_BATCH_MAX - req->topics.v[i].configs.n ||
             bytes_asked(&req->topics.v[i], o) > CTL_BATCH_BYTES)
             return true;
     return false;

@@ -494,7 +494,7 @@ def controller_describes(_):
 
 @test("escape sequences in a name from the cluster aren't printed, but those in a record are")
 def escapes(n):
-    name = "\x1b]0;title\x07\r\x9b"
+    name = "g\x1b]0;title\x07\r\x9b"
     n.ask("topics", "--create", "--topic", "escapes")
     n.ask("produce", "--topic", "escapes", feed="\x1b[1m\n")
     assert n.ask("consume", "--topic", "escapes", "--group", name, "--from-beginning", "--max-messages", "1") == "\x1b[1m\n"

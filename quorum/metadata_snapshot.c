@@ -13,8 +13,8 @@ enum { READ_AHEAD = 1 << 18, OFFSET_DIGITS = 20, EPOCH_DIGITS = 10 };
 
 void metadata_snapshot_name(struct snapshot_id id, char name[SNAPSHOT_NAME_LEN + 1])
 {
-    int n = snprintf(name, SNAPSHOT_NAME_LEN + 1, "%020" PRId64 "-%010" PRId32 ".checkpoint", id.offset,
-                     id.epoch);
+    int n = snprintf(name, SNAPSHOT_NAME_LEN + 1, "%020" PRId64 "-%010" PRIu32 ".checkpoint", id.offset,
+                     (uint32_t)id.epoch); /* a request may name a negative epoch; no file has that name */
 
     ASSERT(n == SNAPSHOT_NAME_LEN);
 }

@@ -6,18 +6,22 @@
 struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...)
 {
     struct api_error e = {.err = err};
+    char first[1024];
     va_list args, again;
     int len;
 
     va_start(args, fmt);
     va_copy(again, args);
-    len = vsnprintf(NULL, 0, fmt, args);
+    len = vsnprintf(first, sizeof(first), fmt, args);
     va_end(args);
     ASSERT(len >= 0);
     len = len < INT16_MAX ? len : INT16_MAX;
     e.text.p = arena_alloc(o->arena, (size_t)len + 1);
     e.text.len = (size_t)len;
-    (void)vsnprintf((char *)e.text.p, (size_t)len + 1, fmt, again);
+    if (e.text.len < sizeof(first))
+        memcpy(e.text.p, first, e.text.len);
+    else
+        (void)vsnprintf((char *)e.text.p, (size_t)len + 1, fmt, again);
     va_end(again);
     return e;
 }

@@ -120,18 +120,49 @@ struct log_dirs_call {
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
 };
 
+typedef struct DescribeLogDirsRequest_DescribableLogDirTopic asked_topic;
+
+static int by_partition(const void *a, const void *b)
+{
+    const asked_topic *x = a, *y = b;
+    int32_t i = x->partitions.v[0], j = y->partitions.v[0];
+
+    return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
+}
+
+/* The same request for wanted(): one entry for each partition that exists, sorted. */
+static const struct DescribeLogDirsRequest *request_sort(struct request *r)
+{
+    const struct DescribeLogDirsRequest *in = r->in;
+    struct DescribeLogDirsRequest *sorted;
+    size_t n = 0;
+
+    if (in->topics.n <= 0)
+        return in;
+    for (int32_t i = 0; i < in->topics.n; i++)
+        n += (size_t)in->topics.v[i].partitions.n;
+    sorted = arena_alloc(&r->arena, sizeof(*sorted));
+    sorted->topics.v = arena_alloc(&r->arena, (n + 1) * sizeof(asked_topic));
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const asked_topic *t = &in->topics.v[i];
+        const struct image_topic *topic = image_topic_by_name(r->net->image, t->topic);
+
+        for (int32_t j = 0; topic && j < t->partitions.n; j++)
+            if (image_partition(topic, t->partitions.v[j]))
+                sorted->topics.v[sorted->topics.n++] =
+                    (asked_topic){.topic = t->topic, .partitions = {&t->partitions.v[j], 1}};
+    }
+    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(asked_topic), by_partition);
+    return sorted;
+}
+
 static bool wanted(const struct DescribeLogDirsRequest *in, struct slice topic, int32_t index)
 {
-    if (in->topics.n < 0)
-        return true;
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        if (!slice_eq(in->topics.v[i].topic, topic))
-            continue;
-        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            if (in->topics.v[i].partitions.v[j] == index)
-                return true;
-    }
-    return false;
+    const asked_topic key = {.topic = topic, .partitions = {&index, 1}};
+
+    if (in->topics.n <= 0)
+        return in->topics.n < 0;
+    return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), by_partition) != NULL;
 }
 
 static void found_put(struct partitions *ps, struct found_list *list, struct found f)
@@ -288,7 +319,7 @@ void describe_log_dirs(struct request *r)
         return;
     }
     s->state = c;
-    c->in = r->in;
+    c->in = request_sort(r);
     c->lanes = arena_alloc(&r->arena, (size_t)s->n_lanes * sizeof(*c->lanes));
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;

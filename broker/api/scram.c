@@ -3,6 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
+#include "metadata/decide.h"
 #include "proto_gen.h"
 
 typedef struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult user_result;
@@ -30,7 +31,7 @@ static void user_describe(struct request *r, struct slice user, user_result *out
         return;
     out->error_code = err_wire(E_RESOURCE_NOT_FOUND);
     out->error_message = SLICE(arena_printf(
-        &r->arena, "Attempt to describe a user credential that does not exist: %.*s", (int)user.len, user.p));
+        &r->arena, "Attempt to describe a user credential that does not exist: %.*s", SLICE_ARG(user)));
 }
 
 static void all_describe(struct request *r, struct DescribeUserScramCredentialsResponse *out)

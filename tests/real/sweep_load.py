@@ -109,7 +109,7 @@ def under_load(directory):
         limited = all([limit_memory(v, cleanup) for v in q.voters])
         for v in q.voters if not limited else ():
             with open(v.properties, "a") as f:
-                f.write(f"queued.max.request.bytes={MEMORY // 8}\n")
+                f.write(f"queued.max.request.bytes={MEMORY // 4}\n")
         cleanup.enter_context(q)
         world = World([ready(v, 60) for v in q.voters])
         world.do("CreateAcls", 1, Creations=[acl(kind, "honest", "honest") for kind in (TOPIC, GROUP)])

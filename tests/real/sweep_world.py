@@ -87,7 +87,7 @@ class World:
     """The active controller leads the partitions and coordinates the groups and transactions that the requests name."""
 
     def __init__(self, nodes):
-        self.nodes, self.new_groups = nodes, []
+        self.nodes, self.new_groups, self.new_transactions = nodes, [], []
         self.node = until("an active controller", 60, self.find_controller)
         self.admin = Client(self.node.port, "admin")
         self.controller = Client(self.node.controller, "admin")
@@ -182,7 +182,6 @@ class World:
             self.join_consumer(self.consumer, f"member-{i}", ["swept", *(f"absent-{j}-" + "x" * 100 for j in range(100))])
 
     def begin_transaction(self, name, partitions):
-        """Aborts the transaction that is open under this name."""
         producer = self.do("InitProducerId", 1, TransactionalId=name, TransactionTimeoutMs=HOUR_MS)
         values = dict(transactionalId=name, TransactionalId=name, producerId=producer["ProducerId"],
                       ProducerEpoch=producer["ProducerEpoch"], V3AndBelowProducerEpoch=producer["ProducerEpoch"])
@@ -191,7 +190,7 @@ class World:
         return values
 
     def make_transactions(self):
-        self.transaction, self.own_transaction, *others = self.coordinated("transaction", 1, TRANSACTIONS)
+        self.transaction, *others = self.coordinated("transaction", 1, TRANSACTIONS)
         for name in others:
             self.begin_transaction(name, [1])
         self.begin_transaction(self.transaction, range(1, PARTITIONS))
@@ -298,9 +297,12 @@ class World:
 
     @contextmanager
     def transaction_scene(self):
-        values = dict(self.begin_transaction(self.own_transaction, [1]), groupId=self.own_group)
+        """A new producer each time: a partition remembers the highest epoch that a request has claimed."""
+        self.new_transactions = self.new_transactions or self.coordinated(uuid.uuid4().hex, 1, 100)
+        values = dict(self.begin_transaction(self.new_transactions.pop(), [1]), groupId=self.own_group)
         self.do("AddOffsetsToTxn", 0, **fill(Codec("AddOffsetsToTxnRequest", 0), values))
         yield values
+        self.admin.ask("EndTxn", 0, **fill(Codec("EndTxnRequest", 0), values))
 
     @contextmanager
     def acls_scene(self):

@@ -351,7 +351,7 @@ static const struct {
 } usual_strings[] = {
     {"protocolType", "consumer"},
     {"protocolName protocol Protocol.name", "range"},
-    {"serverAssignor", "range uniform"},
+    {"serverAssignor", "uniform uniform uniform range"},
     {"clusterId", "sim-cluster"},
     {"Registration.host Hello.host Voter.host", "10.0.0.3"},
     {"host hostFilter", "* 10.0.0.9"},

@@ -17,10 +17,16 @@ struct stripe {
 };
 
 struct heap {
-    struct stripe used[STRIPES];
+    struct heap *parent;  /* NULL: this is the first field of a whole heap */
+    _Atomic int64_t used; /* of a part */
+};
+
+struct whole_heap {
+    struct heap heap;
     bool tracked;
     atomic_flag lock;   /* held for a few instructions */
     struct list blocks; /* tracked only */
+    struct stripe used[STRIPES];
 };
 
 /* In front of every block of a tracked heap; a multiple of 16 long. */
@@ -38,35 +44,55 @@ int slice_cmp(struct slice a, struct slice b)
     return c ? c : (a.len > b.len) - (a.len < b.len);
 }
 
+static struct whole_heap *whole_of(const struct heap *h)
+{
+    while (h->parent)
+        h = h->parent;
+    return (struct whole_heap *)(void *)h;
+}
+
 struct heap *heap_new(bool tracked)
 {
-    struct heap *h = aligned_alloc(64, sizeof(*h));
+    struct whole_heap *w = aligned_alloc(64, sizeof(*w));
 
-    ASSERT(h != NULL);
-    memset(h, 0, sizeof(*h));
-    h->tracked = tracked;
-    atomic_flag_clear(&h->lock);
-    list_init(&h->blocks);
-    return h;
+    ASSERT(w != NULL);
+    memset(w, 0, sizeof(*w));
+    w->tracked = tracked;
+    atomic_flag_clear(&w->lock);
+    list_init(&w->blocks);
+    return &w->heap;
+}
+
+struct heap *heap_part(struct heap *h)
+{
+    struct heap *part = heap_alloc(h, sizeof(*part));
+
+    part->parent = h;
+    return part;
 }
 
 void heap_drop(struct heap *h)
 {
-    if (h->tracked) {
-        list_each_safe (it, &h->blocks)
+    struct whole_heap *w = whole_of(h);
+
+    if (w->tracked && !h->parent) {
+        list_each_safe (it, &w->blocks)
             free(container_of(it, struct block, link));
     } else {
         ASSERT(heap_used(h) == 0);
     }
-    free(h);
+    if (h->parent)
+        heap_free(h->parent, h);
+    else
+        free(w);
 }
 
 size_t heap_used(const struct heap *h)
 {
-    int64_t sum = 0;
+    int64_t sum = atomic_load_explicit(&h->used, memory_order_relaxed);
 
-    for (int i = 0; i < STRIPES; i++)
-        sum += atomic_load_explicit(&h->used[i].bytes, memory_order_relaxed);
+    for (int i = 0; !h->parent && i < STRIPES; i++)
+        sum += atomic_load_explicit(&whole_of(h)->used[i].bytes, memory_order_relaxed);
     return sum > 0 ? (size_t)sum : 0;
 }
 
@@ -76,18 +102,20 @@ static void count(struct heap *h, int64_t bytes)
 {
     uintptr_t stack = (uintptr_t)__builtin_frame_address(0) >> STRIPE_SHIFT;
 
-    atomic_fetch_add_explicit(&h->used[stack % STRIPES].bytes, bytes, memory_order_relaxed);
+    for (; h->parent; h = h->parent)
+        atomic_fetch_add_explicit(&h->used, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&whole_of(h)->used[stack % STRIPES].bytes, bytes, memory_order_relaxed);
 }
 
 static void lock(struct heap *h)
 {
-    while (atomic_flag_test_and_set_explicit(&h->lock, memory_order_acquire))
+    while (atomic_flag_test_and_set_explicit(&whole_of(h)->lock, memory_order_acquire))
         ;
 }
 
 static void unlock(struct heap *h)
 {
-    atomic_flag_clear_explicit(&h->lock, memory_order_release);
+    atomic_flag_clear_explicit(&whole_of(h)->lock, memory_order_release);
 }
 
 static void *must(void *p)
@@ -101,7 +129,7 @@ static void *track(struct heap *h, struct block *b, size_t len)
 {
     b->len = len;
     lock(h);
-    list_add(&h->blocks, &b->link);
+    list_add(&whole_of(h)->blocks, &b->link);
     unlock(h);
     count(h, (int64_t)len);
     return b + 1;
@@ -121,7 +149,7 @@ static struct block *untrack(struct heap *h, void *p)
 void *heap_alloc(struct heap *h, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
-    if (h->tracked)
+    if (whole_of(h)->tracked)
         return track(h, must(calloc(1, sizeof(struct block) + len)), len);
     void *p = must(calloc(1, len ? len : 1));
     count(h, (int64_t)malloc_usable_size(p));
@@ -131,7 +159,7 @@ void *heap_alloc(struct heap *h, size_t len)
 void *heap_resize(struct heap *h, void *p, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
-    if (h->tracked) {
+    if (whole_of(h)->tracked) {
         struct block *b = p ? untrack(h, p) : NULL;
         return track(h, must(realloc(b, sizeof(*b) + len)), len);
     }
@@ -145,7 +173,7 @@ void heap_free(struct heap *h, void *p)
 {
     if (!p)
         return;
-    if (h->tracked) {
+    if (whole_of(h)->tracked) {
         free(untrack(h, p));
         return;
     }

@@ -43,6 +43,9 @@ void heap_free(struct heap *h, void *p);                /* NULL is fine */
 char *heap_str(struct heap *h, struct slice s);         /* a copy, with a NUL at the end */
 struct slice heap_copy(struct heap *h, struct slice s); /* a copy; of null, null */
 
+/* A heap for a part of the memory of `h`. Its blocks count in both, and must be freed through it before heap_drop(). */
+struct heap *heap_part(struct heap *h);
+
 /* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
  * the code that allocates needs no checks. It marks the work as failed: the owner looks at the mark before the work changes
  * anything and between its steps, and discards the result. */

@@ -208,16 +208,19 @@ static void ends_ask(void *arg)
 static void offsets_ask(void *arg)
 {
     struct group_lag *l = arg;
-    const struct ListGroupsResponse *list = l->list->out;
+    struct ListGroupsResponse *list = l->list->out;
     struct OffsetFetchRequest *in;
+    int32_t n = 0;
 
-    if (l->list->err || list->groups.n <= 0) {
+    for (int32_t i = 0; !l->list->err && i < list->groups.n && n < GROUP_LAG_GROUPS_MAX; i++)
+        if (list->groups.v[i].group_id.len <= GROUP_LAG_ID_MAX)
+            list->groups.v[n++] = list->groups.v[i];
+    if (n == 0) {
         lag_end(l);
         return;
     }
     in = client_in(l->client, API_OffsetFetch);
-    PROTO_ARRAY_NEW(client_arena(l->client), OffsetFetchRequest_OffsetFetchRequestGroup, in->groups,
-                    list->groups.n < GROUP_LAG_GROUPS_MAX ? list->groups.n : GROUP_LAG_GROUPS_MAX);
+    PROTO_ARRAY_NEW(client_arena(l->client), OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, n);
     for (int32_t i = 0; i < in->groups.n; i++) {
         in->groups.v[i].group_id = list->groups.v[i].group_id;
         in->groups.v[i].topics.n = -1; /* all of them */

@@ -11,6 +11,8 @@
 #include "broker/peer/dial.h"
 
 enum { GROUP_LAG_MS = 700, GROUP_LAG_GROUPS_MAX = 10000 };
+/* Groups with a longer id are left out, because the metrics repeat the id for each topic. */
+enum { GROUP_LAG_ID_MAX = 512 };
 
 struct group_lag {
     struct net_loop *net; /* the monitor's */

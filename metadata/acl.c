@@ -119,7 +119,14 @@ static void acl_drop(struct grave *g, struct pval *v)
     heap_free(g->heap, v);
 }
 
-const struct pmap_kind image_acl_kind = {.key = acl_key, .drop = acl_drop};
+static size_t acl_size(const struct pval *v)
+{
+    const struct image_acl *a = (const struct image_acl *)v;
+
+    return sizeof(*a) + a->rule_key.len + a->acl.resource_name.len + a->acl.principal.len + a->acl.host.len;
+}
+
+const struct pmap_kind image_acl_kind = {.key = acl_key, .drop = acl_drop, .size = acl_size};
 const struct pmap_kind image_acl_rule_kind = {.key = acl_rule_key, .drop = acl_drop};
 const struct pmap_kind image_acl_name_kind = {.key = acl_name_key, .drop = acl_drop};
 

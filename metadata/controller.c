@@ -320,12 +320,15 @@ static void decide_step(struct controller *c)
     c->out.records = NULL;
     c->out.glued = NULL;
     c->out.n = c->out.room = c->out.cost = 0;
+    c->out.reserved = 0;
     c->out.more = false;
     c->at = 0;
     r->arena->max = SIZE_MAX; /* the request's size was limited, and it bounds its reply */
     c->deciding(tip, r->in, r->out, &c->out);
     if (c->deciding == r->decide && request_keeps(tip, r, &c->out))
         keep_answer(c, r);
+    if (c->out.no_memory && !c->out.more && c->ops->no_memory)
+        c->ops->no_memory(c->arg);
     r->arena->max = limit > r->arena->used ? limit : r->arena->used;
 }
 

@@ -51,6 +51,7 @@ struct ctl_rules {
     bool delete_topics;       /* delete.topic.enable */
     int kraft_version;        /* the current one of the quorum */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
+    size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
     /* Is there such a setting of this resource type, and may it have this value (null: unset)? E_OK,
      * E_INVALID_CONFIG, E_INVALID_REQUEST …; `why` is Kafka's message then. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
@@ -83,6 +84,8 @@ struct ctl_out {
     int n;
     int room;
     int cost;                     /* other work of this step, in units of one record */
+    size_t reserved;              /* memory for this step's records, which the tip doesn't have yet */
+    bool no_memory;               /* a change was refused for lack of memory */
     void *state;                  /* kept between the steps of a long decision, from `arena` */
     bool more;                    /* call the decision again */
     bool retold;                  /* the answer repeats one that was lost */
@@ -150,6 +153,7 @@ struct ctl_ops {
     /* Starts making the batch durable; its bytes are lent until ctl_committed() or ctl_lost(). */
     void (*propose)(void *arg, struct ctl_batch *b);
     void (*random)(void *arg, uint8_t seed[16]);
+    void (*no_memory)(void *arg); /* a request was refused for lack of memory; may be NULL */
 };
 
 struct controller;

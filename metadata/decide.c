@@ -66,6 +66,29 @@ bool record_fits(struct ctl_out *o, const struct meta_record *r)
     return fits;
 }
 
+/* Every node has the image, and a broker also has the logs of its replicas. With the usual three replicas, a broker has a replica of
+ * each partition until there are more than three brokers. */
+size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions)
+{
+    enum { TOPIC_BYTES = 1024, PARTITION_BYTES = 256, REPLICA_BYTES = 2816, REPLICAS = 3 };
+    size_t brokers = tip->brokers.count > REPLICAS ? tip->brokers.count : REPLICAS;
+
+    return topics * TOPIC_BYTES + partitions * (PARTITION_BYTES + REPLICA_BYTES * REPLICAS / brokers);
+}
+
+struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth)
+{
+    size_t used = partitions_memory(tip, tip->topics.count, tip->n_partitions) + tip->configs.bytes +
+                  tip->acls.bytes + tip->quotas.bytes + tip->scrams.bytes + o->reserved;
+
+    if (!growth_fits(growth, used, o->rules->memory_max)) {
+        o->no_memory = true;
+        return (struct api_error){.err = E_POLICY_VIOLATION, .text = SLICE(NO_MEMORY_TEXT)};
+    }
+    o->reserved += growth.bytes;
+    return API_OK;
+}
+
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)
 {
     if (o->n == o->room) {

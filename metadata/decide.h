@@ -1,5 +1,6 @@
 /* Helpers that the files decide_*.c share: errors in replies, checks, and replica placement. */
 #pragma once
+#include "base/growth.h"
 #include "metadata/controller.h"
 
 /* An error in a reply. text null: Kafka sends none. */
@@ -40,6 +41,16 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
  * don't know this error: their changes are made, and the client must wait afterwards. */
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions);
 int32_t mutations_delay_ms(const struct ctl_out *o); /* for the answer's ThrottleTimeMs */
+
+/* Call this before records that add to the metadata. E_POLICY_VIOLATION: it would take more than rules->memory_max on a node
+ * (base/growth.h). Only requests of clients are limited: brokers register, and leaders change, in any case. */
+struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
+size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions);
+/* What these changes add to the settings of a resource. */
+size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
+                      const struct config_change *v, int n);
+#define NO_MEMORY_TEXT                                                                                       \
+    "The metadata has reached its memory limit. Delete what isn't needed, or give the nodes more memory."
 
 /* Writes what must be in the metadata before eligible.leader.replicas.version rises from 0: one
  * min.insync.replicas for all brokers. */

@@ -106,12 +106,18 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
         struct CreateAclsResponse_AclCreationResult *r = &resp->results.v[*at];
         struct AccessControlEntryRecord acl = acl_of(&req->creations.v[*at]);
         struct api_error e = check_level(tip, o);
+        bool adds;
 
         if (!e.err)
             e = check_acl(o, &acl);
+        adds = !e.err && is_new(tip, o, &acl);
+        if (adds)
+            e = reserve_memory(tip, o,
+                               (struct growth){.bytes = sizeof(struct image_acl) + 2 * acl.resource_name.len +
+                                                        acl.principal.len + acl.host.len});
         if (e.err)
             api_error_set(e, &r->error_code, &r->error_message);
-        if (e.err || !is_new(tip, o, &acl)) {
+        if (e.err || !adds) {
             o->cost++;
             continue;
         }

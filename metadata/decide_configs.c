@@ -138,6 +138,21 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
     return o->rules->check_all ? check_together(tip, o, type, resource, v, n) : API_OK;
 }
 
+size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
+                      const struct config_change *v, int n)
+{
+    size_t before = 0, after = 0;
+
+    for (int i = 0; i < n; i++) {
+        struct slice now = image_config_slice(tip, type, resource, v[i].name);
+        size_t entry = sizeof(struct image_config) + resource.len + v[i].name.len;
+
+        before += now.p ? entry + now.len : 0;
+        after += v[i].value.p ? entry + v[i].value.len : 0;
+    }
+    return growth_between(before, after);
+}
+
 static struct api_error apply_op(const struct image *tip, struct ctl_out *o, const struct target *t, int op,
                                  struct config_change *c)
 {
@@ -216,7 +231,14 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
         e = check_resource_name(o, t);
     if (!e.err)
         e = check_configs(tip, o, t->type, t->name, t->v, t->n);
-    return e.err ? e : check_exists(tip, o, t);
+    if (!e.err)
+        e = check_exists(tip, o, t);
+    if (e.err)
+        return e;
+    /* Any name may have a group's settings, so they count as new things. */
+    return reserve_memory(tip, o,
+                          (struct growth){.bytes = configs_growth(tip, t->type, t->name, t->v, t->n),
+                                          .is_new = t->type == CONFIG_GROUP});
 }
 
 /* ---- what both requests share before anything is changed ---- */

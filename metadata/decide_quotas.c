@@ -99,6 +99,19 @@ static struct api_error check_entry(struct ctl_out *o, const entry *e, struct qu
     return err;
 }
 
+static struct growth entry_growth(const struct image *tip, const entry *e,
+                                  const struct quota_part of[QUOTA_ENTITIES])
+{
+    size_t each = sizeof(struct image_quota), bytes = 0;
+
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        each += of[i].name.len;
+    for (int i = 0; i < e->ops.n; i++)
+        if (!e->ops.v[i].remove && !image_quota(tip, of, e->ops.v[i].key))
+            bytes += each + e->ops.v[i].key.len;
+    return (struct growth){.bytes = bytes};
+}
+
 static void emit(const struct image *tip, struct ctl_out *o, const entry *e,
                  const struct quota_part of[QUOTA_ENTITIES])
 {
@@ -169,6 +182,8 @@ void decide_alter_client_quotas(const struct image *tip, const void *in, void *o
                             WEIR_VERSION_ACCESS);
         if (!err.err && is_repeated(s, o, of))
             err = api_error(o, E_INVALID_REQUEST, "Ignoring duplicate entity");
+        if (!err.err)
+            err = reserve_memory(tip, o, entry_growth(tip, e, of));
         api_error_set(err, &r->error_code, &r->error_message);
         PROTO_ARRAY_NEW(o->arena, AlterClientQuotasResponse_EntityData, r->entity, e->entity.n);
         for (int i = 0; i < e->entity.n; i++)

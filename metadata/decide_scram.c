@@ -2,7 +2,7 @@
  * client sends the salted password, and the metadata stores only keys that are derived
  * from it. As in Kafka, a request may name a user once, also if it has several mechanisms. */
 #include "base/crypto.h"
-#include "metadata/controller.h"
+#include "metadata/decide.h"
 #include "metadata/mentions.h"
 #include "proto_gen.h"
 
@@ -20,6 +20,7 @@ struct altering {
     struct user_change *users;
     int n_users;
     int checked, written; /* changes so far */
+    size_t reserved;
 };
 
 static void refuse(struct user_change *u, enum err err, const char *why)
@@ -73,8 +74,24 @@ static void credential_emit(const struct AlterUserScramCredentialsRequest_ScramC
                                            .server_key = slice_of(keys + DIGEST_MAX, digest_len(d))};
 }
 
+/* All users are checked before the first is written, so the memory stays reserved from step to step. */
+static bool has_room(const struct image *tip, struct altering *s,
+                     const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set,
+                     struct ctl_out *o)
+{
+    const struct image_scram *old = image_scram(tip, set->name, set->mechanism);
+    struct growth growth = {.bytes = old ? growth_between(old->scram.salt.len, set->salt.len)
+                                         : sizeof(*old) + set->name.len + set->salt.len + 2 * DIGEST_MAX};
+    enum err err;
+
+    o->reserved = s->reserved;
+    err = reserve_memory(tip, o, growth).err;
+    s->reserved = o->reserved;
+    return !err;
+}
+
 static void change_check(const struct image *tip, const struct AlterUserScramCredentialsRequest *req,
-                         struct altering *s, int i)
+                         struct altering *s, int i, struct ctl_out *o)
 {
     struct user_change *u;
 
@@ -96,6 +113,8 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
         if (set->salt.len > SALT_MAX)
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
+        if (!u->err && !has_room(tip, s, set, o))
+            refuse(u, E_POLICY_VIOLATION, NO_MEMORY_TEXT);
     }
 }
 
@@ -128,7 +147,7 @@ void decide_alter_scram(const struct image *tip, const void *in, void *out, stru
         o->together = "AlterUserScramCredentials";
     }
     for (; s->checked < n && !ctl_pause(o); s->checked++, o->cost++)
-        change_check(tip, req, s, s->checked);
+        change_check(tip, req, s, s->checked, o);
     for (; s->checked == n && s->written < n && !ctl_pause(o); s->written++)
         change_write(req, s, s->written, o);
     if (s->written < n)

@@ -323,6 +323,15 @@ static int partitions_asked(const new_topic *t, const struct ctl_out *o)
                                      : 0;
 }
 
+/* The topics of the coordinators are created at their first use, so they may have the memory that is kept for what exists. */
+static struct growth topic_growth(const struct image *tip, struct slice name, int partitions,
+                                  const struct config_change *configs, int n)
+{
+    return (struct growth){.bytes = partitions_memory(tip, 1, (size_t)partitions) +
+                                    configs_growth(tip, CONFIG_TOPIC, name, configs, n),
+                           .is_new = !topic_is_internal(name)};
+}
+
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
 static struct api_error create_topic(const struct image *tip, const new_topic *t, int at, struct ctl_out *o,
                                      const struct hand *h, struct spread *to, new_topic_result *result)
@@ -345,6 +354,8 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
     }
     if (!e.err)
         e = place_new(tip, t, o, h, &s);
+    if (!e.err)
+        e = reserve_memory(tip, o, topic_growth(tip, t->name, s.end, configs, n));
     if (!e.err)
         e = spend_mutations(o, CREATE_STRICT_SINCE, partitions_asked(t, o));
     if (e.err)
@@ -604,6 +615,10 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
                         .factor = image_partition(t, 0)->n_replicas,
                         .by_hand = all->hand.v};
     e = g->assignments.n >= 0 ? all->hand.e : placer_new(tip, o, s.factor, &s.placer);
+    if (!e.err)
+        e = reserve_memory(
+            tip, o,
+            (struct growth){.bytes = partitions_memory(tip, 0, (size_t)(g->count - count)), .is_new = true});
     if (!e.err)
         e = spend_mutations(o, GROW_STRICT_SINCE, g->count - count);
     if (e.err)

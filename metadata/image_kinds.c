@@ -258,7 +258,15 @@ static struct slice config_key(const struct pval *v)
     return ((const struct image_config *)v)->key;
 }
 
-const struct pmap_kind image_config_kind = {.key = config_key, .drop = simple_drop, .copy = never_copy};
+static size_t config_size(const struct pval *v)
+{
+    const struct image_config *c = (const struct image_config *)v;
+
+    return sizeof(*c) + c->key.len + c->value.len;
+}
+
+const struct pmap_kind image_config_kind = {
+    .key = config_key, .drop = simple_drop, .copy = never_copy, .size = config_size};
 
 struct slice image_config_key(uint8_t *to, size_t room, enum config_resource type, struct slice resource,
                               struct slice name)
@@ -299,7 +307,15 @@ static struct slice scram_key(const struct pval *v)
     return ((const struct image_scram *)v)->key;
 }
 
-const struct pmap_kind image_scram_kind = {.key = scram_key, .drop = simple_drop, .copy = never_copy};
+static size_t scram_size(const struct pval *v)
+{
+    const struct image_scram *s = (const struct image_scram *)v;
+
+    return sizeof(*s) + s->key.len + s->scram.salt.len + s->scram.stored_key.len + s->scram.server_key.len;
+}
+
+const struct pmap_kind image_scram_kind = {
+    .key = scram_key, .drop = simple_drop, .copy = never_copy, .size = scram_size};
 
 /* The user, then the mechanism. */
 struct slice image_scram_key(uint8_t to[SCRAM_KEY_MAX], struct slice user, int8_t mechanism)
@@ -354,7 +370,15 @@ static struct slice quota_key(const struct pval *v)
     return ((const struct image_quota *)v)->key;
 }
 
-const struct pmap_kind image_quota_kind = {.key = quota_key, .drop = simple_drop, .copy = never_copy};
+static size_t quota_size(const struct pval *v)
+{
+    const struct image_quota *q = (const struct image_quota *)v;
+
+    return sizeof(*q) + q->key.len;
+}
+
+const struct pmap_kind image_quota_kind = {
+    .key = quota_key, .drop = simple_drop, .copy = never_copy, .size = quota_size};
 
 /* The key has the kinds of the entities, then their names with their lengths, then the quota's name. So
  * quotas of the same entities follow each other. */

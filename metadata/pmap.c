@@ -148,6 +148,7 @@ void pmap_drop(struct pmap *m, struct grave *g)
         node_unref(g, m->root);
     m->root = NULL;
     m->count = 0;
+    m->bytes = 0;
 }
 
 /* ---- search ---- */
@@ -256,11 +257,17 @@ static void grow(struct pmap *m, struct grave *g, struct slice key)
     split(g, top, 0, i == VALUES_MAX);
 }
 
+static size_t value_size(const struct pmap *m, const struct pval *v)
+{
+    return m->kind->size ? m->kind->size(v) : 0;
+}
+
 void pmap_put(struct pmap *m, struct grave *g, struct pval *v)
 {
     struct slice key = m->kind->key(v);
     struct pnode **at = &m->root;
 
+    m->bytes += value_size(m, v);
     grow(m, g, key);
     for (;;) {
         struct pnode *node = own(g, at, 1);
@@ -274,6 +281,7 @@ void pmap_put(struct pmap *m, struct grave *g, struct pval *v)
             i = find(node, key, &found); /* the value that moved up may be the one */
         }
         if (found) {
+            m->bytes -= value_size(m, node->val[i]);
             pval_unref(m->kind, g, node->val[i]);
             node->val[i] = v;
             return;
@@ -417,10 +425,12 @@ static void remove_in(struct grave *g, struct pnode **at, struct slice key)
 
 bool pmap_remove(struct pmap *m, struct grave *g, struct slice key)
 {
+    const struct pval *v = pmap_get(m, key);
     struct pnode *root;
 
-    if (!pmap_get(m, key))
+    if (!v)
         return false;
+    m->bytes -= value_size(m, v);
     remove_in(g, &m->root, key);
     m->count--;
     root = m->root;

@@ -29,12 +29,14 @@ struct pmap_kind {
     struct slice (*key)(const struct pval *v);
     void (*drop)(struct grave *g, struct pval *v); /* refs is 0: free it; maps inside go to the grave */
     struct pval *(*copy)(struct grave *g, const struct pval *v); /* for pmap_edit(); refs of the copy is 1 */
+    size_t (*size)(const struct pval *v); /* its memory, which never changes; NULL: not counted */
 };
 
 struct pmap {
     const struct pmap_kind *kind;
     struct pnode *root; /* NULL: empty */
     uint32_t count;
+    size_t bytes; /* the sum of kind->size() */
 };
 
 /* Where nodes go to be freed. It also carries the heap that maps and values come from. */

@@ -19,3 +19,9 @@ enum topic_name_fault topic_name_fault(struct slice name)
             return TOPIC_NAME_CHARS;
     return TOPIC_NAME_FINE;
 }
+
+bool topic_is_internal(struct slice name)
+{
+    return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
+           slice_eq(name, SLICE("__share_group_state"));
+}

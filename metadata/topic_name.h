@@ -18,5 +18,6 @@ static inline bool topic_name_ok(struct slice name)
 {
     return topic_name_fault(name) == TOPIC_NAME_FINE;
 }
+bool topic_is_internal(struct slice name); /* a coordinator's */
 /* The metadata log as a topic. */
 #define METADATA_TOPIC "__cluster_metadata"

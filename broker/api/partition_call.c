@@ -22,12 +22,6 @@ enum err partition_resolve(const struct request *r, struct named_topic t, struct
     return partition_led(p, r->net->node->id);
 }
 
-bool topic_is_internal(struct slice name)
-{
-    return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
-           slice_eq(name, SLICE("__share_group_state"));
-}
-
 void request_map_init(const struct request *r, struct map *m)
 {
     uint64_t seed;

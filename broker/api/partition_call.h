@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "broker/net/request.h"
 #include "broker/partition/scatter.h"
+#include "metadata/topic_name.h"
 
 /* A topic that a request names, in the loop's image. */
 struct named_topic {
@@ -16,7 +17,6 @@ struct named_topic topic_resolve(const struct request *r, struct slice name, enu
 /* Finds partition item->partition of the topic and sets item->topic_id.
  * E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER */
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
-bool topic_is_internal(struct slice name);
 /* Prepares a map for keys that the client has chosen. */
 void request_map_init(const struct request *r, struct map *m);
 

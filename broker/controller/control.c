@@ -99,7 +99,15 @@ static void on_shown(void *arg)
     send_visible_answers(arg);
 }
 
-static const struct ctl_ops ctl_ops = {.propose = control_propose, .random = random_bytes};
+static void on_no_memory(void *arg)
+{
+    struct control *c = arg;
+
+    state_memory_refused(&c->node->state_memory, c->node->io, c->loop, STATE_METADATA, SLICE_NULL);
+}
+
+static const struct ctl_ops ctl_ops = {
+    .no_memory = on_no_memory, .propose = control_propose, .random = random_bytes};
 
 struct control *control_start(struct node *node, const struct control_settings *settings,
                               const struct control_ops *ops)
@@ -121,6 +129,7 @@ struct control *control_start(struct node *node, const struct control_settings *
         c->flight[i].control = c;
     arena_init(&c->bootstrap_arena, node->heap, SIZE_MAX);
     config_rules(cfg, &c->rules);
+    c->rules.memory_max = state_memory_max(node->io, STATE_METADATA);
     c->ctl = ctl_new(node->heap, &c->rules, &ctl_ops, c);
     c->image_trace = (struct image_trace){.node = node, .grave = ctl_grave(c->ctl)};
     c->publisher = publisher_new(node, c->loop, ctl_grave(c->ctl), cfg);

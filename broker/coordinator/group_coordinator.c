@@ -195,7 +195,9 @@ static struct group_config group_config_of(struct group_coordinator *gc)
     struct config_list assignors = config_list(c, C_group_consumer_assignors);
     const char *migration = config_str(c, C_group_consumer_migration_policy);
     bool both = strcasecmp(migration, "bidirectional") == 0;
+    struct log_config log;
 
+    topic_log_config(c, gc->disk->image, SLICE("__consumer_offsets"), &log);
     return (struct group_config){
         .min_session_timeout_ms = (int32_t)config_int(c, C_group_min_session_timeout_ms),
         .max_session_timeout_ms = (int32_t)config_int(c, C_group_max_session_timeout_ms),
@@ -204,6 +206,8 @@ static struct group_config group_config_of(struct group_coordinator *gc)
         .offset_metadata_max_bytes = (int32_t)config_int(c, C_offset_metadata_max_bytes),
         .offsets_retention_ms = config_int(c, C_offsets_retention_minutes) * MS_PER_MINUTE,
         .offsets_retention_check_ms = config_int(c, C_offsets_retention_check_interval_ms),
+        .memory_max = state_memory_max(gc->disk->node->io, STATE_GROUPS),
+        .record_max_bytes = (int32_t)log.max_message_bytes,
         .consumer_max_size = (int32_t)config_int(c, C_group_consumer_max_size),
         .upgrade = both || strcasecmp(migration, "upgrade") == 0,
         .downgrade = both || strcasecmp(migration, "downgrade") == 0,
@@ -229,7 +233,7 @@ static void *groups_begin(void *arg, struct coordinator *c)
     io_random(gc->disk->node->io, &seed, sizeof(seed));
     l->of = gc;
     l->partition = c;
-    l->groups = groups_new(gc->disk->node->heap, seed, &config);
+    l->groups = groups_new(gc->disk->node->state_memory.groups, seed, &config);
     groups_adopt_image(l->groups, gc->disk->image);
     l->timer.fire = timer_fires;
     list_init(&l->timer.link);
@@ -315,6 +319,9 @@ static void call_decide(struct led_groups *l, struct group_call *call)
 
     group_effects_reset(&l->of->fx);
     groups_request(l->groups, &call->request, now, &l->of->fx);
+    if (l->of->fx.no_memory_for.p)
+        state_memory_refused(&l->of->disk->node->state_memory, l->of->disk->node->io, l->of->disk->loop,
+                             STATE_GROUPS, l->of->fx.no_memory_for);
     (void)step_end(l, now); /* on an error, the requests have been refused */
     timer_renew(l, 0);
 }
@@ -429,8 +436,7 @@ void group_coordinator_adopted(struct group_coordinator *gc, const struct publis
         if (!l)
             continue;
         groups_adopt_image(l->groups, now->image);
-        if (old && old->config != now->config)
-            groups_configure(l->groups, &config);
+        groups_configure(l->groups, &config);
     }
     coordinators_adopted(gc->partitions, old, now);
     if (old)

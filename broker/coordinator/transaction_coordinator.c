@@ -130,8 +130,13 @@ static void step_end(struct led_transactions *l, struct transaction_time now)
 static void request_step(struct led_transactions *l, struct transaction_request *r,
                          struct transaction_time now)
 {
+    struct disk_loop *disk = l->of->disk;
+
     transaction_effects_reset(&l->of->fx);
     transactions_request(l->transactions, r, now, &l->of->fx);
+    if (l->of->fx.no_memory_for.p)
+        state_memory_refused(&disk->node->state_memory, disk->node->io, disk->loop, STATE_TRANSACTIONS,
+                             l->of->fx.no_memory_for);
     step_end(l, now);
 }
 
@@ -189,6 +194,7 @@ static struct transaction_config transaction_config_of(const struct transaction_
         .expiration_ms = config_int(c, C_transactional_id_expiration_ms),
         .wait_ms = (int32_t)config_int(c, C_add_partitions_to_txn_retry_backoff_max_ms),
         .version = image_feature(tc->disk->image, FEATURE_TRANSACTION),
+        .memory_max = state_memory_max(tc->disk->node->io, STATE_TRANSACTIONS),
         .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }
 
@@ -202,7 +208,7 @@ static void *transactions_begin(void *arg, struct coordinator *c)
     io_random(tc->disk->node->io, &seed, sizeof(seed));
     l->of = tc;
     l->partition = c;
-    l->transactions = transactions_new(tc->disk->node->heap, seed, &config);
+    l->transactions = transactions_new(tc->disk->node->state_memory.transactions, seed, &config);
     l->timer.fire = timer_fires;
     list_init(&l->timer.link);
     list_init(&l->again);

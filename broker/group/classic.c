@@ -137,14 +137,14 @@ static void end_waits(struct step *s, struct group *g, struct member *m, struct 
 static void remove_member(struct step *s, struct group *g, struct member *m)
 {
     end_waits(s, g, m, SLICE(""), E_UNKNOWN_MEMBER_ID);
-    group_member_remove(s->gs, g, m);
+    group_member_remove(g, m);
 }
 
-static bool remove_joining(struct step *s, struct group *g, struct slice id)
+static bool remove_joining(struct group *g, struct slice id)
 {
     struct joining *j = map_remove(&g->joining, id);
 
-    heap_free(s->gs->heap, j);
+    heap_free(g->heap, j);
     return j != NULL;
 }
 
@@ -176,10 +176,10 @@ static void set_state(struct step *s, struct group *g, enum group_state state)
     g->state_since_ms = s->now.wall_ms;
 }
 
-static void set_protocol(struct groups *gs, struct group *g, struct slice protocol)
+static void set_protocol(struct group *g, struct slice protocol)
 {
-    heap_free(gs->heap, g->protocol.p);
-    g->protocol = heap_copy(gs->heap, protocol);
+    heap_free(g->heap, g->protocol.p);
+    g->protocol = heap_copy(g->heap, protocol);
 }
 
 static void set_join_deadline(struct step *s, struct group *g, int32_t ms)
@@ -222,12 +222,12 @@ static void complete_join(struct step *s, struct group *g)
     }
     g->generation = group_next_epoch(g->generation);
     if (g->members.count == 0) {
-        set_protocol(s->gs, g, SLICE_NULL);
+        set_protocol(g, SLICE_NULL);
         set_state(s, g, GROUP_EMPTY);
         classic_record(s, g, true);
         return;
     }
-    set_protocol(s->gs, g, group_choose_protocol(g));
+    set_protocol(g, group_choose_protocol(g));
     set_state(s, g, GROUP_COMPLETING_REBALANCE);
     map_each (struct member, m, &g->members) {
         struct group_request *r = take_join(g, m);
@@ -246,7 +246,7 @@ static void forget_assignments(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->members) {
         struct group_request *r = take_sync(m);
-        group_member_assign(s->gs, m, SLICE(""));
+        group_member_assign(g, m, SLICE(""));
         if (r) {
             sync_refuse(s, r, err);
             classic_heard(s, g, m);
@@ -323,20 +323,20 @@ static int32_t join_rebalance_timeout(const struct group_request *r)
 static void add_member(struct step *s, struct group *g, struct slice id, struct group_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
-    struct member *m = group_member_new(s->gs, id, in->group_instance_id, r->client_id, r->client_host);
+    struct member *m = group_member_new(g, id, in->group_instance_id, r->client_id, r->client_host);
 
-    group_member_protocols_set(s->gs, NULL, m, in->protocols.v, in->protocols.n);
+    group_member_protocols_set(g, m, in->protocols.v, in->protocols.n);
     m->rebalance_timeout_ms = join_rebalance_timeout(r);
     m->session_timeout_ms = in->session_timeout_ms;
     m->is_new = true;
     if (g->members.count == 0) {
-        heap_free(s->gs->heap, g->protocol_type.p);
-        g->protocol_type = heap_copy(s->gs->heap, in->protocol_type);
+        heap_free(g->heap, g->protocol_type.p);
+        g->protocol_type = heap_copy(g->heap, in->protocol_type);
     }
     if (g->state == GROUP_PREPARING_REBALANCE && g->initial)
         g->member_added = true;
-    (void)remove_joining(s, g, id);
-    group_member_add(s->gs, g, m);
+    (void)remove_joining(g, id);
+    group_member_add(g, m);
     wait_to_join(s, g, m, r);
     set_deadline(s, g, m, NEW_MEMBER_TIMEOUT_MS);
     classic_rebalance(s, g);
@@ -346,7 +346,7 @@ static void update_member(struct step *s, struct group *g, struct member *m, str
 {
     const struct JoinGroupRequest *in = r->in;
 
-    group_member_protocols_set(s->gs, g, m, in->protocols.v, in->protocols.n);
+    group_member_protocols_set(g, m, in->protocols.v, in->protocols.n);
     m->rebalance_timeout_ms = join_rebalance_timeout(r);
     m->session_timeout_ms = in->session_timeout_ms;
     wait_to_join(s, g, m, r);
@@ -362,7 +362,7 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     struct JoinGroupResponse *out = r->out;
 
     end_waits(s, g, m, m->id, E_FENCED_INSTANCE_ID);
-    group_member_rename(s->gs, g, m, id);
+    group_member_rename(g, m, id);
     m->is_new = false;
     classic_heard(s, g, m);
     update_member(s, g, m, r);
@@ -386,7 +386,7 @@ static void replace_static_member(struct step *s, struct group *g, struct member
 static void give_member_id(struct step *s, struct group *g, struct slice id, struct group_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
-    struct joining *j = heap_alloc(s->gs->heap, sizeof(*j) + id.len);
+    struct joining *j = heap_alloc(g->heap, sizeof(*j) + id.len);
 
     j->id = slice_of(memcpy(j->text, id.p, id.len), id.len);
     j->deadline = s->now.ms + in->session_timeout_ms;
@@ -508,7 +508,7 @@ void classic_join(struct step *s, struct group_request *r)
         struct member *m = map_get(&g->members, in->member_id);
         if (m)
             remove_member(s, g, m);
-        (void)remove_joining(s, g, in->member_id);
+        (void)remove_joining(g, in->member_id);
         classic_join_refuse(s, r, SLICE(""), E_GROUP_MAX_SIZE_REACHED);
     } else if (!group_supports(g, in->protocol_type, in->protocols.v, in->protocols.n)) {
         classic_join_refuse(s, r, in->member_id, E_INCONSISTENT_GROUP_PROTOCOL);
@@ -553,11 +553,11 @@ static enum err sync_check(const struct group *g, const struct group_request *r,
 static void take_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
 {
     map_each (struct member, m, &g->members)
-        group_member_assign(s->gs, m, SLICE(""));
+        group_member_assign(g, m, SLICE(""));
     for (int32_t i = 0; i < in->assignments.n; i++) {
         struct member *m = map_get(&g->members, in->assignments.v[i].member_id);
         if (m)
-            group_member_assign(s->gs, m, in->assignments.v[i].assignment);
+            group_member_assign(g, m, in->assignments.v[i].assignment);
     }
     classic_record(s, g, true);
     s->fx->assigned = g;
@@ -653,7 +653,7 @@ static enum err leave(struct step *s, struct group *g, struct slice id, struct s
     if (id.len == 0) {
         m = instance_id.p ? map_get(&g->static_members, instance_id) : NULL;
         err = m ? E_OK : E_UNKNOWN_MEMBER_ID;
-    } else if (remove_joining(s, g, id)) {
+    } else if (remove_joining(g, id)) {
         return E_OK;
     } else {
         err = classic_member_find(g, id, instance_id, &m);
@@ -713,7 +713,7 @@ static void remove_silent(struct step *s, struct group *g)
 {
     map_each (struct joining, j, &g->joining) {
         if (j->deadline <= s->now.ms) {
-            (void)remove_joining(s, g, j->id);
+            (void)remove_joining(g, j->id);
             if (g->state == GROUP_PREPARING_REBALANCE)
                 after_silence(s, g);
         }
@@ -775,21 +775,21 @@ void classic_close(struct step *s, struct group *g, enum err err)
         end_waits(s, g, m, m->id, err);
 }
 
-void classic_drop(struct groups *gs, struct group *g)
+void classic_drop(struct group *g)
 {
     g->state = GROUP_EMPTY;
     g->generation = 0;
     g->state_since_ms = -1;
     map_each (struct member, m, &g->members)
-        group_member_remove(gs, g, m);
+        group_member_remove(g, m);
     map_each (struct joining, j, &g->joining)
-        heap_free(gs->heap, j);
+        heap_free(g->heap, j);
     ASSERT(g->votes.count == 0 && g->waiting_to_join == 0);
     map_drop(&g->members);
     map_drop(&g->static_members);
     map_drop(&g->joining);
     map_drop(&g->votes);
-    heap_free(gs->heap, g->protocol_type.p);
-    heap_free(gs->heap, g->protocol.p);
+    heap_free(g->heap, g->protocol_type.p);
+    heap_free(g->heap, g->protocol.p);
     g->protocol_type = g->protocol = SLICE_NULL;
 }

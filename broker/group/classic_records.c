@@ -44,14 +44,14 @@ enum err classic_replay(struct groups *gs, struct slice id, const struct GroupMe
         return E_MALFORMED;
     if (!g)
         g = group_new(gs, id, -1);
-    classic_drop(gs, g);
+    classic_drop(g);
     consumer_drop(gs, g);
     g->state = v->members.n > 0 ? GROUP_STABLE : GROUP_EMPTY;
     g->generation = v->generation;
     g->state_since_ms = stored_time(v->current_state_timestamp);
     if (v->protocol_type.len > 0)
-        g->protocol_type = heap_copy(gs->heap, v->protocol_type);
-    g->protocol = heap_copy(gs->heap, v->protocol);
+        g->protocol_type = heap_copy(g->heap, v->protocol_type);
+    g->protocol = heap_copy(g->heap, v->protocol);
     for (int32_t i = 0; i < v->members.n; i++) {
         const struct GroupMetadataValue_MemberMetadata *from = &v->members.v[i];
         member_protocol protocol = {.name = v->protocol, .metadata = from->subscription};
@@ -59,14 +59,13 @@ enum err classic_replay(struct groups *gs, struct slice id, const struct GroupMe
         if (map_get(&g->members, from->member_id) ||
             (from->group_instance_id.p && map_get(&g->static_members, from->group_instance_id)))
             continue;
-        m = group_member_new(gs, from->member_id, from->group_instance_id, from->client_id,
-                             from->client_host);
-        group_member_protocols_set(gs, NULL, m, &protocol, 1);
-        group_member_assign(gs, m, from->assignment);
+        m = group_member_new(g, from->member_id, from->group_instance_id, from->client_id, from->client_host);
+        group_member_protocols_set(g, m, &protocol, 1);
+        group_member_assign(g, m, from->assignment);
         m->session_timeout_ms = from->session_timeout;
         m->rebalance_timeout_ms =
             from->rebalance_timeout == -1 ? from->session_timeout : from->rebalance_timeout;
-        group_member_add(gs, g, m);
+        group_member_add(g, m);
         if (v->leader.p && slice_eq(v->leader, m->id))
             g->leader = m;
     }

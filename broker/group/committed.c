@@ -24,7 +24,7 @@ int32_t committed_partition(const struct committed *c)
     return (int32_t)get_be32(c->key);
 }
 
-static void pending_remove(struct groups *gs, struct committed *partition, struct pending *p)
+static void pending_remove(struct heap *heap, struct committed *partition, struct pending *p)
 {
     struct pending **at = &partition->pending;
 
@@ -32,48 +32,52 @@ static void pending_remove(struct groups *gs, struct committed *partition, struc
         at = &(*at)->next;
     *at = p->next;
     list_remove(&p->link);
-    heap_free(gs->heap, p);
+    heap_free(heap, p);
 }
 
-static void partition_free(struct groups *gs, struct committed *c)
+static void partition_free(struct heap *heap, struct committed *c)
 {
     while (c->pending) {
-        heap_free(gs->heap, c->pending->commit);
-        pending_remove(gs, c, c->pending);
+        heap_free(heap, c->pending->commit);
+        pending_remove(heap, c, c->pending);
     }
-    heap_free(gs->heap, c);
+    heap_free(heap, c);
 }
 
-static void topic_drop(struct groups *gs, struct topic_offsets *t)
+static void topic_drop(struct topic_offsets *t)
 {
     map_each (struct committed, c, &t->partitions)
-        partition_free(gs, c);
+        partition_free(t->group->offsets_heap, c);
     map_drop(&t->partitions);
     map_remove(&t->group->topics, t->name);
-    heap_free(gs->heap, t);
+    heap_free(t->group->offsets_heap, t);
 }
 
-void offsets_drop(struct groups *gs, struct group *g)
+void offsets_drop(struct group *g)
 {
     map_each (struct topic_offsets, t, &g->topics)
-        topic_drop(gs, t);
+        topic_drop(t);
     map_drop(&g->topics);
 }
 
-void offsets_move(struct groups *gs, struct group *from, struct group *to)
+void offsets_move(struct group *from, struct group *to)
 {
+    struct map none = to->topics;
+
     to->topics = from->topics;
-    map_init(&from->topics, gs->heap, gs->seed);
+    to->offsets_heap = to->topics.heap;
+    from->topics = none;
+    from->offsets_heap = none.heap;
     map_each (struct topic_offsets, t, &to->topics)
         t->group = to;
 }
 
-static void partition_drop(struct groups *gs, struct topic_offsets *t, struct committed *c)
+static void partition_drop(struct topic_offsets *t, struct committed *c)
 {
     map_remove(&t->partitions, key_of(c));
-    partition_free(gs, c);
+    partition_free(t->group->offsets_heap, c);
     if (t->partitions.count == 0)
-        topic_drop(gs, t);
+        topic_drop(t);
 }
 
 static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struct slice name)
@@ -82,22 +86,22 @@ static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struc
 
     if (t)
         return t;
-    t = heap_alloc(gs->heap, sizeof(*t) + name.len);
+    t = heap_alloc(g->offsets_heap, sizeof(*t) + name.len);
     t->group = g;
     t->name = slice_of(memcpy(t->text, name.p, name.len), name.len);
-    map_init(&t->partitions, gs->heap, gs->seed);
+    map_init(&t->partitions, g->offsets_heap, gs->seed);
     (void)map_put(&g->topics, t->name, t);
     return t;
 }
 
 /* Replaces the partition's committed offset. */
-static void committed_put(struct groups *gs, struct topic_offsets *t, struct committed *c)
+static void committed_put(struct topic_offsets *t, struct committed *c)
 {
     struct committed *old = map_put(&t->partitions, key_of(c), c);
 
     if (old)
         c->pending = old->pending;
-    heap_free(gs->heap, old);
+    heap_free(t->group->offsets_heap, old);
 }
 
 /* If a transaction commits the same partition twice, the second offset counts. */
@@ -117,7 +121,7 @@ static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t prod
         (void)map_put(&gs->transactions, slice_of(txn->producer_id, sizeof(key)), txn);
     }
     if (!partition) {
-        partition = heap_alloc(gs->heap, sizeof(*partition));
+        partition = heap_alloc(t->group->offsets_heap, sizeof(*partition));
         memcpy(partition->key, c->key, sizeof(c->key));
         (void)map_put(&t->partitions, key_of(partition), partition);
     }
@@ -125,12 +129,12 @@ static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t prod
     while (p && p->transaction != txn)
         p = p->next;
     if (!p) {
-        p = heap_alloc(gs->heap, sizeof(*p));
+        p = heap_alloc(t->group->offsets_heap, sizeof(*p));
         *p = (struct pending){.next = partition->pending, .transaction = txn, .topic = t};
         list_add(&txn->pending, &p->link);
         partition->pending = p;
     }
-    heap_free(gs->heap, p->commit);
+    heap_free(t->group->offsets_heap, p->commit);
     p->commit = c;
 }
 
@@ -144,11 +148,11 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
     if (!v) {
         c = committed_find(g, key->topic, key->partition);
         if (c)
-            partition_drop(gs, map_get(&g->topics, key->topic), c);
+            partition_drop(map_get(&g->topics, key->topic), c);
         return;
     }
     t = topic_get(gs, g ? g : group_new(gs, key->group, -1), key->topic);
-    c = heap_alloc(gs->heap, sizeof(*c) + v->metadata.len);
+    c = heap_alloc(t->group->offsets_heap, sizeof(*c) + v->metadata.len);
     put_be32(c->key, (uint32_t)key->partition);
     c->leader_epoch = v->leader_epoch;
     c->offset = v->offset;
@@ -158,7 +162,7 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
     c->topic_id = v->topic_id;
     c->metadata = slice_of(memcpy(c->text, v->metadata.p, v->metadata.len), v->metadata.len);
     if (producer_id == -1)
-        committed_put(gs, t, c);
+        committed_put(t, c);
     else
         pending_put(gs, t, producer_id, c);
 }
@@ -178,13 +182,13 @@ void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commi
         struct topic_offsets *t = p->topic;
         struct committed *c = p->commit, *partition = map_get(&t->partitions, key_of(c));
 
-        pending_remove(gs, partition, p);
+        pending_remove(t->group->offsets_heap, partition, p);
         if (commit && c->count > partition->count)
-            committed_put(gs, t, c);
+            committed_put(t, c);
         else
-            heap_free(gs->heap, c);
+            heap_free(t->group->offsets_heap, c);
         if (!commit && partition->count == 0 && !partition->pending)
-            partition_drop(gs, t, partition);
+            partition_drop(t, partition);
     }
     heap_free(gs->heap, txn);
 }

@@ -136,19 +136,19 @@ void consumer_record_end(struct step *s, const struct group *g)
 
 /* ---- Memory ---- */
 
-static void count_topics(struct groups *gs, struct consumer_group *cg, const struct names *names, int by)
+static void count_topics(struct consumer_group *cg, const struct names *names, int by)
 {
     for (int32_t i = 0; i < names->n; i++) {
         struct subscribed_topic *t = map_get(&cg->topics, names->v[i]);
         if (!t) {
-            t = heap_alloc(gs->heap, sizeof(*t) + names->v[i].len);
+            t = heap_alloc(cg->heap, sizeof(*t) + names->v[i].len);
             t->name = slice_of(memcpy(t->text, names->v[i].p, names->v[i].len), names->v[i].len);
             (void)map_put(&cg->topics, t->name, t);
         }
         t->members += by;
         if (t->members == 0) {
             map_remove(&cg->topics, t->name);
-            heap_free(gs->heap, t);
+            heap_free(cg->heap, t);
         }
     }
 }
@@ -157,11 +157,11 @@ void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struc
 {
     const struct pattern *p = map_get(&cg->patterns, m->regex);
     struct names all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
-    struct names topics = topic_names_copy(gs->heap, all.v, all.n);
+    struct names topics = topic_names_copy(cg->heap, all.v, all.n);
 
-    count_topics(gs, cg, &topics, 1);
-    count_topics(gs, cg, &m->topics, -1);
-    heap_free(gs->heap, m->topics.v);
+    count_topics(cg, &topics, 1);
+    count_topics(cg, &m->topics, -1);
+    heap_free(cg->heap, m->topics.v);
     m->topics = topics;
 }
 
@@ -179,7 +179,7 @@ bool consumer_holds(const struct consumer_group *cg, const struct assigned *p)
     return cg && map_get(&cg->held, slice_of(key, sizeof(key)));
 }
 
-static void count_held(struct groups *gs, struct consumer_group *cg, struct assignment a, int by)
+static void count_held(struct consumer_group *cg, struct assignment a, int by)
 {
     for (int32_t i = 0; i < a.n; i++) {
         uint8_t key[HELD_KEY];
@@ -187,77 +187,77 @@ static void count_held(struct groups *gs, struct consumer_group *cg, struct assi
         held_key(&a.v[i], key);
         h = map_get(&cg->held, slice_of(key, sizeof(key)));
         if (!h) {
-            h = heap_alloc(gs->heap, sizeof(*h));
+            h = heap_alloc(cg->heap, sizeof(*h));
             memcpy(h->key, key, sizeof(key));
             (void)map_put(&cg->held, slice_of(h->key, sizeof(h->key)), h);
         }
         h->members += by;
         if (h->members == 0) {
             map_remove(&cg->held, slice_of(h->key, sizeof(h->key)));
-            heap_free(gs->heap, h);
+            heap_free(cg->heap, h);
         }
     }
 }
 
-static void set_assignment(struct groups *gs, struct assignment *to, struct assignment from)
+static void set_assignment(struct consumer_group *cg, struct assignment *to, struct assignment from)
 {
-    heap_free(gs->heap, to->v);
+    heap_free(cg->heap, to->v);
     *to = (struct assignment){0};
     if (from.n == 0)
         return;
-    to->v = heap_alloc(gs->heap, (size_t)from.n * sizeof(from.v[0]));
+    to->v = heap_alloc(cg->heap, (size_t)from.n * sizeof(from.v[0]));
     to->n = from.n;
     memcpy(to->v, from.v, (size_t)from.n * sizeof(from.v[0]));
 }
 
-static void set_text(struct groups *gs, struct slice *to, struct slice from)
+static void set_text(struct consumer_group *cg, struct slice *to, struct slice from)
 {
-    heap_free(gs->heap, to->p);
-    *to = heap_copy(gs->heap, from);
+    heap_free(cg->heap, to->p);
+    *to = heap_copy(cg->heap, from);
 }
 
-static struct consumer *consumer_make(struct groups *gs, struct consumer_group *cg, struct slice id)
+static struct consumer *consumer_make(struct consumer_group *cg, struct slice id)
 {
     struct consumer *m = map_get(&cg->members, id);
 
     if (m)
         return m;
-    m = heap_alloc(gs->heap, sizeof(*m));
-    m->id = heap_copy(gs->heap, id);
-    m->client_id = heap_copy(gs->heap, SLICE("")); /* the log may lack the member's own record */
-    m->client_host = heap_copy(gs->heap, SLICE(""));
+    m = heap_alloc(cg->heap, sizeof(*m));
+    m->id = heap_copy(cg->heap, id);
+    m->client_id = heap_copy(cg->heap, SLICE("")); /* the log may lack the member's own record */
+    m->client_host = heap_copy(cg->heap, SLICE(""));
     m->deadline = m->act_due = NEVER;
     (void)map_put(&cg->members, m->id, m);
     return m;
 }
 
-static void has_nothing(struct groups *gs, struct consumer_group *cg, struct consumer *m)
+static void has_nothing(struct consumer_group *cg, struct consumer *m)
 {
-    count_held(gs, cg, m->assigned, -1);
-    count_held(gs, cg, m->revoking, -1);
-    set_assignment(gs, &m->assigned, (struct assignment){0});
-    set_assignment(gs, &m->revoking, (struct assignment){0});
+    count_held(cg, m->assigned, -1);
+    count_held(cg, m->revoking, -1);
+    set_assignment(cg, &m->assigned, (struct assignment){0});
+    set_assignment(cg, &m->revoking, (struct assignment){0});
 }
 
-static void consumer_free(struct groups *gs, struct consumer_group *cg, struct consumer *m)
+static void consumer_free(struct consumer_group *cg, struct consumer *m)
 {
-    has_nothing(gs, cg, m);
-    set_assignment(gs, &m->target, (struct assignment){0});
-    count_topics(gs, cg, &m->topics, -1);
+    has_nothing(cg, m);
+    set_assignment(cg, &m->target, (struct assignment){0});
+    count_topics(cg, &m->topics, -1);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);
     map_remove(&cg->members, m->id);
-    heap_free(gs->heap, m->topics.v);
-    heap_free(gs->heap, m->own.v);
-    heap_free(gs->heap, m->regex.p);
-    heap_free(gs->heap, m->classic);
-    heap_free(gs->heap, m->id.p);
-    heap_free(gs->heap, m->instance_id.p);
-    heap_free(gs->heap, m->rack_id.p);
-    heap_free(gs->heap, m->client_id.p);
-    heap_free(gs->heap, m->client_host.p);
-    heap_free(gs->heap, m->assignor.p);
-    heap_free(gs->heap, m);
+    heap_free(cg->heap, m->topics.v);
+    heap_free(cg->heap, m->own.v);
+    heap_free(cg->heap, m->regex.p);
+    heap_free(cg->heap, m->classic);
+    heap_free(cg->heap, m->id.p);
+    heap_free(cg->heap, m->instance_id.p);
+    heap_free(cg->heap, m->rack_id.p);
+    heap_free(cg->heap, m->client_id.p);
+    heap_free(cg->heap, m->client_host.p);
+    heap_free(cg->heap, m->assignor.p);
+    heap_free(cg->heap, m);
 }
 
 void consumer_drop(struct groups *gs, struct group *g)
@@ -267,7 +267,7 @@ void consumer_drop(struct groups *gs, struct group *g)
     if (!cg)
         return;
     map_each (struct consumer, m, &cg->members)
-        consumer_free(gs, cg, m);
+        consumer_free(cg, m);
     ASSERT(cg->topics.count == 0 && cg->held.count == 0);
     map_each (struct pattern, p, &cg->patterns)
         patterns_replay(gs, cg, p->regex, NULL);
@@ -276,7 +276,7 @@ void consumer_drop(struct groups *gs, struct group *g)
     map_drop(&cg->static_members);
     map_drop(&cg->topics);
     map_drop(&cg->held);
-    heap_free(gs->heap, cg);
+    heap_free(cg->heap, cg);
     g->consumer = NULL;
 }
 
@@ -294,20 +294,21 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
         return g->consumer;
     if (!group_is_empty(g))
         return NULL;
-    classic_drop(gs, g);
-    cg = heap_alloc(gs->heap, sizeof(*cg));
+    classic_drop(g);
+    cg = heap_alloc(g->heap, sizeof(*cg));
+    cg->heap = g->heap;
     cg->epoch = CONSUMER_NEW_GROUP_EPOCH;
     cg->assignment_epoch = -1;
-    map_init(&cg->members, gs->heap, gs->seed);
-    map_init(&cg->static_members, gs->heap, gs->seed);
-    map_init(&cg->topics, gs->heap, gs->seed);
-    map_init(&cg->held, gs->heap, gs->seed);
-    map_init(&cg->patterns, gs->heap, gs->seed);
+    map_init(&cg->members, cg->heap, gs->seed);
+    map_init(&cg->static_members, cg->heap, gs->seed);
+    map_init(&cg->topics, cg->heap, gs->seed);
+    map_init(&cg->held, cg->heap, gs->seed);
+    map_init(&cg->patterns, cg->heap, gs->seed);
     g->consumer = cg;
     return cg;
 }
 
-static void replay_classic(struct groups *gs, struct consumer *m,
+static void replay_classic(struct groups *gs, struct consumer_group *cg, struct consumer *m,
                            const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
 {
     int32_t n = v->supported_protocols.n;
@@ -316,33 +317,33 @@ static void replay_classic(struct groups *gs, struct consumer *m,
     for (int32_t i = 0; i < n; i++)
         protocols[i] = (member_protocol){.name = v->supported_protocols.v[i].name,
                                          .metadata = v->supported_protocols.v[i].metadata};
-    m->classic = member_protocols_copy(gs->heap, protocols, n);
+    m->classic = member_protocols_copy(cg->heap, protocols, n);
     m->classic_session_ms = v->session_timeout_ms;
 }
 
 static void replay_member(struct groups *gs, struct consumer_group *cg, struct slice id,
                           const struct ConsumerGroupMemberMetadataValue *v)
 {
-    struct consumer *m = consumer_make(gs, cg, id);
+    struct consumer *m = consumer_make(cg, id);
 
-    heap_free(gs->heap, m->own.v);
-    m->own = topic_names_copy(gs->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
-    set_text(gs, &m->regex, v->subscribed_topic_regex);
+    heap_free(cg->heap, m->own.v);
+    m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
+    set_text(cg, &m->regex, v->subscribed_topic_regex);
     consumer_refresh_topics(gs, cg, m);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);
-    set_text(gs, &m->instance_id, v->instance_id);
+    set_text(cg, &m->instance_id, v->instance_id);
     if (m->instance_id.p)
         (void)map_put(&cg->static_members, m->instance_id, m);
-    set_text(gs, &m->rack_id, v->rack_id);
-    set_text(gs, &m->client_id, v->client_id);
-    set_text(gs, &m->client_host, v->client_host);
-    set_text(gs, &m->assignor, v->server_assignor);
+    set_text(cg, &m->rack_id, v->rack_id);
+    set_text(cg, &m->client_id, v->client_id);
+    set_text(cg, &m->client_host, v->client_host);
+    set_text(cg, &m->assignor, v->server_assignor);
     m->rebalance_timeout_ms = v->rebalance_timeout_ms;
-    heap_free(gs->heap, m->classic);
+    heap_free(cg->heap, m->classic);
     m->classic = NULL;
     if (v->classic_member_metadata && v->classic_member_metadata->supported_protocols.n > 0)
-        replay_classic(gs, m, v->classic_member_metadata);
+        replay_classic(gs, cg, m, v->classic_member_metadata);
 }
 
 /* Old records have no epochs for partitions. The member's epoch takes their place. */
@@ -369,27 +370,27 @@ static struct assignment read_current(struct arena *a, const current_topic *v, i
 static void replay_current(struct groups *gs, struct consumer_group *cg, struct slice id,
                            const struct ConsumerGroupCurrentMemberAssignmentValue *v)
 {
-    struct consumer *m = consumer_make(gs, cg, id);
+    struct consumer *m = consumer_make(cg, id);
 
-    has_nothing(gs, cg, m);
+    has_nothing(cg, m);
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     m->state = (enum consumer_state)v->state;
     set_assignment(
-        gs, &m->assigned,
+        cg, &m->assigned,
         read_current(&gs->scratch, v->assigned_partitions.v, v->assigned_partitions.n, v->member_epoch));
-    set_assignment(gs, &m->revoking,
+    set_assignment(cg, &m->revoking,
                    read_current(&gs->scratch, v->partitions_pending_revocation.v,
                                 v->partitions_pending_revocation.n, v->member_epoch));
-    count_held(gs, cg, m->assigned, 1);
-    count_held(gs, cg, m->revoking, 1);
+    count_held(cg, m->assigned, 1);
+    count_held(cg, m->revoking, 1);
     m->act_due = NEVER;
 }
 
 static void replay_target(struct groups *gs, struct consumer_group *cg, struct slice id,
                           const struct ConsumerGroupTargetAssignmentMemberValue *v)
 {
-    struct consumer *m = consumer_make(gs, cg, id);
+    struct consumer *m = consumer_make(cg, id);
     struct assignment to = {0};
     int32_t sum = 0;
 
@@ -400,7 +401,7 @@ static void replay_target(struct groups *gs, struct consumer_group *cg, struct s
         for (int32_t j = 0; j < v->topic_partitions.v[i].partitions.n; j++)
             to.v[to.n++] = (struct assigned){.topic_id = v->topic_partitions.v[i].topic_id,
                                              .partition = v->topic_partitions.v[i].partitions.v[j]};
-    set_assignment(gs, &m->target, assignment_normalize(to));
+    set_assignment(cg, &m->target, assignment_normalize(to));
     m->has_target = true;
 }
 
@@ -419,12 +420,12 @@ static void replay_tombstone(struct groups *gs, int16_t type, struct slice group
         cg->assignment_epoch = -1;
         cg->assignment_ms = 0;
     } else if (type == CONSUMER_MEMBER_RECORD && m) {
-        consumer_free(gs, cg, m);
+        consumer_free(cg, m);
     } else if (type == CONSUMER_TARGET_RECORD && m) {
-        set_assignment(gs, &m->target, (struct assignment){0});
+        set_assignment(cg, &m->target, (struct assignment){0});
         m->has_target = false;
     } else if (type == CONSUMER_CURRENT_RECORD && m) {
-        has_nothing(gs, cg, m);
+        has_nothing(cg, m);
         m->epoch = m->previous_epoch = CONSUMER_LEFT;
     }
 }

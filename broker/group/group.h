@@ -17,8 +17,8 @@
  * Memory: a struct group_request is lent from groups_request() until it is in one of the lists of answers, maybe much later
  *         and in the step of another request. The caller keeps `in`, `out` and `arena` until it has sent the answer. The
  *         records and lists of the effects last until their next reset.
- *         What clients can make a partition hold is bounded by group.max.size, by offset.metadata.max.bytes and by the
- *         size of a request; a member that never joins is forgotten after its session timeout.
+ *         A request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. All that
+ *         is allocated from the heap of groups_new() counts, also by other partitions.
  * Always: 1. Every lent request is answered once: its wait ends by an event, by a deadline, or by groups_close().
  *         2. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
  *            of the log, and both by the same code.
@@ -59,6 +59,8 @@ struct group_config {
     int32_t offset_metadata_max_bytes;  /* offset.metadata.max.bytes */
     int64_t offsets_retention_ms;       /* offsets.retention.minutes */
     int64_t offsets_retention_check_ms; /* offsets.retention.check.interval.ms */
+    size_t memory_max;                  /* for the heap of groups_new(); 0: no limit */
+    int32_t record_max_bytes;           /* max.message.bytes of __consumer_offsets */
 
     /* The new protocol. */
     int32_t consumer_max_size;          /* group.consumer.max.size */
@@ -124,6 +126,7 @@ struct group_effects {
     struct group_producer producer; /* the records belong to its transaction */
     struct list answers;            /* struct group_request.link: answers that depend on no record */
     struct list answers_committed;  /* answers that wait for the high watermark */
+    struct slice no_memory_for;     /* this group wasn't allowed to grow; null: none. Lent by the request */
     struct arena arena;             /* the records' bytes */
     struct bytes scratch;           /* this and the fields below are private to the core */
     struct group *assigned;         /* the record with this group's assignments is among the records */

@@ -10,6 +10,7 @@
  *   members.c      the members of a classic group and the protocols that they support
  *   committed.c    committed offsets, and those of open transactions
  *   offsets.c      their requests: commit, fetch, delete; what expires
+ *   limits.c       refuses requests for which there is no memory
  *   describe.c     what tools are told */
 #pragma once
 #include "base/deadlines.h"
@@ -52,6 +53,9 @@ enum group_state { GROUP_EMPTY, GROUP_PREPARING_REBALANCE, GROUP_COMPLETING_REBA
 
 struct group {
     struct slice id;
+    /* Parts of groups.heap, so that the size of the group is known: for its offsets, and for all else that it points to. */
+    struct heap *offsets_heap;
+    struct heap *heap;
     enum group_state state;
     int32_t generation;
     int64_t state_since_ms;     /* wall; -1: an old record didn't say */
@@ -156,17 +160,16 @@ struct joining {
 
 struct member_protocols *member_protocols_copy(struct heap *heap, const member_protocol *v, int32_t n);
 bool member_protocols_same(const struct member_protocols *p, const member_protocol *v, int32_t n);
-struct member *group_member_new(struct groups *gs, struct slice id, struct slice instance_id,
+struct member *group_member_new(struct group *g, struct slice id, struct slice instance_id,
                                 struct slice client_id, struct slice client_host);
 /* Set its protocols first. It becomes the leader if there is none. */
-void group_member_add(struct groups *gs, struct group *g, struct member *m);
+void group_member_add(struct group *g, struct member *m);
 /* it must have no waiting request */
-void group_member_remove(struct groups *gs, struct group *g, struct member *m);
-void group_member_rename(struct groups *gs, struct group *g, struct member *m, struct slice id);
-void group_member_protocols_set(struct groups *gs, struct group *g, struct member *m,
-                                const member_protocol *v, int32_t n);
+void group_member_remove(struct group *g, struct member *m);
+void group_member_rename(struct group *g, struct member *m, struct slice id);
+void group_member_protocols_set(struct group *g, struct member *m, const member_protocol *v, int32_t n);
 struct slice group_member_metadata(const struct member *m, struct slice protocol);
-void group_member_assign(struct groups *gs, struct member *m, struct slice assignment);
+void group_member_assign(struct group *g, struct member *m, struct slice assignment);
 
 /* True if every member supports one of these. */
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n);
@@ -191,7 +194,7 @@ void classic_rebalance(struct step *s, struct group *g);
 /* The record with the leader's assignments has been appended, or the append failed with `err`. */
 void classic_assigned(struct step *s, struct group *g, enum err err);
 void classic_close(struct step *s, struct group *g, enum err err);
-void classic_drop(struct groups *gs, struct group *g); /* drops its members, which have no waiting requests */
+void classic_drop(struct group *g); /* drops its members, which have no waiting requests */
 /* members == false: the group has no generation yet. */
 void classic_record(struct step *s, const struct group *g, bool members);
 enum err classic_replay(struct groups *gs, struct slice id, const struct GroupMetadataValue *v);
@@ -209,6 +212,7 @@ struct names {
 };
 
 struct consumer_group {
+    struct heap *heap; /* its group's */
     int32_t epoch;
     int64_t topics_hash;       /* of the topics that members subscribe to, when the epoch began */
     int32_t assignment_epoch;  /* -1: there is no target assignment yet */
@@ -296,6 +300,7 @@ bool consumer_holds(const struct consumer_group *cg, const struct assigned *p); 
 bool topic_names_has(const struct names *names, struct slice name);
 bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
+size_t topic_names_size(const struct names *names);                                 /* of a copy */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n); /* one block; sorted */
 struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y);
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
@@ -431,10 +436,19 @@ int32_t committed_partition(const struct committed *c);
 /* v == NULL: a tombstone, which also removes pending offsets. producer_id: the transaction; -1: in none. */
 void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetCommitKey *key,
                     const struct OffsetCommitValue *v);
-void offsets_drop(struct groups *gs, struct group *g);
-void offsets_move(struct groups *gs, struct group *from, struct group *to); /* `to` must have none */
+void offsets_drop(struct group *g);
+void offsets_move(struct group *from, struct group *to); /* `to` must have none */
 /* call it when no group is left */
 void transactions_forget(struct groups *gs);
+
+/* ---- limits.c ---- */
+
+/* g == NULL: the group is new. */
+bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
+/* Before a request is decided. false: it has been refused. */
+bool limits_admit(struct step *s, struct group_request *r);
+/* After it is decided. If the records would add too much to a group of the new protocol, they are dropped and the request is refused. */
+void limits_review(struct step *s, struct group_request *r);
 
 /* ---- describe.c ---- */
 

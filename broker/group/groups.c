@@ -25,6 +25,7 @@ void group_effects_reset(struct group_effects *fx)
     fx->assigned = NULL;
     fx->heard_group = fx->heard_member = SLICE_NULL;
     fx->upgraded = false;
+    fx->no_memory_for = SLICE_NULL;
     ASSERT(!fx->downgraded);
     arena_reset(&fx->arena);
 }
@@ -143,14 +144,16 @@ struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms)
 {
     struct group *g = heap_alloc(gs->heap, sizeof(*g));
 
+    g->heap = heap_part(gs->heap);
+    g->offsets_heap = heap_part(gs->heap);
     g->id = heap_copy(gs->heap, id);
     g->state_since_ms = wall_ms;
     g->join_due = g->sync_due = NEVER;
-    map_init(&g->members, gs->heap, gs->seed);
-    map_init(&g->static_members, gs->heap, gs->seed);
-    map_init(&g->joining, gs->heap, gs->seed);
-    map_init(&g->votes, gs->heap, gs->seed);
-    map_init(&g->topics, gs->heap, gs->seed);
+    map_init(&g->members, g->heap, gs->seed);
+    map_init(&g->static_members, g->heap, gs->seed);
+    map_init(&g->joining, g->heap, gs->seed);
+    map_init(&g->votes, g->heap, gs->seed);
+    map_init(&g->topics, g->offsets_heap, gs->seed);
     ASSERT(!map_put(&gs->by_id, g->id, g));
     return g;
 }
@@ -176,17 +179,19 @@ void group_end(struct groups *gs, struct group *g)
         group_drop(gs, g);
         return;
     }
-    classic_drop(gs, g);
+    classic_drop(g);
     consumer_drop(gs, g);
 }
 
 void group_drop(struct groups *gs, struct group *g)
 {
     deadline_set(&gs->deadlines, &g->due, NEVER);
-    classic_drop(gs, g);
+    classic_drop(g);
     consumer_drop(gs, g);
-    offsets_drop(gs, g);
+    offsets_drop(g);
     map_remove(&gs->by_id, g->id);
+    heap_drop(g->heap);
+    heap_drop(g->offsets_heap);
     heap_free(gs->heap, g->id.p);
     heap_free(gs->heap, g);
 }
@@ -351,6 +356,8 @@ void groups_request(struct groups *gs, struct group_request *r, struct group_tim
     struct step s = {.gs = gs, .now = now, .fx = fx};
 
     gs->now = now;
+    if (!limits_admit(&s, r))
+        return;
     switch (r->api) {
     case API_JoinGroup:
         classic_join(&s, r);
@@ -391,4 +398,5 @@ void groups_request(struct groups *gs, struct group_request *r, struct group_tim
     default:
         ASSERT(!"an API of groups");
     }
+    limits_review(&s, r);
 }

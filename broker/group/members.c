@@ -28,7 +28,7 @@ struct member_protocols *member_protocols_copy(struct heap *heap, const member_p
     return p;
 }
 
-static void votes_add(struct groups *gs, struct group *g, const struct member_protocols *p)
+static void votes_add(struct group *g, const struct member_protocols *p)
 {
     g->count++;
     for (int32_t i = 0; i < p->n; i++) {
@@ -36,7 +36,7 @@ static void votes_add(struct groups *gs, struct group *g, const struct member_pr
         struct protocol_votes *pv = map_get(&g->votes, name);
 
         if (!pv) {
-            pv = heap_alloc(gs->heap, sizeof(*pv) + name.len);
+            pv = heap_alloc(g->heap, sizeof(*pv) + name.len);
             pv->name = slice_of(memcpy(pv->text, name.p, name.len), name.len);
             (void)map_put(&g->votes, pv->name, pv);
         }
@@ -46,7 +46,7 @@ static void votes_add(struct groups *gs, struct group *g, const struct member_pr
     }
 }
 
-static void votes_remove(struct groups *gs, struct group *g, const struct member_protocols *p)
+static void votes_remove(struct group *g, const struct member_protocols *p)
 {
     g->count++;
     for (int32_t i = 0; i < p->n; i++) {
@@ -57,7 +57,7 @@ static void votes_remove(struct groups *gs, struct group *g, const struct member
         pv->counted = g->count;
         if (--pv->members == 0) {
             map_remove(&g->votes, pv->name);
-            heap_free(gs->heap, pv);
+            heap_free(g->heap, pv);
         }
     }
 }
@@ -102,23 +102,23 @@ struct slice group_choose_protocol(struct group *g)
 
 /* ---- Members ---- */
 
-struct member *group_member_new(struct groups *gs, struct slice id, struct slice instance_id,
+struct member *group_member_new(struct group *g, struct slice id, struct slice instance_id,
                                 struct slice client_id, struct slice client_host)
 {
-    struct member *m = heap_alloc(gs->heap, sizeof(*m));
+    struct member *m = heap_alloc(g->heap, sizeof(*m));
 
-    m->id = heap_copy(gs->heap, id);
-    m->instance_id = heap_copy(gs->heap, instance_id);
-    m->client_id = heap_copy(gs->heap, client_id.p ? client_id : SLICE(""));
-    m->client_host = heap_copy(gs->heap, client_host.p ? client_host : SLICE(""));
-    m->assignment = heap_copy(gs->heap, SLICE(""));
+    m->id = heap_copy(g->heap, id);
+    m->instance_id = heap_copy(g->heap, instance_id);
+    m->client_id = heap_copy(g->heap, client_id.p ? client_id : SLICE(""));
+    m->client_host = heap_copy(g->heap, client_host.p ? client_host : SLICE(""));
+    m->assignment = heap_copy(g->heap, SLICE(""));
     m->deadline = NEVER;
     return m;
 }
 
-void group_member_add(struct groups *gs, struct group *g, struct member *m)
+void group_member_add(struct group *g, struct member *m)
 {
-    votes_add(gs, g, m->protocols);
+    votes_add(g, m->protocols);
     ASSERT(!map_put(&g->members, m->id, m));
     if (m->instance_id.p)
         ASSERT(!map_put(&g->static_members, m->instance_id, m));
@@ -126,12 +126,12 @@ void group_member_add(struct groups *gs, struct group *g, struct member *m)
         g->leader = m;
 }
 
-void group_member_remove(struct groups *gs, struct group *g, struct member *m)
+void group_member_remove(struct group *g, struct member *m)
 {
     uint32_t first = 0;
 
     ASSERT(!m->join && !m->sync);
-    votes_remove(gs, g, m->protocols);
+    votes_remove(g, m->protocols);
     map_remove(&g->members, m->id);
     if (m->instance_id.p)
         map_remove(&g->static_members, m->instance_id);
@@ -139,34 +139,32 @@ void group_member_remove(struct groups *gs, struct group *g, struct member *m)
         g->leader = map_next(&g->members, &first);
     if (m->yet_to_sync)
         g->yet_to_sync--;
-    heap_free(gs->heap, m->id.p);
-    heap_free(gs->heap, m->instance_id.p);
-    heap_free(gs->heap, m->client_id.p);
-    heap_free(gs->heap, m->client_host.p);
-    heap_free(gs->heap, m->assignment.p);
-    heap_free(gs->heap, m->protocols);
-    heap_free(gs->heap, m);
+    heap_free(g->heap, m->id.p);
+    heap_free(g->heap, m->instance_id.p);
+    heap_free(g->heap, m->client_id.p);
+    heap_free(g->heap, m->client_host.p);
+    heap_free(g->heap, m->assignment.p);
+    heap_free(g->heap, m->protocols);
+    heap_free(g->heap, m);
 }
 
-void group_member_rename(struct groups *gs, struct group *g, struct member *m, struct slice id)
+void group_member_rename(struct group *g, struct member *m, struct slice id)
 {
     map_remove(&g->members, m->id);
-    heap_free(gs->heap, m->id.p);
-    m->id = heap_copy(gs->heap, id);
+    heap_free(g->heap, m->id.p);
+    m->id = heap_copy(g->heap, id);
     ASSERT(!map_put(&g->members, m->id, m));
 }
 
-/* g == NULL: the member isn't in a group yet. */
-void group_member_protocols_set(struct groups *gs, struct group *g, struct member *m,
-                                const member_protocol *v, int32_t n)
+void group_member_protocols_set(struct group *g, struct member *m, const member_protocol *v, int32_t n)
 {
-    struct member_protocols *new = member_protocols_copy(gs->heap, v, n);
+    struct member_protocols *new = member_protocols_copy(g->heap, v, n);
 
-    if (g) {
-        votes_add(gs, g, new); /* first, so that a protocol that stays isn't freed and made again */
-        votes_remove(gs, g, m->protocols);
+    if (m->protocols) {    /* else the member is new, and group_member_add() follows */
+        votes_add(g, new); /* first, so that a protocol that stays isn't freed and made again */
+        votes_remove(g, m->protocols);
     }
-    heap_free(gs->heap, m->protocols);
+    heap_free(g->heap, m->protocols);
     m->protocols = new;
 }
 
@@ -188,10 +186,10 @@ struct slice group_member_metadata(const struct member *m, struct slice protocol
     return SLICE("");
 }
 
-void group_member_assign(struct groups *gs, struct member *m, struct slice assignment)
+void group_member_assign(struct group *g, struct member *m, struct slice assignment)
 {
-    heap_free(gs->heap, m->assignment.p);
-    m->assignment = heap_copy(gs->heap, assignment);
+    heap_free(g->heap, m->assignment.p);
+    m->assignment = heap_copy(g->heap, assignment);
 }
 
 int32_t group_rebalance_timeout(const struct group *g)

@@ -192,11 +192,11 @@ static bool may_downgrade(const struct groups *gs, const struct consumer_group *
     return classic == left;
 }
 
-static struct member *classic_member(const struct step *s, struct groups *then, const struct consumer *c)
+static struct member *classic_member(struct group *g, const struct consumer *c)
 {
-    struct member *m = group_member_new(then, c->id, c->instance_id, c->client_id, c->client_host);
+    struct member *m = group_member_new(g, c->id, c->instance_id, c->client_id, c->client_host);
 
-    group_member_protocols_set(then, NULL, m, c->classic->v, c->classic->n);
+    group_member_protocols_set(g, m, c->classic->v, c->classic->n);
     m->session_timeout_ms = c->classic_session_ms;
     m->rebalance_timeout_ms = c->rebalance_timeout_ms;
     return m;
@@ -217,15 +217,15 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     to = group_new(then, g->id, s->now.wall_ms);
     to->state = GROUP_STABLE;
     to->generation = group_next_epoch(cg->epoch);
-    to->protocol_type = heap_copy(then->heap, SLICE("consumer"));
+    to->protocol_type = heap_copy(to->heap, SLICE("consumer"));
     map_each (struct consumer, c, &cg->members) {
         bool stays = true;
         for (int32_t i = 0; i < n; i++)
             stays = stays && gone[i] != c;
         if (stays)
-            group_member_add(then, to, classic_member(s, then, c));
+            group_member_add(to, classic_member(to, c));
     }
-    to->protocol = heap_copy(then->heap, group_choose_protocol(to));
+    to->protocol = heap_copy(to->heap, group_choose_protocol(to));
     if (!to->protocol.p) {
         groups_close(then, E_NOT_COORDINATOR, s->fx);
         return false;
@@ -239,7 +239,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     map_each (struct member, m, &to->members) {
         const struct consumer *c = map_get(&cg->members, m->id);
         group_member_assign(
-            then, m,
+            to, m,
             write_assignment(s, &s->fx->arena, assignment_of(&s->fx->arena, c), c->classic->v[0].metadata));
     }
     s->fx->downgraded = then;
@@ -256,7 +256,7 @@ void migration_downgraded(struct step *s, enum err err)
     if (!err) {
         map_remove(&then->by_id, g->id);
         if (had) { /* it has offsets */
-            offsets_move(s->gs, had, g);
+            offsets_move(had, g);
             group_drop(s->gs, had);
         }
         (void)map_put(&s->gs->by_id, g->id, g);

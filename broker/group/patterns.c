@@ -1,3 +1,4 @@
+#include "base/growth.h"
 #include "broker/group/group_internal.h"
 #include <stdlib.h>
 
@@ -19,17 +20,21 @@ bool topic_names_has(const struct names *names, struct slice name)
     return names->n > 0 && bsearch(&name, names->v, (size_t)names->n, sizeof(name), name_cmp) != NULL;
 }
 
+size_t topic_names_size(const struct names *names)
+{
+    size_t size = (size_t)names->n * sizeof(names->v[0]);
+
+    for (int32_t i = 0; i < names->n; i++)
+        size += names->v[i].len;
+    return size;
+}
+
 /* Sorts the names, because Kafka's records have them in the order of UTF-16. */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n)
 {
-    size_t size = (size_t)n * sizeof(v[0]);
-    struct names to = {.n = n};
-    uint8_t *text;
+    struct names from = {(struct slice *)v, n}, to = {heap_alloc(heap, topic_names_size(&from)), n};
+    uint8_t *text = (uint8_t *)(to.v + n);
 
-    for (int32_t i = 0; i < n; i++)
-        size += v[i].len;
-    to.v = heap_alloc(heap, size);
-    text = (uint8_t *)(to.v + n);
     for (int32_t i = 0; i < n; i++) {
         to.v[i] = slice_of(memcpy(text, v[i].p, v[i].len), v[i].len);
         text += v[i].len;
@@ -113,6 +118,20 @@ struct slice groups_regex_due(const struct groups *gs, const struct group_reques
     return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;
 }
 
+/* Each member that has the expression gets its own copy of the topics, which grows by `each` bytes. */
+static bool has_room(const struct step *s, struct slice group, const struct consumer_group *cg,
+                     struct slice regex, size_t each)
+{
+    size_t bytes = 0;
+
+    map_each (struct consumer, m, &cg->members)
+        bytes += slice_eq(m->regex, regex) ? each : 0;
+    if (group_may_grow(s->gs, group_find(s->gs, group), bytes))
+        return true;
+    s->fx->no_memory_for = group;
+    return false;
+}
+
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
                                     const struct group_request *r, struct consumer *m)
 {
@@ -134,6 +153,9 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
         }
         found = arena_alloc(a, sizeof(*found));
         *found = topic_names_sorted(a, v, n);
+        if (cg && !has_room(s, group, cg, m->regex,
+                            growth_between(p ? topic_names_size(&p->topics) : 0, topic_names_size(found))))
+            *found = p ? p->topics : (struct names){.v = found->v};
         if (p && topic_names_same(found, &p->topics)) {
             p->topic_sets = s->gs->topic_sets - r->matched_earlier;
             p->resolved_ms = s->now.wall_ms;
@@ -175,9 +197,9 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
     struct pattern *p = map_remove(&cg->patterns, regex);
 
     if (v) {
-        struct pattern *new = heap_alloc(gs->heap, sizeof(*new) + regex.len);
+        struct pattern *new = heap_alloc(cg->heap, sizeof(*new) + regex.len);
         new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
-        new->topics = topic_names_copy(gs->heap, v->topics.v, v->topics.n);
+        new->topics = topic_names_copy(cg->heap, v->topics.v, v->topics.n);
         new->resolved_ms = stored_time(v->timestamp);
         /* One that is loaded from the log may be older than the last topic: the next heartbeat resolves it. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
@@ -187,7 +209,7 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
                 consumer_refresh_topics(gs, cg, m);
     }
     if (p) {
-        heap_free(gs->heap, p->topics.v);
-        heap_free(gs->heap, p);
+        heap_free(cg->heap, p->topics.v);
+        heap_free(cg->heap, p);
     }
 }

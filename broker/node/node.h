@@ -23,6 +23,7 @@
 #include "base/map.h"
 #include "broker/config/config.h"
 #include "broker/node/host_lookup.h"
+#include "broker/node/state_memory.h"
 #include "metadata/image.h"
 #include <stdatomic.h>
 
@@ -146,6 +147,7 @@ enum node_stage {
 struct node {
     struct io *io;
     struct heap *heap;
+    struct state_memory state_memory;
     int32_t id;
     struct uuid incarnation; /* identifies this process in its registration as a broker; constant */
     char cluster_id[64];

@@ -106,6 +106,8 @@ static void disk_loops_start(struct server *s)
 
     n->throttles = heap_alloc(n->heap, sizeof(*n->throttles));
     n->unpacker = unpacker_start(n->io);
+    n->state_memory.groups = heap_part(n->heap);
+    n->state_memory.transactions = heap_part(n->heap);
     n->disks = t;
     t->n = wanted;
     for (int i = 0; i < wanted; i++)

@@ -119,6 +119,10 @@ void loops_free(struct server *s)
         partitions_drop(n->disks->v[i]->partitions);
         heap_free(n->heap, n->disks->v[i]);
     }
+    if (n->disks) {
+        heap_drop(n->state_memory.groups);
+        heap_drop(n->state_memory.transactions);
+    }
     heap_free(n->heap, n->disks);
     unpacker_drop(n->unpacker);
     monitor_drop(s->node.monitor);

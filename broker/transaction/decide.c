@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/growth.h"
 #include "broker/transaction/transaction_internal.h"
 
 /* Decides the next state of a transaction: after a request, after a timeout, and when its markers are written.
@@ -60,6 +61,16 @@ static void wait_for_end(struct step *s, struct transaction *t, struct transacti
     r->deadline_ms = s->now.ms + s->ts->config.wait_ms;
     list_add(&t->waiting, &r->link);
     deadline_set_earlier(&s->ts->deadlines, &t->due, r->deadline_ms);
+}
+
+/* false: there is no memory for that, and the request has been refused. */
+static bool admit(struct step *s, struct transaction_request *r, struct slice id, struct growth growth)
+{
+    if (growth_fits(growth, heap_used(s->ts->heap), s->ts->config.memory_max))
+        return true;
+    s->fx->no_memory_for = id;
+    transaction_answer_now(s, r, E_COORDINATOR_NOT_AVAILABLE);
+    return false;
 }
 
 /* ---- The end of a transaction ---- */
@@ -223,6 +234,11 @@ static void add(struct step *s, struct transaction_request *r, const struct tran
     struct TransactionLogValue v = changed(s, t);
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
+        size_t size = transaction_partitions_size(&v);
+        struct growth growth = {.bytes = size - transaction_partitions_size(&t->is), .owner_bytes = size};
+
+        if (!admit(s, r, in->transactional_id, growth))
+            return;
         v.transaction_status = TRANSACTION_ONGOING;
         if (is_new)
             v.transaction_start_timestamp_ms = s->now.wall_ms;
@@ -362,6 +378,9 @@ void transaction_init_producer(struct step *s, struct transaction_request *r)
     if (err) {
         transaction_answer_now(s, r, err);
     } else if (!t) {
+        if (!admit(s, r, in->transactional_id,
+                   (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))
+            return;
         proto_defaults(&TransactionLogValue_type, &v);
         v.producer_id = take_producer_id(s, r);
         if (v.producer_id != NO_ID)

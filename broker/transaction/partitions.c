@@ -92,11 +92,21 @@ bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added
     return more;
 }
 
+size_t transaction_partitions_size(const struct TransactionLogValue *v)
+{
+    size_t size = 0;
+
+    for (int32_t i = 0; i < v->transaction_partitions.n; i++) {
+        const topic_partitions *t = &v->transaction_partitions.v[i];
+        size += sizeof(*t) + (size_t)t->partition_ids.n * sizeof(t->partition_ids.v[0]) + t->topic.len;
+    }
+    return size;
+}
+
 void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue *v)
 {
     const topic_partitions *from = v->transaction_partitions.v;
     int32_t n = v->transaction_partitions.n;
-    size_t size = n > 0 ? (size_t)n * sizeof(from[0]) : 0;
     topic_partitions *to;
     int32_t *ids;
     uint8_t *text;
@@ -105,9 +115,7 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
         v->transaction_partitions.v = NULL;
         return NULL;
     }
-    for (int32_t i = 0; i < n; i++)
-        size += (size_t)from[i].partition_ids.n * sizeof(ids[0]) + from[i].topic.len;
-    to = heap_alloc(heap, size);
+    to = heap_alloc(heap, transaction_partitions_size(v));
     ids = (int32_t *)(to + n);
     v->transaction_partitions.v = to;
     for (int32_t i = 0; i < n; i++) {

@@ -51,6 +51,7 @@ struct transaction_config {
     int32_t wait_ms;        /* add.partitions.to.txn.retry.backoff.max.ms */
     int16_t version;        /* transaction.version, as finalized */
     bool two_phase_commit;  /* transaction.two.phase.commit.enable */
+    size_t memory_max;      /* for the heap of transactions_new(), as base/growth.h says; 0: no limit */
 };
 
 /* A request, or the part of one that concerns one transactional id. `in` and `out` are the generated structs of `api`:
@@ -111,8 +112,10 @@ struct transaction_effects {
     struct list answers;           /* struct transaction_request.link: answers that depend on no record */
     struct list answers_committed; /* answers that wait for the high watermark */
     struct list again;             /* requests whose wait for the end of a transaction is over */
-    struct arena arena;            /* the bytes of records and ends */
-    struct bytes scratch;          /* private to the core */
+    struct slice
+        no_memory_for; /* the request for this transactional id was refused; null: none. Lent by the request */
+    struct arena arena;   /* the bytes of records and ends */
+    struct bytes scratch; /* private to the core */
 };
 void transaction_effects_init(struct transaction_effects *fx, struct heap *heap);
 void transaction_effects_reset(struct transaction_effects *fx); /* the lists must be empty */

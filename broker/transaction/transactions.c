@@ -40,6 +40,7 @@ void transaction_effects_reset(struct transaction_effects *fx)
     ASSERT(list_empty(&fx->answers) && list_empty(&fx->answers_committed) && list_empty(&fx->again));
     fx->records_n = 0;
     fx->ended_n = 0;
+    fx->no_memory_for = SLICE_NULL;
     arena_reset(&fx->arena);
 }
 

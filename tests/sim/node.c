@@ -308,8 +308,7 @@ void io_random(struct io *io, void *to, size_t len)
 
 int64_t io_memory_max(struct io *io)
 {
-    (void)io;
-    return INT64_C(2) << 30;
+    return io->s->opt.memory_max ? io->s->opt.memory_max : INT64_C(2) << 30;
 }
 
 int io_files_max(struct io *io)

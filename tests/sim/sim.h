@@ -34,6 +34,7 @@ struct sim_options {
     uint32_t net_stall_ppm;  /* a segment is lost and comes again after a stall */
     uint32_t buffer_min;     /* bytes of a socket's kernel buffer, drawn for each connection */
     uint32_t buffer_max;
+    int64_t memory_max; /* of each node, in bytes; 0: 2 GiB */
 };
 
 /* Tiny latencies, no faults, every page that was written stays warm. */

@@ -17,13 +17,14 @@ void group_world_init(struct group_world *w)
                    .consumer = {45000, 5000, 0}},
         .now = {.ms = 1000, .wall_ms = 1700000000000},
     };
+    w->state = heap_part(w->heap);
     arena_init(&w->arena, w->heap, SIZE_MAX);
     group_effects_init(&w->fx, w->heap);
     list_init(&w->asks);
     grave_init(&w->grave, w->heap);
     w->image = image_new(&w->grave);
     image_seal(w->image);
-    w->groups = groups_new(w->heap, 7, &w->config);
+    w->groups = groups_new(w->state, 7, &w->config);
     groups_adopt_image(w->groups, w->image);
     groups_loaded(w->groups, w->now);
 }
@@ -71,6 +72,7 @@ void group_world_drop(struct group_world *w)
         ;
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
+    heap_drop(w->state);
     heap_drop(w->heap); /* nothing is left */
 }
 
@@ -127,7 +129,7 @@ void group_world_failover(struct group_world *w)
     group_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
     take_answers(w, &w->fx.answers);
-    w->groups = groups_new(w->heap, 8, &w->config);
+    w->groups = groups_new(w->state, 8, &w->config);
     groups_adopt_image(w->groups, w->image);
     for (int i = 0; i < w->log_n; i++) {
         const struct group_logged *l = &w->log[i];

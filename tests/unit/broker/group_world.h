@@ -21,6 +21,7 @@ struct group_logged {
 
 struct group_world {
     struct heap *heap;
+    struct heap *state; /* the part of it that the groups have */
     struct groups *groups;
     struct group_config config;
     struct group_effects fx;

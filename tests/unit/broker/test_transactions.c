@@ -198,6 +198,25 @@ TEST(transaction, known_partition_is_not_stored_again)
     transaction_world_drop(&w);
 }
 
+/* Without memory a transaction gets no more partitions and no id is created, but the transaction still ends. */
+TEST(transaction, ends_when_memory_is_used_up)
+{
+    struct transaction_world w;
+    struct producer p;
+
+    transaction_world_init(&w, 2);
+    p = init_producer(&w, "a", NEW_PRODUCER);
+    CHECK_EQ(add_partition(&w, "a", p, 3), 0);
+    w.config.memory_max = 1;
+    transactions_configure(w.ts, &w.config);
+    CHECK_EQ(add_partition(&w, "a", p, 3), 0);
+    CHECK_EQ(add_partition(&w, "a", p, 4), err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK_EQ(init_producer(&w, "b", NEW_PRODUCER).error, err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK_EQ(end_transaction(&w, "a", p, true, 5).error, 0);
+    CHECK_EQ(init_producer(&w, "a", NEW_PRODUCER).error, 0);
+    transaction_world_drop(&w);
+}
+
 /* ---- Who has the id ---- */
 
 /* A new producer ends the epoch of the one before, and its open transaction, before it gets its answer. */

@@ -63,11 +63,11 @@ static const struct image_topic *topic(struct ctl_world *w, const char *name)
 
 /* ---- one topic ---- */
 
-struct growth {
+struct growth_case {
     bool by_hand;
     bool validate_only;
 };
-static const struct growth GROWTHS[] = {{false, false}, {true, false}, {false, true}, {true, true}};
+static const struct growth_case GROWTHS[] = {{false, false}, {true, false}, {false, true}, {true, true}};
 
 /* Replicas of partition i when they are given. */
 static void by_hand(struct ctl_world *w, int32_t **v, int32_t *n, int i)
@@ -78,7 +78,7 @@ static void by_hand(struct ctl_world *w, int32_t **v, int32_t *n, int i)
     (*v)[1] = 1 + (i + 1) % 3;
 }
 
-static void check_placed(struct ctl_world *w, const struct growth *row, int from, int to)
+static void check_placed(struct ctl_world *w, const struct growth_case *row, int from, int to)
 {
     int leads[4] = {0};
 

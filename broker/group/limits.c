@@ -1,0 +1,171 @@
+#include "base/growth.h"
+#include "broker/group/group_internal.h"
+#include "proto/bigend.h"
+
+/* Refuses requests for which there is no memory (base/growth.h). What groups have is counted by their heaps. What a request would
+ * add is an estimate; its errors don't add up. */
+
+enum {
+    ENTRY_BYTES = 64,  /* a row of a map, and what the allocator adds to a block */
+    MAP_BYTES = 400,   /* a map with its first rows */
+    RECORD_FACTOR = 8, /* a record takes about so many times its size in memory */
+    RECORD_USUAL = 1 << 20,
+    MEMBER_RECORDS = 3,
+};
+
+/* Each record has the group's id in its key, and the records that remove all members or offsets are made in one step. So a long id
+ * counts once for each of them. */
+static size_t group_size(const struct group *g)
+{
+    size_t offsets = heap_used(g->offsets_heap), members = g->consumer ? g->consumer->members.count : 0;
+
+    return heap_used(g->heap) + offsets +
+           g->id.len * (MEMBER_RECORDS * members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
+}
+
+bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes)
+{
+    struct growth growth = {.bytes = bytes, .owner_bytes = (g ? group_size(g) : 0) + bytes, .is_new = !g};
+
+    return growth_fits(growth, heap_used(gs->heap), gs->config.memory_max);
+}
+
+/* ---- Classic groups and offsets: from the request ---- */
+
+static size_t protocols_size(const member_protocol *v, int32_t n)
+{
+    size_t size = (size_t)n * (sizeof(v[0]) + sizeof(struct protocol_votes) + ENTRY_BYTES);
+
+    for (int32_t i = 0; i < n; i++)
+        size += 2 * v[i].name.len + v[i].metadata.len;
+    return size;
+}
+
+static size_t join_growth(const struct group *g, const struct group_request *r)
+{
+    const struct JoinGroupRequest *in = r->in;
+    size_t size = protocols_size(in->protocols.v, in->protocols.n);
+    const struct member *m = !g                        ? NULL
+                             : in->group_instance_id.p ? map_get(&g->static_members, in->group_instance_id)
+                                                       : map_get(&g->members, in->member_id);
+
+    if (m)
+        return growth_between(protocols_size(m->protocols->v, m->protocols->n), size);
+    return size + sizeof(*m) + MAP_BYTES + 2 * (r->client_id.len + in->group_instance_id.len) +
+           in->protocol_type.len;
+}
+
+static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *in)
+{
+    size_t before = 0, after = 0;
+
+    for (int32_t i = 0; i < in->assignments.n; i++)
+        after += in->assignments.v[i].assignment.len;
+    if (after > 0)
+        map_each (struct member, m, &g->members)
+            before += m->assignment.len;
+    return growth_between(before, after);
+}
+
+/* One pending offset for each committed one is free, so that transactions go on like other commits. */
+static size_t commit_growth(const struct group *g, const struct group_request *r)
+{
+    const struct OffsetCommitRequest *in = r->in;
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
+
+        if (!g || !map_get(&g->topics, t->name))
+            bytes += sizeof(struct topic_offsets) + t->name.len + MAP_BYTES;
+        for (int32_t j = 0; j < t->partitions.n; j++) {
+            const struct committed *c = committed_find(g, t->name, t->partitions.v[j].partition_index);
+            size_t metadata = t->partitions.v[j].committed_metadata.len;
+
+            if (c && !(r->producer && c->pending))
+                bytes += growth_between(c->metadata.len, metadata);
+            else
+                bytes += sizeof(*c) + ENTRY_BYTES + metadata + in->group_id.len;
+        }
+    }
+    return bytes;
+}
+
+/* All members of a classic group are in one record. A group that is far too large for it could never become stable. */
+static bool exceeds_record(const struct groups *gs, const struct group *g, size_t bytes)
+{
+    size_t record =
+        gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
+
+    return bytes > 0 && (g && !g->consumer ? heap_used(g->heap) : 0) + bytes > RECORD_FACTOR * record;
+}
+
+/* Null: the request can't add to a group. */
+static struct slice growing_group(const struct group_request *r)
+{
+    const struct ConsumerGroupHeartbeatRequest *beat = r->in;
+
+    switch (r->api) {
+    case API_JoinGroup:
+        return ((const struct JoinGroupRequest *)r->in)->group_id;
+    case API_SyncGroup:
+        return ((const struct SyncGroupRequest *)r->in)->group_id;
+    case API_OffsetCommit:
+        return ((const struct OffsetCommitRequest *)r->in)->group_id;
+    case API_ConsumerGroupHeartbeat:
+        return beat->member_epoch < 0 ? SLICE_NULL : beat->group_id;
+    default:
+        return SLICE_NULL;
+    }
+}
+
+bool limits_admit(struct step *s, struct group_request *r)
+{
+    struct slice id = growing_group(r);
+    const struct group *g = id.p ? group_find(s->gs, id) : NULL;
+    size_t bytes = 0;
+
+    if (r->api == API_OffsetCommit)
+        bytes = commit_growth(g, r);
+    else if (r->api == API_JoinGroup && (!g || !g->consumer || group_is_empty(g)))
+        bytes = join_growth(g, r);
+    else if (r->api == API_SyncGroup && g && !g->consumer)
+        bytes = sync_growth(g, r->in);
+    if (r->api == API_JoinGroup && exceeds_record(s->gs, g, bytes)) {
+        group_refuse(r, E_GROUP_MAX_SIZE_REACHED);
+    } else if (!group_may_grow(s->gs, g, bytes)) {
+        s->fx->no_memory_for = id;
+        group_refuse(r, E_COORDINATOR_NOT_AVAILABLE);
+    } else {
+        return true;
+    }
+    group_answer(s, r);
+    return false;
+}
+
+/* ---- Groups of the new protocol: from the records ---- */
+
+/* Only a step with a member's own record, which has its subscription, is held to the group's part. Other steps move partitions
+ * between members, and a large group must be able to finish that. */
+void limits_review(struct step *s, struct group_request *r)
+{
+    struct slice id = growing_group(r);
+    struct groups *gs = s->gs;
+    struct growth growth = {0};
+    bool has_member = false;
+
+    for (int32_t i = 0; id.p && i < s->fx->records_n; i++) {
+        const struct batch_record *record = &s->fx->records[i];
+        int type = get_be16(record->key.p);
+
+        if (type >= CONSUMER_GROUP_RECORD && record->value.p) {
+            growth.bytes += record->key.len + RECORD_FACTOR * record->value.len;
+            has_member |= type == CONSUMER_MEMBER_RECORD;
+        }
+    }
+    if (has_member ? group_may_grow(gs, group_find(gs, id), growth.bytes)
+                   : growth_fits(growth, heap_used(gs->heap), gs->config.memory_max))
+        return;
+    s->fx->no_memory_for = id;
+    groups_appended(gs, s->fx, E_COORDINATOR_NOT_AVAILABLE, s->now);
+}

@@ -1,0 +1,30 @@
+#include "broker/node/state_memory.h"
+#include "base/trace.h"
+
+enum { QUIET_S = 60, ID_SHOWN_MAX = 200 };
+
+/* The coordinators' parts are small, because a node must also load the state of brokers that have failed. */
+static const struct {
+    const char *name;
+    int divisor;
+} kinds[STATE_KINDS] = {[STATE_GROUPS] = {"groups and their offsets", 16},
+                        [STATE_TRANSACTIONS] = {"transactional ids", 32},
+                        [STATE_METADATA] = {"partitions, settings, ACLs, quotas and users", 4}};
+
+size_t state_memory_max(struct io *io, enum state_kind kind)
+{
+    return (size_t)(io_memory_max(io) / kinds[kind].divisor);
+}
+
+void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
+                          struct slice id)
+{
+    if (loop_now(loop) < m->quiet_until_ns[kind]) {
+        trace_silently(io, TR_state_memory_full);
+        return;
+    }
+    m->quiet_until_ns[kind] = loop_now(loop) + QUIET_S * INT64_C(1000000000);
+    TRACE(io, state_memory_full, kinds[kind].name, state_memory_max(io, kind) >> 20,
+          id.p ? ". The request was for " : "", (int)(id.len < ID_SHOWN_MAX ? id.len : ID_SHOWN_MAX),
+          id.p ? (const char *)id.p : "");
+}

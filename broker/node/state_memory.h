@@ -1,0 +1,19 @@
+/* The memory for what requests leave behind on a node. Each kind of state has a part of the machine's or the cgroup's memory, and
+ * base/growth.h has the rule that keeps it there.
+ * Loop: any. */
+#pragma once
+#include "base/io.h"
+
+enum state_kind { STATE_GROUPS, STATE_TRANSACTIONS, STATE_METADATA, STATE_KINDS };
+
+struct state_memory {
+    /* The coordinators of all DISK loops allocate their state from these; constant while there are DISK loops. */
+    struct heap *groups;
+    struct heap *transactions;
+    _Atomic int64_t quiet_until_ns[STATE_KINDS];
+};
+
+size_t state_memory_max(struct io *io, enum state_kind kind);
+/* Counts a request that was refused, and logs one a minute. id: its group or transactional id; null: none. */
+void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
+                          struct slice id);

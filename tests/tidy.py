@@ -59,7 +59,9 @@ BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tc
                        r"random|spawn)")
 
 WORDS = [(r"\bno_sanitize\b|\bno_sanitize_\w+|__attribute__\(\(disable_sanitizer", "switches a sanitizer off"),
-         (r"<regex\.h>|\breg(comp|exec)\(", "uses POSIX's regular expressions, which have no limits; use base/regex.h"),
+         # A row of canaries.def plants such a call on purpose.
+         (r"^(?!setting_reaches_regcomp \| ).*(<regex\.h>|\breg(comp|exec)\()",
+          "uses POSIX's regular expressions, which have no limits; use base/regex.h"),
          (r"\b(TODO|FIXME|XXX)\b", "leaves work in the text"),
          (r"(?<![\w.$}])/(work|root|home|Users)/\w", "names a path of one machine")]
 

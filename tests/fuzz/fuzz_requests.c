@@ -63,7 +63,7 @@ const char *__asan_default_options(void)
 /* libFuzzer looks for the operands of comparisons in the input. They aren't there, and looking takes a third of the time. So the
  * linker sends those calls here. */
 void ignore_comparison(void);
-__attribute__((no_sanitize("coverage"), used)) void ignore_comparison(void)
+__attribute__((used)) void ignore_comparison(void)
 {
 }
 

@@ -14,9 +14,6 @@
 #include "proto_gen.h"
 #include <limits.h>
 
-/* Only the node's coverage guides the fuzzer. */
-#pragma clang attribute push(__attribute__((no_sanitize("coverage"))), apply_to = function)
-
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 enum { CLIENTS = 4, TOPICS = 5, FIRST_INTERNAL_TOPIC = 3, ODD_BYTES = 24, ODD_FROM = 128, FAKE_VOTER = 3 };
@@ -794,5 +791,3 @@ static void learn(struct known *k, struct client_state *c, const struct proto_ty
         }
     }
 }
-
-#pragma clang attribute pop

@@ -7,6 +7,7 @@
 struct dec {
     const uint8_t *p, *end;
     struct arena *arena;
+    int64_t elements; /* how many more there may be */
     enum err err;
     int version;
     bool flexible;
@@ -24,6 +25,15 @@ static void fail(struct dec *d, enum err err)
 static size_t left(const struct dec *d)
 {
     return (size_t)(d->end - d->p);
+}
+
+/* False after fail(). */
+static bool count_elements(struct dec *d, int64_t n)
+{
+    d->elements -= n;
+    if (d->elements < 0)
+        fail(d, E_NOMEM);
+    return !d->err;
 }
 
 /* The next len bytes, or NULL after fail(). */
@@ -97,6 +107,8 @@ static void decode_slice(struct dec *d, const struct proto_field *f, bool nullab
         decode_null(d, f);
     else
         fail(d, E_MALFORMED);
+    if (f->kind != PROTO_RECORDS && len >= PROTO_ELEMENT_BYTES)
+        (void)count_elements(d, len / PROTO_ELEMENT_BYTES);
 }
 
 static void decode_value(struct dec *d, const struct proto_field *f, bool nullable, void *at)
@@ -175,6 +187,8 @@ static void decode_array(struct dec *d, const struct proto_field *f, struct prot
         fail(d, E_TRUNCATED);
         return;
     }
+    if (!count_elements(d, n))
+        return;
     out->v = arena_alloc(d->arena, (size_t)n * size);
     if (!out->v) {
         fail(d, E_NOMEM);
@@ -233,7 +247,7 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
 {
     const uint8_t *outer_end = d->end;
 
-    for (uint32_t n = take_varint(d); n > 0 && !d->err; n--) {
+    for (uint32_t n = take_varint(d); n > 0 && count_elements(d, 1); n--) {
         uint32_t tag = take_varint(d), len = take_varint(d);
         const struct proto_field *f = tagged_field(d, t, tag);
 
@@ -282,10 +296,14 @@ static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
         decode_tags(d, t, msg);
 }
 
-enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
-                             void *msg, size_t *used)
+enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                              int64_t elements, void *msg, size_t *used)
 {
-    struct dec d = {.p = in.p, .end = in.len ? in.p + in.len : in.p, .arena = a, .version = version};
+    struct dec d = {.p = in.p,
+                    .end = in.len ? in.p + in.len : in.p,
+                    .arena = a,
+                    .elements = elements,
+                    .version = version};
 
     *used = 0;
     if (!proto_in(t->versions, version))
@@ -297,6 +315,12 @@ enum err proto_decode_prefix(const struct proto_type *t, int version, struct sli
         return d.err;
     *used = (size_t)(d.p - in.p);
     return E_OK;
+}
+
+enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                             void *msg, size_t *used)
+{
+    return proto_decode_limited(t, version, in, a, INT64_MAX, msg, used);
 }
 
 enum err proto_decode(const struct proto_type *t, int version, struct slice in, struct arena *a, void *msg)

@@ -12,6 +12,7 @@ enum { ROOM_MORE = 512 };
 struct enc {
     uint8_t *p, *end; /* room in `out` */
     struct bytes *out;
+    size_t begin; /* of this message in `out` */
     struct proto_cuts *cuts;
     enum err err;
     int version;
@@ -123,12 +124,16 @@ static void encode_slice(struct enc *e, const struct proto_field *f, bool nullab
         return;
     }
     put_length(e, compact, wide, (int64_t)s->len);
-    if (f->kind == PROTO_RECORDS && e->cuts && (s->p == PROTO_ELSEWHERE || s->len >= PROTO_CUT_MIN)) {
+    if (f->kind == PROTO_RECORDS && e->cuts && e->cuts->arena &&
+        (s->p == PROTO_ELSEWHERE || s->len >= PROTO_CUT_MIN)) {
         cut(e, *s);
         return;
     }
     ASSERT(s->p != PROTO_ELSEWHERE);
-    put_bytes(e, s->p, s->len);
+    if (e->cuts && e->cuts->max && (size_t)(e->p - e->out->p) - e->begin + s->len > e->cuts->max)
+        fail(e, E_NOMEM);
+    if (!e->err)
+        put_bytes(e, s->p, s->len);
 }
 
 static void encode_value(struct enc *e, const struct proto_field *f, bool nullable, const void *at)
@@ -283,7 +288,7 @@ enum err proto_encode(const struct proto_type *t, int version, const void *msg, 
                       struct proto_cuts *cuts)
 {
     size_t before = out->len;
-    struct enc e = {.out = out, .cuts = cuts, .version = version};
+    struct enc e = {.out = out, .begin = before, .cuts = cuts, .version = version};
 
     if (!proto_in(t->versions, version))
         return E_UNSUPPORTED_VERSION;

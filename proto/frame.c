@@ -1,7 +1,10 @@
 /* Encodes and decodes requests and responses with their headers, and stored records with their types and
  * versions. */
 #include "proto/bigend.h"
+#include "proto/field.h"
 #include "proto_gen.h"
+
+enum { HEADER_ELEMENTS_MAX = 1000 }; /* the longest client id, and tagged fields */
 
 static int request_header_version(const struct proto_api *api, int version)
 {
@@ -28,8 +31,8 @@ enum err proto_request_header(struct slice frame, struct proto_request *out)
     out->api = proto_api(out->key);
     if (!out->api)
         return E_INVALID_REQUEST;
-    err = proto_decode_prefix(&RequestHeader_type, request_header_version(out->api, out->version), frame,
-                              NULL, &h, &used);
+    err = proto_decode_limited(&RequestHeader_type, request_header_version(out->api, out->version), frame,
+                               NULL, HEADER_ELEMENTS_MAX, &h, &used);
     if (err)
         return err;
     out->correlation_id = h.correlation_id;
@@ -42,7 +45,8 @@ enum err proto_request_body(const struct proto_request *r, struct arena *a, void
 {
     size_t used;
 
-    return proto_decode_prefix(r->api->request, r->version, r->body, a, msg, &used);
+    return proto_decode_limited(r->api->request, r->version, r->body, a,
+                                r->elements_max ? r->elements_max : INT64_MAX, msg, &used);
 }
 
 /* The length, which counts what is cut out as well; on an error nothing was appended. */

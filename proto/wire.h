@@ -134,7 +134,8 @@ enum err proto_decode_prefix(const struct proto_type *t, int version, struct sli
                              void *msg, size_t *used);
 
 /* The parts that proto_encode() leaves out of its output, in the order of the message. The caller sends each of them
- * where it belongs: before the byte `at` of the output. Begin with {.arena = …}. The parts are:
+ * where it belongs: before the byte `at` of the output. Begin with {.arena = …}; without an arena records
+ * are copied. The parts are:
  *  - Large records, which needn't be copied.
  *  - Records that aren't in memory, such as a range of a file. Set p to PROTO_ELSEWHERE and len to their length.
  *  - The elements of one array of structs in the message. Set v to PROTO_ELSEWHERE, n to their number, and `elements`
@@ -149,6 +150,7 @@ struct proto_cuts {
     int n, room;
     size_t len; /* sum of the cuts' */
     size_t elements;
+    size_t max;    /* strings and bytes that would make the output longer are an error; 0: no limit */
     int16_t error; /* the first error code in the message; 0: there is none */
 };
 extern const uint8_t proto_elsewhere[1];
@@ -159,7 +161,7 @@ enum { PROTO_CUT_MIN = 256 }; /* shorter records in memory are copied */
  * E_UNSUPPORTED_VERSION  no such version, or it can't carry this: a field that it lacks is set and not ignorable,
  *                        or null where it isn't allowed
  * E_MESSAGE_TOO_LARGE    a string of more than 32767 bytes, or more than 2 GiB in all
- * E_NOMEM                the limit of the cuts' arena
+ * E_NOMEM                cuts->max, or the limit of the cuts' arena
  * After an error, *out is as it was; cuts are not. */
 enum err proto_encode(const struct proto_type *t, int version, const void *msg, struct bytes *out,
                       struct proto_cuts *cuts);
@@ -170,12 +172,17 @@ void proto_json(const struct proto_type *t, int version, const void *msg, struct
 
 /* ---- Requests and responses ---- */
 
+enum { PROTO_ELEMENT_BYTES = 256 };
+
 struct proto_request {
     const struct proto_api *api;
     int16_t key, version;
     int32_t correlation_id;
     struct slice client_id; /* may be null */
     struct slice body;
+    /* The caller may limit the body's elements: those of arrays, tagged fields, and each PROTO_ELEMENT_BYTES of strings and
+     * bytes other than records. More are E_NOMEM. 0: no limit. */
+    int64_t elements_max;
 };
 
 /* `frame` is what follows the length.

@@ -313,7 +313,6 @@ static void decide_step(struct controller *c)
 {
     struct ctl_request *r = c->current;
     const struct image *tip = newest(c);
-    size_t limit = r->arena->max;
 
     arena_reset(&c->work);
     c->out.base_offset = c->next_offset + c->filling.n;
@@ -323,13 +322,16 @@ static void decide_step(struct controller *c)
     c->out.reserved = 0;
     c->out.more = false;
     c->at = 0;
-    r->arena->max = SIZE_MAX; /* the request's size was limited, and it bounds its reply */
     c->deciding(tip, r->in, r->out, &c->out);
-    if (c->deciding == r->decide && request_keeps(tip, r, &c->out))
+    if (allowance_exceeded(r->arena->allowance)) {
+        r->err = E_NOMEM;
+        c->out.n = 0;
+        c->out.more = false;
+    } else if (c->deciding == r->decide && request_keeps(tip, r, &c->out)) {
         keep_answer(c, r);
+    }
     if (c->out.no_memory && !c->out.more && c->ops->no_memory)
         c->ops->no_memory(c->arg);
-    r->arena->max = limit > r->arena->used ? limit : r->arena->used;
 }
 
 /* The client's quota controller_mutation_rate. NULL: it has none. */
@@ -470,10 +472,12 @@ static void begin_if_large(struct controller *c, int64_t now_ms)
 
 static void end_if_begun(struct controller *c, int64_t now_ms)
 {
-    struct meta_record r = {.type = RECORD_END_TRANSACTION};
+    struct meta_record end = {.type = RECORD_END_TRANSACTION};
+    struct meta_record abort = {.type = RECORD_ABORT_TRANSACTION,
+                                .abort_transaction.reason = SLICE("its request needs too much memory")};
 
     if (c->begun)
-        fill_record(c, &r, now_ms);
+        fill_record(c, c->current->err ? &abort : &end, now_ms);
     c->begun = false;
 }
 

@@ -132,7 +132,8 @@ struct ctl_request {
     bool quota_permissive;             /* changes are counted, but never refused */
     struct arena *arena;               /* the reply's pieces */
     /* E_OK: `out` is the reply. E_NOT_CONTROLLER: this node doesn't lead. E_REQUEST_TIMED_OUT: it was done before but its answer is no
-     * longer known, or too many answers are kept (requests.h). */
+     * longer known, or too many answers are kept (requests.h). E_NOMEM: the arena's allowance is exceeded. The step that
+     * exceeded it writes nothing, and a transaction of earlier steps is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
     enum err err;  /* private: for `done` */
     int64_t after; /* private: this offset must commit first */

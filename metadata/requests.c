@@ -36,16 +36,13 @@ static struct slice answer_whole(const struct image *tip, const struct image_req
 enum err request_done_before(const struct image *tip, struct ctl_request *r)
 {
     const struct image_request *kept = r->api ? image_request(tip, r->id, 0) : NULL;
-    size_t limit = r->arena->max;
     struct slice answer;
     enum err err;
 
     if (!kept || kept->done.api_key != r->api->key || kept->done.api_version != r->version)
         return r->api && tip->requests.count >= REQUESTS_MAX ? E_REQUEST_TIMED_OUT : E_NOENT;
-    r->arena->max = SIZE_MAX; /* as for the decision */
     answer = answer_whole(tip, kept, r->arena);
     err = answer.p ? answer_read(r, answer) : E_REQUEST_TIMED_OUT;
-    r->arena->max = limit > r->arena->used ? limit : r->arena->used;
     return err ? E_REQUEST_TIMED_OUT : E_OK;
 }
 

@@ -67,7 +67,33 @@ TEST(controller, new_leader_undoes_an_open_transaction)
     ctl_world_stop(&w);
 }
 
-/* So do the partitions that a topic gets later, if a batch can't hold them. */
+/* A decision whose request exceeds its memory after some batches leaves nothing behind. */
+TEST(controller, a_request_that_exceeds_its_memory_is_undone)
+{
+    struct allowance allowance = {0};
+    struct CreateTopicsRequest again;
+    struct CreateTopicsResponse resp;
+    struct ctl_call call;
+    struct ctl_world w;
+    struct arena arena;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    submit_large(&w, &call, &resp);
+    ctl_world_commit(&w);
+    arena = (struct arena){.allowance = &allowance};
+    allowance.exceeded = true;
+    call.r.arena = &arena;
+    ctl_world_settle(&w);
+    CHECK(call.done && call.err == E_NOMEM);
+    CHECK(!ctl_in_transaction(w.c));
+    CHECK_EQ(ctl_image(w.c)->n_partitions, 0);
+    again = create_one(&w, "t", 2, 1);
+    CHECK_EQ(created(&w, &again)->error_code, 0);
+    ctl_world_stop(&w);
+}
+
+/* The partitions that a topic gets later are a transaction, too, if a batch can't hold them. */
 TEST(controller, large_growth_is_a_transaction)
 {
     struct CreatePartitionsRequest req;

@@ -140,7 +140,7 @@ TEST(metadata, changes_in_words)
                         "partition a-0: ISR 1,2 -> 2\n"
                         "topic b: created, id AgAAAAAAAAAAAAAAAAAAAA\n"
                         "config of topic a: retention.ms back to its default (was 9)\n"
-                        "config of all brokers: x = 1 (was not set)\n");
+                        "config of all brokers: x = (hidden) (was not set)\n");
     pair_end(&p);
 }
 

@@ -39,11 +39,9 @@ static enum err move_begin(struct partitions *ps, const struct moved_part *part)
     return p ? directory_move_begin(ps, p, part->dir) : E_KAFKA_STORAGE_ERROR;
 }
 
-static void visit(struct lane *lane)
+static void part_visit(struct lane *lane, struct scatter_item *it)
 {
-    for (struct scatter_item *it = lane->first; it; it = it->next)
-        it->err = move_begin(lane->disk->partitions, container_of(it, struct moved_part, item));
-    lane_answer(lane);
+    it->err = move_begin(lane->disk->partitions, container_of(it, struct moved_part, item));
 }
 
 static void done(struct scatter *s)
@@ -110,7 +108,7 @@ void alter_replica_log_dirs(struct request *r)
 {
     const struct AlterReplicaLogDirsRequest *in = r->in;
     struct AlterReplicaLogDirsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, visit, done);
+    struct scatter *s = scatter_new(r, part_visit, lane_answer, done);
     bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, SLICE("kafka-cluster"));
     int32_t n = 0, at = 0;
 

@@ -11,55 +11,38 @@
 
 struct producers_part {
     struct scatter_item item;
-    struct slice copy; /* of struct producer rows, from the node's heap */
-    int n;
     struct DescribeProducersResponse_PartitionResponse *out;
 };
 
-static void producers_visit(struct lane *lane)
+static void producers_visit(struct lane *lane, struct scatter_item *it)
 {
-    struct partitions *ps = lane->disk->partitions;
+    struct DescribeProducersResponse_PartitionResponse *to =
+        container_of(it, struct producers_part, item)->out;
+    const struct producers *all;
+    struct partition *p;
+    enum err err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
 
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
-        struct producers_part *part = container_of(it, struct producers_part, item);
-        const struct producers *rows;
-        struct partition *p;
-        it->err = partition_find(ps, &it->topic_id, it->partition, &p);
-        if (it->err)
-            continue;
-        rows = log_producers(p->log);
-        part->n = (int)rows->n;
-        part->copy = heap_copy(ps->heap, slice_of(rows->rows, rows->n * sizeof(*rows->rows)));
+    to->error_code = err_wire(err);
+    if (err)
+        return;
+    all = log_producers(p->log);
+    PROTO_ARRAY_NEW(&lane->arena, DescribeProducersResponse_ProducerState, to->active_producers,
+                    (int32_t)all->n);
+    for (int32_t i = 0; i < to->active_producers.n; i++) {
+        struct DescribeProducersResponse_ProducerState *out = &to->active_producers.v[i];
+        const struct producer *row = &all->rows[i];
+
+        out->producer_id = row->id;
+        out->producer_epoch = row->epoch;
+        out->last_sequence = producer_last_sequence(row);
+        out->last_timestamp = row->last_timestamp;
+        out->coordinator_epoch = row->coordinator_epoch;
+        out->current_txn_start_offset = row->txn_first;
     }
-    lane_answer(lane);
-}
-
-static void add_producers(struct request *r, struct producers_part *part)
-{
-    const struct producer *rows = (const void *)part->copy.p;
-
-    PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_ProducerState, part->out->active_producers, part->n);
-    for (int i = 0; i < part->n; i++) {
-        struct DescribeProducersResponse_ProducerState *out = &part->out->active_producers.v[i];
-        out->producer_id = rows[i].id;
-        out->producer_epoch = rows[i].epoch;
-        out->last_sequence = producer_last_sequence(&rows[i]);
-        out->last_timestamp = rows[i].last_timestamp;
-        out->coordinator_epoch = rows[i].coordinator_epoch;
-        out->current_txn_start_offset = rows[i].txn_first;
-    }
-    heap_free(r->arena.heap, part->copy.p);
 }
 
 static void producers_done(struct scatter *s)
 {
-    scatter_each(it, s)
-    {
-        struct producers_part *part = container_of(it, struct producers_part, item);
-        part->out->error_code = err_wire(it->err);
-        if (!it->err)
-            add_producers(s->request, part);
-    }
     request_reply(s->request);
 }
 
@@ -67,7 +50,7 @@ void describe_producers(struct request *r)
 {
     const struct DescribeProducersRequest *in = r->in;
     struct DescribeProducersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, producers_visit, producers_done);
+    struct scatter *s = scatter_new(r, producers_visit, lane_answer, producers_done);
 
     PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_TopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++) {
@@ -107,10 +90,10 @@ struct found {
     bool future; /* the replica is being moved to this directory */
 };
 
-/* The results of one loop. Each lane has its own arena, because the loops work in parallel. */
+/* The results of one loop. */
 struct found_list {
-    struct arena arena;
-    struct found *v; /* from the node's heap */
+    struct arena *arena; /* the lane's */
+    struct found *v;
     int32_t n, room;
 };
 
@@ -165,11 +148,15 @@ static bool wanted(const struct DescribeLogDirsRequest *in, struct slice topic, 
     return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), by_partition) != NULL;
 }
 
-static void found_put(struct partitions *ps, struct found_list *list, struct found f)
+static void found_put(struct found_list *list, struct found f)
 {
     if (list->n == list->room) {
+        struct found *v = arena_alloc(list->arena, (size_t)(2 * list->room + 64) * sizeof(*v));
+
+        if (list->n > 0)
+            memcpy(v, list->v, (size_t)list->n * sizeof(*v));
+        list->v = v;
         list->room = 2 * list->room + 64;
-        list->v = heap_resize(ps->heap, list->v, (size_t)list->room * sizeof(*list->v));
     }
     list->v[list->n++] = f;
 }
@@ -186,10 +173,10 @@ static void found_add(struct partitions *ps, const struct image_topic *t, int32_
         return;
     if (!r->fresh && !partition_of_name(ps, r))
         return;
-    f.topic = arena_copy(&list->arena, t->name);
+    f.topic = arena_copy(list->arena, t->name);
     f.dir = r->dir;
     f.size = r->loaded ? log_size(r->loaded->log) : 0;
-    found_put(ps, list, f);
+    found_put(list, f);
     move = r->loaded ? r->loaded->move : NULL;
     if (!move)
         return;
@@ -197,7 +184,7 @@ static void found_add(struct partitions *ps, const struct image_topic *t, int32_
     f.size = log_size(move->log);
     f.lag = log_end(r->loaded->log) - log_end(move->log);
     f.future = true;
-    found_put(ps, list, f);
+    found_put(list, f);
 }
 
 static void found_all(struct disk_loop *disk, const struct DescribeLogDirsRequest *in,
@@ -240,7 +227,7 @@ static void log_dirs_visit(struct lane *lane)
     struct log_dirs_call *c = lane->scatter->state;
     struct found_list *list = &c->lanes[lane->disk->index];
 
-    arena_init(&list->arena, ps->heap, SIZE_MAX);
+    list->arena = &lane->arena;
     found_all(lane->disk, c->in, list);
     if (lane->disk->index == 0)
         add_space(ps, c);
@@ -299,10 +286,6 @@ static void log_dirs_done(struct scatter *s)
             ;
         result_fill(r, all + from, to - from, &c->results[all[from].dir]);
     }
-    for (int i = 0; i < s->n_lanes; i++) {
-        arena_drop(&c->lanes[i].arena);
-        heap_free(r->arena.heap, c->lanes[i].v);
-    }
     request_reply(r);
 }
 
@@ -310,7 +293,7 @@ void describe_log_dirs(struct request *r)
 {
     struct DescribeLogDirsResponse *out = r->out;
     struct config_list dirs = config_log_dirs(r->net->node->config);
-    struct scatter *s = scatter_new(r, log_dirs_visit, log_dirs_done);
+    struct scatter *s = scatter_new(r, NULL, log_dirs_visit, log_dirs_done);
     struct log_dirs_call *c = arena_alloc(&r->arena, sizeof(*c));
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, SLICE("kafka-cluster"))) {

@@ -44,6 +44,8 @@ static void answered(struct request *r, const struct request *inner, enum err er
 
     if (inner->not_controller)
         err = E_NOT_CONTROLLER;
+    else if (err == E_NOMEM)
+        err = E_INVALID_REQUEST;
     out->error_code = err_wire(err);
     out->response_data = err ? SLICE_NULL : answer;
     out->shown_from = err ? 0 : inner->shown_from;

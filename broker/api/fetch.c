@@ -653,7 +653,8 @@ static struct fetch *fetch_new(struct request *r)
                   : f->in->isolation_level == 1 ? READS_COMMITTED
                                                 : READS_REPLICATED;
     f->by.replica_epoch = r->version >= 15 ? f->in->replica_state.replica_epoch : -1;
-    f->scatter = scatter_new(r, fetch_visit, fetch_done);
+    f->scatter = scatter_new(r, NULL, fetch_visit, fetch_done);
+    f->scatter->must_finish = true;
     f->scatter->state = f;
     lanes_equip(f);
     list_init(&f->deadline.link);
@@ -712,7 +713,7 @@ void fetch(struct request *r)
     else
         parts_of_request(f);
     f->one_lane = has_one_lane(f->scatter);
-    wait = f->in->max_wait_ms > 0 && f->in->min_bytes > 0;
+    wait = f->in->max_wait_ms > 0 && f->in->min_bytes > 0 && request_may_wait(r);
     for (const struct fetch_part *p = f->parts; p; p = p->next)
         wait &= p->error == 0;
     if (wait)

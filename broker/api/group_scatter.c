@@ -1,21 +1,13 @@
 #include "broker/api/group_scatter.h"
 #include "broker/api/cluster.h"
+#include "broker/api/partition_call.h"
 #include "broker/coordinator/transaction_check.h"
 #include "metadata/features.h"
 #include "proto_gen.h"
 
-/* The state of one lane. */
-struct group_lane {
-    int waiting; /* parts that aren't answered */
-    struct msg decided;
-    struct request *request;
-    struct arena *decoded; /* group_scatter.decoded */
-    struct arena arena;
-};
-
 struct group_scatter {
     void (*done)(struct request *r);
-    struct arena decoded; /* the request of a member that may wait for others */
+    struct frame_release release; /* for a member that waits for others */
 };
 
 /* The transaction of an offset commit. Its coordinator must know that the transaction writes to the group's partition, because it
@@ -107,39 +99,9 @@ static bool may_describe(const struct group_call *call, struct slice topic)
     return !disk->node->authorizer || authorizer_allows(disk->node->authorizer, disk->image, &q);
 }
 
-static void one_answered(struct lane *lane)
-{
-    struct group_lane *l = lane->state;
-
-    if (--l->waiting == 0)
-        lane_answer(lane);
-}
-
 static void part_answered(struct group_call *call)
 {
-    one_answered(container_of(call, struct group_part, call)->lane);
-}
-
-static void release_request(struct msg *msg)
-{
-    struct group_lane *l = container_of(msg, struct group_lane, decided);
-
-    request_release_frame(l->request);
-    arena_drop(l->decoded);
-}
-
-static bool may_wait_for_members(const struct request *r)
-{
-    return r->handler->key == API_JoinGroup || r->handler->key == API_SyncGroup;
-}
-
-/* A member may wait long for the others. The group has copied what it needs, so the request's memory is
- * returned. */
-static void waits_for_members(struct group_lane *l, struct request *r)
-{
-    l->request = r;
-    l->decided.run = release_request;
-    loop_post(r->net->loop, &l->decided); /* arrives before the answer */
+    lane_release(container_of(call, struct group_part, call)->lane);
 }
 
 /* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator know. */
@@ -174,14 +136,13 @@ static void transaction_verified(struct verification_wait *w, enum err err)
 
 static void check_done(struct transaction_check *c)
 {
-    one_answered(container_of(c, struct group_transaction, check)->part->lane);
+    lane_release(container_of(c, struct group_transaction, check)->part->lane);
 }
 
 static void transaction_verify(struct group_part *part)
 {
     struct group_transaction *t = part->transaction;
     struct partitions *ps = part->lane->disk->partitions;
-    struct group_lane *l = part->lane->state;
     struct partition *p;
     enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
 
@@ -189,7 +150,7 @@ static void transaction_verify(struct group_part *part)
     if (err) {
         transaction_verified(&t->verify, err);
     } else if (partition_verify(ps, p, &t->verify)) {
-        l->waiting++; /* the answer may come after the wait has ended */
+        lane_hold(part->lane); /* the answer may come after the wait has ended */
         t->partition = (struct transaction_check_partition){.topic = SLICE("__consumer_offsets"),
                                                             .topic_id = part->item.topic_id,
                                                             .partition = part->item.partition,
@@ -200,99 +161,68 @@ static void transaction_verify(struct group_part *part)
     }
 }
 
-static void groups_visit(struct lane *lane)
+static void part_visit(struct lane *lane, struct scatter_item *it)
 {
-    struct group_lane *l = lane->state;
-    struct request *r = lane->scatter->request;
+    struct group_part *p = container_of(it, struct group_part, item);
 
-    l->waiting = 1; /* this visit */
-    for (struct scatter_item *it = lane->first, *next; it; it = next) {
-        struct group_part *p = container_of(it, struct group_part, item);
-        next = it->next;
-        l->waiting++;
-        p->lane = lane;
-        p->call.request.arena = &l->arena;
-        p->call.answered = part_answered;
-        p->call.may_describe = may_describe;
-        if (p->transaction)
-            transaction_verify(p);
-        else
-            group_coordinator_call(lane->disk->groups, it->partition, &p->call);
-    }
-    if (l->waiting > 1 && may_wait_for_members(r))
-        waits_for_members(l, r);
-    one_answered(lane);
+    lane_hold(lane);
+    p->lane = lane;
+    p->call.request.arena = &lane->arena;
+    p->call.answered = part_answered;
+    p->call.may_describe = may_describe;
+    if (p->transaction)
+        transaction_verify(p);
+    else
+        group_coordinator_call(lane->disk->groups, it->partition, &p->call);
 }
 
-static void partition_add(void *arg, int32_t partition)
+/* A member may wait long for the others. The group has copied what it needs of its request. */
+static void parts_visited(struct lane *lane)
 {
-    struct lane *lane = arg;
-    struct group_lane *l = lane->state;
+    struct group_scatter *g = lane->scatter->state;
     struct request *r = lane->scatter->request;
-    struct group_part *p = arena_alloc(&l->arena, sizeof(*p));
 
-    part_init(p, r, r->in, proto_new(r->handler->out, &l->arena, 1));
-    p->item.partition = partition;
-    p->item.next = lane->first;
-    lane->first = &p->item;
-}
-
-static void all_visit(struct lane *lane)
-{
-    group_coordinator_partitions(lane->disk->groups, partition_add, lane);
-    groups_visit(lane);
+    if (lane->holds > 1 && (r->handler->key == API_JoinGroup || r->handler->key == API_SyncGroup))
+        loop_post(r->net->loop, frame_release_message(&g->release, r));
+    lane_release(lane);
 }
 
 /* ---- on the NET loop ---- */
 
 static void groups_done(struct scatter *s)
 {
-    struct group_scatter *g = s->state;
+    const struct group_scatter *g = s->state;
 
-    arena_take(&s->request->arena, &g->decoded);
-    for (int i = 0; i < s->n_lanes; i++) {
-        struct group_lane *l = s->lanes[i].state;
-        arena_take(&s->request->arena, &l->arena);
-    }
     g->done(s->request);
-}
-
-static struct scatter *scatter_make(struct request *r, void (*visit)(struct lane *),
-                                    void (*done)(struct request *r))
-{
-    struct arena decoded = {.heap = r->arena.heap, .max = SIZE_MAX};
-    struct group_scatter *g;
-    struct scatter *s;
-
-    if (may_wait_for_members(r)) { /* what is allocated from here on stays until the answer */
-        decoded = r->arena;
-        arena_init(&r->arena, decoded.heap, SIZE_MAX);
-        r->out = proto_new(r->handler->out, &r->arena, 1);
-    }
-    s = scatter_new(r, visit, groups_done);
-    g = arena_alloc(&r->arena, sizeof(*g));
-    g->done = done;
-    g->decoded = decoded;
-    s->state = g;
-    for (int i = 0; i < s->n_lanes; i++) {
-        struct group_lane *l = arena_alloc(&r->arena, sizeof(*l));
-        arena_init(&l->arena, r->arena.heap, SIZE_MAX);
-        l->decoded = &g->decoded;
-        s->lanes[i].state = l;
-    }
-    return s;
 }
 
 struct scatter *group_scatter_new(struct request *r, void (*done)(struct request *r))
 {
-    return scatter_make(r, groups_visit, done);
+    struct scatter *s = scatter_new(r, part_visit, parts_visited, groups_done);
+    struct group_scatter *g = arena_alloc(&r->arena, sizeof(*g));
+
+    g->done = done;
+    s->state = g;
+    return s;
 }
 
 struct scatter *group_ask_all(struct request *r, void (*done)(struct request *r))
 {
-    struct scatter *s = scatter_make(r, all_visit, done);
+    const struct image_topic *topic = image_topic_by_name(r->net->image, SLICE("__consumer_offsets"));
+    struct scatter *s = group_scatter_new(r, done);
 
-    scatter_go_all(s);
+    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
+        struct scatter_item item = {.partition = i};
+        struct group_part *p;
+
+        if (!coordinator_resolve(r, topic, &item))
+            continue;
+        p = arena_alloc(&r->arena, sizeof(*p));
+        p->item = item;
+        part_init(p, r, r->in, proto_new(r->handler->out, &r->arena, 1));
+        scatter_add(s, &p->item);
+    }
+    scatter_go(s);
     return s;
 }
 
@@ -301,17 +231,14 @@ void group_ask(struct scatter *s, struct slice group, const void *in, void *out)
     struct request *r = s->request;
     const struct image_topic *topic = image_topic_by_name(r->net->image, SLICE("__consumer_offsets"));
     struct group_part *p = arena_alloc(&r->arena, sizeof(*p));
-    const struct image_partition *ip;
 
     part_init(p, r, in, out);
     if (topic)
         p->item.partition = group_partition(group, (int32_t)topic->partitions.count);
-    ip = topic ? image_partition(topic, p->item.partition) : NULL;
-    if (!ip || ip->leader != r->net->node->id) {
+    if (!coordinator_resolve(r, topic, &p->item)) {
         group_refuse(&p->call.request, E_NOT_COORDINATOR);
         return;
     }
-    scatter_aim(&p->item, topic);
     if (p->transaction)
         p->transaction->partition = (struct transaction_check_partition){.topic = SLICE("__consumer_offsets"),
                                                                          .partition = p->item.partition};

@@ -249,7 +249,7 @@ void list_offsets(struct request *r)
 {
     const struct ListOffsetsRequest *in = r->in;
     struct ListOffsetsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, list_visit, list_done);
+    struct scatter *s = scatter_new(r, NULL, list_visit, list_done);
     uint64_t user = request_user_hash(r);
     struct map seen;
 
@@ -279,22 +279,20 @@ struct epoch_part {
     struct OffsetForLeaderEpochResponse_EpochEndOffset *out;
 };
 
-static void epoch_visit(struct lane *lane)
+static void epoch_visit(struct lane *lane, struct scatter_item *it)
 {
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
-        struct epoch_part *part = container_of(it, struct epoch_part, item);
-        struct partition *p;
-        struct epoch_end end;
-        it->err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
-        if (!it->err)
-            it->err = partition_epoch_check(p, part->current_leader_epoch);
-        if (it->err)
-            continue;
-        end = partition_epoch_end(p, part->leader_epoch);
-        part->out->leader_epoch = end.epoch;
-        part->out->end_offset = end.end;
-    }
-    lane_answer(lane);
+    struct epoch_part *part = container_of(it, struct epoch_part, item);
+    struct partition *p;
+    struct epoch_end end;
+
+    it->err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
+    if (!it->err)
+        it->err = partition_epoch_check(p, part->current_leader_epoch);
+    if (it->err)
+        return;
+    end = partition_epoch_end(p, part->leader_epoch);
+    part->out->leader_epoch = end.epoch;
+    part->out->end_offset = end.end;
 }
 
 static void epoch_done(struct scatter *s)
@@ -331,7 +329,7 @@ void offset_for_leader_epoch(struct request *r)
 {
     const struct OffsetForLeaderEpochRequest *in = r->in;
     struct OffsetForLeaderEpochResponse *out = r->out;
-    struct scatter *s = scatter_new(r, epoch_visit, epoch_done);
+    struct scatter *s = scatter_new(r, epoch_visit, lane_answer, epoch_done);
 
     PROTO_ARRAY_NEW(&r->arena, OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult, out->topics,
                     in->topics.n);
@@ -372,45 +370,31 @@ static enum err delete_one(struct partitions *ps, struct delete_part *part)
     return err;
 }
 
-/* The state of one lane. */
-struct delete_lane {
-    int waiting; /* partitions whose other replicas haven't deleted the records yet */
-};
-
 static void deleted_everywhere(struct hw_wait *w, enum err err)
 {
     struct delete_part *part = container_of(w, struct delete_part, wait);
-    struct delete_lane *l = part->lane->state;
 
     part->item.err = err;
-    if (--l->waiting == 0)
-        lane_answer(part->lane);
+    lane_release(part->lane);
 }
 
-static void delete_visit(struct lane *lane)
+static void delete_visit(struct lane *lane, struct scatter_item *it)
 {
     struct partitions *ps = lane->disk->partitions;
     const struct DeleteRecordsRequest *in = lane->scatter->request->in;
-    struct delete_lane *l = lane->state;
+    struct delete_part *part = container_of(it, struct delete_part, item);
+    struct partition *p;
 
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
-        struct delete_part *part = container_of(it, struct delete_part, item);
-        struct partition *p;
-
-        it->err = delete_one(ps, part);
-        p = it->err ? NULL : partition_loaded(ps, &it->topic_id, it->partition);
-        if (!p || replication_low_watermark(&p->rep, log_start(p->log)) >= part->out->low_watermark)
-            continue;
-        l->waiting++;
-        part->lane = lane;
-        part->wait =
-            (struct hw_wait){.last_offset = part->out->low_watermark,
-                             .deadline = loop_now(lane->disk->loop) + (int64_t)in->timeout_ms * 1000000,
-                             .done = deleted_everywhere};
-        partition_wait_deleted(ps, p, &part->wait);
-    }
-    if (l->waiting == 0)
-        lane_answer(lane);
+    it->err = delete_one(ps, part);
+    p = it->err ? NULL : partition_loaded(ps, &it->topic_id, it->partition);
+    if (!p || replication_low_watermark(&p->rep, log_start(p->log)) >= part->out->low_watermark)
+        return;
+    lane_hold(lane);
+    part->lane = lane;
+    part->wait = (struct hw_wait){.last_offset = part->out->low_watermark,
+                                  .deadline = loop_now(lane->disk->loop) + (int64_t)in->timeout_ms * 1000000,
+                                  .done = deleted_everywhere};
+    partition_wait_deleted(ps, p, &part->wait);
 }
 
 static void delete_done(struct scatter *s)
@@ -455,10 +439,7 @@ void delete_records(struct request *r)
 {
     const struct DeleteRecordsRequest *in = r->in;
     struct DeleteRecordsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, delete_visit, delete_done);
-
-    for (int i = 0; i < s->n_lanes; i++)
-        s->lanes[i].state = arena_alloc(&r->arena, sizeof(struct delete_lane));
+    struct scatter *s = scatter_new(r, delete_visit, lane_release, delete_done);
 
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)

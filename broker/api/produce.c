@@ -19,6 +19,9 @@
 #include "metadata/quota.h"
 #include "proto_gen.h"
 
+/* The release of a smaller frame isn't worth a message, or isn't worth waking the NET loop. */
+enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
+
 struct produce_part {
     struct scatter_item item;
     struct ProduceResponse_PartitionProduceResponse *out;
@@ -41,7 +44,6 @@ struct produce_transaction {
 /* The state of one lane. */
 struct produce_lane {
     int verifying; /* batches that wait for a transaction's coordinator, the lane's question, and its visit */
-    int waiting;   /* partitions that wait for the high watermark */
     bool flush;
     struct produce_question *question; /* NULL: no batch is to be verified */
 };
@@ -53,9 +55,10 @@ struct produce_question {
 };
 
 struct produce {
-    const struct ProduceRequest *in;
     struct scatter *scatter;
     struct produce_batches batches;
+    int16_t acks;
+    int32_t timeout_ms;
     int64_t now_ms;
     int32_t node_id;
     enum err refused; /* an error for the whole request */
@@ -63,6 +66,8 @@ struct produce {
     struct produce_part *not_led; /* another broker leads them */
     _Atomic int visits;           /* lanes that may still have a question for the coordinator */
     _Atomic(struct transaction_check *) questions;
+    _Atomic int appending; /* lanes that need the frame; 0 from the start: it isn't released early */
+    struct frame_release release;
 };
 
 /* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
@@ -128,7 +133,7 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (topic_is_internal(topic->name) && !slice_eq(r->client_id, SLICE("__admin_client")))
         return E_INVALID_TOPIC_EXCEPTION;
-    if (s->in->acks < -1 || s->in->acks > 1)
+    if (s->acks < -1 || s->acks > 1)
         return E_INVALID_REQUIRED_ACKS;
     scatter_aim(&p->item, topic);
     err = partition_led(ip, s->node_id);
@@ -159,7 +164,7 @@ static void part_append(struct partitions *ps, struct produce *s, struct produce
     struct partition *p;
     enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
 
-    if (!err && s->in->acks == -1 && !replication_enough(&p->rep))
+    if (!err && s->acks == -1 && !replication_enough(&p->rep))
         err = E_NOT_ENOUGH_REPLICAS;
     if (!err) {
         a.leader_epoch = p->rep.leader_epoch;
@@ -178,11 +183,9 @@ static void part_append(struct partitions *ps, struct produce *s, struct produce
 static void produce_replicated(struct hw_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_part, hw);
-    struct produce_lane *l = part->lane->state;
 
     part->item.err = err;
-    if (--l->waiting == 0)
-        lane_answer(part->lane);
+    lane_release(part->lane);
 }
 
 /* acks=all: each partition's high watermark has to pass what was appended to it. */
@@ -190,9 +193,8 @@ static void produce_wait(struct lane *lane)
 {
     struct partitions *ps = lane->disk->partitions;
     const struct produce *s = lane->scatter->state;
-    struct produce_lane *l = lane->state;
 
-    for (struct scatter_item *it = lane->first; it && s->in->acks == -1; it = it->next) {
+    for (struct scatter_item *it = lane->first; it && s->acks == -1; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
         struct partition *p = partition_loaded(ps, &it->topic_id, it->partition);
 
@@ -202,15 +204,14 @@ static void produce_wait(struct lane *lane)
             it->err = E_NOT_LEADER_OR_FOLLOWER; /* another leader may have overwritten the records */
         if (it->err || part->last_offset < p->rep.hw)
             continue;
-        l->waiting++;
+        lane_hold(lane);
         part->lane = lane;
         part->hw.last_offset = part->last_offset;
-        part->hw.deadline = loop_now(lane->disk->loop) + (int64_t)s->in->timeout_ms * 1000000;
+        part->hw.deadline = loop_now(lane->disk->loop) + (int64_t)s->timeout_ms * 1000000;
         part->hw.done = produce_replicated;
         partition_wait(ps, p, &part->hw);
     }
-    if (l->waiting == 0)
-        lane_answer(lane);
+    lane_release(lane);
 }
 
 /* Checks after the flush that this request's batches are on disk. */
@@ -244,11 +245,21 @@ static void lane_append(struct lane *lane, struct produce_part *part)
 static void lane_appended(struct lane *lane)
 {
     struct produce_lane *l = lane->state;
+    struct produce *s = lane->scatter->state;
+    struct request *r = lane->scatter->request;
 
     if (--l->verifying > 0)
         return;
     for (struct scatter_item *it = lane->first; it; it = it->next)
         produce_batch_drop(lane->scatter->request, &container_of(it, struct produce_part, item)->batch);
+    if (atomic_fetch_sub(&s->appending, 1) == 1) { /* the wait for the followers needs no records */
+        struct msg *release = frame_release_message(&s->release, r);
+
+        if (r->frame.len >= RELEASED_AT_ONCE_MIN)
+            loop_post(r->net->loop, release);
+        else
+            loop_post_quietly(r->net->loop, release);
+    }
     if (l->flush)
         partitions_commit(lane->disk->partitions, lane, produce_committed);
     else
@@ -304,19 +315,20 @@ static void question_answered(struct transaction_check *c)
     lane_appended(container_of(c, struct produce_question, check)->lane);
 }
 
-static void produce_visit(struct lane *lane)
+static void part_visit(struct lane *lane, struct scatter_item *it)
+{
+    struct produce_part *part = container_of(it, struct produce_part, item);
+
+    if (part->transaction)
+        part_verify(lane, part);
+    else
+        lane_append(lane, part);
+}
+
+static void parts_visited(struct lane *lane)
 {
     struct produce_lane *l = lane->state;
 
-    l->verifying = 1;
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
-        struct produce_part *part = container_of(it, struct produce_part, item);
-
-        if (part->transaction)
-            part_verify(lane, part);
-        else
-            lane_append(lane, part);
-    }
     if (l->question) {
         l->verifying += l->question->check.partitions_n > 0;
         lane_visited(lane->scatter->state, &l->question->check);
@@ -380,7 +392,7 @@ static void produce_done(struct scatter *sc)
             }
     if (s->not_led && r->version >= 10)
         leaders_tell(r, s);
-    if (s->in->acks != 0)
+    if (s->acks != 0)
         request_reply(r);
     else if (s->failed)
         request_abort(r);
@@ -457,7 +469,7 @@ static void topic_prepare(struct request *r, struct scatter *sc,
 
     if (!s->refused && (topic || r->version < 13))
         named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
-    out->name = in->name;
+    out->name = arena_copy(&r->arena, in->name); /* the frame may be gone before the answer */
     out->topic_id = in->topic_id;
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_PartitionProduceResponse, out->partition_responses,
                     in->partition_data.n);
@@ -475,6 +487,8 @@ static void topic_prepare(struct request *r, struct scatter *sc,
 static void batches_checked(struct produce_batches *batches)
 {
     struct produce *s = container_of(batches, struct produce, batches);
+    struct request *r = batches->request;
+    const struct ProduceRequest *in = r->in;
 
     for (struct produce_batch *b = batches->first; b; b = b->next) {
         struct produce_part *p = container_of(b, struct produce_part, batch);
@@ -484,8 +498,10 @@ static void batches_checked(struct produce_batches *batches)
         else
             scatter_add(s->scatter, &p->item);
     }
-    if (s->in->transactional_id.p)
-        questions_prepare(batches->request, s->scatter);
+    if (in->transactional_id.p)
+        questions_prepare(r, s->scatter);
+    for (int i = 0; i < s->scatter->n_lanes && in->acks == -1 && r->frame.len >= RELEASED_FRAME_MIN; i++)
+        s->appending += s->scatter->lanes[i].wanted;
     scatter_go(s->scatter);
 }
 
@@ -493,18 +509,23 @@ void produce(struct request *r)
 {
     const struct ProduceRequest *in = r->in;
     struct ProduceResponse *out = r->out;
-    struct scatter *sc = scatter_new(r, produce_visit, produce_done);
+    struct scatter *sc = scatter_new(r, part_visit, parts_visited, produce_done);
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
-    s->in = in;
+    sc->must_finish = true; /* it frees the recompressed batches */
     s->scatter = sc;
     s->batches.request = r;
     s->batches.done = batches_checked;
+    s->acks = in->acks;
+    s->timeout_ms = in->timeout_ms;
     s->now_ms = io_wall_ms(r->net->node->io);
     s->node_id = r->net->node->id;
     sc->state = s;
-    for (int i = 0; i < sc->n_lanes; i++)
-        sc->lanes[i].state = arena_alloc(&r->arena, sizeof(struct produce_lane));
+    for (int i = 0; i < sc->n_lanes; i++) {
+        struct produce_lane *l = sc->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
+
+        l->verifying = 1;
+    }
     request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
     s->refused = transactions_check(r, in);
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);

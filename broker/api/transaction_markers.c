@@ -19,20 +19,12 @@ struct marker_part {
     struct WriteTxnMarkersResponse_WritableTxnMarkerPartitionResult *out;
 };
 
-/* The state of one lane. */
-struct marker_lane {
-    int waiting; /* markers that aren't replicated yet, and the visit */
-};
-
 /* ---- on the DISK loop ---- */
 
 static void part_end(struct marker_part *part, enum err err)
 {
-    struct marker_lane *l = part->lane->state;
-
     part->item.err = err;
-    if (--l->waiting == 0)
-        lane_answer(part->lane);
+    lane_release(part->lane);
 }
 
 static void part_replicated(struct hw_wait *w, enum err err)
@@ -83,38 +75,31 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     return err;
 }
 
-static void markers_visit(struct lane *lane)
+static void marker_visit(struct lane *lane, struct scatter_item *it)
 {
     struct partitions *ps = lane->disk->partitions;
-    struct marker_lane *l = lane->state;
     int64_t deadline =
         loop_now(lane->disk->loop) + config_int(lane->disk->config, C_request_timeout_ms) * INT64_C(1000000);
+    struct marker_part *part = container_of(it, struct marker_part, item);
+    struct partition *p;
+    enum err err;
 
-    l->waiting = 1;
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
-        struct marker_part *part = container_of(it, struct marker_part, item);
-        struct partition *p;
-        enum err err;
-
-        part->lane = lane;
-        l->waiting++;
-        if (part->of_groups) {
-            struct marker marker = marker_of(part->in);
-            part->committed.done = group_part_committed;
-            group_coordinator_end_transaction(lane->disk->groups, it->partition, &marker,
-                                              part->in->transaction_version, &part->committed);
-            continue;
-        }
-        err = marker_append(ps, part, &p);
-        part->replicated.deadline = deadline;
-        part->replicated.done = part_replicated;
-        if (err || part->replicated.last_offset < p->rep.hw)
-            part_end(part, err);
-        else
-            partition_wait(ps, p, &part->replicated);
+    part->lane = lane;
+    lane_hold(lane);
+    if (part->of_groups) {
+        struct marker marker = marker_of(part->in);
+        part->committed.done = group_part_committed;
+        group_coordinator_end_transaction(lane->disk->groups, it->partition, &marker,
+                                          part->in->transaction_version, &part->committed);
+        return;
     }
-    if (--l->waiting == 0)
-        lane_answer(lane);
+    err = marker_append(ps, part, &p);
+    part->replicated.deadline = deadline;
+    part->replicated.done = part_replicated;
+    if (err || part->replicated.last_offset < p->rep.hw)
+        part_end(part, err);
+    else
+        partition_wait(ps, p, &part->replicated);
 }
 
 /* ---- on the NET loop ---- */
@@ -161,14 +146,12 @@ void write_txn_markers(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, markers_visit, markers_done);
+    struct scatter *s = scatter_new(r, marker_visit, lane_release, markers_done);
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
     if (allowed)
         request_exempt(r);
-    for (int i = 0; i < s->n_lanes; i++)
-        s->lanes[i].state = arena_alloc(&r->arena, sizeof(struct marker_lane));
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerResult, out->markers, in->markers.n);
     for (int32_t i = 0; i < in->markers.n; i++) {
         const marker_in *m = &in->markers.v[i];

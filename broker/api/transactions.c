@@ -25,47 +25,29 @@ struct transaction_part {
     struct lane *lane;
 };
 
-/* The state of one lane. */
-struct lane_state {
-    int waiting; /* parts that aren't answered */
-    struct arena arena;
-};
-
 struct ask_state {
     void (*done)(struct request *r);
 };
 
 /* ---- on the DISK loop ---- */
 
-static void one_answered(struct lane *lane)
-{
-    struct lane_state *l = lane->state;
-
-    if (--l->waiting == 0)
-        lane_answer(lane);
-}
-
 static void part_answered(struct transaction_call *call)
 {
-    one_answered(container_of(call, struct transaction_part, call)->lane);
+    lane_release(container_of(call, struct transaction_part, call)->lane);
 }
 
-static void parts_visit(struct lane *lane)
+static void part_visit(struct lane *lane, struct scatter_item *it)
 {
-    struct lane_state *l = lane->state;
+    struct transaction_part *p = container_of(it, struct transaction_part, item);
 
-    l->waiting = 1; /* this visit */
-    for (struct scatter_item *it = lane->first, *next; it; it = next) {
-        struct transaction_part *p = container_of(it, struct transaction_part, item);
-        next = it->next;
-        l->waiting++;
-        p->lane = lane;
-        p->call.request.arena = &l->arena;
-        p->call.answered = part_answered;
-        transaction_coordinator_call(lane->disk->transactions, it->partition, &p->call);
-    }
-    one_answered(lane);
+    lane_hold(lane);
+    p->lane = lane;
+    p->call.request.arena = &lane->arena;
+    p->call.answered = part_answered;
+    transaction_coordinator_call(lane->disk->transactions, it->partition, &p->call);
 }
+
+/* ---- on the NET loop ---- */
 
 static void part_init(struct transaction_part *p, const struct request *r, int16_t api, const void *in,
                       void *out)
@@ -78,51 +60,20 @@ static void part_init(struct transaction_part *p, const struct request *r, int16
     p->call.request.out = out;
 }
 
-static void partition_add(void *arg, int32_t partition)
-{
-    struct lane *lane = arg;
-    struct lane_state *l = lane->state;
-    struct request *r = lane->scatter->request;
-    struct transaction_part *p = arena_alloc(&l->arena, sizeof(*p));
-
-    part_init(p, r, r->handler->key, r->in, proto_new(r->handler->out, &l->arena, 1));
-    p->item.partition = partition;
-    p->item.next = lane->first;
-    lane->first = &p->item;
-}
-
-static void all_visit(struct lane *lane)
-{
-    transaction_coordinator_partitions(lane->disk->transactions, partition_add, lane);
-    parts_visit(lane);
-}
-
-/* ---- on the NET loop ---- */
-
 static void all_answered(struct scatter *s)
 {
     const struct ask_state *a = s->state;
 
-    for (int i = 0; i < s->n_lanes; i++) {
-        struct lane_state *l = s->lanes[i].state;
-        arena_take(&s->request->arena, &l->arena);
-    }
     a->done(s->request);
 }
 
-static struct scatter *ask_new(struct request *r, void (*visit)(struct lane *),
-                               void (*done)(struct request *))
+static struct scatter *ask_new(struct request *r, void (*done)(struct request *))
 {
-    struct scatter *s = scatter_new(r, visit, all_answered);
+    struct scatter *s = scatter_new(r, part_visit, lane_release, all_answered);
     struct ask_state *a = arena_alloc(&r->arena, sizeof(*a));
 
     a->done = done;
     s->state = a;
-    for (int i = 0; i < s->n_lanes; i++) {
-        struct lane_state *l = arena_alloc(&r->arena, sizeof(*l));
-        arena_init(&l->arena, r->arena.heap, SIZE_MAX);
-        s->lanes[i].state = l;
-    }
     return s;
 }
 
@@ -133,19 +84,15 @@ static struct transaction_part *ask(struct scatter *s, struct slice transactiona
     struct request *r = s->request;
     const struct image_topic *topic = image_topic_by_name(r->net->image, TRANSACTION_TOPIC);
     struct transaction_part *p = arena_alloc(&r->arena, sizeof(*p));
-    const struct image_partition *ip;
 
     part_init(p, r, api, in, out);
     p->call.request.arena = &r->arena;
     if (topic)
         p->item.partition = group_partition(transactional_id, (int32_t)topic->partitions.count);
-    ip = topic ? image_partition(topic, p->item.partition) : NULL;
-    if (!ip || ip->leader != r->net->node->id) {
+    if (coordinator_resolve(r, topic, &p->item))
+        scatter_add(s, &p->item);
+    else
         transaction_refuse(&p->call.request, E_NOT_COORDINATOR);
-        return p;
-    }
-    scatter_aim(&p->item, topic);
-    scatter_add(s, &p->item);
     return p;
 }
 
@@ -190,7 +137,7 @@ static void producer_change(struct request *r, int16_t api, struct slice transac
     struct producer_change *c = arena_alloc(&r->arena, sizeof(*c));
 
     r->state = c;
-    c->scatter = ask_new(r, parts_visit, producer_changed);
+    c->scatter = ask_new(r, producer_changed);
     c->part = ask(c->scatter, transactional_id, api, r->in, r->out);
     scatter_go(c->scatter);
 }
@@ -271,7 +218,7 @@ void add_partitions_to_txn(struct request *r)
     struct AddPartitionsToTxnResponse *out = r->out;
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result;
-    struct scatter *s = ask_new(r, parts_visit, add_partitions_done);
+    struct scatter *s = ask_new(r, add_partitions_done);
 
     if (r->version >= 4) {
         if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
@@ -353,7 +300,7 @@ void add_offsets_to_txn(struct request *r)
         in->group_id, offsets ? (int32_t)offsets->partitions.count
                               : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    s = ask_new(r, parts_visit, add_offsets_done);
+    s = ask_new(r, add_offsets_done);
     (void)ask(s, in->transactional_id, API_AddPartitionsToTxn, one, r->state);
     scatter_go(s);
 }
@@ -405,7 +352,7 @@ void describe_transactions(struct request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct described *d = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(*d));
-    struct scatter *s = ask_new(r, parts_visit, describe_done);
+    struct scatter *s = ask_new(r, describe_done);
 
     r->state = d;
     for (int32_t i = 0; i < in->transactional_ids.n; i++) {
@@ -506,9 +453,21 @@ static void list_done(struct request *r)
 
 void list_transactions(struct request *r)
 {
-    struct scatter *s = ask_new(r, all_visit, list_done);
+    const struct image_topic *topic = image_topic_by_name(r->net->image, TRANSACTION_TOPIC);
+    struct scatter *s = ask_new(r, list_done);
 
     r->in = transactions_list_prepare(r->in, r->out, &r->arena);
     r->state = s;
-    scatter_go_all(s);
+    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
+        struct scatter_item item = {.partition = i};
+        struct transaction_part *p;
+
+        if (!coordinator_resolve(r, topic, &item))
+            continue;
+        p = arena_alloc(&r->arena, sizeof(*p));
+        p->item = item;
+        part_init(p, r, API_ListTransactions, r->in, proto_new(r->handler->out, &r->arena, 1));
+        scatter_add(s, &p->item);
+    }
+    scatter_go(s);
 }

@@ -341,13 +341,6 @@ const char *config_metadata_dir(const struct config *c)
     return own ? own : config_log_dirs(c).v[0];
 }
 
-int64_t config_request_budget(const struct config *c)
-{
-    int64_t bytes = config_int(c, C_queued_max_request_bytes);
-
-    return bytes > 0 ? bytes : config_int(c, C_queued_request_budget_bytes);
-}
-
 struct config_value config_topic(const struct config *c, const struct config_entry *own, int n,
                                  enum config_id id, struct arena *a)
 {

@@ -162,7 +162,6 @@ struct config_value config_topic(const struct config *c, const struct config_ent
 /* The same, for the settings of a log. */
 struct log_config;
 void config_log(const struct config *c, const struct config_entry *own, int n, struct log_config *out);
-int64_t config_request_budget(const struct config *c); /* how many bytes of requests may be in progress */
 
 /* Checks one entry of a resource. value.p == NULL: the entry is removed. `why` is a sentence for the client.
  * E_INVALID_CONFIG   a topic, group or subscription entry is invalid or unknown

@@ -268,11 +268,13 @@ void control_call(struct control_call *c)
             c->timeout_ms = c->request->time_left_ms;
     }
     c->msg.run = call_start;
-    if (forward_version_known(c)) {
+    c->err = allowance_exceeded(c->arena->allowance) ? E_NOMEM
+             : forward_version_known(c)              ? E_OK
+                                                     : E_UNSUPPORTED_VERSION;
+    if (!c->err) {
         loop_post(c->node->control->loop, &c->msg);
         return;
     }
-    c->err = E_UNSUPPORTED_VERSION;
     c->msg.run = call_back;
     loop_post(c->back, &c->msg);
 }

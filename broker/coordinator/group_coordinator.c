@@ -85,8 +85,10 @@ static enum err step_end(struct led_groups *l, struct group_time now)
     enum err err = E_OK;
 
     if (fx->records_n > 0) {
-        err = coordinator_append_for(l->partition, fx->producer.id, fx->producer.epoch, fx->records,
-                                     fx->records_n);
+        err = allowance_exceeded(fx->allowance)
+                  ? E_UNKNOWN_SERVER_ERROR
+                  : coordinator_append_for(l->partition, fx->producer.id, fx->producer.epoch, fx->records,
+                                           fx->records_n);
         groups_appended(l->groups, fx, err, now);
     }
     answers_send(l);
@@ -486,10 +488,4 @@ void group_coordinator_end_transaction(struct group_coordinator *gc, int32_t par
     }
     transaction_ended(c->state, m->producer_id, m->commit);
     coordinator_wait(c, w);
-}
-
-void group_coordinator_partitions(struct group_coordinator *gc, void (*each)(void *arg, int32_t partition),
-                                  void *arg)
-{
-    coordinators_each(c, gc->partitions) each(arg, c->partition);
 }

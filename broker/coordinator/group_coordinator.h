@@ -29,6 +29,3 @@ void group_coordinator_call(struct group_coordinator *gc, int32_t partition, str
 void group_coordinator_end_transaction(struct group_coordinator *gc, int32_t partition,
                                        const struct marker *m, int8_t transaction_version,
                                        struct coordinator_wait *w);
-/* Calls `each` for each partition that this loop leads, also while the partition loads. */
-void group_coordinator_partitions(struct group_coordinator *gc, void (*each)(void *arg, int32_t partition),
-                                  void *arg);

@@ -319,9 +319,3 @@ void transaction_coordinator_call(struct transaction_coordinator *tc, int32_t pa
     request_step(c->state, &call->request, now);
     steps_end(c->state, now);
 }
-
-void transaction_coordinator_partitions(struct transaction_coordinator *tc,
-                                        void (*each)(void *arg, int32_t partition), void *arg)
-{
-    coordinators_each(c, tc->partitions) each(arg, c->partition);
-}

@@ -26,6 +26,3 @@ struct transaction_call {
 };
 void transaction_coordinator_call(struct transaction_coordinator *tc, int32_t partition,
                                   struct transaction_call *call);
-/* Calls `each` for each partition that this loop leads, also while the partition loads. */
-void transaction_coordinator_partitions(struct transaction_coordinator *tc,
-                                        void (*each)(void *arg, int32_t partition), void *arg);

@@ -108,7 +108,7 @@ struct group_request {
     bool matched_earlier;                  /* topics_matching() answers with the topics of an older image */
     const void *in;      /* read during groups_request() only, but `out` may point into it */
     void *out;           /* with defaults; filled in when the request is answered */
-    struct arena *arena; /* for what `out` points to; without a limit */
+    struct arena *arena; /* for what `out` points to; its allowance also limits the records */
 };
 
 /* Puts an error of the coordinator (COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE
@@ -128,8 +128,10 @@ struct group_effects {
     struct list answers_committed;  /* answers that wait for the high watermark */
     struct slice no_memory_for;     /* this group wasn't allowed to grow; null: none. Lent by the request */
     struct arena arena;             /* the records' bytes */
-    struct bytes scratch;           /* this and the fields below are private to the core */
-    struct group *assigned;         /* the record with this group's assignments is among the records */
+    struct allowance
+        *allowance;         /* of the step's request. If it is exceeded, records are missing: append none */
+    struct bytes scratch;   /* this and the fields below are private to the core */
+    struct group *assigned; /* the record with this group's assignments is among the records */
     /* the session of this group's member begins when the records are applied */
     struct slice heard_group;
     struct slice heard_member;

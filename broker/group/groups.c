@@ -6,6 +6,9 @@
 
 static const char TOPIC[] = "__consumer_offsets";
 
+/* In one step a record is copied, compressed, written and applied. So it counts as several times its size. */
+enum { RECORD_COST = 8 };
+
 /* ---- Effects ---- */
 
 void group_effects_init(struct group_effects *fx, struct heap *heap)
@@ -22,6 +25,7 @@ void group_effects_reset(struct group_effects *fx)
     ASSERT(list_empty(&fx->answers) && list_empty(&fx->answers_committed));
     fx->records_n = 0;
     fx->producer.id = -1;
+    fx->allowance = NULL;
     fx->assigned = NULL;
     fx->heard_group = fx->heard_member = SLICE_NULL;
     fx->upgraded = false;
@@ -54,6 +58,8 @@ void group_record_add(struct step *s, int16_t type, const void *key, int value_v
     struct group_effects *fx = s->fx;
     struct batch_record *r;
 
+    if (fx->records_n > 0 && allowance_exceeded(fx->allowance))
+        return;
     if (fx->records_n == fx->records_room) {
         fx->records_room = fx->records_room ? 2 * fx->records_room : 8;
         fx->records =
@@ -62,6 +68,7 @@ void group_record_add(struct step *s, int16_t type, const void *key, int value_v
     r = &fx->records[fx->records_n++];
     *r = stored_record(row, key, value_version, value, &fx->arena, &fx->scratch);
     r->timestamp = s->now.wall_ms;
+    allowance_count(fx->allowance, RECORD_COST * (r->key.len + r->value.len));
 }
 
 /* ---- Deadlines ---- */
@@ -356,6 +363,7 @@ void groups_request(struct groups *gs, struct group_request *r, struct group_tim
     struct step s = {.gs = gs, .now = now, .fx = fx};
 
     gs->now = now;
+    fx->allowance = r->arena->allowance;
     if (!limits_admit(&s, r))
         return;
     switch (r->api) {

@@ -1,17 +1,13 @@
 /* One connection: reads frames, dispatches them, and sends the answers in order.
  *
  * Each read goes where the next bytes belong: into the frame in progress, else into the loop's scratch buffer,
- * which is parsed at once (conn_eat). Bytes that can't be parsed yet are copied to the stash, which counts
- * against the budget. A connection with a stash isn't read. While others on the loop wait for memory, only the
- * four bytes of a frame's length are read, so that nothing has to be stashed if this one must wait, too. The
- * same holds for clients that haven't authenticated yet.
+ * which is parsed at once (conn_eat). Bytes that can't be parsed yet are copied to the stash. A connection with a
+ * stash isn't read. Of a client that hasn't authenticated yet, only the four bytes of a frame's length are read first.
  *
  * Invariants, checked by conn_check():
- * 1. A frame is read only after its length has arrived and its size has been taken from the budget.
- * 2. A connection waits for the budget only between a frame's length and its body.
- * 3. Answers are sent in the order of requests: in_send holds the first ones, `requests` the rest.
- *
- * Frames of clients that haven't authenticated yet are limited by authenticate.c instead of the budget. */
+ * 1. A frame is read only after its length has arrived and admission.c has admitted it.
+ * 2. A connection waits for memory only between a frame's length and its body.
+ * 3. Answers are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 
@@ -28,7 +24,7 @@ static bool is_throttled(const struct conn *c)
     return !list_empty(&c->throttle.link);
 }
 
-static bool is_guest(const struct conn *c)
+bool conn_is_guest(const struct conn *c)
 {
     return c->guest.group != NULL;
 }
@@ -38,7 +34,7 @@ static bool may_take(const struct conn *c)
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
            c->authentication.state != AUTH_FAILED &&
            !gssapi_is_running(authentication_gssapi(&c->authentication)) && list_empty(&c->wait) &&
-           !c->memory_wait && !c->move && c->n_requests < (is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
+           !c->move && c->n_requests < (conn_is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
            c->unsent < CONN_UNSENT_MAX;
 }
 
@@ -51,21 +47,12 @@ static void touch(struct conn *c)
     list_add(&c->net->conns, &c->link);
 }
 
-/* The next one in the queue may need less than this one did. */
-static void queue_leave(struct conn *c)
-{
-    if (list_empty(&c->wait))
-        return;
-    list_remove(&c->wait);
-    budget_give(&c->net->budget, 0, false);
-}
-
 void conn_close(struct conn *c)
 {
     if (c->state == CONN_CLOSING)
         return;
     c->state = CONN_CLOSING;
-    queue_leave(c);
+    list_remove(&c->wait);
     stream_close(&c->stream);
     stream_close(&c->stream);
 }
@@ -89,53 +76,31 @@ static void transfer_begin(struct net_request *q)
         timer_set(net->loop, &net->slow, loop_now(net->loop) + SLOW_CHECK_NS);
 }
 
-static void frame_take(struct conn *c, size_t charged, bool pass)
+void conn_read_frame(struct conn *c, struct net_request *q)
 {
-    size_t size = get_be32(c->head);
-    struct net *net = c->net;
-
-    c->reading = request_new(net, is_guest(c) && size > GUEST_FRAME_FIRST ? GUEST_FRAME_FIRST : size);
-    c->reading->r.frame.len = size;
-    c->reading->charged = (int64_t)charged;
-    c->reading->pass = pass;
-    c->reading->r.conn = c;
-    c->reading->r.came = loop_now(net->loop);
+    c->reading = q;
     c->read = 0;
-    transfer_begin(c->reading);
+    transfer_begin(q);
 }
 
+/* False: the frame isn't read now. */
 static bool frame_begin(struct conn *c)
 {
     size_t size = get_be32(c->head);
-    bool pass, guest = is_guest(c);
 
-    if (guest && !guest_frame(c, size)) {
-        conn_close(c);
-        return false;
-    }
-    if (guest) {
-        frame_take(c, 0, false);
-        return true;
-    }
-    if (size < FRAME_MIN || size > (size_t)c->net->shared->limits.request_bytes_max) {
+    if (conn_is_guest(c)) {
+        if (guest_frame(c, size))
+            return admission_start(c);
+    } else if (size >= FRAME_MIN && size <= (size_t)c->net->shared->limits.request_bytes_max) {
+        return admission_start(c);
+    } else {
         TRACE_CLIENT(c->net, &c->peer, net_frame_size, size, c->net->shared->limits.request_bytes_max);
-        conn_close(c);
-        return false;
     }
-    if (list_empty(&c->net->budget.queue) && budget_take(&c->net->budget, (int64_t)size, &pass)) {
-        frame_take(c, size, pass);
-        return true;
-    }
-    if (size <= SMALL_FRAME && budget_take_small(c->net->budget.budget, (int64_t)size)) {
-        frame_take(c, size, false);
-        c->reading->from_reserve = true;
-        return true;
-    }
-    budget_wait(&c->net->budget, &c->wait);
+    conn_close(c);
     return false;
 }
 
-void conn_dispatch(struct net_request *q)
+static void conn_dispatch(struct net_request *q)
 {
     struct conn *c = q->r.conn;
 
@@ -219,7 +184,6 @@ static void stash(struct conn *c, struct slice in)
     if (c->state != CONN_OPEN || in.len == 0 || c->authentication.state == AUTH_FAILED)
         return;
     ASSERT(!c->stash);
-    budget_force(&c->net->budget, (int64_t)in.len);
     c->stash = heap_resize(c->net->heap, NULL, in.len);
     memcpy(c->stash, in.p, in.len);
     c->stash_at = 0;
@@ -228,11 +192,8 @@ static void stash(struct conn *c, struct slice in)
 
 static void stash_drop(struct conn *c)
 {
-    if (!c->stash)
-        return;
     heap_free(c->net->heap, c->stash);
     c->stash = NULL;
-    budget_give(&c->net->budget, (int64_t)c->stash_len, false);
 }
 
 void conn_resume(struct conn *c)
@@ -251,20 +212,6 @@ void conn_resume(struct conn *c)
         stream_more(&c->stream);
 }
 
-int64_t conn_wait_size(struct list *waiter)
-{
-    return get_be32(container_of(waiter, struct conn, wait)->head);
-}
-
-void conn_wait_granted(struct list *waiter, bool pass)
-{
-    struct conn *c = container_of(waiter, struct conn, wait);
-
-    ASSERT(c->state == CONN_OPEN && !c->reading && c->got == 4);
-    frame_take(c, get_be32(c->head), pass);
-    conn_resume(c);
-}
-
 static struct slice conn_room(struct sock *s)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
@@ -278,7 +225,7 @@ static struct slice conn_room(struct sock *s)
     }
     if (!may_take(c))
         return SLICE_NULL;
-    if (!list_empty(&c->net->budget.queue) || is_guest(c))
+    if (conn_is_guest(c))
         return slice_of(c->head + c->got, sizeof(c->head) - c->got);
     return slice_of(c->net->scratch, sizeof(c->net->scratch));
 }
@@ -369,14 +316,13 @@ static void send_ready(struct conn *c)
         list_remove(&q->r.link);
         list_add(&c->in_send, &q->r.link);
         n_parts += q->n_parts;
-        if (q->reserved > 0 || (q->answer && long_pages(q->answer) > 1))
-            transfer_begin(q);
     }
     if (n_parts == 0)
         return;
     struct net_request *first = container_of(c->in_send.next, struct net_request, r.link);
 
     gather(c, first, n_parts);
+    transfer_begin(first);
     c->sending = true;
     stream_send(&c->stream, &first->r.sent);
 }
@@ -451,7 +397,7 @@ static void conn_closed(struct sock *s, enum err why)
         TRACE_CLIENT(net, &c->peer, net_tls_failed, c->net_listener->config->name, stream_why(&c->stream));
     ASSERT(!c->sending);
     c->state = CONN_CLOSING;
-    queue_leave(c);
+    list_remove(&c->wait);
     if (c->binding)
         c->binding->cut(c->binding);
     orphan_all(c);
@@ -537,7 +483,7 @@ static void idle_fire(struct timer *timer)
     }
 }
 
-/* While others wait for memory, closes connections that hold some and hardly move any bytes. */
+/* Closes connections that hardly move any bytes while others wait for the memory that they hold. */
 static void slow_fire(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, slow);
@@ -547,15 +493,15 @@ static void slow_fire(struct timer *timer)
         timer_set(net->loop, &net->slow, now + SLOW_CHECK_NS);
     list_each (it, &net->transfers) {
         struct net_request *q = container_of(it, struct net_request, turn);
-        struct budget *b = q->r.ended ? &net->shared->answers : &net->shared->budget;
+        bool wanted = share_is_wanted(&q->account->requests, now) ||
+                      (q->r.ended && share_is_wanted(&q->account->answers, now));
         int64_t bytes = transferred(q) - q->transferred;
         bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps us from reading its frame */
 
         if (bytes >= SLOW_BYTES || unread) {
             q->transferred += bytes;
             q->transferred_at = now;
-        } else if (now - q->transferred_at >= SLOW_NS && atomic_load(&b->waiting) &&
-                   q->r.conn->state != CONN_CLOSING) {
+        } else if (now - q->transferred_at >= SLOW_NS && wanted && q->r.conn->state != CONN_CLOSING) {
             TRACE_CLIENT(net, &q->r.conn->peer, net_slow, (long long)bytes,
                          (int)((now - q->transferred_at) / 1000000000));
             conn_close(q->r.conn);
@@ -579,6 +525,8 @@ void net_check_stopped(struct net *net)
 
     timer_stop(&net->grace);
     timer_stop(&net->slow);
+    timer_stop(&net->retry);
+    timer_stop(&net->answer_queue.retry);
     client_log_flush(&net->log);
     net->stopped = NULL;
     stopped(net->stopped_arg);
@@ -596,7 +544,7 @@ void net_stop(struct net *net, int64_t grace_ns, void (*done)(void *arg), void *
         if (c->state != CONN_OPEN)
             continue;
         c->state = CONN_DRAINING;
-        queue_leave(c);
+        list_remove(&c->wait);
         list_each (waiting, &c->requests) {
             struct request *r = container_of(waiting, struct request, link);
 
@@ -690,9 +638,9 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->tls_buffers.heap = s->heap;
     logins_init(net);
     guests_init(&net->trials, s->io, TRIAL_PLACES, 0);
-    budget_loop_init(&net->budget, &s->budget, net->loop);
-    net->budget.granted = conn_wait_granted;
-    net->budget.size = conn_wait_size;
+    list_init(&net->waiting);
+    list_init(&net->retry.link);
+    net->retry.fire = admission_retry;
     answer_queue_init(&net->answer_queue, net);
     return net;
 }
@@ -708,10 +656,7 @@ void net_free(struct net *net)
         struct net_request *q = container_of(net->pool.next, struct net_request, r.link);
 
         list_remove(&q->r.link);
-        arena_drop(&q->r.arena);
-        bytes_drop(&q->buf);
-        bytes_drop(&q->reply);
-        heap_free(net->heap, q);
+        request_drop(q);
     }
     net_counts_drop(&net->counts);
     heap_free(net->heap, net);

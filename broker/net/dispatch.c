@@ -3,22 +3,18 @@
 #include "metadata/quota.h"
 #include <proto_gen.h>
 
-/* The memory that a decoded request may need: 200,000 partitions, for which a handler may need about 200 MB. */
-enum { DECODE_MOST = 16 * 1024 * 1024 };
-
-enum err request_prepare(struct request *r, const struct proto_request *head)
+enum err request_prepare(struct net_request *q, struct proto_request *head)
 {
-    void *in = proto_new(r->handler->in, &r->arena, 1);
+    struct request *r = &q->r;
+    bool of_cluster = account_is_cluster(q->net, q->account) && !(r->handler->traits & FORWARDED);
+    void *in = proto_new(r->handler->in, &q->decoded, 1);
     enum err err;
 
-    if (!in)
-        return E_NOMEM;
+    head->elements_max = of_cluster ? CLUSTER_ELEMENTS_MAX : CLIENT_ELEMENTS_MAX;
+    err = proto_request_body(head, &q->decoded, in);
     r->in = in;
-    r->arena.max = DECODE_MOST;
-    err = proto_request_body(head, &r->arena, in);
-    r->arena.max = SIZE_MAX;
     r->out = proto_new(r->handler->out, &r->arena, 1);
-    return err;
+    return !err && allowance_exceeded(&q->allowance) ? E_NOMEM : err;
 }
 
 /* Takes the request out of its connection without an answer. */
@@ -33,6 +29,8 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
 {
     if (err == E_NOT_CONTROLLER)
         TRACE(q->net->io, net_closed, "this controller is still starting");
+    else if (err == E_NOMEM)
+        memory_exceeded_log(q->net, q->r.peer, proto_api(key)->name);
     else
         TRACE_CLIENT(q->net, &q->r.conn->peer, net_bad_request, err_text(err), key, version);
     drop(q);
@@ -66,6 +64,7 @@ bool dispatch(struct net_request *q)
     r->version = head.version;
     r->correlation = head.correlation_id;
     r->client_id = head.client_id;
+    admission_identify(r->conn, head.client_id);
     if (err || head.version < r->handler->version_min || head.version > r->handler->version_max) {
         if (head.key != API_ApiVersions)
             return refuse(q, E_UNSUPPORTED_VERSION, head.key, head.version);
@@ -74,7 +73,7 @@ bool dispatch(struct net_request *q)
         r->handler->run(r);
         return true;
     }
-    err = request_prepare(r, &head);
+    err = request_prepare(q, &head);
     if (err)
         return refuse(q, err, head.key, head.version);
     route = request_route(r);
@@ -83,7 +82,6 @@ bool dispatch(struct net_request *q)
         return route == ROUTE_MOVES;
     }
     count_time(r);
-    if (request_memory(q))
-        r->handler->run(r); /* may end the request */
+    r->handler->run(r); /* may end the request */
     return true;
 }

@@ -34,7 +34,8 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.version = head.version;
     q->r.correlation = head.correlation_id;
     q->r.client_id = head.client_id;
-    err = request_prepare(&q->r, &head);
+    request_open_embedded(q, outer_request);
+    err = request_prepare(q, &head);
     if (err) {
         request_free(q);
         return err;
@@ -51,9 +52,14 @@ bool request_is_embedded(const struct request *r)
 void request_embedded_reply(struct net_request *q)
 {
     struct request *r = &q->r;
-    enum err err =
-        proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->reply, NULL);
+    struct proto_cuts limit = {.max = request_room(q)};
+    enum err err = allowance_exceeded(&q->allowance)
+                       ? E_NOMEM
+                       : proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out,
+                                              &q->reply, &limit);
 
+    if (err == E_NOMEM)
+        memory_exceeded_log(q->net, r->peer, proto_api(r->handler->key)->name);
     r->ended = true;
     q->inside_done(q->outer_request, r, err,
                    err ? SLICE_NULL : slice_of(q->reply.p + 4, q->reply.len - 4)); /* without the length */

@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/trace.h"
 #include "broker/metrics/net_counts.h"
+#include "broker/net/budget.h"
 #include "broker/net/client_log.h"
 #include "broker/net/guests.h"
 #include "broker/net/listener_security.h"
@@ -22,8 +23,7 @@ enum {
     KEPT_MAX = 32,               /* larger frame buffers that a loop keeps, */
     KEPT_BYTES_MAX = 12 << 20,   /* and their total size, while it has connections */
     LONG_KEPT_BYTES = 4 << 20,   /* size of a long answer that is kept for others with the same request */
-    SMALL_FRAME = 16 * 1024,     /* smaller frames don't wait behind larger ones */
-    SMALL_FRAMES_PART = 4,
+    MEMORY_RETRY_NS = 2000000,   /* how often a loop looks whether there is memory for those that wait */
     SLOW_CHECK_NS = 1000000000, /* while others wait for memory, a connection that holds some must move … */
     SLOW_BYTES = 128 * 1024,    /* … so many bytes … */
     SLOW_NS = 2000000000,       /* … in so long */
@@ -34,65 +34,42 @@ enum {
     PARTS_INLINE = 4,
 };
 
-/* ---- The budgets for frames and for long answers (budget.c) ---- */
-
-/* Shared by all loops. A loop that waits is in `waiting` once. Whoever returns memory takes all loops off and
- * wakes them. */
-struct budget {
-    int64_t max;
-    _Atomic int64_t used;
-    /* used by small frames while large ones wait; up to max / SMALL_FRAMES_PART */
-    _Atomic int64_t from_reserve;
-    _Atomic(struct budget_loop *) waiting;
-};
-
-struct budget_loop {
-    struct budget *budget;
-    struct loop *loop;
-    struct msg wake;
-    struct budget_loop *next;
-    bool asked;    /* it is in `waiting`, or its wake message is on the way */
-    bool one_over; /* one frame or answer beyond the budget is in use */
-    struct list queue;
-    void (*granted)(struct list *waiter, bool pass); /* it has left the queue and has its memory */
-    int64_t (*size)(struct list *waiter);
-};
-
-void budget_loop_init(struct budget_loop *b, struct budget *budget, struct loop *loop);
-/* Takes memory for a frame; false: not now, or others wait. *pass: the frame exceeds the budget. One frame of
- * each loop may do so at a time. */
-bool budget_take(struct budget_loop *b, int64_t bytes, bool *pass);
-/* Queues a waiter. `granted` is called in order, never inside this call. list_remove() takes it off the
- * queue. */
-void budget_wait(struct budget_loop *b, struct list *waiter);
-void budget_force(struct budget_loop *b, int64_t bytes); /* counts memory that is in use already */
-/* Takes more memory for an answer in progress, even beyond the budget. *pass: this answer is the one of its
- * loop that may exceed the budget. */
-void budget_grow(struct budget_loop *b, int64_t bytes, bool *pass);
-/* Takes memory for a small frame from the reserve when budget_take() has none or others wait. Never waits. */
-bool budget_take_small(struct budget *b, int64_t bytes);
-void budget_give_small(struct budget *b, int64_t bytes);
-void budget_give(struct budget_loop *b, int64_t bytes, bool pass);
-
-/* ---- Long answers (long_answer.c) ---- */
+/* A handler's work is linear in the elements of its request, so these limit the time of a callback. A follower names all
+ * partitions that it has in common with its leader. */
+enum { CLIENT_ELEMENTS_MAX = 50000, CLUSTER_ELEMENTS_MAX = 400000 };
 
 struct net_request;
 
+/* ---- Admission: when a request starts, and how its memory is counted (admission.c) ---- */
+
+/* A frame's length has arrived. False: the connection waits for memory, or closes. */
+bool admission_start(struct conn *c);
+void admission_retry(struct timer *timer);                       /* net.retry */
+void admission_identify(struct conn *c, struct slice client_id); /* for each request */
+bool account_is_cluster(const struct net *net, const struct account *a);
+/* Counts the request in an Envelope, and the Envelope from now on, as memory of the client that sent it. */
+void request_open_embedded(struct net_request *q, struct net_request *outer);
+void request_close(struct net_request *q); /* returns all its memory */
+/* Counts memory that is in use already, outside its arenas; negative: returns it. */
+void request_charge(struct net_request *q, int64_t bytes);
+void request_count_waiting(struct net_request *q); /* all that it holds counts for its connection */
+size_t request_room(const struct net_request *q);  /* how much it may still grow */
+void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request);
+
+/* ---- Long answers (long_answer.c) ---- */
+
 struct answer_queue {
     struct net *net;
-    struct list small;        /* net_request.turn: answers of one page so far, or to large requests */
-    struct list large;        /* larger answers, and requests whose handlers need much memory */
+    struct list small;        /* net_request.turn: answers of one page so far */
+    struct list waiting;      /* answers that need more pages */
+    struct list large;        /* answers that get them */
     struct long_answer *kept; /* the newest answer that others may share */
-    struct budget_loop budget;
-    struct list wait; /* in the budget's queue while the first of `large` waits for memory */
+    struct timer retry;       /* runs while answers are waiting */
     struct msg msg;
     bool posted, running;
 };
 
 void answer_queue_init(struct answer_queue *l, struct net *net);
-/* Reserves memory for the handler of a decoded request. False: there is none yet; the request is dispatched
- * again when there is. */
-bool request_memory(struct net_request *q);
 void long_next(struct conn *c);    /* nothing is being sent: if a long answer is next, it joins the queue */
 void long_forget(struct net *net); /* frees the answer that is kept for others */
 void long_unuse(struct long_answer *a);
@@ -108,9 +85,11 @@ struct net {
     struct loop *loop;
     struct io *io;
     struct heap *heap;
-    struct budget_loop budget;
-    struct list conns;     /* the one that was idle for longest first */
-    struct list transfers; /* net_request.turn: frames being read and large answers being sent */
+    struct list waiting;          /* conn.wait: connections whose next request waits for memory */
+    struct timer retry;           /* runs while there are any */
+    bool account_waits[ACCOUNTS]; /* one of them belongs to that account */
+    struct list conns;            /* the one that was idle for longest first */
+    struct list transfers;        /* net_request.turn: frames being read and answers being sent */
     int n_conns;
     int n_admitted; /* counted by the acceptor */
     int n_requests; /* including those whose connection has closed */
@@ -141,7 +120,8 @@ struct net {
 struct net_request {
     struct request r;
     struct net *net;
-    struct bytes buf;   /* holds the frame; kept for reuse while it is small */
+    struct bytes buf;     /* holds the frame; kept for reuse while it is small */
+    struct arena decoded; /* holds r.in */
     struct bytes reply; /* the encoded answer without records and pages, which are sent from where they are */
     struct part inline_parts[PARTS_INLINE];
     struct part *parts;
@@ -155,13 +135,13 @@ struct net_request {
     int64_t transferred_at;
     struct long_answer *answer; /* the pages of its long answer */
     struct published *held;     /* the image and settings while that is built */
-    int64_t reserved;           /* from the budget for answers, for its handler */
-    bool has_memory;            /* its handler may run, or its answer may grow */
-    bool over_budget;           /* it is the one of its loop that may exceed the budget */
     int16_t error;              /* the first error code in its answer; 0: none */
-    int64_t charged;
-    bool pass;
-    bool from_reserve;
+    struct account *account;    /* its memory counts there: */
+    int64_t charged;            /* its frame, its encoded answer, and what it was created with, */
+    _Atomic int64_t grown;      /* and all that its arenas have allocated since, on any loop */
+    int64_t growth_max;
+    struct allowance allowance; /* of those arenas */
+    int64_t conn_charged;       /* its part of conn.held */
     struct principal principal; /* copied from its connection, like `peer` */
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
@@ -190,17 +170,20 @@ struct conn {
     struct guest trial;
     struct conn_move *move; /* NULL unless it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
-    bool memory_wait; /* the handler of its last request waits for memory */
+    bool has_started; /* a request */
+    bool says_broker; /* by its client id */
     bool paused;      /* request_pause_connection() */
     bool corked;      /* several frames are being parsed; their answers are sent together */
     bool sending;
     uint8_t got; /* bytes of head that have arrived */
     uint8_t head[4];
     int n_requests;
-    struct list link;     /* in net.conns; before that, in the listener's queue */
-    struct list wait;     /* in the queue for the budget */
-    struct list requests; /* in order of arrival */
-    struct list in_send;  /* requests whose answers the socket is sending */
+    struct list link;        /* in net.conns; before that, in the listener's queue */
+    struct list wait;        /* in net.waiting */
+    struct account *account; /* NULL: not known yet */
+    int64_t held;            /* the frames of its requests, and all memory of those that wait for an event */
+    struct list requests;    /* in order of arrival */
+    struct list in_send;     /* requests whose answers the socket is sending */
     struct net_request *reading;
     size_t read;    /* bytes of the current frame that have arrived */
     uint8_t *stash; /* bytes that arrived before they could be parsed */
@@ -220,13 +203,12 @@ void conn_adopt(struct msg *msg); /* on its own loop */
 bool conn_leave_loop(struct conn *c, struct bytes *unread);
 void conn_enter_loop(struct conn *c, struct slice unread); /* then, on the loop that c->net names now */
 
-void conn_dispatch(struct net_request *q);
-void conn_close(struct conn *c);  /* at once: answers that are due are dropped */
-void conn_flush(struct conn *c);  /* sends the answers that are ready and next in order */
-void conn_resume(struct conn *c); /* reads on if it may */
+void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
+void conn_close(struct conn *c);                             /* at once: answers that are due are dropped */
+void conn_flush(struct conn *c);          /* sends the answers that are ready and next in order */
+void conn_resume(struct conn *c);         /* reads on if it may */
+bool conn_is_guest(const struct conn *c); /* it hasn't authenticated yet */
 void conn_throttle(struct conn *c, int32_t ms);
-void conn_wait_granted(struct list *waiter, bool pass);
-int64_t conn_wait_size(struct list *waiter);
 void net_check_stopped(struct net *net);
 
 /* ---- Clients that haven't authenticated yet (authenticate.c) ---- */
@@ -263,10 +245,11 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 /* ---- Requests (dispatch.c, reply.c) ---- */
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);
-void request_free(struct net_request *q);
-void net_forget_frames(struct net *net); /* frees the kept buffers of large frames */
-/* Decodes the body of a known request and prepares `out` for its handler. */
-enum err request_prepare(struct request *r, const struct proto_request *head);
+void request_free(struct net_request *q); /* may keep it for reuse */
+void request_drop(struct net_request *q); /* one that was kept */
+void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
+/* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
+enum err request_prepare(struct net_request *q, struct proto_request *head);
 void request_embedded_reply(struct net_request *q); /* the answer to a request that came in an Envelope */
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
@@ -312,8 +295,9 @@ struct net_shared {
     struct io *io;
     struct heap *heap;
     struct net_limits limits;
-    struct budget budget;  /* for frames */
-    struct budget answers; /* for long answers; as large as the one for frames */
+    struct budgets budgets;
+    _Atomic int64_t waited_at,
+        exceeded_at; /* when a request last waited for memory, or needed too much; 0: never */
     /* used by the acceptor */
     struct loop *loop;
     struct net *acceptor;

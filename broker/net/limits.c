@@ -1,7 +1,11 @@
 /* Computes the network limits from the settings: connections, their rate, their idle time, and request sizes. */
 #include "broker/net/internal.h"
 
-enum { IP_ADDRS_MAX = 8 };
+enum {
+    IP_ADDRS_MAX = 8,
+    BUDGET_USUAL = 384 << 20, /* a third of it holds the largest request that Kafka accepts by default */
+    CONN_BYTES = 64 << 10     /* what a connection may hold outside the budgets, TLS included */
+};
 
 static void per_ip_add(struct heap *h, struct net_limits *l, const struct addr *at, int32_t max)
 {
@@ -50,19 +54,38 @@ static void listeners_of(const struct config *c, struct net_limits *out)
             out->listeners[at++] = (struct listener_limit){v[i].connections_max, v[i].creation_rate};
 }
 
+/* A quarter of a small machine's memory. A large machine has better use for its memory as page cache. */
+static int64_t request_budget(const struct config *c, int64_t memory)
+{
+    int64_t set = config_int(c, C_queued_max_request_bytes);
+
+    if (set > 0)
+        return set;
+    return memory / 4 < BUDGET_USUAL ? memory / 4 : memory / 64 > BUDGET_USUAL ? memory / 64 : BUDGET_USUAL;
+}
+
 /* Half of the file descriptors are for connections; logs and the controller listener need the rest. */
+static int32_t connections_max(struct io *io, const struct config *c)
+{
+    int64_t max = config_int(c, C_max_connections), files = io_files_max(io) / 2,
+            memory = io_memory_max(io) / CONN_BYTES;
+
+    if (max == INT32_MAX && memory < max) /* it isn't set */
+        max = memory;
+    return (int32_t)(max < files ? max : files);
+}
+
 void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)
 {
-    int64_t idle_ms = config_int(c, C_connections_max_idle_ms),
-            connections = config_int(c, C_max_connections);
+    int64_t idle_ms = config_int(c, C_connections_max_idle_ms);
     const char *at = config_str(c, C_max_connections_per_ip_overrides);
 
     *out = (struct net_limits){
         .request_bytes_max = (int32_t)config_int(c, C_socket_request_max_bytes),
-        .queued_bytes_max = config_request_budget(c),
+        .queued_bytes_max = request_budget(c, io_memory_max(io)),
         .idle_ns = idle_ms < 0 || idle_ms > INT64_MAX / 2000000 ? 0 : idle_ms * 1000000,
         .backlog = (int32_t)config_int(c, C_socket_listen_backlog_size),
-        .connections_max = connections < io_files_max(io) / 2 ? (int32_t)connections : io_files_max(io) / 2,
+        .connections_max = connections_max(io, c),
         .per_ip_max = (int32_t)config_int(c, C_max_connections_per_ip),
         .creation_rate = (int32_t)config_int(c, C_max_connection_creation_rate),
     };

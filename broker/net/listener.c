@@ -431,12 +431,12 @@ struct net_shared *net_shared_new(struct node *n, const struct net_limits *limit
     s->io = n->io;
     s->heap = n->heap;
     s->limits = *limits;
-    s->budget.max = s->answers.max = limits->queued_bytes_max;
     s->again.fire = on_admission_timer;
     rate_init(&s->rate, limits->creation_rate);
     io_random(n->io, &seed, sizeof(seed));
     for (int i = 0; i < 2; i++)
         map_init(&s->ips[i], n->heap, seed);
+    budgets_init(&s->budgets, limits->queued_bytes_max, seed);
     return s;
 }
 
@@ -454,5 +454,12 @@ void net_shared_drop(struct net_shared *s)
 
 int64_t net_budget_used(const struct net_shared *s)
 {
-    return atomic_load(&s->budget.used) + atomic_load(&s->answers.used);
+    return budgets_used(&s->budgets);
+}
+
+struct net_memory net_memory(const struct net_shared *s)
+{
+    return (struct net_memory){.max = s->budgets.clients.max,
+                               .waited_at = atomic_load(&s->waited_at),
+                               .exceeded_at = atomic_load(&s->exceeded_at)};
 }

@@ -1,18 +1,14 @@
-/* Gives memory to long answers and builds them in pages. `small` and `large` are the two lists of a loop's
- * answer_queue.
+/* Builds long answers in pages. `small`, `waiting` and `large` are the lists of a loop's answer_queue.
  *
  *   answer ─► small ─ first page ─┬─► sent
- *                                 └─► large ─ memory? ─ all other pages ─► sent
- *   large request ──────────────────► large ─ memory? ─► its handler
+ *                                 └─► waiting ─ room in its user's share? ─► large ─ all other pages ─► sent
  *
  * Invariants:
- * 1. An answer is in answer_queue only while its request is the first of its connection and nothing is being sent
- *    there. A large request may wait for its handler behind others.
+ * 1. An answer is in answer_queue only while its request is the first of its connection and nothing is being sent there.
  * 2. A long answer in progress holds the published image until it is complete.
- * 3. Only the first in `large` waits for memory, runs its handler or gets more pages. Its memory is counted.
- *    Answers of a connection that has memory for a handler stay in `small`, whose requests take turns.
- * 4. The pages of an answer are counted while a request uses them. The answer that is kept for equal requests
- *    (`kept`) isn't counted between them. */
+ * 3. Each account has at most one answer in `large`, and no two there are the same. They take turns.
+ * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for answers, until no
+ *    request uses them. The answer that is kept for equal requests (`kept`) isn't counted between them. */
 #include "broker/net/long_answer.h"
 #include "broker/net/internal.h"
 #include "broker/node/publisher.h"
@@ -25,9 +21,7 @@ enum {
     STEP_UNITS = 500, /* work in one callback, once for small answers and once for a large one: pieces, … */
     UNIT_BYTES = 32,  /* … and bytes for each of them */
     BEGIN_UNITS = 20,
-    LISTED_MIN = 64,     /* answers with fewer elements are encoded at once */
-    MUCH = 256 * 1024,   /* a decoded request that needs more waits for memory, … */
-    HANDLER_FACTOR = 16, /* … this many times its size, as measured for the partitions of a Fetch */
+    LISTED_MIN = 64, /* answers with fewer elements are encoded at once */
 };
 
 struct long_answer {
@@ -44,6 +38,8 @@ struct long_answer {
     bool open;
     struct bytes tail; /* the rest of the open element */
     struct arena scratch;
+    size_t max;          /* of len */
+    struct share *share; /* counts the pages; NULL: none does */
     int64_t charged;
 
     bool shared; /* other requests may use it; the next fields say which */
@@ -73,38 +69,37 @@ static struct bytes *page(struct long_answer *a)
     return last;
 }
 
-static void piece(struct long_answer *a, const struct proto_type *t, const void *msg, struct proto_cuts *cuts)
+static void piece(struct long_answer *a, const struct proto_type *t, const void *msg, bool opens)
 {
+    struct proto_cuts cuts = {.arena = opens ? &a->scratch : NULL, .max = a->max - a->len};
     struct bytes *to = page(a);
     size_t before = to->len;
 
-    a->err = proto_encode(t, a->version, msg, to, cuts);
-    if (cuts && !a->err) { /* long_close() adds what follows the cut */
-        ASSERT(cuts->n == 1);
-        bytes_add(&a->tail, to->p + cuts->v->at, to->len - cuts->v->at);
-        to->len = cuts->v->at;
+    a->err = proto_encode(t, a->version, msg, to, &cuts);
+    if (opens && !a->err) { /* long_close() adds what follows the cut */
+        ASSERT(cuts.n == 1);
+        bytes_add(&a->tail, to->p + cuts.v->at, to->len - cuts.v->at);
+        to->len = cuts.v->at;
     }
     a->len += to->len - before;
-    if (a->len > INT32_MAX && !a->err)
-        a->err = E_MESSAGE_TOO_LARGE;
+    if (a->len >= a->max && !a->err)
+        a->err = E_NOMEM;
 }
 
 void long_add(struct long_answer *a, const struct proto_type *t, const void *msg)
 {
     a->n += !a->open;
     if (!a->err)
-        piece(a, t, msg, NULL);
+        piece(a, t, msg, false);
 }
 
 void long_open(struct long_answer *a, const struct proto_type *t, const void *msg)
 {
-    struct proto_cuts cuts = {.arena = &a->scratch};
-
     ASSERT(!a->open);
     a->open = true;
     a->n++;
     if (!a->err)
-        piece(a, t, msg, &cuts);
+        piece(a, t, msg, true);
 }
 
 void long_close(struct long_answer *a)
@@ -175,18 +170,15 @@ static bool is_same(const struct long_answer *a, const struct long_answer *b)
            slice_eq(a->who_name, b->who_name) && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
-/* A single page isn't counted: there is at most one for each connection. Only an answer that has had its turn in
- * `large` may take the loop's permission to exceed the budget. Another one would hold it while it waits for its turn there. */
-static void charge(struct net_request *q)
+/* Counts the pages that are new. False: the share has no room for them. */
+static bool charge(struct long_answer *a)
 {
-    struct long_answer *a = q->answer;
-    int64_t more = a->n_pages > 1 ? (int64_t)a->len - a->charged : 0;
+    int64_t more = (int64_t)a->len - a->charged;
 
-    if (more > 0 && q->has_memory)
-        budget_grow(&a->net->answer_queue.budget, more, &q->over_budget);
-    else if (more > 0)
-        budget_force(&a->net->answer_queue.budget, more);
+    if (!a->share)
+        return true;
     a->charged += more;
+    return share_count(a->share, more);
 }
 
 void long_unuse(struct long_answer *a)
@@ -194,7 +186,9 @@ void long_unuse(struct long_answer *a)
     ASSERT(a->users > 0);
     if (--a->users > 0)
         return;
-    budget_give(&a->net->answer_queue.budget, a->charged, false);
+    if (a->share)
+        (void)share_count(a->share, -a->charged);
+    a->share = NULL;
     a->charged = 0;
     if (!a->kept)
         answer_free(a);
@@ -251,26 +245,13 @@ static void image_release(struct net_request *q)
     q->held = NULL;
 }
 
-/* If it was the first of the large ones and waited for memory, the next one waits for its own. */
-static void queue_leave(struct answer_queue *l, struct net_request *q)
-{
-    if (l->large.next == &q->turn)
-        list_remove(&l->wait);
-    list_remove(&q->turn);
-}
-
 /* The connection has closed. */
 static void answer_abandoned(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
-    struct answer_queue *l = &q->net->answer_queue;
 
     image_release(q);
-    queue_leave(l, q);
-    if (!list_empty(&l->large))
-        queue_post(l);
-    if (!q->has_memory)
-        q->reserved = 0;
+    list_remove(&q->turn);
     request_skip(r);
 }
 
@@ -279,7 +260,7 @@ static void answered(struct net_request *q)
     struct long_answer *a = q->answer;
     enum err err = a->err ? a->err : request_encode_long(q, a->n, a->len); /* uses the image once more */
 
-    queue_leave(&q->net->answer_queue, q);
+    list_remove(&q->turn);
     image_release(q);
     request_encoded(q, err);
 }
@@ -291,8 +272,10 @@ static bool reuse_kept(struct answer_queue *l, struct net_request *q)
         return false;
     long_unuse(q->answer);
     q->answer = l->kept;
-    q->answer->users++;
-    charge(q);
+    if (q->answer->users++ == 0) {
+        q->answer->share = &q->account->answers;
+        (void)charge(q->answer);
+    }
     answered(q);
     return true;
 }
@@ -304,66 +287,7 @@ static void begin(struct answer_queue *l, struct net_request *q)
     q->begin(&q->r, &q->plan);
     q->held = slot->now ? slot_hold(slot) : NULL;
     q->answer = answer_new(l->net, &q->r, &q->plan);
-}
-
-/* The first of the large ones takes memory, or waits for it. */
-static bool memory_take(struct answer_queue *l, struct net_request *q)
-{
-    if (!q->has_memory && list_empty(&l->wait)) {
-        q->has_memory = budget_take(&l->budget, q->reserved, &q->over_budget);
-        if (!q->has_memory)
-            budget_wait(&l->budget, &l->wait);
-    }
-    return q->has_memory;
-}
-
-static int64_t queue_size(struct list *waiter)
-{
-    struct answer_queue *l = container_of(waiter, struct answer_queue, wait);
-
-    return list_first(&l->large, struct net_request, turn)->reserved;
-}
-
-static void queue_granted(struct list *waiter, bool pass)
-{
-    struct answer_queue *l = container_of(waiter, struct answer_queue, wait);
-    struct net_request *q = list_first(&l->large, struct net_request, turn);
-
-    ASSERT(!q->has_memory);
-    q->has_memory = true;
-    q->over_budget = pass;
-    queue_post(l);
-}
-
-bool request_memory(struct net_request *q)
-{
-    struct answer_queue *l = &q->net->answer_queue;
-    struct request *r = &q->r;
-
-    if (q->has_memory || r->arena.used <= MUCH)
-        return true;
-    q->reserved = (int64_t)r->arena.used * HANDLER_FACTOR;
-    list_add(&l->large, &q->turn);
-    if (l->large.next == &q->turn && memory_take(l, q)) {
-        list_remove(&q->turn);
-        return true;
-    }
-    arena_reset(&r->arena);
-    identity_lend(r->conn, q); /* its name was in the arena */
-    r->gone = answer_abandoned;
-    r->conn->memory_wait = true;
-    return false;
-}
-
-static void handler_run(struct net_request *q)
-{
-    struct conn *c = q->r.conn;
-
-    list_remove(&q->turn);
-    q->r.gone = NULL;
-    c->memory_wait = false;
-    conn_dispatch(q);
-    conn_resume(c);
+    q->answer->max = request_room(q);
 }
 
 /* True: the answer is complete. */
@@ -380,8 +304,9 @@ static bool build(struct net_request *q, int *units)
         *units -= 1 + a->work + (int)((a->len - before) / UNIT_BYTES);
         a->work = 0;
     }
-    charge(q);
-    return !more;
+    if (!charge(a) || allowance_exceeded(&q->allowance))
+        a->err = E_NOMEM;
+    return !more || a->err;
 }
 
 static void finish(struct answer_queue *l, struct net_request *q)
@@ -391,22 +316,28 @@ static void finish(struct answer_queue *l, struct net_request *q)
     answered(q);
 }
 
-/* Chooses where an answer that has outgrown its first page waits for its next turn. A request of the same connection may have memory
- * for its handler, which it returns only after this answer. So this answer can't wait in `large`, where the first one may wait for
- * that memory. If such a request still waits for its memory, this answer goes before it. */
-static void grown(struct answer_queue *l, struct net_request *q)
+/* Moves a waiting answer to `large` if it may grow now. */
+static void large_try(struct answer_queue *l, struct net_request *q)
 {
-    struct conn *c = q->r.conn;
-    struct net_request *last = container_of(c->requests.prev, struct net_request, r.link);
-    struct list *at = c->memory_wait ? &last->turn : &l->large;
+    list_each (it, &l->large) {
+        const struct net_request *other = container_of(it, struct net_request, turn);
 
-    list_each (it, &c->requests)
-        if (container_of(it, struct net_request, r.link)->has_memory)
-            at = &l->small;
+        if (other->account == q->account || is_same(other->answer, q->answer))
+            return;
+    }
+    if (!share_start(&q->account->answers, 0, loop_now(l->net->loop))) {
+        atomic_store(&l->net->shared->waited_at, loop_now(l->net->loop));
+        return;
+    }
+    q->answer->share = &q->account->answers;
     list_remove(&q->turn);
-    if (at == l->large.next)
-        list_remove(&l->wait); /* this answer is the first one now, and needs less */
-    list_add(at, &q->turn);
+    list_add(&l->large, &q->turn);
+}
+
+static void waiting_try(struct answer_queue *l)
+{
+    list_each_safe (it, &l->waiting)
+        large_try(l, container_of(it, struct net_request, turn));
 }
 
 static void small_run(struct answer_queue *l)
@@ -415,16 +346,23 @@ static void small_run(struct answer_queue *l)
     int units = STEP_UNITS;
 
     while (units > 0 && (q = list_first(&l->small, struct net_request, turn))) {
+        bool complete;
+
         if (!q->answer) {
             units -= BEGIN_UNITS;
             begin(l, q);
             if (reuse_kept(l, q))
                 continue;
         }
-        if (build(q, &units)) {
+        complete = build(q, &units);
+        if (complete || q->answer->n_pages > 1)
+            request_charge(q, (int64_t)q->answer->len);
+        if (complete) {
             finish(l, q);
         } else if (q->answer->n_pages > 1) {
-            grown(l, q);
+            list_remove(&q->turn);
+            list_add(&l->waiting, &q->turn);
+            large_try(l, q);
         }
     }
 }
@@ -434,12 +372,16 @@ static void large_run(struct answer_queue *l)
     struct net_request *q = list_first(&l->large, struct net_request, turn);
     int units = STEP_UNITS;
 
-    if (!q || (q->answer && !q->has_memory && reuse_kept(l, q)) || !memory_take(l, q))
+    if (!q)
         return;
-    if (!q->answer)
-        handler_run(q);
-    else if (build(q, &units))
+    if (!reuse_kept(l, q)) {
+        list_remove(&q->turn);
+        list_add(&l->large, &q->turn);
+        if (!build(q, &units))
+            return;
         finish(l, q);
+    }
+    waiting_try(l);
 }
 
 static void queue_run(struct answer_queue *l)
@@ -448,8 +390,18 @@ static void queue_run(struct answer_queue *l)
     small_run(l);
     large_run(l);
     l->running = false;
-    if (!list_empty(&l->small) || (!list_empty(&l->large) && list_empty(&l->wait)))
+    if (!list_empty(&l->small) || !list_empty(&l->large))
         queue_post(l);
+    if (!list_empty(&l->waiting) && list_empty(&l->retry.link))
+        timer_set(l->net->loop, &l->retry, loop_now(l->net->loop) + MEMORY_RETRY_NS);
+}
+
+static void queue_retry(struct timer *timer)
+{
+    struct answer_queue *l = container_of(timer, struct answer_queue, retry);
+
+    waiting_try(l);
+    queue_run(l);
 }
 
 static void queue_msg(struct msg *msg)
@@ -549,8 +501,7 @@ void answer_queue_init(struct answer_queue *l, struct net *net)
     l->msg.run = queue_msg;
     list_init(&l->small);
     list_init(&l->large);
-    list_init(&l->wait);
-    budget_loop_init(&l->budget, &net->shared->answers, net->loop);
-    l->budget.granted = queue_granted;
-    l->budget.size = queue_size;
+    list_init(&l->waiting);
+    list_init(&l->retry.link);
+    l->retry.fire = queue_retry;
 }

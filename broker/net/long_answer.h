@@ -5,9 +5,9 @@
  *                                                └── or use the kept answer to an equal request ──┘
  *
  * Loop:   the request's. One callback runs steps for about half a millisecond.
- * Memory: the encoded array lies in pages. From the second page on, one answer of a loop grows at a time, and
- *         it counts in a budget as large as the one for frames; one answer on each loop may exceed it. While
- *         others wait for memory, a client that doesn't read such an answer loses its connection. The image
+ * Memory: the encoded array lies in pages. They count in the limit of the request. From the second page on, an
+ *         answer waits for room in its user's share (budget.h). While others wait for that memory, a client that doesn't read
+ *         its answer loses its connection. The image
  *         and settings that begin() saw stay valid until the last step. A loop keeps the newest shared
  *         answer, up to LONG_KEPT_BYTES and while its image is the newest; that isn't counted.
  * Order:  as for all answers. A long answer is built only when its request is the first of its connection.

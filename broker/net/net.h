@@ -1,21 +1,18 @@
 /* The network side of a node: listeners, connections and their limits.
  *
  *   acceptor                     loop i
- *   listener ──conn──► spread ──msg──► conn: head → budget → frame → dispatch → handler
+ *   listener ──conn──► spread ──msg──► conn: head → admit  → frame → dispatch → handler
  *      ▲                                 │                                        │
  *      └────────────── closed ◄──────────┴──── one send ◄──── reply, in order ◄───┘
  *
  * Loop:   the acceptor is a NET loop (node.h). It owns the listeners, counts connections, and serves the
  *         controller listener until a connection turns out to be a node's (nodes.c). Each NET loop has
- *         its own `struct net`. The loops share the budget by atomics and exchange everything else by
+ *         its own `struct net`. The loops share the budgets by atomics and exchange everything else by
  *         message.
- * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. A frame's
- *         exact size is taken from the budget (queued.max.request.bytes) before its body is read, and
- *         returned when its answer has been sent. Connections wait for the budget in order of arrival. Small
- *         frames may use a reserve of a quarter more, so that metadata and fetches continue beside large
- *         produces. A large frame that hardly arrives is dropped while others wait. A second budget of the
- *         same size is for long answers and for the handlers of requests that name very many partitions.
- * Always: each loop may hold one frame beyond the budget, so every loop makes progress. A connection has at
+ * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. All memory of a
+ *         request counts in its user's share of a budget, from before its frame is read until its answer has been sent
+ *         (budget.h, admission.c). A frame or an answer that hardly moves is dropped while others wait for its memory.
+ * Always: requests between nodes never wait for memory that clients hold. A connection has at
  *         most CONN_REQUESTS_MAX requests in progress and CONN_UNSENT_MAX bytes of unsent answers plus one
  *         answer; then it isn't read. */
 #pragma once
@@ -37,7 +34,7 @@ enum { NET_LISTENERS_MAX = 16 };
 /* Limits, from the settings named beside them. Those marked * may change while the node runs. */
 struct net_limits {
     int32_t request_bytes_max; /* socket.request.max.bytes */
-    int64_t queued_bytes_max;  /* queued.max.request.bytes; if that is -1, queued.request.budget.bytes */
+    int64_t queued_bytes_max;  /* queued.max.request.bytes; if that is -1, a part of the memory */
     int64_t idle_ns;           /* connections.max.idle.ms; 0: never */
     int32_t backlog;           /* socket.listen.backlog.size: connections that may wait */
     int32_t connections_max;   /* * max.connections */
@@ -94,4 +91,12 @@ void listener_security_set(struct net_shared *s, const struct config_listener *l
                            struct listener_security *to);
 /* changes the limits that are marked * above */
 void net_limits_set(struct net_shared *s, const struct net_limits *limits);
-int64_t net_budget_used(const struct net_shared *s); /* any thread */
+
+/* Any thread. */
+int64_t net_budget_used(const struct net_shared *s);
+struct net_memory {
+    int64_t max; /* of clients' requests */
+    int64_t waited_at,
+        exceeded_at; /* when a request last waited for memory, or needed too much: loop_now(); 0: never */
+};
+struct net_memory net_memory(const struct net_shared *s);

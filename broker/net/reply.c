@@ -23,7 +23,7 @@ static void frame_make(struct net_request *q, size_t len)
         len > POOL_BYTES_MAX ? (size_t)1 << (60 - __builtin_clzll(len)) : 1; /* at most an eighth is unused */
 
     for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.room; i--) {
-        if (net->kept[i].room < len)
+        if (net->kept[i].room < len || net->kept[i].room / 16 > len)
             continue;
         bytes_drop(&q->buf);
         q->buf = net->kept[i];
@@ -66,6 +66,7 @@ struct net_request *request_new(struct net *net, size_t frame_bytes)
         q->r.net = net->owner;
         bytes_init(&q->buf, net->heap);
         bytes_init(&q->reply, net->heap);
+        arena_init(&q->decoded, net->heap, SIZE_MAX);
         arena_init(&q->r.arena, net->heap, SIZE_MAX);
     } else {
         q = container_of(net->pool.next, struct net_request, r.link);
@@ -84,34 +85,40 @@ static void request_clear(struct net_request *q)
 {
     struct net_request old = *q;
 
-    *q = (struct net_request){.net = old.net, .buf = old.buf, .reply = old.reply};
+    *q = (struct net_request){.net = old.net, .buf = old.buf, .reply = old.reply, .decoded = old.decoded};
     q->r.net = old.r.net;
     q->r.arena = old.r.arena;
     list_init(&q->r.link);
 }
 
-static void frame_uncharge(struct net_request *q)
+static void frame_release(struct msg *msg)
 {
-    struct net *net = q->net;
-
-    if (q->from_reserve)
-        budget_give_small(net->budget.budget, q->charged);
-    else
-        budget_give(&net->budget, q->charged, q->pass);
-    q->charged = 0;
-    q->pass = q->from_reserve = false;
-}
-
-void request_release_frame(struct request *r)
-{
+    struct request *r = container_of(msg, struct frame_release, msg)->request;
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended);
     r->in = NULL;
     r->client_id = r->frame = SLICE_NULL;
+    request_charge(q, -(int64_t)(q->buf.room + arena_size(&q->decoded)));
     frame_keep(q);
     bytes_drop(&q->buf);
-    frame_uncharge(q);
+    arena_drop(&q->decoded);
+    request_count_waiting(q);
+}
+
+struct msg *frame_release_message(struct frame_release *m, struct request *r)
+{
+    *m = (struct frame_release){.msg.run = frame_release, .request = r};
+    return &m->msg;
+}
+
+void request_drop(struct net_request *q)
+{
+    arena_drop(&q->decoded);
+    arena_drop(&q->r.arena);
+    bytes_drop(&q->buf);
+    bytes_drop(&q->reply);
+    heap_free(q->net->heap, q);
 }
 
 void request_free(struct net_request *q)
@@ -123,10 +130,9 @@ void request_free(struct net_request *q)
             file_unref(q->r.ranges[i].file);
     if (q->answer)
         long_unuse(q->answer);
-    if (q->reserved || q->over_budget)
-        budget_give(&net->answer_queue.budget, q->reserved, q->over_budget);
-    frame_uncharge(q);
+    request_close(q);
     net->n_requests--;
+    arena_reset(&q->decoded);
     arena_reset(&q->r.arena);
     frame_keep(q);
     buffer_trim(&q->buf);
@@ -136,10 +142,7 @@ void request_free(struct net_request *q)
         list_add_first(&net->pool, &q->r.link);
         net->n_pool++;
     } else {
-        arena_drop(&q->r.arena);
-        bytes_drop(&q->buf);
-        bytes_drop(&q->reply);
-        heap_free(net->heap, q);
+        request_drop(q);
     }
     net_check_stopped(net);
 }
@@ -192,7 +195,7 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
 static enum err encode(struct net_request *q, size_t elements)
 {
     struct request *r = &q->r;
-    struct proto_cuts cuts = {.arena = &r->arena, .elements = elements};
+    struct proto_cuts cuts = {.arena = &r->arena, .elements = elements, .max = request_room(q)};
     enum err err;
 
     if (r->throttle_ms)
@@ -200,6 +203,7 @@ static enum err encode(struct net_request *q, size_t elements)
     err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->reply,
                                &cuts);
     q->error = cuts.error;
+    request_charge(q, (int64_t)q->reply.len);
     if (!err)
         parts_set(q, &cuts);
     return err;
@@ -239,7 +243,10 @@ void request_encoded(struct net_request *q, enum err err)
     ASSERT(!r->ended && r->conn);
     r->ended = true;
     if (err) {
-        TRACE_CLIENT(q->net, &r->conn->peer, net_bad_reply, r->handler->out->name, r->version, err_name(err));
+        if (err == E_NOMEM)
+            memory_exceeded_log(q->net, r->peer, proto_api(r->handler->key)->name);
+        else
+            TRACE_CLIENT(q->net, r->peer, net_bad_reply, r->handler->out->name, r->version, err_name(err));
         conn_close(r->conn);
         request_leave(q);
         return;
@@ -261,6 +268,8 @@ void request_reply(struct request *r)
         request_skip(r);
     else if (r->abandoned && !r->listener->controller)
         request_abort(r);
+    else if (allowance_exceeded(&q->allowance))
+        request_encoded(q, E_NOMEM);
     else if (!request_reply_listed(r))
         request_encoded(q, encode(q, 0));
 }

@@ -130,6 +130,7 @@ struct disk_loop {
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
+    struct list long_lanes; /* partition/scatter.c: lanes that take several steps, and those behind them */
     struct partitions *partitions;                /* partition/partitions.h */
     struct group_coordinator *groups;             /* coordinator/group_coordinator.h */
     struct transaction_coordinator *transactions; /* coordinator/transaction_coordinator.h */

@@ -2,10 +2,14 @@
  * and comes back to its NET loop when all have answered. A lane is the part of a request that one DISK loop
  * gets.
  *
- *   NET: scatter_add() per partition → scatter_go() ─► DISK: visit(lane) per loop ─► lane_answer() ─► NET: done()
+ *   NET: scatter_add() per partition → scatter_go() ─► DISK: each(item) …, visit(lane) ─► lane_answer() ─► NET: done()
  *
- * Loop:   scatter_*() on the request's NET loop; visit() and lane_answer() on the lane's DISK loop.
- * Memory: all from the request's arena. Items are embedded in the handler's own structs and lent until done().
+ * Loop:   scatter_*() on the request's NET loop; each(), visit() and lane_answer() on the lane's DISK loop.
+ * Steps:  a lane with many items takes several callbacks, so that its loop serves others in between.
+ * Memory: all from the request's arena; on a DISK loop, from the lane's. Items are embedded in the handler's own structs and
+ *         lent until done().
+ * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
+ *         instead of done().
  * Order:  two scatters of one connection reach a partition in the order of their scatter_go(). The items of a
  *         lane keep the order in which they were added. done() runs once for each scatter_go(), and never
  *         inside it. */
@@ -30,13 +34,21 @@ struct lane {
     bool wanted;        /* is visited even without items */
     struct list commit; /* while it waits for a flush: partitions_commit() */
     void (*committed)(struct lane *lane);
-    void *state; /* the visit's own */
+    void *state;                  /* the visit's own */
+    struct arena arena;           /* its pieces last as long as the request */
+    int holds;                    /* lane_hold() */
+    struct scatter_item *current; /* the next one for each() */
+    struct list link;             /* in disk_loop.long_lanes */
 };
 
 struct scatter {
     struct request *request;
-    void (*visit)(struct lane *lane); /* must lead to one lane_answer(), at once or later */
+    const void *sender;                                         /* the request's connection; only compared */
+    void (*each)(struct lane *lane, struct scatter_item *item); /* may be NULL */
+    void (*visit)(struct lane *lane); /* after all items; must lead to one lane_answer(), at once or later */
     void (*done)(struct scatter *s);
+    bool
+        must_finish; /* visit() and done() run in any case, because the handler holds more than the request's memory */
     struct lane *lanes; /* one for each DISK loop */
     int n_lanes;
     int pending;      /* lanes that haven't answered */
@@ -44,7 +56,8 @@ struct scatter {
     void *state;      /* the handler's own */
 };
 
-struct scatter *scatter_new(struct request *r, void (*visit)(struct lane *), void (*done)(struct scatter *));
+struct scatter *scatter_new(struct request *r, void (*each)(struct lane *, struct scatter_item *),
+                            void (*visit)(struct lane *), void (*done)(struct scatter *));
 /* Sets topic_id and key. `partition` is set already. */
 void scatter_aim(struct scatter_item *item, const struct image_topic *topic);
 void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_aim() */
@@ -53,6 +66,9 @@ void lane_add(struct lane *lane, struct scatter_item *item);    /* the same, whe
 void scatter_go(struct scatter *s);
 void scatter_go_all(struct scatter *s); /* to every loop, items or not */
 void lane_answer(struct lane *lane);
+/* For items that wait for an event. A lane begins with one hold, which visit() releases. The last release answers. */
+void lane_hold(struct lane *lane);
+void lane_release(struct lane *lane);
 /* The same, but doesn't wake the NET loop (loop_post_quietly()). For a request that has one lane, and nothing to do before
  * another message comes. */
 void lane_answer_quietly(struct lane *lane);

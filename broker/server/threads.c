@@ -52,6 +52,7 @@ struct disk_loop *disk_loop_start(struct server *s, int index)
     snprintf(name, sizeof(name), "disk-%d", index);
     d->node = n;
     d->index = index;
+    list_init(&d->long_lanes);
     d->config = n->config;
     d->loop = loop_start(n->io, LOOP_DISK, name);
     d->partitions = partitions_new(d, dirs, s->boot.n);

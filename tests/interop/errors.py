@@ -36,7 +36,7 @@ LEFT = {"logStartOffset", "errorMessage", "responses"}  # of what failed, these 
 GIVEN = {"advertised.listeners", "allow.everyone.if.no.acl.found", "broker.fence.grace.ms", "cluster.join", "cluster.nodes",
          "controller.quorum.bootstrap.servers", "controller.quorum.voters",
          "group.initial.rebalance.delay.ms", "listener.security.protocol.map", "listeners", "log.dirs", "log.durable",
-         "metrics.listener", "metrics.partitions", "offsets.topic.replication.factor", "queued.request.budget.bytes", "quorum.election.ms",
+         "metrics.listener", "metrics.partitions", "offsets.topic.replication.factor", "quorum.election.ms",
          "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",  # of Kafka 4.4
          "secure", "super.users",
          "share.coordinator.state.topic.min.isr", "share.coordinator.state.topic.replication.factor",

@@ -294,7 +294,7 @@ def huge(node):
         most = max(most, node.rss() - before)
         time.sleep(0.02)
     assert len(ended) == 24, f"only {len(ended)} of 24 were answered"
-    assert most < 600 << 20, f"{most >> 20} MB for frames, the budget is 32 MB and one frame a loop"
+    assert most < 600 << 20, f"{most >> 20} MB for frames, the budget is 384 MB"
     limit = time.monotonic() + 5
     while node.rss() - before > 100 << 20 and time.monotonic() < limit:
         time.sleep(0.1)
@@ -317,7 +317,7 @@ def many(node):
 
     kill.create(node, {"many": {}})
     before, out = node.rss(), []
-    for n, clients, served in ((3000000, 3, False), (100000, 10, True)):
+    for n, clients, served in ((3000000, 3, False), (40000, 10, True)):
         most, slowest, answered, frame = 0, 0, [], fetch(n)
         sent = [threading.Thread(target=send, args=(frame,)) for _ in range(clients)]
         for t in sent:

@@ -124,7 +124,7 @@ struct net_world *nw_make(uint64_t seed)
     w->sim = sim_new(seed);
     w->run = nw_hold;
     w->limits = (struct net_limits){.request_bytes_max = 1 << 20,
-                                    .queued_bytes_max = 8 << 20,
+                                    .queued_bytes_max = 64 << 20,
                                     .idle_ns = INT64_C(600) * 1000000000,
                                     .backlog = 50,
                                     .connections_max = INT32_MAX,

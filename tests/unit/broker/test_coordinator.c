@@ -307,7 +307,7 @@ TEST(coordinator, a_full_disk_refuses_commits_until_there_is_room)
 TEST(coordinator, waiting_members_do_not_fill_the_budget)
 {
     struct sim_options o = sim_plain(7);
-    struct node_world *w = lone(&o, "queued.max.request.bytes=1000000", "socket.request.max.bytes=1000000");
+    struct node_world *w = lone(&o, "queued.max.request.bytes=2700000", "socket.request.max.bytes=1000000");
     enum { BYTES = 800000 };
     struct JoinGroupRequest *in;
 
@@ -343,6 +343,55 @@ TEST(coordinator, a_waiting_member_keeps_what_its_group_needs)
     CHECK(!node_answered(w, 0));
     CHECK(heap_used(io_heap(w->whole->io)) - before <
           PROTOCOLS * COPY * 3 / 2); /* the frame is kept for the next */
+    node_world_drop(w);
+}
+
+static bool is_closed_by(struct node_world *w, int i, int version, const void *in)
+{
+    node_send(w, i, version, in);
+    node_run(w, 1000);
+    return node_answered(w, i) && w->asks[i].err != E_OK;
+}
+
+/* A commit whose records would need too much memory closes its connection and commits nothing. */
+TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
+{
+    enum { PARTITIONS = 100, GROUP_BYTES = 30000 };
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct OffsetCommitRequest *in = (struct OffsetCommitRequest *)commit_of(&w->asks[1], 5);
+    struct OffsetFetchRequest *asked = (struct OffsetFetchRequest *)fetch_of(&w->asks[0]);
+    struct slice group = slice_of(arena_alloc(&w->asks[1].arena, GROUP_BYTES), GROUP_BYTES);
+    int16_t err;
+
+    memset(group.p, 'g', group.len);
+    in->group_id = asked->groups.v[0].group_id = group;
+    PROTO_ARRAY_NEW(&w->asks[1].arena, OffsetCommitRequest_OffsetCommitRequestPartition,
+                    in->topics.v[0].partitions, PARTITIONS);
+    CHECK(is_closed_by(w, 1, COMMIT, in));
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, asked), &err), -1);
+    CHECK_EQ(err, 0);
+    node_world_drop(w);
+}
+
+/* A small request can't multiply a large group by naming it again and again. */
+TEST(coordinator, a_repeated_group_counts_each_time)
+{
+    enum { BYTES = 25000, REPEATS = 500 };
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct JoinGroupRequest *join = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
+    struct DescribeGroupsRequest *in = wire_in(&w->asks[1], API_DescribeGroups);
+
+    join->protocol_type = slice_of(arena_alloc(&w->asks[0].arena, BYTES), BYTES);
+    (void)node_ask(w, 0, 3, join);
+    in->groups.v = arena_alloc(&w->asks[1].arena, REPEATS * sizeof(*in->groups.v));
+    for (int i = 0; i < REPEATS; i++)
+        in->groups.v[i] = SLICE("g");
+    in->groups.n = 3;
+    CHECK_EQ(((const struct DescribeGroupsResponse *)node_ask(w, 1, 5, in))->groups.n, 3);
+    in->groups.n = REPEATS;
+    CHECK(is_closed_by(w, 1, 5, in));
     node_world_drop(w);
 }
 

@@ -169,7 +169,7 @@ TEST(tls, large_requests_and_answers_arrive_whole)
 
     s->n_calls = CALLS;
     s->n_topics = 30;
-    s->w->limits.queued_bytes_max = 1 << 20; /* most requests have to wait for memory */
+    s->w->limits.queued_bytes_max = 4 << 20; /* most requests have to wait for memory */
     secure_run(s, 15000);
     for (int i = 0; i < CALLS; i++) {
         const struct MetadataResponse *out = s->calls[i]->out;

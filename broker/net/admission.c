@@ -1,0 +1,245 @@
+/* Decides when a request may start, and counts all memory that it takes (budget.h has the rules).
+ *
+ *   length ─► room in its user's share? ── yes ─► read, decode, handle, answer ─► all its memory is returned
+ *                  ▲        │ no                           │ grows beyond a limit
+ *                  └─ the connection waits                 └─► it changes nothing more, and its connection closes
+ *
+ * 1. Nothing that has started waits for a request's share, so requests can't wait for each other in a circle.
+ * 2. On each loop, the connections of a user start their requests in the order in which they began to wait. A user who waits
+ *    delays no other user.
+ * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
+ * 4. A connection's first request doesn't wait if it is small: before it, the connection of a node looks like a client's. */
+#include "broker/net/internal.h"
+#include "proto/bigend.h"
+
+enum {
+    FIRST_FRAME_BYTES = 1024,
+    GROWTH_FREE = 16 * 1024, /* every request that has started may grow so much */
+    CONN_PART = 16           /* a connection's requests hold this part of the budget, and one request more */
+};
+
+/* ---- Whose memory ---- */
+
+/* Users who haven't logged in are told apart by their address. */
+static struct account *account_of_user(struct net *net, struct slice name, const struct addr *peer)
+{
+    bool anonymous = !name.p || slice_eq(name, principal_anonymous.name);
+
+    return account_of_client(&net->shared->budgets, anonymous ? slice_of(peer->ip, sizeof(peer->ip)) : name);
+}
+
+bool account_is_cluster(const struct net *net, const struct account *a)
+{
+    return a->requests.budget == &net->shared->budgets.cluster;
+}
+
+static bool has_cluster_action(const struct conn *c)
+{
+    const struct authorizer *authorizer = c->net->shared->node->authorizer;
+    struct acl_question q = {.who = principal_anonymous,
+                             .ip = c->peer.ip,
+                             .operation = OP_CLUSTER_ACTION,
+                             .type = RES_CLUSTER,
+                             .name = SLICE("kafka-cluster")};
+
+    if (c->authentication.name.p)
+        q.who.name = c->authentication.name;
+    return !authorizer || authorizer_allows(authorizer, c->net->owner->image, &q);
+}
+
+/* The right alone doesn't make a connection the cluster's: super users have it, and so has everybody if there are no ACLs. */
+static struct account *account_of_conn(struct conn *c)
+{
+    if (conn_is_guest(c))
+        return account_of_guests(&c->net->shared->budgets);
+    if (!c->account)
+        c->account = account_of_user(c->net, c->authentication.name, &c->peer);
+    if ((c->says_broker || c->net_listener->config->controller) && !account_is_cluster(c->net, c->account) &&
+        has_cluster_action(c))
+        c->account = account_of_node(&c->net->shared->budgets);
+    return c->account;
+}
+
+void admission_identify(struct conn *c, struct slice client_id)
+{
+    struct slice prefix = SLICE("broker-"); /* as Kafka's brokers call themselves */
+
+    c->says_broker = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix);
+}
+
+/* ---- The memory of a request ---- */
+
+static struct share *share_of(const struct net_request *q)
+{
+    return &q->account->requests;
+}
+
+/* Any thread. */
+static bool growth_count(struct allowance *a, size_t bytes)
+{
+    struct net_request *q = container_of(a, struct net_request, allowance);
+    int64_t grown = atomic_fetch_add(&q->grown, (int64_t)bytes) + (int64_t)bytes;
+    bool fits = share_count(share_of(q), (int64_t)bytes);
+
+    return grown <= GROWTH_FREE || (fits && grown <= q->growth_max);
+}
+
+static int64_t request_held(const struct net_request *q)
+{
+    return q->charged + atomic_load(&q->grown);
+}
+
+void request_charge(struct net_request *q, int64_t bytes)
+{
+    q->charged += bytes;
+    (void)share_count(share_of(q), bytes);
+}
+
+/* share_start() has taken `taken` bytes for it. */
+static void request_open(struct net_request *q, struct account *account, int64_t taken)
+{
+    size_t size =
+        sizeof(*q) + q->buf.room + q->reply.room + arena_size(&q->decoded) + arena_size(&q->r.arena);
+
+    q->account = account;
+    q->growth_max = budget_request_max(account->requests.budget) - (int64_t)q->r.frame.len;
+    q->allowance.count = growth_count;
+    q->decoded.allowance = q->r.arena.allowance = &q->allowance;
+    q->charged = taken;
+    request_charge(q, (int64_t)size - taken);
+}
+
+void request_open_embedded(struct net_request *q, struct net_request *outer)
+{
+    struct account *account = account_of_user(q->net, q->r.principal->name, q->r.peer);
+
+    (void)share_count(share_of(outer), -request_held(outer));
+    outer->account = account;
+    (void)share_count(share_of(outer), request_held(outer));
+    request_open(q, account, 0);
+}
+
+/* Updates what the request holds of its connection's limit. */
+static void conn_charge(struct net_request *q, int64_t bytes)
+{
+    if (q->r.conn)
+        q->r.conn->held += bytes - q->conn_charged;
+    q->conn_charged = bytes;
+}
+
+void request_close(struct net_request *q)
+{
+    conn_charge(q, 0);
+    (void)share_count(share_of(q), -request_held(q));
+}
+
+size_t request_room(const struct net_request *q)
+{
+    int64_t room = q->growth_max - atomic_load(&q->grown);
+
+    return (size_t)(room > GROWTH_FREE ? room : GROWTH_FREE);
+}
+
+void request_count_waiting(struct net_request *q)
+{
+    conn_charge(q, request_held(q));
+}
+
+bool request_may_wait(struct request *r)
+{
+    struct net_request *q = container_of(r, struct net_request, r);
+
+    request_count_waiting(q);
+    return !allowance_exceeded(&q->allowance) && share_may_wait(share_of(q));
+}
+
+void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request)
+{
+    atomic_store(&net->shared->exceeded_at, loop_now(net->loop));
+    TRACE_CLIENT(net, peer, net_memory_exceeded, request, CLIENT_ELEMENTS_MAX,
+                 (long long)budget_request_max(&net->shared->budgets.clients));
+}
+
+/* ---- Connections that wait ---- */
+
+static void frame_start(struct conn *c, struct account *account, int64_t taken)
+{
+    size_t size = get_be32(c->head);
+    struct net_request *q =
+        request_new(c->net, conn_is_guest(c) && size > GUEST_FRAME_FIRST ? GUEST_FRAME_FIRST : size);
+
+    q->r.frame.len = size;
+    q->r.conn = c;
+    request_open(q, account, taken);
+    conn_charge(q, (int64_t)q->r.frame.len);
+    c->has_started = true;
+    conn_read_frame(c, q);
+}
+
+static bool frame_try(struct conn *c)
+{
+    struct net *net = c->net;
+    struct account *account = account_of_conn(c);
+    bool *waits = &net->account_waits[account - net->shared->budgets.accounts];
+    int64_t size = get_be32(c->head);
+
+    if (c->held > account->requests.budget->max / CONN_PART)
+        return false;
+    *waits = *waits || !share_start(&account->requests, size, loop_now(net->loop));
+    if (*waits)
+        atomic_store(&net->shared->waited_at, loop_now(net->loop));
+    else
+        frame_start(c, account, size);
+    return !*waits;
+}
+
+static void retry_later(struct net *net)
+{
+    if (list_empty(&net->retry.link))
+        timer_set(net->loop, &net->retry, loop_now(net->loop) + MEMORY_RETRY_NS);
+}
+
+void admission_retry(struct timer *timer)
+{
+    struct net *net = container_of(timer, struct net, retry);
+    struct list turn, refused;
+    struct conn *c;
+
+    list_init(&turn);
+    list_init(&refused);
+    list_take(&turn, &net->waiting);
+    memset(net->account_waits, 0, sizeof(net->account_waits));
+    while ((c = list_first(&turn, struct conn, wait))) {
+        list_remove(&c->wait);
+        if (frame_try(c))
+            conn_resume(c); /* may wait again, with its next request */
+        else
+            list_add(&refused, &c->wait);
+    }
+    list_take(&refused, &net->waiting);
+    list_take(&net->waiting, &refused);
+    if (!list_empty(&net->waiting))
+        retry_later(net);
+}
+
+bool admission_start(struct conn *c)
+{
+    struct account *account = account_of_conn(c);
+    size_t size = get_be32(c->head);
+
+    if ((int64_t)size > budget_request_max(account->requests.budget)) {
+        memory_exceeded_log(c->net, &c->peer, "next");
+        conn_close(c);
+        return false;
+    }
+    if (!c->has_started && size <= FIRST_FRAME_BYTES) {
+        frame_start(c, account, 0);
+        return true;
+    }
+    if (frame_try(c))
+        return true;
+    TRACE(c->net->io, net_memory_wait, size);
+    list_add(&c->net->waiting, &c->wait);
+    retry_later(c->net);
+    return false;
+}

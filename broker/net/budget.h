@@ -1,0 +1,59 @@
+/* Divides the memory for requests among users. Any thread.
+ *
+ * Clients have one budget and the cluster's own traffic has another, each of queued.max.request.bytes. Within a budget, each
+ * user has a share, whose limit follows what is still free:
+ *
+ *     a request may wait for an event    while its share holds at most a quarter of what is free
+ *     a request may start                while its share holds at most half of what is free
+ *     a request may grow                 while its share holds at most twice what is free
+ *
+ * So a single user starts requests up to a third of the budget, two users up to a quarter each, and there is always room for one
+ * more user. One request takes at most a third of the budget.
+ *
+ * A user's answers have a share apart from its requests. An answer may wait for memory while its request holds some, and must
+ * never wait for that request. */
+#pragma once
+#include "base/io.h"
+
+enum { CLIENT_ACCOUNTS = 256, CLUSTER_ACCOUNTS = 64, ACCOUNTS = CLIENT_ACCOUNTS + CLUSTER_ACCOUNTS + 1 };
+
+struct budget {
+    int64_t max;
+    _Atomic int64_t used;
+    _Atomic int64_t wanted_until; /* until then a user who holds little counts as waiting for memory */
+};
+
+struct share {
+    struct budget *budget;
+    _Atomic int64_t used;
+    _Atomic int64_t wanted_until; /* until then its user counts as waiting for memory */
+};
+
+struct account {
+    struct share requests, answers;
+};
+
+struct budgets {
+    struct budget clients, cluster;
+    struct budget guests; /* without a limit: connections that haven't logged in have limits of their own */
+    uint64_t seed;
+    _Atomic unsigned next; /* of the cluster's accounts */
+    struct account accounts[ACCOUNTS];
+};
+
+void budgets_init(struct budgets *b, int64_t max, uint64_t seed);
+int64_t budgets_used(const struct budgets *b);
+int64_t budget_request_max(const struct budget *b);
+
+/* `user` is a principal's name or an address. Accounts are found by a hash, so a few users have one in common. */
+struct account *account_of_client(struct budgets *b, struct slice user);
+struct account *account_of_node(struct budgets *b); /* for one connection of another node */
+struct account *account_of_guests(struct budgets *b);
+
+/* Takes memory for something that starts. False: not now; the share then counts as waiting for a second after `now`. */
+bool share_start(struct share *s, int64_t bytes, int64_t now);
+/* Counts memory in any case; negative: returns it. False: the share holds more than it may. */
+bool share_count(struct share *s, int64_t bytes);
+bool share_may_wait(const struct share *s);
+/* True if something waits for the memory that this share holds. */
+bool share_is_wanted(const struct share *s, int64_t now);

@@ -36,7 +36,7 @@ enum {
 
 /* A handler's work is linear in the elements of its request, so these limit the time of a callback. A follower names all
  * partitions that it has in common with its leader. */
-enum { CLIENT_ELEMENTS_MAX = 50000, CLUSTER_ELEMENTS_MAX = 400000 };
+enum { CLIENT_ELEMENTS_MAX = 50000, CLUSTER_ELEMENTS_MAX = 200000 };
 
 struct net_request;
 

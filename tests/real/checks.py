@@ -95,6 +95,7 @@ ALL = {
     **{f"hostile-{c.__name__}": against(c, "asan") for c in (hostile.frames, hostile.bodies, hostile.batches)},
     **{f"hostile-{c.__name__}": against(c, "opt") for c in (hostile.bombs, hostile.slow, hostile.deaf, hostile.idle,
                                                             hostile.huge, hostile.many)},
+    "sweep": sweep.sweep,
     "sweep-in-order": sweep.in_order,
 }
 

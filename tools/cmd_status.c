@@ -95,6 +95,26 @@ static void throttles_read(struct tool *t, struct view *v)
             v->brokers[i].throttles = throttles_text(t, calls[i]->out);
 }
 
+/* Sets `limits_reached` of each broker that tells it. Kafka's brokers don't. */
+static void limits_read(struct tool *t, struct view *v)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+        in->node_id = v->brokers[i].id;
+        in->limits_only = true;
+        if (!v->brokers[i].fenced && !v->brokers[i].silent)
+            calls[i] = session_add(t, client_node(in->node_id), API_NodeStatus, in);
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++)
+        if (calls[i] && !calls[i]->err)
+            v->brokers[i].limits_reached = ((const struct NodeStatusResponse *)calls[i]->out)->limits_reached;
+}
+
 static const char *summary(struct tool *t, const struct view *v)
 {
     int up = 0, topics = 0;
@@ -164,6 +184,7 @@ static void look(struct tool *t)
         return;
     min_isr_read(t, &v);
     throttles_read(t, &v);
+    limits_read(t, &v);
     const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
     struct diagnosis f = diagnose(session_arena(t), &v, q ? &q->topics.v[0].partitions.v[0] : NULL);
     if (flag_given(&t->flags, "watch"))

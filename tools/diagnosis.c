@@ -1,9 +1,10 @@
 #include "tools/diagnosis.h"
+#include "broker/api/node_status.h"
 #include "tools/screen.h"
 #include <stdlib.h>
 
 enum {
-    FINDINGS_MAX = 16, /* more than there are kinds of findings */
+    FINDINGS_MAX = 24, /* more than there are kinds of findings */
     NAMES_MAX = 3,
     FULL_WARNING = 85, /* percent of a disk */
     FULL_CRITICAL = 95,
@@ -243,6 +244,38 @@ static void throttles_judge(struct arena *a, const struct view *v, struct diagno
                          first->throttles, on.n > 1 ? "; do the same for the others" : ""));
 }
 
+static void limits_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+{
+    static const struct {
+        enum node_limit limit;
+        const char *what, *next;
+    } limits[] = {
+        {LIMIT_REQUEST_MEMORY, "requests had to wait for memory",
+         "if clients are too slow, raise queued.max.request.bytes or give the broker more memory"},
+        {LIMIT_REQUEST_SIZE, "a request was refused as too large",
+         "the broker's log names the client's address and the limit"},
+        {LIMIT_GROUPS, "there was no memory for more groups or offsets",
+         "delete groups that aren't used, or give the broker more memory"},
+        {LIMIT_TRANSACTIONS, "there was no memory for more transactional ids",
+         "lower transactional.id.expiration.ms, or give the broker more memory"},
+        {LIMIT_METADATA, "there was no memory for more partitions, settings or ACLs",
+         "delete topics that aren't used, or give the controllers more memory"},
+    };
+
+    for (size_t k = 0; k < sizeof(limits) / sizeof(limits[0]); k++) {
+        struct names on = {.a = a};
+
+        for (int i = 0; i < v->n_brokers; i++)
+            if (v->brokers[i].limits_reached & (int32_t)limits[k].limit)
+                name_add(&on, arena_printf(a, "%d", v->brokers[i].id));
+        if (on.n)
+            add(f, VERDICT_WARNING,
+                arena_printf(a, "%s on broker%s %s in the last %d minutes", limits[k].what, plural(on.n),
+                             names_text(&on), LIMITS_RECENT_MINUTES),
+                limits[k].next);
+    }
+}
+
 /* ---- controllers ---- */
 
 static void quorum_judge(struct arena *a, const struct DescribeQuorumResponse_PartitionData *q,
@@ -286,6 +319,7 @@ struct diagnosis diagnose(struct arena *a, const struct view *v,
     disks_judge(a, v, &all);
     brokers_judge(a, v, quorum && quorum->leader_id >= 0, &all);
     throttles_judge(a, v, &all);
+    limits_judge(a, v, &all);
     if (v->moving)
         add(&all, VERDICT_OK,
             arena_printf(a, "%d partition%s being moved", v->moving, v->moving == 1 ? " is" : "s are"),

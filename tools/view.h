@@ -23,6 +23,7 @@ struct view_broker {
     bool silent;       /* it didn't answer the request for its log directories */
     /* The settings that limit the copying of replicas, for --delete-config. NULL: there are none, or they weren't read. */
     const char *throttles;
+    int32_t limits_reached; /* enum node_limit; 0 also if it wasn't asked */
     struct view_dir *dirs;
     int n_dirs;
 };

@@ -19,6 +19,7 @@ size_t state_memory_max(struct io *io, enum state_kind kind)
 void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
                           struct slice id)
 {
+    m->refused_at[kind] = loop_now(loop);
     if (loop_now(loop) < m->quiet_until_ns[kind]) {
         trace_silently(io, TR_state_memory_full);
         return;

@@ -329,4 +329,6 @@ def many(node):
         assert answered == [served] * clients, f"{n} partitions: {answered}"
         assert most < 400 << 20, f"{most >> 20} MB for {clients} requests that name {n} partitions"
         out.append(f"{clients} of {n} partitions: +{most >> 20} MB, others waited {slowest * 1000:.0f} ms")
+    status = subprocess.run([node.binary, "status", "-b", node.bootstrap], stdout=subprocess.PIPE, text=True).stdout
+    assert "a request was refused as too large on broker" in status, status
     return "; ".join(out)

@@ -1,3 +1,4 @@
+#include "broker/api/node_status.h"
 #include "tests/check.h"
 #include "tools/diagnosis.h"
 
@@ -99,6 +100,10 @@ static void throttled_move(struct world *w)
     throttle_left(w);
     w->replicas[0].next = SLICE("/e");
 }
+static void short_of_memory(struct world *w)
+{
+    w->brokers[1].limits_reached = LIMIT_REQUEST_MEMORY;
+}
 
 static const struct {
     void (*what)(struct world *w);
@@ -120,6 +125,7 @@ static const struct {
     {throttle_left, VERDICT_WARNING, "is still set on broker 2",
      "--broker 2 --delete-config leader.replication.throttled.rate"},
     {throttled_move, VERDICT_OK, NULL, NULL},
+    {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
 };
 
 /* Each problem is reported with its level, a description and the next step. */

@@ -140,6 +140,14 @@ bool proto_field_is_default(const struct proto_field *f, const void *at)
     }
 }
 
+const struct proto_field *proto_field_find(const struct proto_type *t, const char *name)
+{
+    for (int i = 0; i < t->n_fields; i++)
+        if (strcmp(t->fields[i].name, name) == 0)
+            return &t->fields[i];
+    return NULL;
+}
+
 static int by_key(const void *key, const void *api)
 {
     return *(const int16_t *)key - ((const struct proto_api *)api)->key;

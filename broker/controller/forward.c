@@ -1,6 +1,7 @@
 #include "broker/controller/forward.h"
 #include "broker/peer/leader_apis.h"
 #include "proto/bigend.h"
+#include "proto/field.h"
 #include "proto_gen.h"
 
 enum { IPV4_AT = 12 };
@@ -98,11 +99,11 @@ static enum err own_read(struct channel_call *forwarded)
 {
     const struct control_call *call = forwarded->arg;
     const struct proto_api *api = proto_api(forwarded->api_key);
+    const struct proto_field *f = proto_field_find(api->response, "errorCode");
     int16_t code = 0;
 
-    for (int i = 0; i < api->response->n_fields; i++)
-        if (strcmp(api->response->fields[i].name, "errorCode") == 0)
-            memcpy(&code, (const char *)forwarded->out + api->response->fields[i].offset, sizeof(code));
+    if (f)
+        memcpy(&code, (const char *)forwarded->out + f->offset, sizeof(code));
     memcpy(call->out, forwarded->out, api->response->size);
     return err_of_wire(code) == E_NOT_CONTROLLER ? E_NOT_CONTROLLER : E_OK;
 }

@@ -54,7 +54,7 @@ static struct account *account_of_conn(struct conn *c)
         return account_of_guests(&c->net->shared->budgets);
     if (!c->account)
         c->account = account_of_user(c->net, c->authentication.name, &c->peer);
-    if ((c->says_broker || c->net_listener->config->controller) && !account_is_cluster(c->net, c->account) &&
+    if ((c->says_broker || c->net_listener->early) && !account_is_cluster(c->net, c->account) &&
         has_cluster_action(c))
         c->account = account_of_node(&c->net->shared->budgets);
     return c->account;
@@ -228,7 +228,7 @@ bool admission_start(struct conn *c)
     size_t size = get_be32(c->head);
 
     if ((int64_t)size > budget_request_max(account->requests.budget)) {
-        memory_exceeded_log(c->net, &c->peer, "next");
+        memory_exceeded_log(c->net, &c->peer, "its frame");
         conn_close(c);
         return false;
     }

@@ -1,6 +1,7 @@
 /* Decodes the request in a frame and calls the handler of its API. */
 #include "broker/net/internal.h"
 #include "metadata/quota.h"
+#include "proto/field.h"
 #include <proto_gen.h>
 
 enum err request_prepare(struct net_request *q, struct proto_request *head)
@@ -35,6 +36,21 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
         TRACE_CLIENT(q->net, &q->r.conn->peer, net_bad_request, err_text(err), key, version);
     drop(q);
     return false;
+}
+
+/* Tells the client that its request has too many elements, so that it doesn't send it again and again. False: the response has
+ * no error code for the whole request. */
+static bool too_many_reply(struct request *r)
+{
+    const struct proto_field *f = proto_field_find(r->handler->out, "errorCode");
+    int16_t code = err_wire(E_INVALID_REQUEST);
+
+    if (!f || !proto_in(f->versions, r->version))
+        return false;
+    memory_exceeded_log(r->net->net, r->peer, proto_api(r->handler->key)->name);
+    memcpy((char *)r->out + f->offset, &code, sizeof(code));
+    request_reply(r);
+    return true;
 }
 
 /* Counts the processor time of the connection's previous requests, because that of `r` isn't known yet. */
@@ -74,6 +90,8 @@ bool dispatch(struct net_request *q)
         return true;
     }
     err = request_prepare(q, &head);
+    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial && too_many_reply(r))
+        return true;
     if (err)
         return refuse(q, err, head.key, head.version);
     route = request_route(r);

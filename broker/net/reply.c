@@ -151,12 +151,10 @@ void request_free(struct net_request *q)
 
 static void throttle_set(struct request *r)
 {
-    for (int i = 0; i < r->handler->out->n_fields; i++) {
-        const struct proto_field *f = &r->handler->out->fields[i];
+    const struct proto_field *f = proto_field_find(r->handler->out, "throttleTimeMs");
 
-        if (f->kind == PROTO_INT32 && strcmp(f->name, "throttleTimeMs") == 0)
-            memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
-    }
+    if (f)
+        memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
 }
 
 /* Cuts the encoded bytes where other parts belong. */

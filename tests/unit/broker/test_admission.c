@@ -237,6 +237,34 @@ TEST_EACH(admission, a_request_that_is_too_large_is_refused, too_large)
     nw_drop(w);
 }
 
+/* If the response has an error code for the whole request, the client learns that its request has too many elements. */
+TEST(admission, too_many_elements_are_an_invalid_request)
+{
+    struct net_world *w = nw_new(50);
+    struct raw *r = raw_dial(w, 2);
+    struct ListGroupsRequest in;
+    struct ListGroupsResponse out;
+    struct bytes b;
+    struct arena a;
+
+    bytes_init(&b, r->heap);
+    arena_init(&a, r->heap, SIZE_MAX);
+    proto_defaults(&ListGroupsRequest_type, &in);
+    in.states_filter.n = CLIENT_ELEMENTS_MAX + 1;
+    in.states_filter.v = arena_alloc(&a, (size_t)in.states_filter.n * sizeof(*in.states_filter.v));
+    for (int i = 0; i < in.states_filter.n; i++)
+        in.states_filter.v[i] = SLICE("");
+    frame_add(&b, API_ListGroups, 4, 1, &in);
+    raw_send(r, b.p, b.len);
+    nw_run(w, 100);
+    CHECK_OK(proto_response_body(proto_api(API_ListGroups), 4, raw_answer(r, 0), &a, &out));
+    CHECK_EQ(out.error_code, err_wire(E_INVALID_REQUEST));
+    bytes_drop(&b);
+    arena_drop(&a);
+    raw_free(r);
+    nw_drop(w);
+}
+
 static const uint8_t long_text[30000];
 
 static void reply_copies(struct request *r)

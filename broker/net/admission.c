@@ -8,7 +8,8 @@
  * 2. On each loop, the connections of a user start their requests in the order in which they began to wait. A user who waits
  *    delays no other user.
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
- * 4. A connection's first request doesn't wait if it is small: before it, the connection of a node looks like a client's. */
+ * 4. A connection's first request starts if it is small and its share may still grow. Before it, the connection of a node looks
+ *    like a client's. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 
@@ -62,9 +63,10 @@ static struct account *account_of_conn(struct conn *c)
 
 void admission_identify(struct conn *c, struct slice client_id)
 {
-    struct slice prefix = SLICE("broker-"); /* as Kafka's brokers call themselves */
+    struct slice prefix = SLICE("broker-"); /* with their id behind it, as Kafka's brokers call themselves */
 
-    c->says_broker = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix);
+    c->says_broker = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
+                     client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';
 }
 
 /* ---- The memory of a request ---- */
@@ -232,7 +234,7 @@ bool admission_start(struct conn *c)
         conn_close(c);
         return false;
     }
-    if (!c->has_started && size <= FIRST_FRAME_BYTES) {
+    if (!c->has_started && size <= FIRST_FRAME_BYTES && share_count(&account->requests, 0)) {
         frame_start(c, account, 0);
         return true;
     }

@@ -181,9 +181,9 @@ struct conn {
     struct list link;        /* in net.conns; before that, in the listener's queue */
     struct list wait;        /* in net.waiting */
     struct account *account; /* NULL: not known yet */
-    int64_t held;            /* the frames of its requests, and all memory of those that wait for an event */
-    struct list requests;    /* in order of arrival */
-    struct list in_send;     /* requests whose answers the socket is sending */
+    int64_t held;         /* the frames of its requests, and all memory of those that wait or are answered */
+    struct list requests; /* in order of arrival */
+    struct list in_send;  /* requests whose answers the socket is sending */
     struct net_request *reading;
     size_t read;    /* bytes of the current frame that have arrived */
     uint8_t *stash; /* bytes that arrived before they could be parsed */

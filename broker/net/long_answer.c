@@ -356,8 +356,10 @@ static void small_run(struct answer_queue *l)
         }
         complete = build(q, &units);
         if (complete || q->answer->n_pages > 1)
-            request_charge(q, (int64_t)q->answer->len);
-        if (complete) {
+            allowance_count(&q->allowance, q->answer->len);
+        if (allowance_exceeded(&q->allowance))
+            q->answer->err = E_NOMEM;
+        if (complete || q->answer->err) {
             finish(l, q);
         } else if (q->answer->n_pages > 1) {
             list_remove(&q->turn);
@@ -435,6 +437,7 @@ void request_reply_long(struct request *r, void (*begin_fn)(struct request *r, s
         request_skip(r);
         return;
     }
+    request_count_waiting(q);
     q->begin = begin_fn;
     r->gone = answer_abandoned;
     conn_flush(r->conn);

@@ -15,6 +15,14 @@ static void buffer_trim(struct bytes *b)
         bytes_drop(b);
 }
 
+/* What an arena keeps counts as memory of the next request. */
+static void arena_trim(struct arena *a)
+{
+    arena_reset(a);
+    if (arena_size(a) > 4 * POOL_BYTES_MAX)
+        arena_drop(a);
+}
+
 /* Buffers of large frames are reused, because the kernel would clear new ones. */
 static void frame_make(struct net_request *q, size_t len)
 {
@@ -132,8 +140,8 @@ void request_free(struct net_request *q)
         long_unuse(q->answer);
     request_close(q);
     net->n_requests--;
-    arena_reset(&q->decoded);
-    arena_reset(&q->r.arena);
+    arena_trim(&q->decoded);
+    arena_trim(&q->r.arena);
     frame_keep(q);
     buffer_trim(&q->buf);
     buffer_trim(&q->reply);
@@ -249,6 +257,7 @@ void request_encoded(struct net_request *q, enum err err)
         request_leave(q);
         return;
     }
+    request_count_waiting(q);
     r->conn->unsent += q->reply_bytes;
     if (r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);

@@ -183,6 +183,28 @@ TEST_EACH(admission, only_the_right_makes_a_broker, claims)
     nw_drop(w);
 }
 
+/* A user can't fill the budget with the first requests of many connections. */
+TEST(admission, first_requests_leave_room_for_other_users)
+{
+    enum { CONNS = 120 };
+    struct net_world *w = world(51);
+    struct raw *r[CONNS], *other;
+    int held;
+
+    nw_start(w);
+    dial_all(w, r, CONNS, 2);
+    for (int i = 0; i < CONNS; i++)
+        send_frame(r[i], 900);
+    nw_run(w, 100);
+    held = w->n_held;
+    send_frame(other = raw_dial(w, 3), FRAME);
+    nw_run(w, 20);
+    CHECK_EQ(w->n_held, held + 1);
+    free_all(r, CONNS);
+    raw_free(other);
+    nw_drop(w);
+}
+
 /* One connection can't use up its user's share. */
 TEST(admission, a_connection_holds_a_part_of_the_budget)
 {

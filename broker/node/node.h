@@ -110,7 +110,7 @@ struct net_loop {
     const struct image *image;
     const struct config *config;
     struct api_ranges controller;   /* what the active controller supports: peer/leader_apis.h */
-    struct net *net;                /* connections, budget share (net/net.h) */
+    struct net *net;                /* connections and their requests (net/net.h) */
     struct host_lookups names;      /* resolves hosts for this loop */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fetch_sessions *sessions;

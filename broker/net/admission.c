@@ -5,16 +5,17 @@
  *                  └─ the connection waits                 └─► it changes nothing more, and its connection closes
  *
  * 1. Nothing that has started waits for a request's share, so requests can't wait for each other in a circle.
- * 2. On each loop, the connections of a user start their requests in the order in which they began to wait. A user who waits
- *    delays no other user.
+ * 2. On each loop, the connections of a user start their requests in the order in which they began to wait, but small requests
+ *    may pass. A user who waits delays no other user.
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
- * 4. A connection's first request starts if it is small and its share may still grow. Before it, the connection of a node looks
+ * 4. A connection's first request starts if it is very small and its share may still grow. Before it, the connection of a node looks
  *    like a client's. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 
 enum {
     FIRST_FRAME_BYTES = 1024,
+    SMALL_FRAME_BYTES = 16 * 1024,
     GROWTH_FREE = 16 * 1024, /* every request that has started may grow so much */
     CONN_PART = 16           /* a connection's requests hold this part of the budget, and one request more */
 };
@@ -187,6 +188,10 @@ static bool frame_try(struct conn *c)
 
     if (c->held > account->requests.budget->max / CONN_PART)
         return false;
+    if (size <= SMALL_FRAME_BYTES && share_start_small(&account->requests, size)) {
+        frame_start(c, account, size);
+        return true;
+    }
     *waits = *waits || !share_start(&account->requests, size, loop_now(net->loop));
     if (*waits)
         atomic_store(&net->shared->waited_at, loop_now(net->loop));

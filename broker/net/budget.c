@@ -59,7 +59,7 @@ bool share_start(struct share *s, int64_t bytes, int64_t now)
 {
     int64_t held = atomic_load(&s->used), free = budget_free(s->budget);
 
-    if (held <= free / 2 && (held + bytes) / 2 <= free - bytes) {
+    if (held <= free / 2 && held + bytes <= free - bytes) {
         if (share_count(s, bytes))
             return true;
         (void)share_count(s, -bytes); /* another loop was faster */
@@ -68,6 +68,14 @@ bool share_start(struct share *s, int64_t bytes, int64_t now)
     if (held < s->budget->max / 8)
         atomic_store(&s->budget->wanted_until, now + WANTED_NS);
     return false;
+}
+
+bool share_start_small(struct share *s, int64_t bytes)
+{
+    if (atomic_load(&s->used) + bytes > budget_free(s->budget) / 2 * 3)
+        return false;
+    (void)share_count(s, bytes);
+    return true;
 }
 
 bool share_may_wait(const struct share *s)

@@ -5,6 +5,7 @@
  *
  *     a request may wait for an event    while its share holds at most a quarter of what is free
  *     a request may start                while its share holds at most half of what is free
+ *     a small request may start          while its share holds at most one and a half times what is free
  *     a request may grow                 while its share holds at most twice what is free
  *
  * So a single user starts requests up to a third of the budget, two users up to a quarter each, and there is always room for one
@@ -52,6 +53,8 @@ struct account *account_of_guests(struct budgets *b);
 
 /* Takes memory for something that starts. False: not now; the share then counts as waiting for a second after `now`. */
 bool share_start(struct share *s, int64_t bytes, int64_t now);
+/* The same for a small request. Heartbeats and requests for metadata go on while a user's large requests wait. */
+bool share_start_small(struct share *s, int64_t bytes);
 /* Counts memory in any case; negative: returns it. False: the share holds more than it may. */
 bool share_count(struct share *s, int64_t bytes);
 bool share_may_wait(const struct share *s);

@@ -137,6 +137,27 @@ TEST(admission, one_user_does_not_hold_up_another)
     nw_drop(w);
 }
 
+/* A user's small requests don't wait behind its large ones. */
+TEST(admission, small_requests_pass_large_ones)
+{
+    enum { CONNS = 10 };
+    struct net_world *w = world(52);
+    struct raw *large[CONNS], *small;
+    int held;
+
+    nw_start(w);
+    dial_all(w, large, CONNS, 2);
+    held = fill_share(w, large, CONNS);
+    small = raw_dial(w, 2);
+    for (int i = 0; i < 3; i++)
+        send_frame(small, 2000);
+    nw_run(w, 20);
+    CHECK_EQ(w->n_held, held + 3);
+    free_all(large, CONNS);
+    raw_free(small);
+    nw_drop(w);
+}
+
 /* Clients can't make a broker's request wait, even if they have its address and nobody logs in. */
 TEST(admission, a_broker_does_not_wait_for_clients)
 {

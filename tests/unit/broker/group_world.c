@@ -184,6 +184,7 @@ struct group_ask *group_world_ask(struct group_world *w, int16_t api, int16_t ve
     struct group_ask *a = arena_alloc(&w->arena, sizeof(*a));
 
     arena_init(&a->arena, w->heap, SIZE_MAX);
+    a->arena.allowance = w->allowance;
     a->r = (struct group_request){.api = api,
                                   .version = version,
                                   .client_id = SLICE("client"),

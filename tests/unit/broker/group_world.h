@@ -34,6 +34,7 @@ struct group_world {
     const struct group_producer *producer; /* of the next OffsetCommits; NULL: they are in no transaction */
     enum err append;                       /* what the next appends end with */
     int appends;
+    struct allowance *allowance; /* of the next requests; NULL: none */
     uint32_t ids;
     struct list asks; /* answered ones */
     int asked, answered;

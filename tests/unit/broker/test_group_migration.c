@@ -305,3 +305,31 @@ TEST(consumer_group, upgrade_drops_negative_and_repeated_partitions)
     CHECK_EQ(group_client_owned(&classic), 2);
     group_world_drop(&w);
 }
+
+static bool count_nothing(struct allowance *a, size_t bytes)
+{
+    return false;
+}
+
+/* A heartbeat that exceeds its memory while it upgrades a classic group leaves the group as it was. */
+TEST(consumer_group, an_upgrade_without_memory_changes_nothing)
+{
+    struct allowance none = {.count = count_nothing};
+    struct group_client c[MOVERS] = {{0}}, newcomer = {.id = "new-0"};
+    struct group_world w;
+
+    group_world_init(&w);
+    w.config.upgrade = true;
+    groups_configure(w.groups, &w.config);
+    group_world_topic(&w, "a", 8);
+    for (int i = 0; i < MOVERS; i++)
+        c[i] = (struct group_client){.id = "", .classic = true};
+    settle(&w, c, 8);
+    w.allowance = &none;
+    w.append = E_UNKNOWN_SERVER_ERROR; /* as the coordinator does then */
+    CHECK_EQ(group_client_beat(&w, &newcomer), err_wire(E_UNKNOWN_SERVER_ERROR));
+    w.allowance = NULL;
+    w.append = E_OK;
+    CHECK_STR(group_type(&w), "classic");
+    group_world_drop(&w);
+}

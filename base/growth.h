@@ -10,8 +10,8 @@
 #include <stddef.h>
 
 struct growth {
-    size_t bytes;       /* that the request would add; an estimate */
-    size_t owner_bytes; /* that their owner would have then; 0: rule 3 doesn't apply */
+    size_t bytes;       /* an estimate of what the request would add */
+    size_t owner_bytes; /* the owner's size after the request; 0: rule 3 doesn't apply */
     bool is_new;        /* the request creates a group, a transactional id, or partitions */
 };
 

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 socklen_t addr_to_native(const struct addr *a, struct sockaddr_storage *to);
-int ticket_add(struct io *io, const struct listener *from, int fd); /* from: NULL if it was adopted before */
+/* from: the listener that accepted the socket; NULL: the socket moves from one loop to another. */
+int ticket_add(struct io *io, const struct listener *from, int fd);
 int ticket_take(struct io *io, int number); /* the descriptor; -1: refused when its listener closed */
 void conns_close_all(struct loop *loop);

@@ -215,7 +215,7 @@ struct log_at {
 /* Looks for the first record with a timestamp or a later one. The caller sets the first four fields and zeroes the rest. */
 struct log_search {
     int64_t timestamp;
-    bool largest; /* instead of `timestamp`, the largest one */
+    bool largest; /* find the largest timestamp, and ignore `timestamp` */
     int64_t up_to;
     struct loop *short_on; /* each call is short work on this loop (codec.h); NULL: one call does all */
     struct log_at found;

@@ -168,8 +168,8 @@ void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commi
  * JoinGroup or SyncGroup aren't used, and `out` doesn't point into them. */
 void groups_request(struct groups *gs, struct group_request *r, struct group_time now,
                     struct group_effects *fx);
-/* The regular expression whose topics groups_request() would ask for now, so that the caller can look for them in steps before.
- * Empty: none. It lasts as long as the request, or until the next change of the groups. */
+/* Returns the regular expression that groups_request() would match against the topics now. The caller can then do that search
+ * first, in steps. Empty: none. It lasts as long as the request, or until the next change of the groups. */
 struct slice groups_regex_due(const struct groups *gs, const struct group_request *r, struct group_time now);
 /* Does what is due for one group, so that a step stays short. Call it while groups_due() <= now.ms. */
 void groups_tick(struct groups *gs, struct group_time now, struct group_effects *fx);

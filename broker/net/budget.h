@@ -1,15 +1,16 @@
 /* Divides the memory for requests among users. Any thread.
  *
  * Clients have one budget and the cluster's own traffic has another, each of queued.max.request.bytes. Within a budget, each
- * user has a share, whose limit follows what is still free:
+ * user has a share: the memory that the user's requests hold. What a request may do depends on how that compares with the free part
+ * of the budget:
  *
- *     a request may wait for an event    while its share holds at most a quarter of what is free
- *     a request may start                while its share holds at most half of what is free
- *     a small request may start          while its share holds at most one and a half times what is free
- *     a request may grow                 while its share holds at most twice what is free
+ *     wait for an event        share <= free / 4
+ *     start                    share <= free / 2, and share <= free once it has started
+ *     start, if it is small    share <= free * 1.5
+ *     grow                     share <= free * 2
  *
- * So a single user starts requests up to a third of the budget, two users up to a quarter each, and there is always room for one
- * more user. One request takes at most a third of the budget.
+ * So a single user starts requests up to a third of the budget, and two users up to a quarter each. Many busy users leave little
+ * free. One request takes at most a third of the budget.
  *
  * A user's answers have a share apart from its requests. An answer may wait for memory while its request holds some, and must
  * never wait for that request. */

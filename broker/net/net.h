@@ -95,8 +95,9 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits);
 /* Any thread. */
 int64_t net_budget_used(const struct net_shared *s);
 struct net_memory {
-    int64_t max; /* of clients' requests */
-    int64_t waited_at,
-        exceeded_at; /* when a request last waited for memory, or needed too much: loop_now(); 0: never */
+    int64_t max; /* the budget for clients' requests */
+    /* Times of loop_now(); 0: never. */
+    int64_t waited_at;   /* a request last had to wait for memory */
+    int64_t exceeded_at; /* a request was last refused as too large */
 };
 struct net_memory net_memory(const struct net_shared *s);

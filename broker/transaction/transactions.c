@@ -242,7 +242,7 @@ int64_t transactions_due(const struct transactions *ts)
 
 /* ---- Records ---- */
 
-/* A stored record may say anything. Makes it one that decide.c could have written. */
+/* Corrects values that decide.c never writes, because a stored record may contain anything. */
 static void normalize(struct TransactionLogValue *v)
 {
     v->transaction_start_timestamp_ms = stored_time(v->transaction_start_timestamp_ms);

@@ -10,6 +10,7 @@
  * 3. Answers are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
+#include "proto_gen.h"
 
 static void conn_check(const struct conn *c)
 {
@@ -54,7 +55,7 @@ void conn_close(struct conn *c)
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
     stream_close(&c->stream);
-    stream_close(&c->stream);
+    stream_close(&c->stream); /* the second call drops what isn't sent yet */
 }
 
 /* ---- Reading ---- */
@@ -327,6 +328,39 @@ static void send_ready(struct conn *c)
     stream_send(&c->stream, &first->r.sent);
 }
 
+/* A client decides how long its Fetch or JoinGroup waits, and so how long the requests behind it keep their memory. A Produce waits
+ * only for replicas. */
+static bool is_blocked(const struct conn *c)
+{
+    const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
+
+    return first && !c->sending && c->held - first->conn_charged > BLOCKED_BYTES && first->r.handler &&
+           first->r.handler->key != API_Produce;
+}
+
+static void blocked_watch(struct conn *c)
+{
+    if (!is_blocked(c))
+        timer_stop(&c->blocked);
+    else if (list_empty(&c->blocked.link))
+        timer_set(c->net->loop, &c->blocked, loop_now(c->net->loop) + SLOW_NS);
+}
+
+static void blocked_fire(struct timer *timer)
+{
+    struct conn *c = container_of(timer, struct conn, blocked);
+    const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
+
+    if (c->state != CONN_CLOSING && is_blocked(c) &&
+        share_is_wanted(&first->account->requests, loop_now(c->net->loop))) {
+        TRACE_CLIENT(c->net, &c->peer, net_blocked, (long long)(c->held - first->conn_charged),
+                     proto_api(first->r.handler->key)->name);
+        conn_close(c);
+    } else {
+        blocked_watch(c);
+    }
+}
+
 void conn_flush(struct conn *c)
 {
     if (c->corked || c->state == CONN_CLOSING)
@@ -335,6 +369,7 @@ void conn_flush(struct conn *c)
         send_ready(c);
     if (!c->sending)
         long_next(c);
+    blocked_watch(c);
 }
 
 /* ---- Start and end ---- */
@@ -378,6 +413,7 @@ static void conn_unlink(struct conn *c)
     struct net *net = c->net;
 
     timer_stop(&c->throttle);
+    timer_stop(&c->blocked);
     list_remove(&c->link);
     if (--net->n_conns > 0)
         return;
@@ -433,6 +469,8 @@ void conn_adopt(struct msg *msg)
     list_init(&c->in_send);
     list_init(&c->throttle.link);
     c->throttle.fire = throttle_ended;
+    list_init(&c->blocked.link);
+    c->blocked.fire = blocked_fire;
     net->counts.connections++;
     conn_link(c);
     stream_adopt(&c->stream, net->loop, &conn_ops, c->ticket, &tls);

@@ -27,6 +27,7 @@ enum {
     SLOW_CHECK_NS = 1000000000, /* while others wait for memory, a connection that holds some must move … */
     SLOW_BYTES = 128 * 1024,    /* … so many bytes … */
     SLOW_NS = 2000000000,       /* … in so long */
+    BLOCKED_BYTES = 32 * 1024,  /* and for so long, a request that waits may keep so much behind it */
     LOGIN_THREADS = 1,          /* each loop has so many; a step of a login takes less than a millisecond */
     GUEST_FRAME_FIRST = 512,    /* the memory for a frame before the login; it doubles whenever it is full */
     TRIAL_PLACES = 16, /* of each loop, for connections beyond the limits that may be those of nodes */
@@ -195,6 +196,7 @@ struct conn {
     int64_t busy_ns;              /* time of its requests on this loop that no quota has counted yet */
     bool exempt;                  /* its last request was one between brokers: request_exempt() */
     struct timer throttle; /* runs while the connection isn't read, because a client quota is used up */
+    struct timer blocked;  /* runs while its first request keeps later ones from being answered */
 };
 
 void conn_adopt(struct msg *msg); /* on its own loop */

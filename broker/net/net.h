@@ -11,7 +11,8 @@
  *         message.
  * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. All memory of a
  *         request counts in its user's share of a budget, from before its frame is read until its answer has been sent
- *         (budget.h, admission.c). A frame or an answer that hardly moves is dropped while others wait for its memory.
+ *         (budget.h, admission.c). While others wait for memory, a connection is closed if its frame or answer hardly moves,
+ *         or if it holds much behind a request that waits.
  * Always: requests between nodes never wait for memory that clients hold. A connection has at
  *         most CONN_REQUESTS_MAX requests in progress and CONN_UNSENT_MAX bytes of unsent answers plus one
  *         answer; then it isn't read. */

@@ -414,6 +414,29 @@ TEST(admission, slow_frames_give_way_to_those_who_wait)
     nw_drop(w);
 }
 
+/* Answers that are ready behind a request that waits keep their memory only while nobody waits for it. */
+TEST(admission, answers_behind_a_waiting_request_give_way)
+{
+    struct net_world *w = world(51);
+    struct raw *hoards, *good;
+
+    nw_start(w);
+    send_frame(hoards = raw_dial(w, 2), 1);
+    send_topics(hoards, "test", 3, FRAME);
+    nw_run(w, 20);
+    nw_reply(w, 1);
+    nw_run(w, 10000);
+    CHECK(!hoards->closed);
+    send_topics(good = raw_dial(w, 2), "test", 3, FRAME + 1000);
+    nw_run(w, 20);
+    CHECK_EQ(w->n_held, 2);
+    nw_run(w, 2100);
+    CHECK_EQ(w->n_held, 3);
+    raw_free(hoards);
+    raw_free(good);
+    nw_drop(w);
+}
+
 /* A client that a quota holds back can't send the rest of its request. It keeps its connection, even if others wait for memory. */
 TEST(admission, throttled_clients_are_not_slow)
 {

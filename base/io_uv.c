@@ -21,7 +21,9 @@ enum {
     MMAP_FROM_BYTES = 256 * 1024,
     SAY_MAX = 64 * 1024,
     SAY_BEHIND = 8 << 20,
-    SAY_RETRY_MS = 100
+    SAY_RETRY_MS = 100,
+    SAY_PAUSE_MS =
+        1 /* after each write, so that a burst of lines wakes the writer once and not for each line */
 };
 
 /* The signals that ask for a stop. */
@@ -339,6 +341,7 @@ static void *say_run(void *arg)
             bytes_drop(&taken);
         text = taken;
         text.len = 0;
+        (void)poll(NULL, 0, SAY_PAUSE_MS);
         pthread_mutex_lock(&say->lock);
     }
     pthread_mutex_unlock(&say->lock);

@@ -78,14 +78,32 @@ static void date_of(int64_t days, int *year, int *month, int *day)
     *year = (int)(yoe + era * 400 + (*month <= 2));
 }
 
-static int put_head(char *to, size_t room, int64_t wall_ms, const struct row *row)
+/* Writes a number with that many digits, and one character behind it. */
+static char *put_digits(char *to, int number, int digits, char behind)
+{
+    for (int i = digits - 1; i >= 0; i--, number /= 10)
+        to[i] = (char)('0' + number % 10);
+    to[digits] = behind;
+    return to + digits + 1;
+}
+
+/* Doesn't use snprintf(), which takes five times as long: one request may need thousands of lines in the audit log. */
+static size_t put_head(char *line, int64_t wall_ms, const struct row *row)
 {
     int year, month, day, ms = (int)(wall_ms % 86400000);
+    char *to = line;
 
     date_of(wall_ms / 86400000, &year, &month, &day);
-    return snprintf(to, room, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ %s [%s] ", year, month, day, ms / 3600000,
-                    ms / 60000 % 60, ms / 1000 % 60, ms % 1000, level_names[row->level],
-                    logger_names[row->logger]);
+    to = put_digits(to, year, 4, '-');
+    to = put_digits(to, month, 2, '-');
+    to = put_digits(to, day, 2, 'T');
+    to = put_digits(to, ms / 3600000, 2, ':');
+    to = put_digits(to, ms / 60000 % 60, 2, ':');
+    to = put_digits(to, ms / 1000 % 60, 2, '.');
+    to = put_digits(to, ms % 1000, 3, 'Z');
+    to = stpcpy(stpcpy(to, " "), level_names[row->level]);
+    to = stpcpy(stpcpy(stpcpy(to, " ["), logger_names[row->logger]), "] ");
+    return (size_t)(to - line);
 }
 
 bool trace_says(struct io *io, enum trace_id id)
@@ -109,7 +127,7 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
     if (!always && !trace_says(io, id))
         return;
 
-    size_t len = (size_t)put_head(line, sizeof(line), io_wall_ms(io), &rows[id]);
+    size_t len = put_head(line, io_wall_ms(io), &rows[id]);
     if (subject)
         len += (size_t)snprintf(line + len, sizeof(line) - len, "%.100s: ", subject);
     len += (size_t)vsnprintf(line + len, sizeof(line) - len, format, ap);

@@ -88,9 +88,11 @@ size_t utf8_printable(struct slice text)
 {
     size_t at = 0;
 
+    while (at < text.len && text.p[at] >= ' ' && text.p[at] <= '~')
+        at++;
     while (at < text.len) {
-        bool ok = true;
-        size_t n = text.p[at] < 0x80 ? 1 : take(text.p + at, text.p + text.len, &ok);
+        bool ok;
+        size_t n = take(text.p + at, text.p + text.len, &ok);
 
         if (!ok || !is_printable(decode(text.p + at, n)))
             break;

@@ -1,5 +1,6 @@
 #include "broker/config/rows.h"
 #include "base/check.h"
+#include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -174,12 +175,14 @@ struct slice config_value_shown(enum config_resource resource, struct slice name
 {
     static const char *const words[] = {"password", "secret",     "jaas",
                                         "private",  "credential", "keystore.key"};
-    char text[256] = "";
+    char lower[256];
+    size_t len = name.len < sizeof(lower) ? name.len : sizeof(lower) - 1;
     bool secret = config_is_sensitive(resource, name);
 
-    for (size_t i = 0; i < name.len && i < sizeof(text) - 1; i++)
-        text[i] = (char)name.p[i];
+    for (size_t i = 0; i < len; i++)
+        lower[i] = (char)tolower(name.p[i]);
+    lower[len] = '\0';
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && !secret; i++)
-        secret = strcasestr(text, words[i]) != NULL;
+        secret = strstr(lower, words[i]) != NULL;
     return secret && value.p ? SLICE("(hidden)") : value;
 }

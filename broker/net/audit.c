@@ -17,13 +17,18 @@
 
 enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
 
-static void who_text(const struct request *r, char to[WHO_MAX])
+static const char *who_text(const struct request *r)
 {
+    struct net_request *q = container_of(r, struct net_request, r);
     char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
 
+    if (q->who)
+        return q->who;
     ip_text(r->peer->ip, ip);
-    (void)snprintf(to, WHO_MAX, "%.*s:%s from %s", (int)r->principal->type.len, r->principal->type.p,
+    q->who = arena_alloc(&q->r.arena, WHO_MAX);
+    (void)snprintf(q->who, WHO_MAX, "%.*s:%s from %s", (int)r->principal->type.len, r->principal->type.p,
                    client_name_text(name, r->principal->name), ip);
+    return q->who;
 }
 
 /* ---- The request's fields ---- */
@@ -31,7 +36,6 @@ static void who_text(const struct request *r, char to[WHO_MAX])
 struct details {
     struct io *io;
     const struct request *r;
-    const char *who;
     bool behind;                   /* the log is: the rest isn't written */
     enum config_resource resource; /* whose settings follow */
     struct slice name;             /* the last field "name": the setting that a "value" belongs to */
@@ -43,8 +47,14 @@ static void details_flush(struct details *d)
 {
     d->behind |= io_log_is_behind(d->io);
     if (!d->behind)
-        TRACE_ALWAYS(d->io, audit_details, d->who, proto_api(d->r->handler->key)->name, (int)d->len, d->line);
+        TRACE_ALWAYS(d->io, audit_details, who_text(d->r), proto_api(d->r->handler->key)->name, (int)d->len,
+                     d->line);
     d->len = 0;
+}
+
+static bool is_bracket(char c, const char pair[2])
+{
+    return c == pair[0] || c == pair[1];
 }
 
 /* Adds `text` or `field=text`, after a blank if it begins something. A full line is continued in the next one. */
@@ -54,7 +64,7 @@ static void put(struct details *d, const char *field, const char *text)
 
     if (d->len + field_len + text_len + 2 > sizeof(d->line))
         details_flush(d);
-    if (d->len > 0 && !strchr("[{", d->line[d->len - 1]) && !strchr("]}", text[0]))
+    if (d->len > 0 && !is_bracket(d->line[d->len - 1], "[{") && !is_bracket(text[0], "]}"))
         d->line[d->len++] = ' ';
     if (field) {
         memcpy(d->line + d->len, field, field_len);
@@ -170,7 +180,7 @@ static void fields_put(struct details *d, const struct proto_type *type, const v
         const void *at = (const char *)message + f->offset;
         const struct proto_array *array = at;
 
-        if (!proto_in(f->versions, d->r->version) || begins(f->name, "timeoutMs"))
+        if (!proto_in(f->versions, d->r->version) || strcmp(f->name, "timeoutMs") == 0)
             continue;
         if (!(f->flags & PROTO_ARRAY)) {
             value_put(d, f, f->name, at);
@@ -186,9 +196,9 @@ static void fields_put(struct details *d, const struct proto_type *type, const v
 }
 
 /* False: the log is behind. */
-static bool details_log(const struct request *r, const char *who)
+static bool details_log(const struct request *r)
 {
-    struct details d = {.io = r->net->node->io, .r = r, .who = who, .resource = CONFIG_TOPIC};
+    struct details d = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC};
 
     fields_put(&d, r->handler->in, r->in);
     details_flush(&d);
@@ -220,19 +230,18 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
     struct net_request *q = container_of(r, struct net_request, r);
     struct io *io = r->net->node->io;
     uint64_t hash = map_hash((uint64_t)r->came + (op << 8 | type), name);
-    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+    char text[CLIENT_NAME_MAX];
 
     if (hash == q->last_logged) /* handlers ask for each partition of a topic */
         return true;
     if (io_log_is_behind(io))
         return false;
-    who_text(r, who);
     if (!q->details_logged && has_details(r, op, type)) {
-        if (!details_log(r, who))
+        if (!details_log(r))
             return false;
         q->details_logged = true;
     }
-    TRACE_ALWAYS(io, audit_allowed, who, acl_operation_name((int)op), acl_resource_name((int)type),
+    TRACE_ALWAYS(io, audit_allowed, who_text(r), acl_operation_name((int)op), acl_resource_name((int)type),
                  client_name_text(text, name), proto_api(r->handler->key)->name);
     q->last_logged = hash;
     return true;
@@ -241,7 +250,7 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
 bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
            struct slice name)
 {
-    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+    char text[CLIENT_NAME_MAX];
 
     if (!r->net->node->authorizer || (allowed && !is_change(r, op)) || request_is_embedded(r))
         return allowed;
@@ -250,9 +259,8 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
     if (allowed) {
         TRACE_CLIENT(r->net->net, r->peer, audit_behind);
     } else if (client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
-        who_text(r, who);
-        TRACE(r->net->node->io, audit_denied, who, acl_operation_name((int)op), acl_resource_name((int)type),
-              client_name_text(text, name), proto_api(r->handler->key)->name);
+        TRACE(r->net->node->io, audit_denied, who_text(r), acl_operation_name((int)op),
+              acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
     }
     return false;
 }

@@ -58,8 +58,11 @@ bool client_log_admits(struct net *net, const struct addr *peer, enum trace_id k
 
 static bool is_word(struct slice name)
 {
+    static const bool special[128] = {
+        ['"'] = true, ['\\'] = true, ['['] = true, [']'] = true, ['{'] = true, ['}'] = true};
+
     for (size_t i = 0; i < name.len; i++)
-        if (name.p[i] <= ' ' || name.p[i] > '~' || strchr("\"\\[]{}", name.p[i]))
+        if (name.p[i] <= ' ' || name.p[i] > '~' || special[name.p[i]])
             return false;
     return name.len > 0;
 }

@@ -147,6 +147,7 @@ struct net_request {
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
     request_embedded_done inside_done;
+    char *who;            /* its sender, as the audit log names it; NULL: not needed yet */
     bool details_logged;  /* the audit log has the request's fields */
     uint64_t last_logged; /* a hash of the last change that it has */
 };

@@ -478,8 +478,9 @@ static void seek(struct pmap_iter *it, const struct pnode *node, struct slice ke
 
 struct pmap_iter pmap_from(const struct pmap *m, struct slice key)
 {
-    struct pmap_iter it = {.depth = 0};
+    struct pmap_iter it;
 
+    it.depth = 0; /* clearing all of it would take longer than most searches */
     seek(&it, m->root, key);
     return it;
 }

@@ -48,8 +48,10 @@ void *proto_new(const struct proto_type *t, struct arena *a, int32_t n)
 
     ASSERT(n >= 0);
     v = arena_alloc(a, (size_t)n * t->size);
-    for (int32_t i = 0; v && i < n; i++)
-        proto_defaults(t, v + (size_t)i * t->size);
+    if (v && n > 0)
+        proto_defaults(t, v);
+    for (int32_t i = 1; v && i < n; i++)
+        memcpy(v + (size_t)i * t->size, v, t->size);
     return v;
 }
 

@@ -64,6 +64,7 @@ struct loop {
     int64_t step_from;     /* when the callback under way began */
     int64_t computed_from; /* the processor time of the thread then; 0: not measured */
     struct list timers[TIMER_LISTS];
+    uint32_t timers_used; /* a bit for each list that may have a timer */
 
     char apart[64];         /* senders' cache line from the loop's own */
     _Atomic uintptr_t mail; /* the last message posted, or 0; and ASLEEP */

@@ -146,14 +146,13 @@ void step_begin(struct loop *loop)
 void step_end(struct loop *loop, const void *what)
 {
     int64_t now = clock_ns(), took = now - loop->step_from;
-    int64_t computed = computed_ns(loop), before = loop->computed_from;
+    int64_t before = loop->computed_from, computed = before ? computed_ns(loop) : 0;
 
     loop->step_from = now;
     loop->computed_from = computed;
     if (took > STEP_NS_MAX)
         TRACE(loop->io, loop_stalled, loop->name, took / 1000,
-              (size_t)((const char *)what - __executable_start),
-              before && computed ? (computed - before) / 1000 : 0);
+              (size_t)((const char *)what - __executable_start), computed ? (computed - before) / 1000 : 0);
 }
 
 static void timer_unlink(struct timer *timer)
@@ -165,8 +164,9 @@ static void timer_unlink(struct timer *timer)
 void timer_set(struct loop *loop, struct timer *timer, int64_t due)
 {
     uint64_t ahead_ms = due > loop->now ? (uint64_t)(due - loop->now) / NS_PER_MS : 0;
-    int list = ahead_ms ? 64 - __builtin_clzll(ahead_ms) : 0;
-    struct list *head = &loop->timers[list < TIMER_LISTS ? list : TIMER_LISTS - 1], *at = head;
+    int bits = ahead_ms ? 64 - __builtin_clzll(ahead_ms) : 0,
+        list = bits < TIMER_LISTS ? bits : TIMER_LISTS - 1;
+    struct list *head = &loop->timers[list], *at = head;
 
     ASSERT(loop == current);
     timer_unlink(timer);
@@ -174,6 +174,7 @@ void timer_set(struct loop *loop, struct timer *timer, int64_t due)
     while (at->prev != head && container_of(at->prev, struct timer, link)->due > due)
         at = at->prev;
     list_add(at, &timer->link);
+    loop->timers_used |= 1u << list;
 }
 
 void timer_stop(struct timer *timer)
@@ -185,9 +186,13 @@ static struct timer *timer_first(struct loop *loop)
 {
     struct timer *first = NULL;
 
-    for (int i = 0; i < TIMER_LISTS; i++) {
+    for (uint32_t left = loop->timers_used; left; left &= left - 1) {
+        int i = __builtin_ctz(left);
         struct timer *t = list_first(&loop->timers[i], struct timer, link);
-        if (t && (!first || t->due < first->due))
+
+        if (!t)
+            loop->timers_used &= ~(1u << i);
+        else if (!first || t->due < first->due)
             first = t;
     }
     return first;

@@ -37,7 +37,7 @@ static inline void need(struct enc *e, size_t len)
     e->end = e->p + len + ROOM_MORE;
 }
 
-static void put_number(struct enc *e, size_t len, uint64_t v)
+static inline void put_number(struct enc *e, size_t len, uint64_t v)
 {
     need(e, 8);
     switch (len) {

@@ -35,11 +35,22 @@ void proto_field_default(const struct proto_field *f, void *at)
     }
 }
 
+static bool is_zero_by_default(const struct proto_field *f)
+{
+    if (f->flags & PROTO_ARRAY)
+        return !(f->flags & PROTO_NULL_DEFAULT);
+    return f->kind <= PROTO_UUID && f->number == 0; /* a number or an id */
+}
+
 void proto_defaults(const struct proto_type *t, void *msg)
 {
     memset(msg, 0, t->size);
-    for (int i = 0; i < t->n_fields; i++)
-        proto_field_default(&t->fields[i], (char *)msg + t->fields[i].offset);
+    for (int i = 0; i < t->n_fields; i++) {
+        const struct proto_field *f = &t->fields[i];
+
+        if (!is_zero_by_default(f))
+            proto_field_default(f, (char *)msg + f->offset);
+    }
 }
 
 void *proto_new(const struct proto_type *t, struct arena *a, int32_t n)

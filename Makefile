@@ -62,7 +62,7 @@ $(GEN_SRC): $(GEN_STAMP)
 $(B)/%.o: %.c $(GEN_STAMP)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -MD -MP -c $< -o $@
-# The tools add and subtract what brokers tell them. An absurd number may give an absurd result, but no undefined behaviour.
+# The tools compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
 $(B)/tools/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)

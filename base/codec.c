@@ -13,9 +13,9 @@
  *           32 KiB, others write the whole batch as one block. A block can't decompress to more than
  *           SNAPPY_EXPANDS times its length. One that claims more, or more than SNAPPY_MAX_BYTES, is refused
  *           before memory is allocated.
- * In short work a window has at most 8 MiB, and a block of snappy what is left of the work's bytes.
+ * In short work (codec.h), a zstd window has at most 8 MiB, and a snappy block must fit into the remaining bytes.
  *
- * Input can take long without giving any output, so the libraries get it in portions, with a look at the clock in between. */
+ * Some input takes long to decode and gives no output. So the libraries get it in portions, and the time is checked in between. */
 #include "codec.h"
 #include "check.h"
 #include "io.h"
@@ -35,11 +35,11 @@ enum { ZSTD_WINDOW_LOG_MAX = 27, SNAPPY_EXPANDS = 22, SNAPPY_MAX_BYTES = 128 * 1
 enum { SNAPPY_BLOCK_BYTES = 32 * 1024, SNAPPY_HEAD_BYTES = 16, LZ4_BLOCK_BYTES = 64 * 1024 };
 enum { GZIP_PORTION_BYTES = 16 * 1024, ZSTD_PORTION_BYTES = 32 * 1024 };
 enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
-/* The best levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
+/* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
-/* Kafka's ranges; `other` is allowed besides. Codecs without levels have min > max. Up to the level `quick`, compressing a
- * byte takes at worst `cost` times as long as unpacking and walking it. */
+/* Kafka's ranges; `other` is allowed besides. Codecs without levels have min > max. At the level `standard` and at levels up
+ * to `quick`, compressing a byte takes at most `cost` times as long as decompressing and parsing it. */
 static const struct codec_row {
     const char *name;
     int min, max, other, standard, quick, cost;
@@ -75,9 +75,9 @@ struct codec_cache {
     bool in_use; /* by the stream */
     struct codec_stream stream;
     uint64_t spent;
-    struct loop *short_loop; /* NULL: work has no limit; else it ends … */
-    uint64_t short_spent;    /* … when `spent` passes this … */
-    int64_t short_ns;        /* … or loop_spent() this */
+    struct loop *short_loop; /* the loop that does short work; NULL: there is no limit */
+    uint64_t short_spent;    /* short work ends when `spent` exceeds this */
+    int64_t short_ns;        /* or when loop_spent() exceeds this */
     uint8_t *chunk;
     uint8_t *block;
     size_t block_room;
@@ -102,7 +102,7 @@ uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 
 const char *codec_name(enum codec codec)
 {
-    return (unsigned)codec < CODECS ? codecs[codec].name : "unknown"; /* of a damaged batch */
+    return (unsigned)codec < CODECS ? codecs[codec].name : "unknown"; /* in a damaged batch */
 }
 
 bool codec_find(struct slice name, enum codec *out)

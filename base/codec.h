@@ -19,19 +19,20 @@ struct codec_cache;
 struct codec_cache *codec_cache_new(struct heap *h);
 void codec_cache_drop(struct codec_cache *c);
 
-/* Short work, for a loop that serves others: until codec_short_end(), streams of this cache give at most `bytes` in all, take a few
- * milliseconds and need little memory. Beyond that they fail with E_BUSY, and the work belongs on the unpacker (unpacker.h). */
+/* Begins "short work": work that is limited so that it doesn't block `loop`. Until codec_short_end(), the streams of this cache may
+ * decompress `bytes` in all, for a few milliseconds and with little memory. Beyond that they fail with E_BUSY, and the caller should
+ * pass the work to the unpacker (unpacker.h). */
 struct loop;
 void codec_short_begin(struct codec_cache *c, struct loop *loop, size_t bytes);
 void codec_short_end(struct codec_cache *c);
-/* Count work that is no stream's before it is done: walking plain bytes, and compressing. E_BUSY: it isn't short. */
+/* Call these before you parse uncompressed bytes, or compress. They count that work. E_BUSY: it exceeds the limits of short work. */
 enum err codec_spend(struct codec_cache *c, size_t bytes);
 enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes);
-uint64_t codec_spent(const struct codec_cache *c); /* bytes that were ever unpacked or counted */
+uint64_t codec_spent(const struct codec_cache *c); /* all bytes decompressed or counted so far */
 
 /* Appends the compressed bytes to `out`, in the framing that Java clients write and every client reads:
- * gzip member, snappy in Java's block framing (xerial), lz4 frame, zstd frame. level: INT_MIN is the codec's default,
- * which also replaces slower levels for more than 2 MiB. */
+ * gzip member, snappy in Java's block framing (xerial), lz4 frame, zstd frame. level: INT_MIN is the codec's default.
+ * For more than 2 MiB of input, the default is used instead of any slower level. */
 void codec_compress(struct codec_cache *c, enum codec codec, int level, struct slice in, struct bytes *out);
 
 /* Decompression as a stream. One stream at a time on a cache. snappy: raw blocks as well as xerial framing. */

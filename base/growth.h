@@ -1,8 +1,8 @@
-/* The rule for what requests leave behind: groups, transactional ids, metadata. Each kind of such state may use a fixed number of
- * bytes, and a request that would add to it is refused unless growth_fits(). Stored state is always loaded, even if it is more.
+/* Limits the state that requests create: groups, transactional ids, metadata. Each kind of state may use a fixed number of bytes.
+ * A request that would add to it is refused unless growth_fits(). Stored state is always loaded, even if it exceeds the limit.
  *
- * Always: 1. a request that adds nothing is never refused
- *         2. the last quarter is kept for what exists already
+ * Always: 1. a request whose estimate is 0 bytes is never refused
+ *         2. the last quarter is reserved for existing groups, ids and partitions
  *         3. an owner, such as a group, grows only while three times its size stays free. So one owner gets at most a quarter, and
  *            when memory is short, large owners stop growing before small ones */
 #pragma once

@@ -22,8 +22,8 @@ enum {
     SAY_MAX = 64 * 1024,
     SAY_BEHIND = 8 << 20,
     SAY_RETRY_MS = 100,
-    SAY_PAUSE_MS =
-        1 /* after each write, so that a burst of lines wakes the writer once and not for each line */
+    /* The writer pauses after each write, so that a burst of lines wakes it only once. */
+    SAY_PAUSE_MS = 1
 };
 
 /* The signals that ask for a stop. */
@@ -299,7 +299,7 @@ static bool say_is_ending(struct say *say)
     return ending;
 }
 
-/* Waits for a full pipe, and for a full disk until the process ends. */
+/* If the pipe is full, waits for its reader. If the disk is full, retries until the process ends. */
 static void write_all(struct say *say, struct slice text)
 {
     while (text.len > 0) {
@@ -380,7 +380,7 @@ static void say_add(struct io *io, int priority, struct slice line, bool droppab
     struct say *say = &io->say;
 
     pthread_mutex_lock(&say->lock); /* never held over a write */
-    if (!say->started)              /* if there is no thread to be had, the next line tries again */
+    if (!say->started)              /* if pthread_create() fails, the next line tries again */
         say->started = pthread_create(&say->thread, NULL, say_run, io) == 0;
     bytes_add_line(&say->newest, line, SAID_KEPT);
     if (droppable && say->droppable + line.len + 1 > SAY_MAX) {

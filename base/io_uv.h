@@ -8,8 +8,8 @@
 #pragma once
 #include "io.h"
 
-/* The stack of a loop, also with AddressSanitizer and in the simulator. The guard below it is wide, because libraries may skip a
- * single page with one large frame. */
+/* The stack size of a loop, also with AddressSanitizer and in the simulator. The guard area is large, because a library's large stack
+ * frame could skip a single guard page. */
 enum { LOOP_STACK_BYTES = 256 * 1024, LOOP_GUARD_BYTES = 1024 * 1024 };
 
 struct io *io_uv_new(void);

@@ -11,7 +11,7 @@ enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
 /* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a connection and
  * refuse it. Otherwise the listener would stay readable and the loop would spin. */
 struct listening {
-    int64_t quiet_until; /* no line about a failed accept before then */
+    int64_t quiet_until; /* failed accepts aren't logged until then */
     struct listener *owner;
     struct loop *loop;
     struct list link; /* of loop->listeners */

@@ -263,7 +263,7 @@ void *arena_alloc(struct arena *a, size_t len)
     return memset(p, 0, len);
 }
 
-/* The length that a copy or a text gets. Names and ids are short, and stay as they are. */
+/* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay complete. */
 static size_t copied_len(const struct arena *a, size_t len)
 {
     enum { SHORT = 256 };

@@ -43,14 +43,14 @@ void heap_free(struct heap *h, void *p);                /* NULL is fine */
 char *heap_str(struct heap *h, struct slice s);         /* a copy, with a NUL at the end */
 struct slice heap_copy(struct heap *h, struct slice s); /* a copy; of null, null */
 
-/* A heap for a part of the memory of `h`. Its blocks count in both, and must be freed through it before heap_drop(). */
+/* Returns a child heap of `h`. Its blocks count in both heaps. Free all of them through the child before you drop it. */
 struct heap *heap_part(struct heap *h);
 
 /* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
- * the code that allocates needs no checks. It marks the work as failed: the owner looks at the mark before the work changes
- * anything and between its steps, and discards the result. */
+ * the code that allocates needs no checks. It only sets `exceeded`. The owner checks that flag between the steps of the work and
+ * before the work changes anything, and discards the result if it is set. */
 struct allowance {
-    bool (*count)(struct allowance *a, size_t bytes); /* counts them in any case; false: they are too many */
+    bool (*count)(struct allowance *a, size_t bytes); /* always counts; false: over the limit */
     atomic_bool exceeded;
 };
 void allowance_count(struct allowance *a, size_t bytes);         /* a may be NULL: no limit */

@@ -7,14 +7,14 @@ enum {
     GROUPS_MAX = 250,   /* PCRE2's compiler follows back-references from group to group on the stack */
     NESTED_MAX = 50,    /* groups within groups; each takes 700 bytes of the loop's stack */
     REPEAT_MAX = 1000,  /* as in RE2 */
-    HEAP_KB_MAX = 1024, /* for the places to which a match may go back; this also limits its depth */
+    HEAP_KB_MAX = 1024, /* for backtracking; this also limits the depth of a match */
     GROUPS_KEPT = 10,
 };
 
 /* The unit of work is about a nanosecond. */
 enum {
-    WORK_MAX = 4000000,    /* for one name, and what a matcher can save up */
-    WORK_PER_NAME = 20000, /* what each name adds to that */
+    WORK_MAX = 4000000,    /* a matcher's credit at first, and at most */
+    WORK_PER_NAME = 20000, /* each name adds this to the credit */
     WORK_PER_STEP = 2000000,
     ITEM_WORK = 12,  /* an item of the expression: a character, a class, a parenthesis … */
     BYTE_WORK = 3,   /* a byte of the name */
@@ -25,7 +25,7 @@ struct regex {
     struct heap *heap;
     pcre2_code *code;
     uint32_t groups;
-    int64_t item_work; /* grows with the groups, because each step copies their places */
+    int64_t item_work; /* grows with the groups, because each step copies their offsets */
     uint8_t *text;
     uint16_t bars[]; /* for each position in the text, the number of | before it */
 };
@@ -257,8 +257,8 @@ bool regex_is_valid(struct heap *heap, struct slice text, enum regex_syntax synt
 
 /* ---- matching ---- */
 
-/* PCRE2 calls this before each item of the expression. Its own limit wouldn't do: that starts anew for each name, and counts an item
- * as one step even if it runs over the whole name. */
+/* PCRE2 calls this before each item of the expression. PCRE2's own limit isn't enough: it restarts for each name, and counts an
+ * item as one step even if it runs over the whole name. */
 static int count_work(pcre2_callout_block *b, void *arg)
 {
     struct regex_matcher *m = arg;
@@ -272,7 +272,7 @@ static int count_work(pcre2_callout_block *b, void *arg)
     m->bars = bars;
     m->byte_work = BYTE_WORK;
     if (len > 2) {
-        /* A class may be searched from its beginning to its end for each character. If x{1000} fails, nothing tells how far it came. */
+        /* PCRE2 may scan a whole class for each character. It doesn't report how far a failed x{1000} got, so assume the worst. */
         m->byte_work += (int64_t)(len + len / 2);
         m->work_left -=
             m->byte_work *

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 
 struct slice slice_trim(struct slice s); /* without blanks and control characters at both ends */
-/* Takes the part before `at` off `rest`. False: nothing is left. */
+/* Moves the text before the first separator `at`, or all text if there is none, from `rest` to `head`. False: nothing is left. */
 bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
 bool slice_is(struct slice s, const char *text);
 bool slice_is_caseless(struct slice s, const char *text);

@@ -8,7 +8,7 @@ struct unpacker {
     struct heap *heap;
     struct loop *loop;
     struct codec_cache *codecs;
-    struct list queues[QUEUES]; /* by user; few users share one */
+    struct list queues[QUEUES]; /* by the user's hash, so users may share one */
     int turn;                   /* the queue of the last job */
     int waiting; /* jobs in the queues; while there are any, `next` is posted or `room` is set */
     struct msg next;

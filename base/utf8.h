@@ -7,9 +7,9 @@ bool utf8_ok(struct slice text);
 void utf8_add(struct bytes *out, struct slice text);
 /* Writes one character, and returns its length: 4 at most. */
 size_t utf8_encode(uint8_t *to, uint32_t c);
-/* How many bytes at the beginning of `text` a terminal only shows: valid UTF-8 without control characters, and without the
- * characters that end a line or change the direction of writing. */
+/* Returns how many bytes at the beginning of `text` are safe to show on a terminal: valid UTF-8 without control characters, line
+ * separators, or characters that change the direction of writing. */
 size_t utf8_printable(struct slice text);
-/* Adds text from outside for a person to read. A character that isn't printable becomes \u001b, which leaves JSON valid, and an
+/* Appends untrusted text for a person to read. A character that isn't printable becomes \u001b, which leaves JSON valid, and an
  * invalid byte becomes \xff. The ASCII characters in `keep` stay as they are. */
 void utf8_escape(struct bytes *out, struct slice text, const char *keep);

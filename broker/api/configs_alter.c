@@ -67,7 +67,7 @@ static bool changes_security(const struct altering *x, const struct alter *a)
     return false;
 }
 
-/* Whoever decides how users log in can become any user, so that needs the right that also changes ACLs and passwords. */
+/* A user who can change the login settings can become any user. So this needs ALTER on the cluster, like changing ACLs and passwords. */
 static bool security_allowed(struct altering *x, struct alter *a)
 {
     if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, SLICE("kafka-cluster")))

@@ -113,7 +113,7 @@ static int by_partition(const void *a, const void *b)
     return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
 }
 
-/* The same request for wanted(): one entry for each partition that exists, sorted. */
+/* Returns a copy of the request that wanted() can search: one entry for each requested partition that exists, sorted. */
 static const struct DescribeLogDirsRequest *request_sort(struct request *r)
 {
     const struct DescribeLogDirsRequest *in = r->in;

@@ -40,8 +40,8 @@ enum { FOLLOWERS_FROM = 11 };
 enum { IDLE_READS = 4 };
 /* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
 enum { FOLLOWERS_APART_MS = 7 };
-/* A consumer gets records of this many partitions from each DISK loop, which limits the time of a visit. The others are answered as
- * if max.bytes were used up. */
+/* A consumer gets records from at most this many partitions of each DISK loop, which limits the time of a visit. The other partitions
+ * are answered as if max.bytes were used up. */
 enum { RANGES_MAX = 2000 };
 
 struct fetch_lane {

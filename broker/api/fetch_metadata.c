@@ -43,7 +43,7 @@ static void add_leader_endpoint(struct request *r, int32_t leader)
 
     if (r->version < 16 || leader < 0 || !node->raft_transport)
         return;
-    /* A tool isn't served on the transport's loop. */
+    /* Only the cluster's loop may use the transport, and tools are served on another loop. */
     if (r->net->index == CLUSTER_LOOP
             ? !raft_transport_find_address(node->raft_transport, leader, &host, &port)
             : !controller_address_find(r->net, leader, &host, &port))

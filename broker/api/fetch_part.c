@@ -23,7 +23,7 @@ static void part_take_range(struct partition *p, struct fetch_part *part)
 {
     int64_t size;
 
-    /* If the size is unknown, the range is read first, which finds out whether the disk has failed. */
+    /* If the size is unknown, the range counts as cold. Reading it then shows whether the disk has failed. */
     part->warm = part->range.file && part->range.base_offset >= p->warm_from &&
                  !file_size(part->range.file, &size) && size - part->range.at <= WARM_BYTES;
 }

@@ -63,7 +63,7 @@ static void session_count(struct fetch_session *session, size_t bytes)
     session->bytes = bytes;
 }
 
-/* A map keeps its size when partitions are forgotten, so it is counted as it is. */
+/* A map keeps its size when partitions are forgotten, so its capacity is counted. */
 static size_t session_bytes(const struct fetch_session *session)
 {
     const struct map *m = &session->wishes;
@@ -267,7 +267,7 @@ static bool user_has_room(const struct pool *p, struct slice user, size_t bytes)
     return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
 }
 
-/* Finds room for `slots` more sessions and for more bytes, if need be that of sessions that were idle for a while. */
+/* Makes room for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms. */
 static bool room_make(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                       int64_t now_ms)
 {

@@ -4,8 +4,9 @@
  *
  * Loop:   a session belongs to the NET loop that created it. A client that reconnects to another loop gets
  *         FETCH_SESSION_ID_NOT_FOUND, as after a restart, and starts a new session.
- * Owner:  a session belongs to the user who began it. For every other user it doesn't exist.
- * Memory: clients and followers have separate room, so neither evicts the other. Each has the loop's part of
+ * Owner:  a session belongs to the user who began it. For every other user it doesn't exist. All anonymous
+ *         clients are one user.
+ * Memory: clients and followers have separate pools, so neither evicts the other. Each has the loop's part of
  *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
  *         clients' bytes. If there is no room, the answer has no session.
  * Idle:   a follower's session may have thousands of partitions, and few of them have news. The others are idle: a
@@ -28,7 +29,7 @@ enum {
 /* Who sends a request. */
 struct fetch_user {
     struct slice name;
-    bool follower; /* it names a replica and has CLUSTER_ACTION */
+    bool follower; /* the request has a replica id, and the user has CLUSTER_ACTION */
 };
 
 /* A partition that a client fetches, in a session or in a single request. */

@@ -32,7 +32,7 @@ enum { STEP_NS = 2000000, SEARCH_MS = 10000 };
 struct list_lane {
     struct lane *lane;
     struct scatter_item *next; /* the first one that isn't done */
-    struct log_search search;  /* for that one */
+    struct log_search search;  /* for `next` */
     struct msg step;
     struct unpack_job job;
     atomic_bool gone; /* the connection has closed */
@@ -131,7 +131,7 @@ static void list_step(struct msg *msg)
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
-        enum err err = it->err; /* the unpacker's */
+        enum err err = it->err; /* set if the unpacker's job has failed */
 
         if (!err)
             err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);

@@ -19,7 +19,7 @@
 #include "metadata/quota.h"
 #include "proto_gen.h"
 
-/* The release of a smaller frame isn't worth a message, or isn't worth waking the NET loop. */
+/* Smaller frames aren't released before the answer. Below the second size, the release doesn't wake the NET loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
 struct produce_part {
@@ -383,7 +383,7 @@ static void produce_done(struct scatter *sc)
     struct produce *s = sc->state;
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
-        produce_batch_drop(r, b); /* of a lane that has appended nothing */
+        produce_batch_drop(r, b); /* in case its lane has appended nothing */
     for (int i = 0; i < sc->n_lanes; i++)
         for (struct scatter_item *it = sc->lanes[i].first; it; it = it->next)
             if (it->err) {
@@ -512,7 +512,7 @@ void produce(struct request *r)
     struct scatter *sc = scatter_new(r, part_visit, parts_visited, produce_done);
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
-    sc->must_finish = true; /* it frees the recompressed batches */
+    sc->must_finish = true; /* produce_done() frees the recompressed batches */
     s->scatter = sc;
     s->batches.request = r;
     s->batches.done = batches_checked;

@@ -3,7 +3,7 @@
 #include "proto/recompress.h"
 #include "proto_gen.h"
 
-/* What a request may unpack grows with its size, so many small requests cost the NET loop no more than a large one. */
+/* The limit on decompressed bytes grows with the request's size, so many small requests cost the NET loop no more than a large one. */
 enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };
 enum {
     LONG_BYTES_ANY = 32 << 20,
@@ -61,7 +61,7 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     enum err err = batch_view(batch->bytes, &v);
 
     bytes_init(&other, heap);
-    if (!err) /* batch_check() has limited what it unpacks to */
+    if (!err) /* batch_check() has limited its decompressed size */
         err = batch_recompress(codecs, &v, batch->rules.codec, batch->level,
                                batch->rules.codec == CODEC_NONE ? max : INT32_MAX, &other);
     if (!err && other.len > max)
@@ -73,7 +73,7 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Does what is left to do for a batch. E_BUSY: that isn't short work, and may be tried again. */
+/* Checks a batch unless that is done, and recompresses it if necessary. E_BUSY: that isn't short work; the call may be repeated. */
 static enum err prepare(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
                         bool has_room)
 {
@@ -99,7 +99,8 @@ static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *code
             continue;
         if (used_up) {
             batch->err = E_REQUEST_TIMED_OUT;
-            batch->out->error_message = SLICE("The request has too much to unpack; send this batch again");
+            batch->out->error_message =
+                SLICE("The request has too much data to decompress; send this batch again");
             continue;
         }
         batch->err = prepare(r, codecs, batch, true);
@@ -126,7 +127,7 @@ static void connection_gone(struct request *r)
     atomic_store(&b->gone, true);
 }
 
-/* False: it isn't short work. Then no result is kept, because it would wait for the unpacker, which may wait for its memory. */
+/* False: it isn't short work. All results are dropped then, because the unpacker may wait for their memory before it runs this request. */
 static bool prepare_here(struct produce_batches *b)
 {
     struct request *r = b->request;

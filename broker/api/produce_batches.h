@@ -1,10 +1,10 @@
-/* Checks the batches of a Produce request, and compresses them anew where their topics want another codec. The NET loop does it if it
- * is short work. Else the unpacker does, and the connection isn't read meanwhile, so that its batches keep their order.
+/* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The NET loop does this if it is short
+ * work (base/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
  *
- * The unpacker begins no further batch of a request that has used up its bytes, its time or its memory. Those batches get
- * REQUEST_TIMED_OUT, after which a producer sends them again. The first batch is always checked, so each request makes progress.
+ * On the unpacker, a request has limits on bytes, time and memory. Once it exceeds one, its remaining batches get REQUEST_TIMED_OUT,
+ * and the producer sends them again. The first batch is always checked, so each request makes progress.
  *
- * Loop:   the request's, but for produce_batch_drop().
+ * Loop:   the request's, except for produce_batch_drop().
  * Memory: from the request's arena. Recompressed batches are on the heap, and count as the unpacker's results until they are dropped.
  * Order:  `done` is called once: inside produce_batches_check(), or later. It doesn't end the request. */
 #pragma once

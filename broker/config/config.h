@@ -179,7 +179,7 @@ const char *config_default(enum config_resource resource, struct slice name);
 bool config_is_sensitive(enum config_resource resource, struct slice name);
 /* The value for logs, reports and dumps: "(hidden)" if the setting is sensitive, or if its name suggests a secret. */
 struct slice config_value_shown(enum config_resource resource, struct slice name, struct slice value);
-/* True for a broker's settings that say how users log in, who they are then, or whom TLS trusts. */
+/* True for a broker's settings of listeners, TLS, SASL and principal names. A listener's connection limits aren't included. */
 bool config_is_security(struct slice name);
 
 /* Parses a setting of a client, such as a tool, and returns it as text. Those of TLS and SASL have the rules of the broker's settings

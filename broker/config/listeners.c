@@ -470,7 +470,7 @@ static const char *token_setting(const struct config *c, const char *listener, c
     return value ? value : "";
 }
 
-/* Whoever signs tokens for a listener may sign others for other services. */
+/* The same keys may sign tokens for other services, so a listener must check the issuer and the audience. */
 static bool tokens_agree(const struct config *c, const struct config_listener *l, char *why, size_t room)
 {
     static const char *const claims[] = {"issuer", "audience"};

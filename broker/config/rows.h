@@ -31,8 +31,8 @@ enum config_layer { LAYER_BROKER, LAYER_CLUSTER, LAYER_FILE, LAYER_COUNT };
 struct config_unknown {
     const char *name;
     const char *value;
-    const char *
-        shown; /* of a listener's security setting: the parsed value as text; NULL: invalid, or another setting */
+    /* For a listener's security setting: the parsed value as text. NULL: it is invalid, or this is another setting. */
+    const char *shown;
     enum config_layer layer;
 };
 
@@ -74,7 +74,7 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
 bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
-/* Both: the text that the value stands for. NULL: it is invalid, and `why` is a clause. */
+/* config_parse() and then config_print(). NULL: the value is invalid, and `why` is a clause. */
 const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
                              size_t room);
 

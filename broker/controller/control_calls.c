@@ -7,7 +7,7 @@
 enum {
     CALL_WAIT_MS = 30000,
     ANSWER_CLOCK_MS = 1000,
-    RECORD_COST_BYTES = 64, /* so many bytes of a request count as the work for one record */
+    RECORD_COST_BYTES = 64, /* reading this many bytes of a request costs as much as one record */
     /* How much longer than the request's time an answer is kept: the sender may wait a little longer, and the
      * clock of kept answers moves in steps. */
     KEPT_ANSWER_GRACE_MS = CHANNEL_GRACE_MS + 2 * ANSWER_CLOCK_MS,
@@ -50,7 +50,7 @@ void control_send_answers(struct control *c)
 
 static void call_submit(struct control_call *call);
 
-/* The APIs that brokers forward are those of clients, whoever calls them. */
+/* A call counts as a client's if brokers forward its API, even if a node has made it. */
 static bool is_of_client(const struct control_call *call)
 {
     return call->handler->traits & FORWARDED;

@@ -368,7 +368,7 @@ static void search_step(struct group_coordinator *gc, struct searching_call *s)
         timer_set(gc->disk->loop, &gc->search_turn, loop_now(gc->disk->loop));
 }
 
-/* One step of one search, however many there are. */
+/* Runs one step of one search, so that many searches don't block the loop. */
 static void search_turn_fires(struct timer *timer)
 {
     struct group_coordinator *gc = container_of(timer, struct group_coordinator, search_turn);

@@ -21,7 +21,7 @@ struct group_call {
     void (*answered)(struct group_call *call);
     /* may the client see that topic? */
     bool (*may_describe)(const struct group_call *call, struct slice topic);
-    const struct topic_search *search; /* the coordinator's own */
+    const struct topic_search *search; /* private to the coordinator */
 };
 void group_coordinator_call(struct group_coordinator *gc, int32_t partition, struct group_call *call);
 /* Ends a transaction that committed offsets in that partition. `w->done` runs when all in-sync replicas have

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "proto/uuid.h"
 
-/* Partitions in the order of topic id and number, each once and none negative. The topic may not have them all. */
+/* Partitions in the order of topic id and number, each once and none negative. Some of them may not exist. */
 struct assigned {
     struct uuid topic_id;
     int32_t partition;

@@ -17,8 +17,8 @@
  * Memory: a struct group_request is lent from groups_request() until it is in one of the lists of answers, maybe much later
  *         and in the step of another request. The caller keeps `in`, `out` and `arena` until it has sent the answer. The
  *         records and lists of the effects last until their next reset.
- *         A request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. All that
- *         is allocated from the heap of groups_new() counts, also by other partitions.
+ *         A request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. The limit
+ *         applies to the whole heap of groups_new(), which other partitions may share.
  * Always: 1. Every lent request is answered once: its wait ends by an event, by a deadline, or by groups_close().
  *         2. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
  *            of the log, and both by the same code.
@@ -115,7 +115,7 @@ struct group_request {
  * …) into the answer, where Kafka has it for that API: at the top, or for each group, topic, partition or
  * member. Overwrites `out`. */
 void group_refuse(struct group_request *r, enum err err);
-/* A ListGroups that means the same and has short filters. Each partition compares them with each of its groups. Any loop. */
+/* Returns an equivalent ListGroups request with short filters, because each group is compared with each entry. Any loop. */
 const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a);
 
 /* What the caller has to do for a step. */
@@ -128,8 +128,8 @@ struct group_effects {
     struct list answers_committed;  /* answers that wait for the high watermark */
     struct slice no_memory_for;     /* this group wasn't allowed to grow; null: none. Lent by the request */
     struct arena arena;             /* the records' bytes */
-    struct allowance
-        *allowance;         /* of the step's request. If it is exceeded, records are missing: append none */
+    /* The allowance of the step's request. If it is exceeded, records are missing, so the caller must append none. */
+    struct allowance *allowance;
     struct bytes scratch;   /* this and the fields below are private to the core */
     struct group *assigned; /* the record with this group's assignments is among the records */
     /* the session of this group's member begins when the records are applied */

@@ -53,7 +53,7 @@ enum group_state { GROUP_EMPTY, GROUP_PREPARING_REBALANCE, GROUP_COMPLETING_REBA
 
 struct group {
     struct slice id;
-    /* Parts of groups.heap, so that the size of the group is known: for its offsets, and for all else that it points to. */
+    /* Child heaps of groups.heap, which measure the group's size: one for its offsets, one for everything else. */
     struct heap *offsets_heap;
     struct heap *heap;
     enum group_state state;
@@ -445,9 +445,9 @@ void transactions_forget(struct groups *gs);
 
 /* g == NULL: the group is new. */
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
-/* Before a request is decided. false: it has been refused. */
+/* Call this before a request is decided. false: the request has been refused. */
 bool limits_admit(struct step *s, struct group_request *r);
-/* After it is decided. If the records would add too much to a group of the new protocol, they are dropped and the request is refused. */
+/* Call this after it is decided. If its records would add too much to a group of the new protocol, drops them and refuses the request. */
 void limits_review(struct step *s, struct group_request *r);
 
 /* ---- describe.c ---- */

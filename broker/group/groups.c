@@ -58,7 +58,7 @@ void group_record_add(struct step *s, int16_t type, const void *key, int value_v
     struct group_effects *fx = s->fx;
     struct batch_record *r;
 
-    /* Only offsets multiply a request. Records of other types are all needed, because the step may read them again. */
+    /* Only offset records can be much larger than their request. Other records are never skipped: the step may read them again. */
     if (type == OFFSET_COMMIT_RECORD && fx->records_n > 0 && allowance_exceeded(fx->allowance))
         return;
     if (fx->records_n == fx->records_room) {

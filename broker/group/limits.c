@@ -2,13 +2,13 @@
 #include "broker/group/group_internal.h"
 #include "proto/bigend.h"
 
-/* Refuses requests for which there is no memory (base/growth.h). What groups have is counted by their heaps. What a request would
- * add is an estimate; its errors don't add up. */
+/* Refuses requests for which there is no memory (base/growth.h). The groups' heaps measure the memory in use. Only the growth by
+ * one request is estimated, so errors of the estimates don't accumulate. */
 
 enum {
     ENTRY_BYTES = 64,  /* a row of a map, and what the allocator adds to a block */
     MAP_BYTES = 400,   /* a map with its first rows */
-    RECORD_FACTOR = 8, /* a record takes about so many times its size in memory */
+    RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
     RECORD_USUAL = 1 << 20,
     MEMBER_RECORDS = 3,
 };
@@ -67,7 +67,7 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
     return growth_between(before, after);
 }
 
-/* One pending offset for each committed one is free, so that transactions go on like other commits. */
+/* A partition with a committed offset may have one pending offset for free, so transactions still commit when memory is full. */
 static size_t commit_growth(const struct group *g, const struct group_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
@@ -145,8 +145,9 @@ bool limits_admit(struct step *s, struct group_request *r)
 
 /* ---- Groups of the new protocol: from the records ---- */
 
-/* Only a step with a member's own record, which has its subscription, is held to the group's part. Other steps move partitions
- * between members, and a large group must be able to finish that. */
+/* The limit for one group applies only to steps that write a member's record, which has its subscription. Other steps move partitions
+ * between members, and a large group must be able to finish that. The total limit applies to both, and a record counts in full even if
+ * it replaces an older one. */
 void limits_review(struct step *s, struct group_request *r)
 {
     struct slice id = growing_group(r);

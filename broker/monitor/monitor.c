@@ -369,8 +369,8 @@ static void script_get(struct monitor *m, struct http_request *r)
 
 /* ---- dispatch ---- */
 
-/* A web page can make its own host name lead to this port (DNS rebinding), and the browser then lets it read the answers. Such a
- * request has that name in its header Host. So each path says who gets an answer under a name that this node doesn't know. */
+/* A web page can make its own host name resolve to this node (DNS rebinding), and the browser then lets it read the answers. Such a
+ * request has that name in its Host header. So each route says which clients it serves if the Host header has an unknown name. */
 enum other_names {
     NOBODY,
     PROGRAMS, /* anything but a browser, if the port is open to other machines: Prometheus may know this node by any name */

@@ -4,25 +4,25 @@
  *                  ▲        │ no                           │ grows beyond a limit
  *                  └─ the connection waits                 └─► it changes nothing more, and its connection closes
  *
- * 1. Nothing that has started waits for a request's share, so requests can't wait for each other in a circle.
+ * 1. A request that has started never waits for its user's share of request memory, so requests can't deadlock.
  * 2. On each loop, the connections of a user start their requests in the order in which they began to wait, but small requests
  *    may pass. A user who waits delays no other user.
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
- * 4. A connection's first request starts if it is very small and its share may still grow. Before it, the connection of a node looks
- *    like a client's. */
+ * 4. A connection's first request starts at once if it is very small and its share is within the limit for growth. The reason: until
+ *    that request is read, a node's connection can't be told from a client's. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 
 enum {
     FIRST_FRAME_BYTES = 1024,
     SMALL_FRAME_BYTES = 16 * 1024,
-    GROWTH_FREE = 16 * 1024, /* every request that has started may grow so much */
-    CONN_PART = 16           /* a connection's requests hold this part of the budget, and one request more */
+    GROWTH_FREE = 16 * 1024, /* a request that has started may always grow by this much */
+    CONN_PART = 16           /* a connection may hold 1/CONN_PART of the budget, plus one request */
 };
 
 /* ---- Whose memory ---- */
 
-/* Users who haven't logged in are told apart by their address. */
+/* Anonymous users are told apart by their address. */
 static struct account *account_of_user(struct net *net, struct slice name, const struct addr *peer)
 {
     bool anonymous = !name.p || slice_eq(name, principal_anonymous.name);
@@ -49,7 +49,8 @@ static bool has_cluster_action(const struct conn *c)
     return !authorizer || authorizer_allows(authorizer, c->net->owner->image, &q);
 }
 
-/* The right alone doesn't make a connection the cluster's: super users have it, and so has everybody if there are no ACLs. */
+/* A connection uses the cluster's budget if it has CLUSTER_ACTION, and has a broker's client id or is on the controller listener.
+ * CLUSTER_ACTION alone isn't enough: super users have it, and so has everybody if there are no ACLs. */
 static struct account *account_of_conn(struct conn *c)
 {
     if (conn_is_guest(c))
@@ -64,7 +65,7 @@ static struct account *account_of_conn(struct conn *c)
 
 void admission_identify(struct conn *c, struct slice client_id)
 {
-    struct slice prefix = SLICE("broker-"); /* with their id behind it, as Kafka's brokers call themselves */
+    struct slice prefix = SLICE("broker-"); /* Kafka's brokers use "broker-" and their id */
 
     c->says_broker = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
                      client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';

@@ -4,11 +4,11 @@
  *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
  *   allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
  *
- * 1. A change is allowed only with its line, which no level hides and no limit drops. While the log is too far behind, changes are
- *    refused. So its memory is bounded, and no loop waits for it.
- * 2. The request's fields come before its first allowed change. They are taken from the schema, so a new API needs nothing here.
+ * 1. Each allowed change gets a line, whatever the log level, and no rate limit applies. While the log is too far behind, changes are
+ *    refused. So the memory for lines is bounded, and no loop waits for the log. Without an authorizer there is no audit log.
+ * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a new API needs nothing here.
  *    Fields of bytes and the values of secret settings are never written.
- * 3. Refusals are limited by address (client_log.h).
+ * 3. Lines about refusals are rate-limited for each address (client_log.h).
  * 4. A forwarded request is left out, because the broker that the client is connected to has logged it. */
 #include "broker/net/internal.h"
 #include "proto/field.h"
@@ -36,7 +36,7 @@ static const char *who_text(const struct request *r)
 struct details {
     struct io *io;
     const struct request *r;
-    bool behind;                   /* the log is: the rest isn't written */
+    bool behind;                   /* the log is behind, so the rest isn't written */
     enum config_resource resource; /* whose settings follow */
     struct slice name;             /* the last field "name": the setting that a "value" belongs to */
     size_t len;
@@ -101,7 +101,7 @@ static const char *code_name(struct details *d, const char *field, int code)
     if (!begins(field, "resourceType"))
         return NULL;
     const char *name = code >= 0 && code <= CONFIG_GROUP ? resources[code] : NULL;
-    d->resource = name ? (enum config_resource)code : CONFIG_BROKER; /* which hides the most */
+    d->resource = name ? (enum config_resource)code : CONFIG_BROKER; /* BROKER hides unknown settings */
     return name;
 }
 
@@ -214,7 +214,7 @@ static bool is_change(const struct request *r, enum acl_operation op)
     return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS);
 }
 
-/* False if the resource's name says it all: a deletion by name, or a topic that is created automatically. */
+/* False if the resource's name describes the change completely: a deletion by name, or a topic that is created automatically. */
 static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
     int16_t key = r->handler->key;

@@ -4,7 +4,7 @@
  * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. What it sends before it has
  *    the answer isn't read yet. These frames don't count against the budget for requests. Their memory grows with the
  *    bytes that arrive, so an announced length costs nothing.
- * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and for what their logins keep.
+ * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and the state of their logins.
  *    guests.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
  *    clients can't keep nodes out.
  * 4. The answer to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
@@ -14,9 +14,9 @@
 
 enum {
     GUEST_PLACES = 2000,
-    TLS_PLACES = 4, /* that a guest with TLS takes, for the memory of its handshake (tls.h) */
+    TLS_PLACES = 4, /* a guest with TLS takes this many, because its handshake needs memory (tls.h) */
     GUEST_BYTES_MAX = 8 << 20,
-    /* Tokens that wait for the thread of GSSAPI stay there when their connections close, so they have a limit, too. */
+    /* Tokens stay queued for the GSSAPI thread even after their connections close, so they need a limit of their own. */
     STEP_BYTES = 4096, /* of one step, beside its frame */
     STEPS_BYTES_MAX = GUEST_BYTES_MAX + GUEST_PLACES * STEP_BYTES,
 };
@@ -74,7 +74,7 @@ bool guest_frame(struct conn *c, size_t size)
     return false;
 }
 
-/* Counts the connection's largest frame so far, and what its login keeps. */
+/* Counts the connection's largest frame so far, and the state of its login. */
 static void guest_count(struct conn *c)
 {
     guest_set_bytes(&c->guest, c->guest_frame_bytes + authentication_bytes(&c->authentication));

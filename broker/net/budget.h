@@ -1,8 +1,8 @@
 /* Divides the memory for requests among users. Any thread.
  *
  * Clients have one budget and the cluster's own traffic has another, each of queued.max.request.bytes. Within a budget, each
- * user has a share: the memory that the user's requests hold. What a request may do depends on how that compares with the free part
- * of the budget:
+ * user has a share: the memory that the user's requests hold. What a request may do depends on how its share compares with
+ * the free part of the budget:
  *
  *     wait for an event        share <= free / 4
  *     start                    share <= free / 2, and share <= free once it has started
@@ -12,8 +12,8 @@
  * So a single user starts requests up to a third of the budget, and two users up to a quarter each. Many busy users leave little
  * free. One request takes at most a third of the budget.
  *
- * A user's answers have a share apart from its requests. An answer may wait for memory while its request holds some, and must
- * never wait for that request. */
+ * A user's long answers have a separate share. An answer may wait for memory while its request holds some, so with one share it could
+ * wait for its own request. */
 #pragma once
 #include "base/io.h"
 
@@ -47,16 +47,16 @@ void budgets_init(struct budgets *b, int64_t max, uint64_t seed);
 int64_t budgets_used(const struct budgets *b);
 int64_t budget_request_max(const struct budget *b);
 
-/* `user` is a principal's name or an address. Accounts are found by a hash, so a few users have one in common. */
+/* `user` is a principal's name or an address. Accounts are found by a hash, so different users may share one. */
 struct account *account_of_client(struct budgets *b, struct slice user);
 struct account *account_of_node(struct budgets *b); /* for one connection of another node */
 struct account *account_of_guests(struct budgets *b);
 
-/* Takes memory for something that starts. False: not now; the share then counts as waiting for a second after `now`. */
+/* Takes memory for something that starts. False: there is no room; the share then counts as waiting for the next second. */
 bool share_start(struct share *s, int64_t bytes, int64_t now);
 /* The same for a small request. Heartbeats and requests for metadata go on while a user's large requests wait. */
 bool share_start_small(struct share *s, int64_t bytes);
-/* Counts memory in any case; negative: returns it. False: the share holds more than it may. */
+/* Adds `bytes` to the share, even beyond its limit; a negative number returns memory. False: the share exceeds the limit for growth. */
 bool share_count(struct share *s, int64_t bytes);
 bool share_may_wait(const struct share *s);
 /* True if something waits for the memory that this share holds. */

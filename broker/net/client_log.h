@@ -1,4 +1,4 @@
-/* Log lines that any client can cause as often as it likes: refusals, failed logins, bad connections.
+/* Rate-limits the log lines that any client can cause at will: refusals, failed logins, bad connections.
  *
  * 1. Each address gets CLIENT_LINES_MAX lines of each kind in CLIENT_LOG_S seconds from each loop. Then one line says how many were left
  *    out. The metrics count all events.
@@ -37,6 +37,6 @@ void client_log_flush(struct client_log *log); /* ends the period */
     } while (0)
 struct io *client_log_io(const struct net *net);
 
-/* Writes a name from a client so that it can't pass for another name or for a part of the line: in quotes and with \xff escapes unless
- * it is one plain word. A long one is cut and ends with three dots after its quote. Returns `to`. */
+/* Formats a client's name for the log, so that it can't be mistaken for another name or for a part of the line. Unless it is one plain
+ * word, it gets quotes and \xff escapes. A long name is cut, and three dots follow its closing quote. Returns `to`. */
 const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name);

@@ -328,8 +328,8 @@ static void send_ready(struct conn *c)
     stream_send(&c->stream, &first->r.sent);
 }
 
-/* A client decides how long its Fetch or JoinGroup waits, and so how long the requests behind it keep their memory. A Produce waits
- * only for replicas. */
+/* True if the connection's first request waits while later ones hold much memory. A client can make that last as long as it likes, for
+ * example with Fetch or JoinGroup. Produce is exempt, because it waits only for replicas. */
 static bool is_blocked(const struct conn *c)
 {
     const struct net_request *first = list_first(&c->requests, struct net_request, r.link);

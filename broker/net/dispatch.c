@@ -38,7 +38,7 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
     return false;
 }
 
-/* Tells the client that its request has too many elements, so that it doesn't send it again and again. False: the response has
+/* Tells the client that its request has too many elements, so that the client doesn't keep retrying it. False: the response has
  * no error code for the whole request. */
 static bool too_many_reply(struct request *r)
 {

@@ -1,8 +1,8 @@
-/* Limits the connections of a loop that are let in before it is known who they are ("guests").
+/* Limits a loop's "guests": connections that have been accepted but aren't identified yet.
  *
- * There are only so many places and bytes for guests. Beyond that, a guest is closed; never one of an address that uses
- * less than another address. Guests of one address that have begun to log in count apart from those that haven't, so
- * connections that never finish a request push out only each other.
+ * Guests have a limited number of places and bytes. When a limit is exceeded, a guest of the group that uses the most is closed.
+ * Each address has two groups: guests that have begun to log in, and guests that haven't. So a flood of connections that never
+ * finish a request evicts only its own connections.
  *
  * Loop:   the connections'.
  * Memory: a guest lives in its connection. */
@@ -21,18 +21,18 @@ struct guests {
 
 struct guest {
     struct conn *conn;
-    struct guest_group *group; /* NULL: it is no guest */
+    struct guest_group *group; /* NULL: it isn't a guest */
     struct list link;          /* in its group, the oldest first */
-    int places;                /* for what it costs in any case */
-    size_t bytes;              /* what it costs beyond that */
+    int places;                /* its fixed cost */
+    size_t bytes;              /* its additional memory */
 };
 
 void guests_init(struct guests *all, struct io *io, int places_max, size_t bytes_max);
 void guests_drop(struct guests *all);
 
-/* May close any guest, this one too, which is no guest any more then. So may guest_set_bytes(). */
+/* This and guest_set_bytes() may close any guest, including `g`. A closed connection is no longer a guest. */
 void guest_add(struct guests *all, struct guest *g, struct conn *c, int places);
-/* These do nothing if `g` is no guest. */
+/* These do nothing if `g` isn't a guest. */
 void guest_set_bytes(struct guest *g, size_t bytes);
 void guest_set_begun(struct guest *g); /* it has finished a TLS handshake or a request */
 void guest_remove(struct guest *g);

@@ -23,15 +23,15 @@ enum {
     KEPT_MAX = 32,               /* larger frame buffers that a loop keeps, */
     KEPT_BYTES_MAX = 12 << 20,   /* and their total size, while it has connections */
     LONG_KEPT_BYTES = 4 << 20,   /* size of a long answer that is kept for others with the same request */
-    MEMORY_RETRY_NS = 2000000,   /* how often a loop looks whether there is memory for those that wait */
+    MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and answers that wait for memory */
     SLOW_CHECK_NS = 1000000000, /* while others wait for memory, a connection that holds some must move … */
     SLOW_BYTES = 128 * 1024,    /* … so many bytes … */
     SLOW_NS = 2000000000,       /* … in so long */
-    BLOCKED_BYTES = 32 * 1024,  /* and for so long, a request that waits may keep so much behind it */
+    BLOCKED_BYTES = 32 * 1024,  /* it may hold more behind a waiting request only for SLOW_NS */
     LOGIN_THREADS = 1,          /* each loop has so many; a step of a login takes less than a millisecond */
     GUEST_FRAME_FIRST = 512,    /* the memory for a frame before the login; it doubles whenever it is full */
-    TRIAL_PLACES = 16, /* of each loop, for connections beyond the limits that may be those of nodes */
-    FRAME_MIN = 10,    /* key, version, correlation, client id */
+    TRIAL_PLACES = 16,          /* on each loop, for connections on trial (nodes.c) */
+    FRAME_MIN = 10,             /* key, version, correlation, client id */
     PARTS_INLINE = 4,
 };
 
@@ -48,7 +48,7 @@ bool admission_start(struct conn *c);
 void admission_retry(struct timer *timer);                       /* net.retry */
 void admission_identify(struct conn *c, struct slice client_id); /* for each request */
 bool account_is_cluster(const struct net *net, const struct account *a);
-/* Counts the request in an Envelope, and the Envelope from now on, as memory of the client that sent it. */
+/* Charges the request inside an Envelope to the client that sent it. Moves the Envelope's own memory to that client, too. */
 void request_open_embedded(struct net_request *q, struct net_request *outer);
 void request_close(struct net_request *q); /* returns all its memory */
 /* Counts memory that is in use already, outside its arenas; negative: returns it. */
@@ -137,9 +137,9 @@ struct net_request {
     struct long_answer *answer; /* the pages of its long answer */
     struct published *held;     /* the image and settings while that is built */
     int16_t error;              /* the first error code in its answer; 0: none */
-    struct account *account;    /* its memory counts there: */
-    int64_t charged;            /* its frame, its encoded answer, and what it was created with, */
-    _Atomic int64_t grown;      /* and all that its arenas have allocated since, on any loop */
+    struct account *account;    /* the account that its memory is charged to */
+    int64_t charged;            /* bytes of its frame, its encoded answer and its initial buffers */
+    _Atomic int64_t grown;      /* bytes that its arenas have allocated since it started, on any loop */
     int64_t growth_max;
     struct allowance allowance; /* of those arenas */
     int64_t conn_charged;       /* its part of conn.held */
@@ -149,7 +149,7 @@ struct net_request {
     request_embedded_done inside_done;
     char *who;            /* its sender, as the audit log names it; NULL: not needed yet */
     bool details_logged;  /* the audit log has the request's fields */
-    uint64_t last_logged; /* a hash of the last change that it has */
+    uint64_t last_logged; /* a hash of the last change that was written to the audit log */
 };
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_CLOSING };
@@ -168,12 +168,12 @@ struct conn {
     struct msg msg; /* from the acceptor to the connection's loop, and back when it has closed */
     int ticket;
     bool beyond_limits; /* its listener was full, so it doesn't count there */
-    bool on_trial;      /* and it hasn't shown yet that it is a node's */
+    bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
     struct guest trial;
     struct conn_move *move; /* NULL unless it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
-    bool has_started; /* a request */
-    bool says_broker; /* by its client id */
+    bool has_started; /* it has started a request */
+    bool says_broker; /* its client id is that of a broker */
     bool paused;      /* request_pause_connection() */
     bool corked;      /* several frames are being parsed; their answers are sent together */
     bool sending;
@@ -201,10 +201,10 @@ struct conn {
 };
 
 void conn_adopt(struct msg *msg); /* on its own loop */
-/* Takes a connection off its loop, and adds what has arrived but isn't parsed to `unread`. False: not yet, because answers
- * are due. */
+/* Takes a connection off its loop, and adds what has arrived but isn't parsed to `unread`. False: try again
+ * later, because requests or sends are in progress. */
 bool conn_leave_loop(struct conn *c, struct bytes *unread);
-void conn_enter_loop(struct conn *c, struct slice unread); /* then, on the loop that c->net names now */
+void conn_enter_loop(struct conn *c, struct slice unread); /* next, on the new loop, which is c->net */
 
 void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
 void conn_close(struct conn *c);                             /* at once: answers that are due are dropped */
@@ -299,8 +299,8 @@ struct net_shared {
     struct heap *heap;
     struct net_limits limits;
     struct budgets budgets;
-    _Atomic int64_t waited_at,
-        exceeded_at; /* when a request last waited for memory, or needed too much; 0: never */
+    /* When a request last waited for memory, and when one last needed too much; 0: never. */
+    _Atomic int64_t waited_at, exceeded_at;
     /* used by the acceptor */
     struct loop *loop;
     struct net *acceptor;

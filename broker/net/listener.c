@@ -7,12 +7,12 @@
  *  3. Then it goes to the NET loop with the fewest connections.
  *  4. When it has closed, that loop tells the acceptor's loop, which accepts the next one.
  *
- * The controller listener is apart, so that clients can't use up what the quorum needs: its connections don't count for
- * max.connections, have no rate, count apart for max.connections.per.ip, and begin on the acceptor's loop. They may take a
- * sixteenth of the file descriptors.
+ * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections don't count
+ * for max.connections, have no rate limit, and are counted separately for max.connections.per.ip. They begin on the acceptor's
+ * loop, and may take a sixteenth of the file descriptors.
  *
- * If the controller listener is full, or the listener for other brokers in a cluster of several, a new connection doesn't
- * wait, because it may be a node's. It is let in on trial (nodes.c), and never counts for those limits. */
+ * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker listener. When one of these
+ * is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and never counts for the connection limits. */
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
@@ -130,7 +130,7 @@ static bool is_full(const struct net_listener *d)
     return d->n_conns >= d->connections_max || (!d->early && s->n_conns >= s->limits.connections_max);
 }
 
-/* More are let in than the loops have places for, so that those can choose which ones to close. */
+/* Accepts more connections on trial than the loops have places for, so that the loops can choose which ones to close. */
 static bool admits_on_trial(const struct net_listener *d)
 {
     const struct net_shared *s = d->shared;

@@ -8,7 +8,7 @@
  * 2. A long answer in progress holds the published image until it is complete.
  * 3. Each account has at most one answer in `large`, and no two there are the same. They take turns.
  * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for answers, until no
- *    request uses them. The answer that is kept for equal requests (`kept`) isn't counted between them. */
+ *    request uses them. The answer that is kept for equal requests (`kept`) isn't counted while it is unused. */
 #include "broker/net/long_answer.h"
 #include "broker/net/internal.h"
 #include "broker/node/publisher.h"

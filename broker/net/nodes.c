@@ -1,9 +1,9 @@
-/* Keeps clients out of the way of other nodes. A node is known by what it asks and by its right, CLUSTER_ACTION.
+/* Keeps clients from delaying or locking out other nodes. A node is recognized by its requests and by the permission CLUSTER_ACTION.
  *
  * 1. A connection to the controller listener begins on the acceptor's loop. Its TLS handshake and its login happen there,
- *    and requests of administrators and in Envelopes are served there.
- * 2. With the first request that keeps the cluster together (Raft, the metadata log, registrations, heartbeats, the ISR),
- *    it moves to the cluster's loop for good. Earlier requests are answered first. The request is read again there.
+ *    and that loop serves administrators' requests and Envelopes.
+ * 2. The connection moves to the cluster's loop for good at its first request for Raft, the metadata log, a registration, a
+ *    heartbeat, the ISR or the like. Earlier requests are answered first. The cluster's loop then reads that request again.
  * 3. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
  *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these places between addresses. */
 #include "broker/net/internal.h"
@@ -133,7 +133,7 @@ enum request_route request_route(struct request *r)
     const struct net_loop *cluster = c->net_listener->cluster;
 
     if (c->on_trial && !trial_passes(r)) {
-        TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has as many connections as it may have");
+        TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has reached its connection limit");
         return ROUTE_REFUSED;
     }
     if (!cluster || r->net == cluster || !keeps_cluster_together(r) || !has_right(r))

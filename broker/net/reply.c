@@ -15,7 +15,7 @@ static void buffer_trim(struct bytes *b)
         bytes_drop(b);
 }
 
-/* What an arena keeps counts as memory of the next request. */
+/* Drops a large chunk, because the chunk that an arena keeps is charged to the next request. */
 static void arena_trim(struct arena *a)
 {
     arena_reset(a);

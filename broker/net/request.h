@@ -9,8 +9,8 @@
  *         loop may read the request and write what the handler lent it, and posts the message back.
  * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.
  * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a lane's. A handler
- *         needs no limits of its own. A request that has exceeded the allowance visits no further partition, writes no record
- *         of a coordinator or the controller, and request_reply() closes its connection.
+ *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
+ *         and the controller write no records for it, and request_reply() closes its connection.
  * Order:  answers leave a connection in the order of its requests. Each request is ended by exactly one
  *         request_reply(), request_skip() or request_abort().
  * Ends:   when a connection closes, its requests live on until their handlers end them; their answers are
@@ -97,14 +97,14 @@ void sasl_handshake(struct request *r);
 void sasl_authenticate(struct request *r);
 
 void request_reply(struct request *r); /* encodes r->out */
-/* For a handler that waits, maybe for minutes, and doesn't use `in` and `client_id` any more. Any loop makes this message and
- * posts it to the request's loop, before the message that ends the request. It returns their memory. */
+/* A message that frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may post it to
+ * the request's loop, but must do so before it posts the message that ends the request. */
 struct frame_release {
     struct msg msg;
     struct request *request;
 };
 struct msg *frame_release_message(struct frame_release *m, struct request *r);
-/* For a handler that can choose whether to wait for an event. False: its user holds too much memory, so it answers at once. */
+/* For a handler that can choose whether to wait for an event. False: its user holds too much memory; answer at once. */
 bool request_may_wait(struct request *r);
 /* For a handler that goes on later and must not be overtaken: the connection's next requests aren't read until
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's quota of time. */

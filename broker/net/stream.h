@@ -42,8 +42,8 @@ void stream_adopt(struct stream *s, struct loop *loop, const struct sock_ops *op
                   const struct stream_tls *how);
 void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops, const struct addr *to,
                  const struct stream_tls *how);
-/* Moves an open stream to another loop: as sock_release(), and then, there, stream_move_in(). The owner calls stream_more()
- * after that. Without TLS, ops->open() comes again. */
+/* Moves an open stream to another loop. Call stream_move_out() on the old loop; it fails like sock_release(). Then call
+ * stream_move_in() and stream_more() on the new loop. Without TLS, ops->open() is called again. */
 bool stream_move_out(struct stream *s, int *ticket);
 void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers);
 void stream_send(struct stream *s, struct out *out);

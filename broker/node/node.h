@@ -2,7 +2,7 @@
  *
  *   control   DISK loop: controller, quorum, images, dynamic settings      (controller/)
  *   net[0]    NET loop of the cluster: Raft, liveness, heartbeats; no client (voters/, liveness/, peer/)
- *   net[1]    NET loop of the acceptor; serves whoever else comes to the controller listener, and forwards
+ *   net[1]    NET loop of the acceptor; serves clients of the controller listener, and forwards
  *             requests of clients to the active controller
  *   net[2…]   NET loops of clients, num.network.threads: dispatch, handlers (net/, api/)
  *   disk[i]   DISK loops: partitions and their logs                        (partition/)

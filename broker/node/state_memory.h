@@ -1,5 +1,5 @@
-/* The memory for what requests leave behind on a node. Each kind of state has a part of the machine's or the cgroup's memory, and
- * base/growth.h has the rule that keeps it there.
+/* A node's memory for groups, transactional ids and metadata. Each kind of state may use a part of the machine's or the cgroup's
+ * memory. base/growth.h has the rule that enforces this.
  * Loop: any. */
 #pragma once
 #include "base/io.h"
@@ -15,6 +15,6 @@ struct state_memory {
 };
 
 size_t state_memory_max(struct io *io, enum state_kind kind);
-/* Counts a request that was refused, and logs one a minute. id: its group or transactional id; null: none. */
+/* Counts a request that was refused, and logs at most one a minute for each kind. id: its group or transactional id; null: none. */
 void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
                           struct slice id);

@@ -3,7 +3,7 @@
 #include "broker/partition/partitions_internal.h"
 #include "log/reserve.h"
 
-enum { PRODUCERS_SHARE = 8 }; /* producers' state may take this part of the node's memory */
+enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
 enum {
     FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
     INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */

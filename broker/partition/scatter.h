@@ -9,7 +9,7 @@
  * Memory: all from the request's arena; on a DISK loop, from the lane's. Items are embedded in the handler's own structs and
  *         lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
- *         instead of done().
+ *         without done(), unless must_finish is set.
  * Order:  two scatters of one connection reach a partition in the order of their scatter_go(). The items of a
  *         lane keep the order in which they were added. done() runs once for each scatter_go(), and never
  *         inside it. */
@@ -47,8 +47,8 @@ struct scatter {
     void (*each)(struct lane *lane, struct scatter_item *item); /* may be NULL */
     void (*visit)(struct lane *lane); /* after all items; must lead to one lane_answer(), at once or later */
     void (*done)(struct scatter *s);
-    bool
-        must_finish; /* visit() and done() run in any case, because the handler holds more than the request's memory */
+    /* Run visit() and done() even if the request has exceeded its memory, because they free other resources. */
+    bool must_finish;
     struct lane *lanes; /* one for each DISK loop */
     int n_lanes;
     int pending;      /* lanes that haven't answered */

@@ -12,8 +12,8 @@ enum {
     PEER_ADDRS_MAX = 8,
     CLIENT_SCRATCH = 16 * 1024,
     RESPONSE_MAX = 512 * 1024 * 1024,
-    LOGIN_RESPONSE_MAX =
-        512 * 1024, /* of ApiVersions and SASL, which a server answers before it is trusted */
+    /* For the responses to ApiVersions and SASL, which arrive before the server is trusted. */
+    LOGIN_RESPONSE_MAX = 512 * 1024,
     CLIENT_RETRY_NS = 100 * 1000 * 1000, /* between two questions for a leader that isn't elected yet */
 };
 

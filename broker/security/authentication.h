@@ -44,7 +44,7 @@ bool authentication_allows(const struct authentication *a, enum auth_request wha
 enum err authentication_handshake(struct authentication *a, const struct sasl_rules *rules, struct heap *h,
                                   struct slice mechanism, bool bare, int64_t now_ns);
 
-size_t authentication_bytes(const struct authentication *a); /* what the exchange keeps of its tokens */
+size_t authentication_bytes(const struct authentication *a); /* the memory of the exchange in progress */
 
 /* GSSAPI: gssapi_start() must take each token before authentication_token(). NULL: the mechanism needs no such thing. */
 struct gssapi *authentication_gssapi(const struct authentication *a);

@@ -1,8 +1,8 @@
 /* Checks the signed JSON Web Tokens of clients that log in with OAUTHBEARER, as Kafka's BrokerJwtValidator does.
  *
  * A token must be signed by one of the keys, and have the claims `exp`, `iat` and the one that names the user. It must name
- * the expected issuer and one of the expected audiences, unless sasl.oauthbearer.allow.unverified.* stands in for that setting.
- * All times may differ by the clock skew.
+ * the expected issuer and one of the expected audiences, except where that setting is empty and sasl.oauthbearer.allow.unverified.*
+ * is true. All times may differ by the clock skew.
  *
  * Loop:   any thread; rules and keys never change. */
 #pragma once

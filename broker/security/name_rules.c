@@ -111,7 +111,7 @@ static void letters_change(char how, struct bytes *to, size_t from)
     }
 }
 
-/* If a rule takes too much work, nobody knows whether it applies, so the next one mustn't. */
+/* If the matcher gives up on a rule, that rule might have matched. So no later rule is tried. */
 bool name_rules_apply(const struct name_rules *r, struct slice name, struct bytes *to)
 {
     struct regex_matcher *m = regex_matcher_new(r->heap);

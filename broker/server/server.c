@@ -242,8 +242,8 @@ static void monitor_failed(void *arg, enum err err)
     TRACE(s->node.io, monitor_not_open, config_str(s->node.config, C_metrics_listener), err_text(err));
 }
 
-/* Sets s->monitor_at to the address of metrics.listener, or its port to 0 if there is none. */
-/* Returns the host of metrics.listener. */
+/* Sets s->monitor_at to the address of metrics.listener, and returns its host.
+ * If there is none, sets the port to 0 and returns NULL. */
 static const char *monitor_resolve(struct server *s)
 {
     const char *host;

@@ -78,8 +78,8 @@ struct transaction_request {
 
 /* Answers with an error as Kafka does for that API: at the top, or for each partition or id. */
 void transaction_refuse(struct transaction_request *r, enum err err);
-/* Makes the ListTransactions that partitions get: it names each state once, and its producer ids are sorted. Filters that aren't
- * states go into `out`. Any loop. */
+/* Returns the ListTransactions request for the partitions: it names each state once, and its producer ids are sorted. Adds unknown
+ * state filters to `out`. Any loop. */
 const struct ListTransactionsRequest *transactions_list_prepare(const struct ListTransactionsRequest *in,
                                                                 struct ListTransactionsResponse *out,
                                                                 struct arena *a);
@@ -112,8 +112,8 @@ struct transaction_effects {
     struct list answers;           /* struct transaction_request.link: answers that depend on no record */
     struct list answers_committed; /* answers that wait for the high watermark */
     struct list again;             /* requests whose wait for the end of a transaction is over */
-    struct slice
-        no_memory_for; /* the request for this transactional id was refused; null: none. Lent by the request */
+    /* The transactional id whose request was refused for lack of memory; null: none. Lent by the request. */
+    struct slice no_memory_for;
     struct arena arena;   /* the bytes of records and ends */
     struct bytes scratch; /* private to the core */
 };

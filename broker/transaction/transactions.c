@@ -344,7 +344,7 @@ static void check_step(const struct transaction *t, const struct TransactionLogV
                                                                             : TRANSACTION_COMPLETE_ABORT;
 
     ASSERT(!is_ending(was->transaction_status) || is->transaction_status == complete);
-    /* A stored record may have the very id that is given out next, when its epochs are used up. */
+    /* A producer whose epochs are used up gets a new id. That may equal its old id if a client has forged the stored record. */
     ASSERT(is->producer_id != was->producer_id || is->producer_epoch >= was->producer_epoch ||
            was->producer_epoch >= INT16_MAX - 1);
     ASSERT(!is_idle(is->transaction_status) || is->transaction_partitions.n <= 0);

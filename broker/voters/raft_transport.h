@@ -12,8 +12,8 @@
  * Address: controller.quorum.voters comes first, then the controller's own hello, its registration, and what
  *          other controllers say. While a voter can't be reached, the controllers in
  *          controller.quorum.bootstrap.servers and all connected ones are asked for its address.
- * Loop:    the control loop calls and is called. The connections live on net[0], where those that come
- *          in move with their hello. So one loop sees both directions of each peer.
+ * Loop:    the control loop calls and is called. The connections live on net[0]; an incoming
+ *          one moves there with its hello. So one loop sees both directions of each peer.
  * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_BYTES and RAFT_TRANSPORT_MESSAGES
  *          wait for the answers of one peer. A peer answers once its control loop has taken the message.
  * Order:   messages to one peer arrive in order or not at all. Nothing is sent twice; the quorum repeats what

@@ -236,7 +236,7 @@ static enum err abort_write(struct log *log, const struct group *g, bool *added)
     return err ? log_failed(log, err, "noting an aborted transaction") : E_OK;
 }
 
-/* The size up to which tables are spared: halving the larger ones forgets `excess` producers or more, if that is possible. */
+/* Returns a number of producers. Halving all tables that have more than that forgets at least `excess` producers, if any number does. */
 static int64_t producers_kept(struct log_env *env, int64_t excess)
 {
     int64_t halves[32] = {0}; /* by the highest bit of a table's size */
@@ -252,7 +252,7 @@ static int64_t producers_kept(struct log_env *env, int64_t excess)
     return ((int64_t)1 << bit) - 1;
 }
 
-/* A log has a new producer. Counts those of all logs each time that enough new ones have come to matter. */
+/* Called for each new producer. From time to time it counts those of all logs, and halves the largest tables if there are too many. */
 static void producers_limit(struct log_env *env)
 {
     enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* a table has room to grow */

@@ -48,7 +48,7 @@ struct clean {
     struct segment *fresh; /* their copy; NULL between groups */
     struct bytes out;
     struct heap *heap;
-    struct loop *short_on; /* NULL: steps take what they take */
+    struct loop *short_on; /* NULL: steps have no time limit */
     struct long_batch long_batch;
 };
 
@@ -167,7 +167,7 @@ void clean_short_steps(struct clean *c, struct loop *loop)
 
 /* ---- both passes ---- */
 
-/* E_NOMEM: the map is full. It ends inside a batch only if it hasn't room for one whole batch. */
+/* E_NOMEM: the map is full. The mapped range ends inside a batch only if that is its first batch. */
 static enum err map_records(struct clean *c, struct codec_cache *codecs, const struct batch_view *v)
 {
     int64_t end;

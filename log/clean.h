@@ -43,8 +43,8 @@ void clean_tune(struct clean *c, double map_load, int64_t step_bytes);
  * E_FULL         no space for the copy: try again later
  * else           the directory is offline */
 enum err clean_step(struct clean *c, int64_t now_ms);
-/* From now on a step is short work on this loop (codec.h): it ends at a batch that takes longer. Then clean_has_long_batch(), and
- * clean_long_batch() must run before the next step. It may run on any thread, and doesn't touch the log. */
+/* Makes each further step short work on this loop (codec.h). A step then stops at a batch that is too slow, and clean_has_long_batch()
+ * returns true. In that case call clean_long_batch() before the next step. It may run on any thread, and doesn't touch the log. */
 void clean_short_steps(struct clean *c, struct loop *loop);
 bool clean_has_long_batch(const struct clean *c);
 void clean_long_batch(struct clean *c, struct codec_cache *codecs);

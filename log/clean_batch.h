@@ -32,9 +32,10 @@ struct clean_rules {
     size_t record_max; /* a larger one, uncompressed, is E_NOMEM */
 };
 
-/* What the log's loop knows of a batch. The other functions don't look at the producers, so they may run on another thread. */
+/* Facts about a batch that depend on the log's producers and transactions. The log's loop finds them first, so that clean_batch() can run
+ * on another thread. */
 struct clean_facts {
-    bool over; /* what clean_txns_meet() said of it */
+    bool over; /* clean_txns_meet(): it was aborted, or is a marker that is no longer needed */
     bool header_stays;
 };
 bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v);

@@ -15,7 +15,7 @@ struct clean_task {
     struct timer timer;
     struct loop *loop;
     struct io *io;
-    struct unpacker *unpacker; /* NULL: steps take what they take */
+    struct unpacker *unpacker; /* NULL: steps have no time limit */
     struct unpack_job job;
     struct clean *lent;  /* to the unpacker; NULL: it has no job */
     struct clean *clean; /* NULL once it is over */

@@ -24,10 +24,10 @@ struct log_env_config {
     int files_max;       /* open descriptors kept; at least 3 */
     int index_pages_max; /* cached index pages of 4 KB */
     int64_t producer_expiration_ms;
-    int64_t
-        producers_bytes_max; /* of all its logs; beyond it the logs with the most forget their older half; 0: any */
-    bool silent;             /* failed directories aren't logged here; the owner does it (log_dir.why) */
-    int64_t keep_free;       /* bytes of the disk that appends leave free, else E_FULL; 0: none */
+    /* For the producers of all its logs. Beyond it, the logs with the most producers forget the older half. 0: no limit. */
+    int64_t producers_bytes_max;
+    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
+    int64_t keep_free; /* bytes of the disk that appends leave free, else E_FULL; 0: none */
     /* A directory has failed for good; called once for each. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
     void *arg;
@@ -212,7 +212,7 @@ struct log_at {
     int64_t timestamp;
     int32_t leader_epoch;
 };
-/* Looks for the first record with a timestamp or a later one. The caller sets the first four fields and zeroes the rest. */
+/* A search for the first record at or after a timestamp. The caller sets the first four fields and zeroes the rest. */
 struct log_search {
     int64_t timestamp;
     bool largest; /* find the largest timestamp, and ignore `timestamp` */
@@ -222,9 +222,9 @@ struct log_search {
     struct log_range batch; /* a batch that is too much work for one call; file is NULL: none */
 
     enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
-    int64_t start;        /* the log's */
-    int64_t from;         /* the batches below have been looked at */
-    int64_t largest_from; /* no batch below has the largest timestamp so far */
+    int64_t start;        /* the log's start offset */
+    int64_t from;         /* the batches below this offset have been searched */
+    int64_t largest_from; /* the largest timestamp so far is at or after this offset */
     bool damaged;         /* a batch with that time in its header is damaged */
 };
 /* E_BUSY: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */

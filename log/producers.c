@@ -93,7 +93,7 @@ static void shrink(struct producers *p, uint32_t left)
     grow(p);
 }
 
-/* Offsets say which are older, because timestamps are the clients' own. A sample finds the middle well enough. */
+/* Age is measured by offset, because clients choose the timestamps. The median is estimated from a sample. */
 void producers_forget_older_half(struct producers *p)
 {
     enum { SAMPLE = 63 };

@@ -128,7 +128,7 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
 
 /* ---- time ---- */
 
-/* E_BUSY: it isn't short work. Records that can't be read aren't found. */
+/* E_BUSY: it isn't short work. Records that can't be decoded are skipped. */
 static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
                                const struct batch_view *v)
 {
@@ -181,7 +181,7 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     }
     if (err == E_CORRUPT_MESSAGE) {
         s->damaged = true;
-        w->s->max_timestamp = INT64_MIN; /* which may be from this batch */
+        w->s->max_timestamp = INT64_MIN; /* it may have come from the damaged batch */
         return segment_walk_pass(w);
     }
     if (!err)

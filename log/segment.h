@@ -67,7 +67,7 @@ struct segment_batch {
 };
 enum err segment_append(struct segment *s, const struct slice *bytes, int n,
                         const struct segment_batch *batches, int batches_n);
-/* index.interval.bytes, but at most 1 MiB: each read walks the headers from an index row on. */
+/* index.interval.bytes, but at most 1 MiB, because each read scans the batch headers from the nearest index entry on. */
 int32_t segment_index_interval(const struct segment *s);
 /* Adds a batch that is at `at` in .log to the indexes and times. segment_append() does that too; recovery calls it
  * alone. */

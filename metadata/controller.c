@@ -401,7 +401,7 @@ static void fill_record(struct controller *c, const struct meta_record *r, int64
         f->draft = image_draft(c->tip, &c->grave);
     f->draft->epoch = c->epoch;
     f->draft->append_ms = now_ms;
-    ASSERT(!image_refuses(f->draft, r, &c->work)); /* in the log it would stop every node, at every start */
+    ASSERT(!image_refuses(f->draft, r, &c->work)); /* such a record would stop every node at every start */
     image_replay(f->draft, &c->grave, r);
     record_encode(r, &f->values);
     f->ends[f->n] = f->values.len;

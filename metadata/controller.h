@@ -127,7 +127,7 @@ struct ctl_request {
     enum ctl_again again;
     int32_t keep_ms;                   /* how long its answer is kept */
     const struct quota_client *client; /* its controller_mutation_rate applies; NULL: no quota applies */
-    bool of_client;                    /* it waits behind all others */
+    bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
     struct arena *arena;               /* the reply's pieces */

@@ -22,8 +22,8 @@ enum { QUOTED_BYTES_MAX = 500 };
 
 /* Log directories of one broker. */
 enum { DIRS_MAX = 1000 };
-/* For a record with lists that a request has filled. False: it is too large to be written, because one record can't be
- * split between batches. */
+/* Call this for a record whose lists come from a request. False: the record is too large. A record can't be split between
+ * batches. */
 bool record_fits(struct ctl_out *o, const struct meta_record *r);
 
 /* A topic's name; E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
@@ -42,8 +42,8 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions);
 int32_t mutations_delay_ms(const struct ctl_out *o); /* for the answer's ThrottleTimeMs */
 
-/* Call this before records that add to the metadata. E_POLICY_VIOLATION: it would take more than rules->memory_max on a node
- * (base/growth.h). Only requests of clients are limited: brokers register, and leaders change, in any case. */
+/* Call this before records that add to the metadata. E_POLICY_VIOLATION: the metadata would exceed rules->memory_max
+ * (base/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
 size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions);
 /* What these changes add to the settings of a resource. */

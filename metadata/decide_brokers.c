@@ -151,7 +151,7 @@ static bool begin_anew(const struct image *tip, const struct image_broker *old,
     return over;
 }
 
-/* Its epoch is still missing. */
+/* Builds the record without the broker's epoch, which the caller sets. */
 static struct meta_record registration_of(const struct BrokerRegistrationRequest *req,
                                           const struct image_broker *old, bool same, struct ctl_out *o)
 {

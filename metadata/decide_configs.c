@@ -235,7 +235,7 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
         e = check_exists(tip, o, t);
     if (e.err)
         return e;
-    /* Any name may have a group's settings, so they count as new things. */
+    /* A group needn't exist to have settings, so they always count as new state. */
     return reserve_memory(tip, o,
                           (struct growth){.bytes = configs_growth(tip, t->type, t->name, t->v, t->n),
                                           .is_new = t->type == CONFIG_GROUP});

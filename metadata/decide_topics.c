@@ -323,7 +323,7 @@ static int partitions_asked(const new_topic *t, const struct ctl_out *o)
                                      : 0;
 }
 
-/* The topics of the coordinators are created at their first use, so they may have the memory that is kept for what exists. */
+/* Internal topics are created at their first use, so they may use the memory that is reserved for existing state. */
 static struct growth topic_growth(const struct image *tip, struct slice name, int partitions,
                                   const struct config_change *configs, int n)
 {

@@ -18,6 +18,6 @@ static inline bool topic_name_ok(struct slice name)
 {
     return topic_name_fault(name) == TOPIC_NAME_FINE;
 }
-bool topic_is_internal(struct slice name); /* a coordinator's */
+bool topic_is_internal(struct slice name); /* it stores a coordinator's state */
 /* The metadata log as a topic. */
 #define METADATA_TOPIC "__cluster_metadata"

@@ -104,9 +104,8 @@ struct record_iter {
  */
 void record_iter_open(struct record_iter *it, struct heap *h, struct codec_cache *cache,
                       const struct batch_view *v, size_t record_max);
-enum err record_next(
-    struct record_iter *it,
-    struct record *r); /* E_EOF at the end; E_INVALID_RECORD; E_CORRUPT_MESSAGE; E_BUSY (codec.h) */
+/* E_EOF at the end; E_INVALID_RECORD; E_CORRUPT_MESSAGE; E_BUSY (codec.h) */
+enum err record_next(struct record_iter *it, struct record *r);
 void record_iter_close(struct record_iter *it);
 /* false at the end; *bad: the bytes aren't a header. */
 bool record_header_next(struct slice *rest, struct slice *key, struct slice *value, bool *bad);
@@ -115,7 +114,7 @@ bool record_header_next(struct slice *rest, struct slice *key, struct slice *val
 struct batch_rules {
     int16_t produce_version;
     bool compacted;   /* records need keys */
-    bool internal;    /* a coordinator loads the topic, a batch at a time */
+    bool internal;    /* an internal topic: a coordinator loads a whole batch in one step */
     bool append_time; /* message.timestamp.type=LogAppendTime */
     bool recompress;  /* compression.type isn't `producer` … */
     enum codec codec; /* … but this */
@@ -187,8 +186,8 @@ void batch_spec_init(struct batch_spec *s);
 /* Adds one batch to `out`. cache may be NULL for CODEC_NONE. */
 void batch_build(struct codec_cache *cache, const struct batch_spec *s, struct bytes *out);
 
-/* Builds a batch from records of another one, one at a time. It needs memory for their bytes, and none for each record or
- * header. The spec is `sparse` and has no records of its own; it is lent until the builder is closed or canceled. */
+/* Builds a batch from records of another one, one at a time. It allocates memory only for their bytes, not for each record or
+ * header. The spec must be `sparse` and have no records of its own. It is lent until the builder is closed or canceled. */
 struct batch_builder {
     const struct batch_spec *spec;
     struct bytes *out;

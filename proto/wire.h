@@ -180,8 +180,8 @@ struct proto_request {
     int32_t correlation_id;
     struct slice client_id; /* may be null */
     struct slice body;
-    /* The caller may limit the body's elements: those of arrays, tagged fields, and each PROTO_ELEMENT_BYTES of strings and
-     * bytes other than records. More are E_NOMEM. 0: no limit. */
+    /* The caller may limit the body's elements. Each array element and each tagged field counts as one, and so does each
+     * PROTO_ELEMENT_BYTES of a string or of bytes other than records. Too many give E_NOMEM. 0: no limit. */
     int64_t elements_max;
 };
 

@@ -237,7 +237,7 @@ static void regex_validate(struct tool *t)
     const char *text = flag_text(&t->flags, "validate-regex");
 
     if (!regex_is_valid(t->heap, SLICE(text), REGEX_RE2)) {
-        tool_fail(t, "`%s` is no valid regular expression; subscriptions use RE2's syntax", text);
+        tool_fail(t, "`%s` is not a valid regular expression; subscriptions use RE2's syntax", text);
         return;
     }
     bytes_printf(&t->out, "The regular expression `%s` is valid.\n", text);

@@ -95,7 +95,7 @@ static void throttles_read(struct tool *t, struct view *v)
             v->brokers[i].throttles = throttles_text(t, calls[i]->out);
 }
 
-/* Sets `limits_reached` of each broker that tells it. Kafka's brokers don't. */
+/* Sets `limits_reached` of each broker that reports it. Kafka's brokers don't. */
 static void limits_read(struct tool *t, struct view *v)
 {
     struct client_call **calls =

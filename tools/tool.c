@@ -413,7 +413,7 @@ struct pattern *pattern_new(struct tool *t, const char *text)
 
     *p = (struct pattern){.tool = t, .text = arena_str(&t->arena, SLICE(text)), .next = t->patterns};
     if (regex_new(t->heap, SLICE(text), REGEX_JAVA, &p->regex)) {
-        tool_usage(t, "\"%s\" is no regular expression that weir understands", text);
+        tool_usage(t, "\"%s\" is an invalid or unsupported regular expression", text);
         return NULL;
     }
     t->patterns = p;

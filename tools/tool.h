@@ -99,7 +99,7 @@ void tool_end(struct tool *t);
 void tool_fail(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_usage(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Prints t->out. As in the sentences above, control characters other than line feeds and tabs are escaped. */
+/* Prints t->out. As in tool_warn(), control characters other than line feeds and tabs are escaped. */
 void tool_flush(struct tool *t);
 /* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
 void tool_control(struct tool *t, struct slice sequences);

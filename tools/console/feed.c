@@ -78,7 +78,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
 
     *f = (struct feed){0};
     if (include && regex_new(c->heap, SLICE(include), REGEX_JAVA, &f->include)) {
-        console_usage(c, "\"%s\" is no regular expression that weir understands", include);
+        console_usage(c, "\"%s\" is an invalid or unsupported regular expression", include);
         return false;
     }
     m = console_metadata(c, include ? NULL : topic);

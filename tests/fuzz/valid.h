@@ -4,7 +4,7 @@
  * small range, or what an earlier answer has said. So most requests are accepted, and build on each other. An odd value is extreme,
  * negative, null, long or repeated. The fuzzer's input says which values are odd.
  *
- * A new API needs nothing here. It is reached deeper if the tables know the names of its fields. */
+ * A new API needs nothing here. The fuzzer gets deeper into it if the tables have usual values for its fields. */
 #pragma once
 #include "broker/config/rows.h"
 #include "fuzz.h"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""No request ends a node, takes much of its memory, or keeps one of its loops from other work.
+"""No request crashes a node, takes much of its memory, or blocks one of its loops.
 
     sweep.py [--api PATTERN] [--case PATTERN] [--long] [--verbose]        a part of the sweep by itself, with all its findings
 
@@ -272,7 +272,7 @@ def single_node(directory):
 
 
 def sweep(directory, long=False, api="*", case="*", tell=lambda *told: None):
-    """If a case ends the node, the sweep goes on with a new node and the next target."""
+    """If a case crashes the node, the sweep goes on with a new node and the next target."""
     findings, costs = [], []
     left = list(targets(long, api))
     while left:

@@ -1,6 +1,6 @@
-"""What the sweep's requests find in a cluster, and a valid request of each API that names it.
+"""The cluster that the sweep runs against, and a valid request of each API for that cluster.
 
-A field gets its value from World.values() by its name, else by what its schema says that it names, else it keeps its default. So a new API
+A field gets its value from World.values() by its name, else by its entity in the schema, else it keeps its default. So a new API
 needs a line here only if that request would be refused, or if it changes something that must be put back."""
 import os
 import re

@@ -97,7 +97,7 @@ bool sim_run(struct sim *s, bool (*until)(void *arg), void *arg, int64_t bound_n
 enum sim_fault { SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL };
 void sim_fail_at(struct sim *s, int node, int64_t nth, enum sim_fault fault); /* 1: the next call; 0: never */
 int64_t sim_file_calls(const struct sim *s, int node);                        /* so far */
-/* The same for file_size(), which takes no time and isn't counted above. Returns true if the last such failure is still to come. */
+/* The same for file_size(), which takes no time and isn't counted above. Returns true if an earlier such failure is still pending. */
 bool sim_size_fail_at(struct sim *s, int node, int64_t nth);
 void sim_disk_limit(struct sim *s, int node, int64_t bytes); /* in pages of 4 KiB; E_FULL beyond; -1: none */
 void sim_disk_errors(struct sim *s, uint32_t ppm);           /* from now on, in place of the option */

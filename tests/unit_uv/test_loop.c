@@ -258,7 +258,7 @@ TEST(loop, say_drops_rather_than_waits)
     CHECK_EQ(WEXITSTATUS(status), 0);
 }
 
-/* Lines that must not be dropped wait for a reader that is late, and the log says that it is behind before they take much memory. */
+/* Lines that must not be dropped wait for a slow reader, and the log reports that it is behind before they take much memory. */
 TEST(loop, say_always_keeps_every_line)
 {
     int fds[2], said = 0, status;

@@ -24,7 +24,7 @@ static bool matches(const char *text, const char *name)
     return matches_in(REGEX_RE2, text, name);
 }
 
-/* An expression is for the whole name. */
+/* An expression must match the whole name. */
 TEST(regex, matches_whole_names)
 {
     CHECK(matches("orders", "orders") && !matches("orders", "orders-2") && !matches("orders", "my-orders"));
@@ -60,7 +60,7 @@ static const struct {
     {"[\\E][](?R)]", false}, {"(?i)[a-\\x{10ffff}]", false},
 };
 
-/* What Kafka's engine lacks is refused, though PCRE2 has it: a group or a setting may move to a Kafka broker. */
+/* Syntax that PCRE2 has but Kafka lacks is refused, because a group or a setting may move to a Kafka broker. */
 TEST_EACH(regex, refuses_what_kafka_lacks, refused)
 {
     struct heap *heap = heap_new(true);
@@ -113,7 +113,7 @@ static const struct {
     {".*-(north|south)", false, 1},
 };
 
-/* Over many names, a matcher asks for a pause again and again, and gives up an expression that is too slow. */
+/* Over many names, a matcher regularly asks for a pause, and gives up on an expression that is too slow. */
 TEST_EACH(regex, work_over_many_names_is_limited, efforts)
 {
     struct heap *heap = heap_new(true);

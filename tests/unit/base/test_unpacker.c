@@ -81,7 +81,7 @@ static void unpack_nothing(struct loop *loop, void *arg)
     codec_close(s);
 }
 
-/* Input that takes long to unpack isn't short work, even if nothing comes out. */
+/* Input that takes long to decompress exceeds the limits of short work, even if it gives no output. */
 TEST(unpacker, short_work_ends_by_the_clock)
 {
     struct sim *s = sim_new(1);

@@ -74,7 +74,7 @@ TEST(utf8, json_keeps_bytes_that_are_no_text)
     heap_drop(h);
 }
 
-/* What a terminal would obey is escaped, and letters of every language stay. */
+/* Terminal control characters are escaped, and letters of every language stay unchanged. */
 TEST(utf8, escapes_what_a_terminal_would_obey)
 {
     static const char text[] = "\xc3\xa4\xf0\x9f\x99\x82\n\033[2J\r\0\x7f\xc2\x9b\xe2\x80\xae\xff\xe2\x80";

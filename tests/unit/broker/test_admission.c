@@ -437,7 +437,7 @@ TEST(admission, answers_behind_a_waiting_request_give_way)
     nw_drop(w);
 }
 
-/* A client that a quota holds back can't send the rest of its request. It keeps its connection, even if others wait for memory. */
+/* A client that is throttled in the middle of a request keeps its connection, even if others wait for memory. */
 TEST(admission, throttled_clients_are_not_slow)
 {
     enum { CONNS = 8 };

@@ -52,7 +52,7 @@ static int16_t topics_delete(struct node_world *w, int n)
     return -1;
 }
 
-/* Neither refusals, nor other changes, nor the level of the logger keep an allowed change out of the log. */
+/* An allowed change is logged at any log level, even after many refusals and other changes. */
 TEST(audit, has_every_allowed_change)
 {
     struct node_world *w = begin(&refuses);
@@ -66,7 +66,7 @@ TEST(audit, has_every_allowed_change)
     end(w);
 }
 
-/* A change that can't be logged doesn't happen. */
+/* While the log is too far behind, changes are refused. */
 TEST(audit, refuses_changes_while_the_log_is_behind)
 {
     struct node_world *w = begin(&allows);
@@ -170,7 +170,7 @@ static void flood_run(struct msg *msg)
     f->done = true;
 }
 
-/* An address that has used up its lines of one kind hides no other kind and no other address, however many there are. */
+/* The rate limit for one address and one kind of line suppresses no other lines, however many addresses there are. */
 TEST(audit, one_address_hides_no_other)
 {
     struct node_world *w = begin(NULL);

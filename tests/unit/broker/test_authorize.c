@@ -484,7 +484,7 @@ static const struct authorizer everyone = {.allow_everyone = true};
 /* Takes too long for a name that begins with "reserved", and no time for others. */
 #define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
 
-/* A consumer's pattern is matched only with topics that it may describe, also if they are too many for one step. */
+/* A consumer's pattern is matched only with topics that it may describe, even if the search takes several steps. */
 TEST(authorize, a_pattern_sees_only_permitted_topics)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
@@ -550,7 +550,7 @@ static const struct ListTransactionsResponse *transactions_matching(struct node_
     return node_ask(w, 0, 2, in);
 }
 
-/* The pattern of ListTransactions is matched only with ids that the client may describe, so no error tells of the others. */
+/* The pattern of ListTransactions is matched only with ids that the client may describe, so no error reveals the others. */
 TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);

@@ -228,7 +228,7 @@ TEST_EACH(config, doubtful_security_stops_the_start, securities)
     heap_drop(w.heap);
 }
 
-/* Values that a later reader couldn't handle are refused: no word where one is needed, and an expression that is too large. */
+/* An empty value is refused where one of several words is required, and so is a regular expression that is too large. */
 TEST(config, values_that_would_end_a_node_are_refused)
 {
     struct small_world w;

@@ -374,7 +374,7 @@ TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
     node_world_drop(w);
 }
 
-/* A small request can't multiply a large group by naming it again and again. */
+/* A small request can't get a huge answer by naming a large group many times. */
 TEST(coordinator, a_repeated_group_counts_each_time)
 {
     enum { BYTES = 25000, REPEATS = 500 };

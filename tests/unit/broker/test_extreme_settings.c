@@ -1,5 +1,5 @@
-/* Settings that clients can change, with the most extreme values that are accepted. They are in the metadata, so a value that ends a
- * broker would end every broker, and again after each restart. */
+/* Settings that clients can change, with the most extreme values that are accepted. They are in the metadata, so a value that crashes a
+ * broker would crash every broker, and again after each restart. */
 #include "broker/config/config.h"
 #include "proto_gen.h"
 #include "tests/unit/broker/node_world.h"

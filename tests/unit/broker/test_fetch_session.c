@@ -219,7 +219,7 @@ static int fill(struct rig *g, const char *user, int32_t first_id, int64_t now_m
     }
 }
 
-/* One user's sessions take half of the clients' memory at most, and all of them no more than the whole. Idle ones give way. */
+/* One user's sessions take half of the clients' memory at most, and all users stay within that memory. Idle sessions are evicted. */
 TEST(fetch_session, memory_is_limited_for_each_user_and_in_total)
 {
     struct rig g;

@@ -1,4 +1,4 @@
-/* What connections may take before they have logged in. */
+/* The limits on connections that haven't logged in yet. */
 #include "net_world.h"
 #include "proto/bigend.h"
 
@@ -118,7 +118,7 @@ static const struct {
     bool begins;
 } floods[] = {{HOSTILE, true}, {HOSTILE, false}, {HONEST, false}};
 
-/* Too many connections end neither the login of another address, nor one that is further than they are. */
+/* A flood of connections doesn't close a login from another address, or one that has progressed further than the flood's. */
 TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
 {
     struct flood f;
@@ -131,7 +131,7 @@ TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
     flood_end(&f);
 }
 
-/* What SCRAM keeps of a first message counts, and a message that no client needs is refused. */
+/* The memory that SCRAM keeps after the first message counts against the limit, and an oversized message is refused. */
 TEST(guests, what_a_login_keeps_is_counted_and_limited)
 {
     static const size_t lengths[] = {4000, 100000};

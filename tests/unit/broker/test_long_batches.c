@@ -137,7 +137,7 @@ TEST(long_batches, keep_the_order_of_their_connection)
     node_world_drop(p.w);
 }
 
-/* A small batch that unpacks to more than 32 MiB is refused for good. */
+/* A small batch that unpacks to more than 32 MiB is refused with an error that producers don't retry. */
 TEST(long_batches, have_a_limit)
 {
     struct node_world *w = world_with(NULL, NULL);
@@ -183,7 +183,7 @@ TEST_EACH(long_batches, are_searched_by_time, codecs)
     node_world_drop(w);
 }
 
-/* A compacted topic whose first segment is one long batch, which compaction waits at. */
+/* A compacted topic whose first segment is one long batch. Compaction waits for the unpacker there. */
 static struct node_world *world_compacting(enum codec codec)
 {
     struct node_world *w = world_with("cleanup.policy", "compact");

@@ -159,7 +159,7 @@ TEST(monitor, metrics_count_what_clients_did)
 
 #define GET_AS(path, host, more) "GET " path " HTTP/1.1\r\n" more "hOST: " host "\r\n\r\n"
 
-/* A web page that has made its own name lead to the node reads nothing, but Prometheus and health checks may use any name. */
+/* A web page can't read the status port by DNS rebinding, but Prometheus and health checks may use any name. */
 TEST(monitor, refuses_web_pages_under_other_names)
 {
     struct node_world *w = node_world_new(2, 1, sets, 3);

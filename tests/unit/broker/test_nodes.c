@@ -1,4 +1,4 @@
-/* Clients are kept out of the way of other nodes: the cluster's loop, and connections beyond the limits. */
+/* Clients can't delay or lock out other nodes: the cluster's loop, and connections beyond the limits. */
 #include "broker/security/authorize.h"
 #include "net_world.h"
 #include "trio_topic.h"
@@ -68,7 +68,7 @@ TEST(nodes, a_move_may_be_cut_short)
     }
 }
 
-/* Without the right CLUSTER_ACTION, a request that looks like a node's doesn't reach the cluster's loop. */
+/* Without the permission CLUSTER_ACTION, a request that looks like a node's doesn't reach the cluster's loop. */
 TEST(nodes, only_the_right_opens_the_clusters_loop)
 {
     static const struct authorizer strict = {.super_users = "User:node"};
@@ -82,7 +82,7 @@ TEST(nodes, only_the_right_opens_the_clusters_loop)
     nw_drop(w);
 }
 
-/* Strangers can have only so many connections to the controller listener, and a node gets in nevertheless. */
+/* The controller listener limits the connections of clients, and a node can still connect when it is full. */
 TEST(nodes, a_node_gets_into_a_full_controller_listener)
 {
     struct net_world *w = controller_listener(3, NULL);

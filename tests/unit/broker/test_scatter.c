@@ -2,7 +2,7 @@
 #include "broker/net/net.h"
 #include "tests/unit/broker/trio_topic.h"
 
-/* A produce that waits for its followers holds its records no longer. */
+/* A Produce request frees the memory of its records while it waits for the followers. */
 TEST(scatter, a_produce_that_waits_holds_no_records)
 {
     enum { RECORDS = 5000, BYTES = RECORDS * 100 };

@@ -1,4 +1,4 @@
-/* What requests leave behind stays within its part of the memory (base/growth.h), and what exists goes on. */
+/* Groups, transactional ids and metadata stay within their memory limits (base/growth.h), and existing ones keep working. */
 #include "base/trace.h"
 #include "tests/unit/broker/group_client.h"
 #include "tests/unit/broker/node_world.h"
@@ -171,7 +171,7 @@ static enum err many_topics(void *arg, const struct image *image, struct slice r
     return E_OK;
 }
 
-/* A pattern keeps its old topics if the new ones don't fit once for each member. */
+/* A subscription by pattern keeps its old topics if there is no memory for each member's copy of the new ones. */
 TEST(state_memory, pattern_does_not_multiply_beyond_the_limit)
 {
     struct group_client c;

@@ -126,7 +126,7 @@ static void too_small_map(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* A map that doesn't hold the keys of one batch ends inside the batch, and the next round goes on there. */
+/* If the map is too small for the keys of one batch, compaction stops inside that batch, and the next round continues there. */
 TEST(clean, map_smaller_than_a_batch_makes_progress)
 {
     struct clean_world w;

@@ -239,7 +239,7 @@ TEST(clean_batch, map_takes_keys_from_the_dirty_part)
     bench_close(&b);
 }
 
-/* Headers are copied as bytes: compaction doesn't look at each of them, and so has no memory for each. */
+/* Compaction copies headers as bytes, so it allocates no memory for each header. */
 TEST(clean_batch, headers_are_copied_as_bytes)
 {
     enum { HEADERS = 1000 };

@@ -1,4 +1,4 @@
-/* What a client's batches can make a log spend later. */
+/* Limits on the memory and time that a client's batches cost a log after they are appended. */
 #include "log/log_internal.h"
 #include "tests/unit/log/log_world.h"
 

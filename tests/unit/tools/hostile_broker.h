@@ -1,4 +1,4 @@
-/* A server in the simulator that answers every request with a response that fits the schema and nothing else.
+/* A server in the simulator that answers every request with a response that fits the schema but may make no sense.
  * Most values are those of a small healthy cluster, so that a client gets far: nodes and partitions count from 0, and every
  * topic, group and user is called "t". The others are extreme, missing or repeated. */
 #pragma once

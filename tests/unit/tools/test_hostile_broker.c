@@ -193,7 +193,7 @@ static const struct {
     {"metadata dump" CONTROLLER},
 };
 
-/* Whatever a broker answers, a command ends in order: as text, at a terminal, and with --json. */
+/* Whatever a broker answers, a command exits cleanly: with plain output, at a terminal, and with --json. */
 TEST_EACH(hostile_broker, no_answer_crashes_a_command, COMMANDS)
 {
     static const uint32_t one_in[] = {4, 10, 30, 100};
@@ -254,7 +254,7 @@ TEST(hostile_broker, settings_may_come_twice)
     CHECK_EQ(run_command(&run, &broker, "apply /topics --yes" BROKER), EXIT_OK);
 }
 
-/* A server that hasn't even told its versions can't make a client allocate a large frame and wait for it. */
+/* Before it has answered ApiVersions, a server can't make a client allocate a large frame and wait for it. */
 TEST(hostile_broker, first_response_is_small)
 {
     struct hostile_broker broker = {.claimed_len = 500 << 20};

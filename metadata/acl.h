@@ -38,6 +38,7 @@ enum acl_resource {
     RES_DELEGATION_TOKEN,
     RES_USER
 };
+#define CLUSTER_NAME SLICE("kafka-cluster") /* the only resource of the type RES_CLUSTER */
 enum acl_pattern { ACL_ANY_PATTERN = 1, ACL_MATCH, ACL_LITERAL, ACL_PREFIXED };
 enum acl_permission { ACL_ANY_PERMISSION = 1, ACL_DENY, ACL_ALLOW };
 

@@ -40,7 +40,7 @@ static struct api_error check_acl(struct ctl_out *o, const struct AccessControlE
 
     if (e.err)
         return e;
-    if (a->resource_type == RES_CLUSTER && !slice_eq(a->resource_name, SLICE("kafka-cluster")))
+    if (a->resource_type == RES_CLUSTER && !slice_eq(a->resource_name, CLUSTER_NAME))
         return api_error(o, E_INVALID_REQUEST,
                          "The only valid name for the CLUSTER resource is kafka-cluster");
     if (a->resource_name.len == 0)

@@ -101,7 +101,7 @@ static void resources_read(struct tool *t)
     }
     if (s->pattern == ACL_LITERAL &&
         (flag_given(&t->flags, "cluster") || flag_given(&t->flags, "idempotent")))
-        resource_add(s, RES_CLUSTER, SLICE("kafka-cluster"));
+        resource_add(s, RES_CLUSTER, CLUSTER_NAME);
 }
 
 /* ---- which ACLs ---- */

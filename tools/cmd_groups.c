@@ -1,4 +1,5 @@
 /* `weir groups --list` and `weir consumer-groups --list`: list the groups of a cluster. */
+#include "base/text.h"
 #include "tools/commands.h"
 #include "tools/groups.h"
 #include "tools/screen.h"
@@ -21,15 +22,10 @@ static const char *const types[] = {"Classic", "Consumer", "Share", "Streams", N
 static const char *const states[] = {"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty",
                                      "Assigning",          "Reconciling",         NULL};
 
-static bool is_word(struct slice text, const char *word)
-{
-    return text.len == strlen(word) && strncasecmp((const char *)text.p, word, text.len) == 0;
-}
-
 /* Finds the word in the list, whatever its case. NULL: it isn't there. */
 static const char *word_of(const char *const *words, struct slice text)
 {
-    while (*words && !is_word(text, *words))
+    while (*words && !slice_is_caseless(text, *words))
         words++;
     return *words;
 }
@@ -76,7 +72,7 @@ static bool is_shown(const struct tool *t, const listed_group *l)
         type = "share";
     if (flag_given(&t->flags, "streams"))
         type = "streams";
-    return (!type || is_word(l->group_type, type)) &&
+    return (!type || slice_is_caseless(l->group_type, type)) &&
            (!protocol || slice_eq(l->protocol_type, SLICE(protocol)));
 }
 

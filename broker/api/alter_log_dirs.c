@@ -109,7 +109,7 @@ void alter_replica_log_dirs(struct request *r)
     const struct AlterReplicaLogDirsRequest *in = r->in;
     struct AlterReplicaLogDirsResponse *out = r->out;
     struct scatter *s = scatter_new(r, part_visit, lane_answer, done);
-    bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, SLICE("kafka-cluster"));
+    bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0, at = 0;
 
     for (int32_t i = 0; i < in->dirs.n; i++)

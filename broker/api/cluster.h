@@ -51,7 +51,6 @@ const char *peer_ip_text(struct request *r);
 
 /* The operations that this client may do, one bit for each of Kafka's. All of them if the node has no authorizer. */
 int32_t authorized_operations(const struct request *r, enum acl_resource type, struct slice name);
-#define CLUSTER_NAME SLICE("kafka-cluster")
 /* May this client do that to the cluster? If not, `failed` fills r->out and the request has been answered. */
 typedef void (*cluster_failed_fn)(struct request *r, enum err err);
 bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn failed);

@@ -70,7 +70,7 @@ static bool changes_security(const struct altering *x, const struct alter *a)
 /* A user who can change the login settings can become any user. So this needs ALTER on the cluster, like changing ACLs and passwords. */
 static bool security_allowed(struct altering *x, struct alter *a)
 {
-    if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, SLICE("kafka-cluster")))
+    if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
         return true;
     refuse(a, E_CLUSTER_AUTHORIZATION_FAILED,
            "Changing or deleting settings of TLS or SASL also needs ALTER on the cluster");
@@ -83,7 +83,7 @@ static bool allowed(struct request *r, struct alter *a)
                            : a->type == CONFIG_GROUP ? RES_GROUP
                                                      : RES_CLUSTER;
 
-    if (authorize(r, OP_ALTER_CONFIGS, on, on == RES_CLUSTER ? SLICE("kafka-cluster") : a->name))
+    if (authorize(r, OP_ALTER_CONFIGS, on, on == RES_CLUSTER ? CLUSTER_NAME : a->name))
         return true;
     refuse(a,
            on == RES_TOPIC   ? E_TOPIC_AUTHORIZATION_FAILED

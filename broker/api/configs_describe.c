@@ -157,7 +157,7 @@ static bool allowed(const struct request *r, const wanted_t *w, result_t *to)
 {
     enum acl_resource on = RES_CLUSTER;
     enum err err = E_CLUSTER_AUTHORIZATION_FAILED;
-    struct slice name = SLICE("kafka-cluster");
+    struct slice name = CLUSTER_NAME;
 
     if (w->resource_type == CONFIG_TOPIC || w->resource_type == CONFIG_GROUP) {
         on = w->resource_type == CONFIG_TOPIC ? RES_TOPIC : RES_GROUP;
@@ -365,7 +365,7 @@ void list_config_resources(struct request *r)
 {
     struct ListConfigResourcesResponse *out = r->out;
 
-    if (!authorize(r, OP_DESCRIBE_CONFIGS, RES_CLUSTER, SLICE("kafka-cluster")))
+    if (!authorize(r, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME))
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
     else if (!types_known(r->in))
         out->error_code = err_wire(E_UNSUPPORTED_VERSION);

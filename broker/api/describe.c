@@ -296,7 +296,7 @@ void describe_log_dirs(struct request *r)
     struct scatter *s = scatter_new(r, NULL, log_dirs_visit, log_dirs_done);
     struct log_dirs_call *c = arena_alloc(&r->arena, sizeof(*c));
 
-    if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, SLICE("kafka-cluster"))) {
+    if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_reply(r);
         return;

@@ -131,7 +131,7 @@ void init_producer_id(struct request *r)
         answer(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
         return;
     }
-    if (!transactional && !may(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, SLICE("kafka-cluster")) &&
+    if (!transactional && !may(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, CLUSTER_NAME) &&
         !may_some(r, OP_WRITE, RES_TOPIC)) {
         answer(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
         return;

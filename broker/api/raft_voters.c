@@ -14,6 +14,7 @@
  * the quorum doesn't know them. */
 #include "broker/api/raft_voters.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
@@ -172,9 +173,7 @@ static const char *default_listener(const struct node *node)
 
 static bool is_controller_listener(const struct node *node, struct slice name)
 {
-    const char *is = default_listener(node);
-
-    return name.len == strlen(is) && strncasecmp((const char *)name.p, is, name.len) == 0;
+    return slice_is_caseless(name, default_listener(node));
 }
 
 static void vetted(struct voter_check *vet, enum err err)

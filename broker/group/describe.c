@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/group/group_internal.h"
 
 /* Answers ListGroups and DescribeGroups, and puts an error into the response of any API of groups. */
@@ -12,19 +13,10 @@ static const char *const states[] = {
 
 /* ---- ListGroups ---- */
 
-static bool same_word(struct slice asked, const char *word)
-{
-    while (asked.len > 0 && asked.p[0] <= ' ')
-        asked = slice_of(asked.p + 1, asked.len - 1);
-    while (asked.len > 0 && asked.p[asked.len - 1] <= ' ')
-        asked.len--;
-    return asked.len == strlen(word) && strncasecmp((const char *)asked.p, word, asked.len) == 0;
-}
-
 static bool chosen(const struct slice *filter, int32_t n, const char *word)
 {
     for (int32_t i = 0; i < n; i++)
-        if (same_word(filter[i], word))
+        if (slice_is_caseless(slice_trim(filter[i]), word))
             return true;
     return n == 0;
 }

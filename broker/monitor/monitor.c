@@ -1,6 +1,7 @@
 #include "broker/monitor/monitor.h"
 #include "base/check.h"
 #include "base/ip.h"
+#include "base/text.h"
 #include "broker/controller/control.h"
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
@@ -391,24 +392,20 @@ static const struct route {
     {"/health/ready", ready_get, EVERYBODY},
 };
 
-static bool is_named(struct slice host, const char *name)
-{
-    return host.len == strlen(name) && strncasecmp((const char *)host.p, name, host.len) == 0;
-}
-
 static bool is_own_host(const struct monitor *m, struct slice host)
 {
     uint8_t ip[IP_BYTES];
     int n_listeners, n_voters;
     const struct config_listener *listeners = config_listeners(m->node->config, &n_listeners);
     const struct config_voter *voters = config_voters(m->node->config, &n_voters);
-    bool own = host.len == 0 || ip_parse(host, ip) || is_named(host, "localhost") ||
-               is_named(host, m->machine) || is_named(host, m->host);
+    bool own = host.len == 0 || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
+               slice_is_caseless(host, m->machine) || slice_is_caseless(host, m->host);
 
     for (int i = 0; i < n_listeners; i++)
-        own = own || is_named(host, listeners[i].host) || is_named(host, listeners[i].advertised_host);
+        own = own || slice_is_caseless(host, listeners[i].host) ||
+              slice_is_caseless(host, listeners[i].advertised_host);
     for (int i = 0; i < n_voters; i++)
-        own = own || is_named(host, voters[i].host);
+        own = own || slice_is_caseless(host, voters[i].host);
     return own;
 }
 

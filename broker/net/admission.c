@@ -42,7 +42,7 @@ static bool has_cluster_action(const struct conn *c)
                              .ip = c->peer.ip,
                              .operation = OP_CLUSTER_ACTION,
                              .type = RES_CLUSTER,
-                             .name = SLICE("kafka-cluster")};
+                             .name = CLUSTER_NAME};
 
     if (c->authentication.name.p)
         q.who.name = c->authentication.name;

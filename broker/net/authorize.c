@@ -35,7 +35,7 @@ bool authorize(const struct request *r, enum acl_operation op, enum acl_resource
 
 bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic)
 {
-    bool allowed = may(r, op, RES_CLUSTER, SLICE("kafka-cluster")) || may(r, op, RES_TOPIC, topic);
+    bool allowed = may(r, op, RES_CLUSTER, CLUSTER_NAME) || may(r, op, RES_TOPIC, topic);
 
     return audit(r, allowed, op, RES_TOPIC, topic);
 }

@@ -1,4 +1,5 @@
 #include "broker/net/http.h"
+#include "base/text.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -143,7 +144,7 @@ static enum http_state answer_read(struct slice in, bool ended, struct bytes *bo
                 return HTTP_BAD;
         } else if (header_is(line, "Transfer-Encoding", &value)) {
             chunked = true;
-            if (value.len != 7 || strncasecmp((const char *)value.p, "chunked", 7) != 0)
+            if (!slice_is_caseless(value, "chunked"))
                 return HTTP_BAD;
         }
     } while (line.len);

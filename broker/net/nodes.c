@@ -38,7 +38,7 @@ static bool keeps_cluster_together(const struct request *r)
 
 static bool has_right(const struct request *r)
 {
-    return may(r, OP_CLUSTER_ACTION, RES_CLUSTER, SLICE("kafka-cluster"));
+    return may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
 }
 
 /* ---- Connections on trial ---- */

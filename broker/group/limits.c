@@ -145,9 +145,9 @@ bool limits_admit(struct step *s, struct group_request *r)
 
 /* ---- Groups of the new protocol: from the records ---- */
 
-/* The limit for one group applies only to steps that write a member's record, which has its subscription. Other steps move partitions
- * between members, and a large group must be able to finish that. The total limit applies to both, and a record counts in full even if
- * it replaces an older one. */
+/* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
+ * members, which must go on in a large group and when memory is full. They can add the new partitions of a topic, too, so they stop at
+ * one and a half times the total limit. A record counts in full even if it replaces an older one. */
 void limits_review(struct step *s, struct group_request *r)
 {
     struct slice id = growing_group(r);
@@ -164,8 +164,9 @@ void limits_review(struct step *s, struct group_request *r)
             has_member |= type == CONSUMER_MEMBER_RECORD;
         }
     }
-    if (has_member ? group_may_grow(gs, group_find(gs, id), growth.bytes)
-                   : growth_fits(growth, heap_used(gs->heap), gs->config.memory_max))
+    if (has_member
+            ? group_may_grow(gs, group_find(gs, id), growth.bytes)
+            : growth_fits(growth, heap_used(gs->heap), gs->config.memory_max + gs->config.memory_max / 2))
         return;
     s->fx->no_memory_for = id;
     groups_appended(gs, s->fx, E_COORDINATOR_NOT_AVAILABLE, s->now);

@@ -133,6 +133,28 @@ TEST(state_memory, what_adds_nothing_works_beyond_the_limit)
     group_world_drop(&w);
 }
 
+/* On a broker that has loaded somewhat more than its limit, a member still gets the partitions of one that has left. */
+TEST(state_memory, partitions_move_beyond_the_limit)
+{
+    struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
+    struct group_world w;
+
+    limited_init(&w, LIMIT);
+    for (int i = 0; i < 500; i++)
+        CHECK_EQ(add_offset(&w, "simple", i), 0);
+    group_clients_run(&w, c, 2, 4);
+    w.config.memory_max = heap_used(w.state) / 10 * 9;
+    group_world_failover(&w);
+    c[1].epoch = -1;
+    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    for (int i = 0; i < 3; i++) {
+        group_world_run(&w, 5000);
+        CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    }
+    CHECK_EQ(group_client_owned(&c[0]), 8);
+    group_world_drop(&w);
+}
+
 /* Whatever the memory, a classic group doesn't grow far beyond what its record can store. */
 TEST(state_memory, classic_group_is_limited_by_its_record)
 {

@@ -9,7 +9,8 @@
  * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a new API needs nothing here.
  *    Fields of bytes and the values of secret settings are never written.
  * 3. Lines about refusals are rate-limited for each address (client_log.h).
- * 4. A forwarded request is left out, because the broker that the client is connected to has logged it. */
+ * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope. The user inside is only what
+ *    the sender claims, so a line for the Envelope names the sender first. */
 #include "broker/net/internal.h"
 #include "proto/field.h"
 #include "proto_gen.h"
@@ -219,7 +220,7 @@ static bool has_details(const struct request *r, enum acl_operation op, enum acl
 {
     int16_t key = r->handler->key;
 
-    return key != API_DeleteGroups && (key != API_DeleteTopics || type != RES_TOPIC) &&
+    return key != API_Envelope && key != API_DeleteGroups && (key != API_DeleteTopics || type != RES_TOPIC) &&
            (op != OP_CREATE || key == API_CreateTopics);
 }
 
@@ -235,6 +236,8 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
     if (hash == q->last_logged) /* handlers ask for each partition of a topic */
         return true;
     if (io_log_is_behind(io))
+        return false;
+    if (q->outer_request && !change_log(q->outer_request, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         return false;
     if (!q->details_logged && has_details(r, op, type)) {
         if (!details_log(r))
@@ -252,7 +255,7 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 {
     char text[CLIENT_NAME_MAX];
 
-    if (!r->net->node->authorizer || (allowed && !is_change(r, op)) || request_is_embedded(r))
+    if (!r->net->node->authorizer || (allowed && !is_change(r, op)))
         return allowed;
     if (allowed && change_log(r, op, type, name))
         return true;

@@ -1,5 +1,8 @@
 /* What brokers and operators ask of the controller, on the wire of a whole node: which listener serves it, and what comes
  * of it. Rules are tested in tests/unit/metadata. */
+#include "base/trace.h"
+#include "broker/node/node.h"
+#include "broker/security/authorize.h"
 #include "node_world.h"
 #include <stdio.h>
 
@@ -276,6 +279,23 @@ TEST(api_quorum, a_request_inside_of_another_is_answered_inside)
     }
     node_run(w, 100); /* whoever asks a controller isn't kept waiting until all other connections see it */
     CHECK_EQ(produced(w, "inside", -1), 0);
+    node_world_drop(w);
+}
+
+/* A change in an Envelope is in the controller's audit log once, behind a line that names who has sent it. */
+TEST(api_quorum, a_change_in_an_envelope_is_audited)
+{
+    static const struct authorizer allows = {.super_users = "User:ANONYMOUS;User:them"};
+    struct node_world *w = quorum_world(7);
+    struct arena *a = &w->asks[0].arena;
+
+    w->whole->node->authorizer = &allows;
+    (void)node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
+    const char *sender = strstr(arena_str(a, io_said(w->whole->io, a)), "allowed: User:ANONYMOUS from ");
+    CHECK(sender && strstr(sender, "CLUSTER_ACTION CLUSTER kafka-cluster (Envelope)"));
+    CHECK(strstr(sender, "allowed: User:them from 10.9.8.7: CREATE TOPIC inside (CreateTopics)"));
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_audit_allowed), 2);
+    w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }
 

@@ -139,6 +139,27 @@ TEST(nodes, no_client_is_served_on_the_clusters_loop)
     trio_drop(&w);
 }
 
+/* A forwarded change is audited by the client's broker and by the controller, and by neither twice. */
+TEST(nodes, a_forwarded_change_is_audited_once_on_each_node)
+{
+    static const struct authorizer allows = {.super_users = "User:ANONYMOUS"};
+    struct trio w;
+
+    trio_init(&w, 4);
+    for (int i = 0; i < N; i++)
+        w.v[i]->node->authorizer = &allows;
+    for (int i = 0; i < N; i++) {
+        trio_create_begin(&w, i);
+        trio_created(&w, i, 5000);
+    }
+    for (int i = 0; i < N; i++) { /* the controller also has a line for each Envelope */
+        CHECK_EQ(trace_count(io_trace(w.v[i]->io), TR_audit_allowed),
+                 i == trio_leader(&w) ? 1 + 2 * (N - 1) : 1);
+        w.v[i]->node->authorizer = NULL;
+    }
+    trio_drop(&w);
+}
+
 struct latecomer {
     struct trio *w;
     struct wire wire;

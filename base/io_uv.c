@@ -119,6 +119,17 @@ static int notify_socket(void)
     return -1;
 }
 
+/* Writes past the log, whose thread may be missing too. */
+_Noreturn void start_failed(const char *what, int error)
+{
+    const char *limit = error == EMFILE   ? "; raise the limit of open files (ulimit -n, LimitNOFILE=)"
+                        : error == EAGAIN ? "; raise the limit of threads (ulimit -u, TasksMax=) or of memory"
+                                          : "";
+
+    fprintf(stderr, "weir can't start: could not create %s: %s%s\n", what, strerror(error), limit);
+    _exit(EXIT_FAILURE);
+}
+
 struct io *io_uv_new(void)
 {
     sigset_t stop = stop_signals();
@@ -139,8 +150,9 @@ struct io *io_uv_new(void)
     list_init(&io->loops);
     io->notify_fd = notify_socket();
     io->quiet_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    io->signal_fd = signalfd(-1, &stop, SFD_CLOEXEC);
-    ASSERT(io->quiet_fd >= 0 && io->signal_fd >= 0);
+    io->signal_fd = io->quiet_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
+    if (io->signal_fd < 0)
+        start_failed("a descriptor for signals", errno);
     say_init(io);
     return io;
 }

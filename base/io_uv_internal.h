@@ -85,12 +85,16 @@ struct loop {
     struct list ending; /* connections to finish */
     struct timer watch; /* set while a connection can't send: has its peer vanished? */
     bool watching;
+    int64_t quiet_until; /* no line about a refused connection before then */
 };
 
 void step_begin(struct loop *loop);
 void step_end(struct loop *loop, const void *what); /* ends a callback's time; the next one's begins */
 
 struct loop *loop_current(void); /* of this thread; NULL outside loops */
+
+/* Ends the process with a message, because the system has refused something that it can't start without. */
+_Noreturn void start_failed(const char *what, int error);
 
 void net_start(struct loop *loop);
 void net_wait(struct loop *loop, int64_t until); /* runs sockets; INT64_MAX: no timer */

@@ -270,10 +270,9 @@ static void *loop_run(void *arg)
     return NULL;
 }
 
-struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
+static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *name)
 {
     struct loop *loop = heap_alloc(io->heap, sizeof(*loop));
-    pthread_attr_t attr;
 
     loop->io = io;
     loop->kind = kind;
@@ -282,11 +281,14 @@ struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
         list_init(&loop->timers[i]);
     if (kind == LOOP_NET)
         net_start(loop);
+    return loop;
+}
 
-    pthread_mutex_lock(&io->lock);
-    list_add(&io->loops, &loop->link);
-    io->running++;
-    pthread_mutex_unlock(&io->lock);
+/* Returns 0, or the number of the error. */
+static int thread_start(struct loop *loop)
+{
+    struct io *io = loop->io;
+    pthread_attr_t attr;
 #ifdef __SANITIZE_THREAD__
     size_t stack = 16 * LOOP_STACK_BYTES; /* ThreadSanitizer keeps its own state there */
 #else
@@ -294,10 +296,36 @@ struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
 #endif
     ASSERT(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, stack) == 0);
     ASSERT(pthread_attr_setguardsize(&attr, LOOP_GUARD_BYTES) == 0);
-    ASSERT(pthread_create(&loop->thread, &attr, loop_run, loop) == 0);
+    int error = pthread_create(&loop->thread, &attr, loop_run, loop);
     pthread_attr_destroy(&attr);
+    if (error)
+        return error;
     (void)pthread_setname_np(loop->thread, loop->name); /* shown by top */
+    pthread_mutex_lock(&io->lock); /* nobody else knows the loop yet, so it can't have ended */
+    list_add(&io->loops, &loop->link);
+    io->running++;
+    pthread_mutex_unlock(&io->lock);
+    return 0;
+}
+
+struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
+{
+    struct loop *loop = loop_new(io, kind, name);
+    int error = thread_start(loop);
+
+    if (error)
+        start_failed("a thread", error);
     return loop;
+}
+
+struct loop *loop_try_start(struct io *io, const char *name)
+{
+    struct loop *loop = loop_new(io, LOOP_DISK, name);
+
+    if (thread_start(loop) == 0)
+        return loop;
+    heap_free(io->heap, loop);
+    return NULL;
 }
 
 static void stop_run(struct msg *msg)

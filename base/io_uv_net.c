@@ -11,7 +11,6 @@ enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
 /* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a connection and
  * refuse it. Otherwise the listener would stay readable and the loop would spin. */
 struct listening {
-    int64_t quiet_until; /* failed accepts aren't logged until then */
     struct listener *owner;
     struct loop *loop;
     struct list link; /* of loop->listeners */
@@ -37,9 +36,12 @@ static void on_time(uv_timer_t *timer)
 void net_start(struct loop *loop)
 {
     loop->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    ASSERT(loop->wake_fd >= 0);
-    ASSERT(uv_loop_init(&loop->uv) == 0);
-    ASSERT(uv_poll_init(&loop->uv, &loop->wake_poll, loop->wake_fd) == 0);
+    int error = loop->wake_fd < 0 ? errno : -uv_loop_init(&loop->uv);
+
+    if (!error)
+        error = -uv_poll_init(&loop->uv, &loop->wake_poll, loop->wake_fd);
+    if (error)
+        start_failed("an event loop", error);
     ASSERT(uv_poll_start(&loop->wake_poll, UV_READABLE, on_wake) == 0);
     ASSERT(uv_timer_init(&loop->uv, &loop->wake_timer) == 0);
     list_init(&loop->conns);
@@ -207,15 +209,21 @@ static void on_pause_end(uv_timer_t *timer)
     ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
 }
 
+void connection_refused_log(struct loop *loop, int error)
+{
+    if (loop->now < loop->quiet_until) {
+        trace_silently(loop->io, TR_accept_failed);
+        return;
+    }
+    loop->quiet_until = loop->now + 1000000000;
+    TRACE(loop->io, accept_failed,
+          error == ENOSPC ? "fs.epoll.max_user_watches is reached" : strerror(error));
+}
+
 /* Called when descriptors or the kernel's memory run out. Refuses one connection, or pauses if that isn't possible. */
 static void accept_failed(struct listening *g, int error)
 {
-    if (g->loop->now >= g->quiet_until) { /* clients may try again at once */
-        TRACE(g->loop->io, accept_failed, strerror(error));
-        g->quiet_until = g->loop->now + 1000000000;
-    } else {
-        trace_silently(g->loop->io, TR_accept_failed);
-    }
+    connection_refused_log(g->loop, error);
     if (g->spare_fd >= 0) {
         close(g->spare_fd);
         int fd = accept4(g->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -292,11 +300,17 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     if (fd < 0)
         return errno == EADDRINUSE ? E_BUSY : errno == EADDRNOTAVAIL ? E_NOENT : err_of_errno(errno);
     struct listening *g = heap_alloc(loop->io->heap, sizeof(*g));
+    int error = -uv_poll_init(&loop->uv, &g->poll, fd);
+    if (error) {
+        heap_free(loop->io->heap, g);
+        close(fd);
+        return error == ENOSPC ? E_FILES : err_of_errno(error); /* ENOSPC: fs.epoll.max_user_watches */
+    }
     g->owner = l;
     g->loop = loop;
     g->fd = fd;
     g->spare_fd = spare_open();
-    ASSERT(uv_poll_init(&loop->uv, &g->poll, fd) == 0 && uv_timer_init(&loop->uv, &g->pause) == 0);
+    ASSERT(uv_timer_init(&loop->uv, &g->pause) == 0);
     ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
     list_add(&loop->listeners, &g->link);
     l->impl = g;

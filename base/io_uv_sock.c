@@ -426,12 +426,18 @@ static struct conn *conn_new(struct loop *loop, struct sock *s, const struct soc
     *s = (struct sock){.impl = c, .loop = loop, .ops = ops};
     if (fd < 0)
         return c;
+    int error = uv_poll_init(&loop->uv, &c->poll, fd);
+    if (error) { /* the kernel has no memory, or fs.epoll.max_user_watches is reached */
+        connection_refused_log(loop, -error);
+        close(fd);
+        c->fd = -1;
+        return c;
+    }
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
     set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S);
     set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_INTERVAL_S);
     set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEP_COUNT);
-    ASSERT(uv_poll_init(&loop->uv, &c->poll, fd) == 0);
     return c;
 }
 
@@ -442,8 +448,8 @@ void sock_adopt(struct loop *loop, struct sock *s, const struct sock_ops *ops, i
     struct sockaddr_storage ss;
     socklen_t len = sizeof(ss);
 
-    if (fd < 0)
-        conn_end(c, E_CANCELED);
+    if (c->fd < 0)
+        conn_end(c, fd < 0 ? E_CANCELED : E_RESET);
     else if (getpeername(fd, (struct sockaddr *)&ss, &len) == 0)
         within_host(fd, &ss);
     conn_poll(c);
@@ -456,9 +462,9 @@ void sock_dial(struct loop *loop, struct sock *s, const struct sock_ops *ops, co
     int fd = socket(ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     struct conn *c = conn_new(loop, s, ops, fd);
 
-    if (fd >= 0)
+    if (c->fd >= 0)
         within_host(fd, &ss);
-    if (fd < 0)
+    if (c->fd < 0)
         conn_end(c, E_RESET);
     else if (connect(fd, (struct sockaddr *)&ss, len) != 0 && errno != EINPROGRESS)
         conn_end(c, why_of_errno(errno));

@@ -1,4 +1,5 @@
 #include "broker/node/host_lookup.h"
+#include "base/trace.h"
 
 struct lookup_thread {
     struct lookup_thread *next; /* in the list of idle threads */
@@ -7,15 +8,43 @@ struct lookup_thread {
 
 static void work_run(struct msg *msg);
 
-static void work_begin(struct host_lookups *threads, struct slow_work *w)
+static void work_failed(struct msg *msg)
+{
+    struct slow_work *w = container_of(msg, struct slow_work, msg);
+
+    w->done(w);
+}
+
+/* An idle thread, or a new one; NULL: the system has none. */
+static struct lookup_thread *thread_take(struct host_lookups *threads)
 {
     struct lookup_thread *t = threads->idle;
+    struct loop *loop;
 
     if (t) {
         threads->idle = t->next;
-    } else {
-        t = heap_alloc(io_heap(threads->io), sizeof(*t));
-        t->loop = loop_start(threads->io, LOOP_DISK, "names");
+        return t;
+    }
+    loop = loop_try_start(threads->io, "names");
+    if (!loop && !threads->starved)
+        TRACE(threads->io, thread_not_started);
+    threads->starved = !loop;
+    if (!loop)
+        return NULL;
+    t = heap_alloc(io_heap(threads->io), sizeof(*t));
+    t->loop = loop;
+    return t;
+}
+
+static void work_begin(struct host_lookups *threads, struct slow_work *w)
+{
+    struct lookup_thread *t = thread_take(threads);
+
+    w->no_thread = !t;
+    if (!t) {
+        w->msg.run = work_failed;
+        loop_post(threads->net, &w->msg);
+        return;
     }
     threads->n++;
     w->thread = t;
@@ -67,6 +96,8 @@ static void found(struct slow_work *w)
 {
     struct lookup *l = container_of(w, struct lookup, work);
 
+    if (w->no_thread)
+        l->err = E_TIMEOUT; /* as if the name server didn't answer */
     l->done(l);
 }
 

@@ -15,6 +15,7 @@ struct host_lookups {
     int max;                        /* threads at a time; more work waits for its turn. 0: no limit */
     int n;                          /* threads that work now */
     struct slow_work *first, *last; /* waiting for a thread */
+    bool starved;                   /* the last thread could not be started, which was logged */
 };
 
 /* Work of any kind, for example a step of a login. */
@@ -22,6 +23,8 @@ struct slow_work {
     /* filled by the caller */
     void (*run)(struct slow_work *w);  /* on the thread */
     void (*done)(struct slow_work *w); /* afterwards, on the NET loop */
+    /* the answer */
+    bool no_thread; /* the system had none, so `run` didn't run; a later try may succeed */
     /* private */
     struct slow_work *next;
     struct host_lookups *threads;

@@ -149,6 +149,11 @@ static void step_done(struct slow_work *w)
     struct gssapi *g = container_of(w, struct gssapi, work);
 
     g->running = false;
+    if (w->no_thread) {
+        g->err = E_BUSY;
+        g->out.len = g->why.len = 0;
+        bytes_printf(&g->why, "no thread could be started for the login");
+    }
     if (g->dropped) {
         void (*done)(void *arg) = g->done;
         void *arg = g->arg;

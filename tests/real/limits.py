@@ -67,6 +67,7 @@ def starts(directory):
     assert "num.network.threads=100000: it must be between 1 and 1000" in said("num.network.threads=100000")
     few = said(files=20)
     assert "open files" in few and "may have 20: raise the limit (ulimit -n" in few, few
+    assert "can't start: could not create a descriptor for signals: Too many open files; raise" in said(files=4)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         node = Node(os.path.join(directory, "taken"))
         node.port = taken.getsockname()[1]

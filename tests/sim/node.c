@@ -366,6 +366,16 @@ void sim_log_behind(struct sim *s, int node, bool is)
     host_of(s, node)->log_is_behind = is;
 }
 
+struct loop *loop_try_start(struct io *io, const char *name)
+{
+    return host_of(io->s, io->node)->no_threads ? NULL : loop_start(io, LOOP_DISK, name);
+}
+
+void sim_no_threads(struct sim *s, int node, bool is)
+{
+    host_of(s, node)->no_threads = is;
+}
+
 struct slice io_said(struct io *io, struct arena *a)
 {
     return arena_copy(a, bytes_slice(&io->said));

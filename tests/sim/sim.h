@@ -110,6 +110,7 @@ void sim_disk_stall(struct sim *s, int node, int64_t until_ns); /* file calls be
 /* How long its syncs and cold reads take; NULL: as the options say. */
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk);
 void sim_log_behind(struct sim *s, int node, bool is); /* what io_log_is_behind() says */
+void sim_no_threads(struct sim *s, int node, bool is); /* loop_try_start() fails */
 int sim_files_open(const struct sim *s, int node);
 
 /* Looks and changes from outside, past the node: for judges. Anywhere; they cost no time. */

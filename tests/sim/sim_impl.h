@@ -26,6 +26,7 @@ struct host {
     uint8_t boot_id[16];
     int64_t file_calls;
     bool log_is_behind;
+    bool no_threads;
     int64_t sizes_until_failure; /* 0: never */
     int64_t fail_at;             /* the number of the file call; 0: never */
     enum sim_fault fault;

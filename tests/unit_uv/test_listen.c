@@ -1,4 +1,6 @@
+#include "base/io_uv_net.h"
 #include "world.h"
+#include <fcntl.h>
 #include <sys/socket.h>
 
 static struct io *io;
@@ -48,4 +50,25 @@ TEST(listen, a_listener_has_buffers_as_asked)
     call_post(loop, &open, buffers_open, NULL);
     io_uv_run(io);
     io_uv_drop(io);
+}
+
+static void unwatched_closed(struct sock *s, enum err why)
+{
+    CHECK_EQ(why, E_RESET);
+    loop_stop(loop, NULL, NULL);
+}
+
+static void unwatched_adopt(void *arg)
+{
+    static const struct sock_ops ops = {.closed = unwatched_closed};
+    static struct sock s;
+
+    sock_adopt(loop, &s, &ops, ticket_add(io, NULL, open("/dev/null", O_RDONLY))); /* epoll refuses it */
+    CHECK_EQ(trace_count(io_trace(io), TR_accept_failed), 1);
+}
+
+/* A connection that the kernel refuses to watch is closed, and the loop goes on. */
+TEST(listen, a_connection_that_can_not_be_polled_is_closed)
+{
+    world_run(LOOP_NET, unwatched_adopt, &io, &loop);
 }

@@ -102,3 +102,18 @@ TEST(host_lookup, names_are_resolved_later)
         end(&w);
     }
 }
+
+/* A node that gets no thread for a lookup says so and goes on. It finds the others when there are threads again. */
+TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
+{
+    struct trio w;
+
+    begin(&w, 4, false);
+    whole_crash(w.v[0], SIM_PROCESS);
+    sim_no_threads(w.sim, 1, true);
+    whole_start(w.v[0]);
+    trio_run(&w, SOON_MS);
+    CHECK(!whole_ready(w.v[0]) && trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
+    sim_no_threads(w.sim, 1, false);
+    end(&w);
+}

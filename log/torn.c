@@ -64,14 +64,20 @@ static bool looks_torn(struct slice rest, int64_t at, int64_t next)
     return part_lost(rest, at) || !batch_behind(rest, next);
 }
 
+/* Reads the header, and more only if that is valid: a preallocated file has only zeros here. */
 enum err tail_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next, bool *torn)
 {
     size_t len = size - at < TORN_LOOK_BYTES ? (size_t)(size - at) : TORN_LOOK_BYTES, got;
-    uint8_t *buf = heap_alloc(h, len);
+    uint8_t *buf = heap_alloc(h, BATCH_HEAD);
+    struct batch_view v;
     enum err err;
 
     ASSERT(size > at);
-    err = file_read(file, at, buf, len, &got);
+    err = file_read(file, at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
+    if (!err && !batch_head(slice_of(buf, got), &v)) {
+        buf = heap_resize(h, buf, len);
+        err = file_read(file, at, buf, len, &got);
+    }
     if (!err)
         *torn = looks_torn(slice_of(buf, got), at, next);
     heap_free(h, buf);

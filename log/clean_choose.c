@@ -59,7 +59,7 @@ uint32_t clean_group(const struct clean_view *v, const struct log_config *c, uin
     uint32_t n = 1;
 
     ASSERT(first < v->n && v->segments[first].base < upto);
-    for (uint32_t i = first + 1; i < v->n && v->segments[i].base < upto; i++, n++) {
+    for (uint32_t i = first + 1; i < v->n && v->segments[i].base < upto && n < CLEAN_GROUP_MAX; i++, n++) {
         bytes += v->segments[i].bytes;
         index_bytes += v->segments[i].index_bytes;
         if (bytes > c->segment_bytes || index_bytes > c->segment_index_bytes ||

@@ -38,5 +38,7 @@ struct clean_range {
 
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms);
 /* How many segments from `first` on become one. Together they must be within segment.bytes, segment.index.bytes and
- * 2^31-1 offsets, and none may begin at `upto` or later. At least one. */
+ * 2^31-1 offsets, and none may begin at `upto` or later. At least one, and at most CLEAN_GROUP_MAX, because one step renames
+ * the files of all. */
+enum { CLEAN_GROUP_MAX = 64 };
 uint32_t clean_group(const struct clean_view *v, const struct log_config *c, uint32_t first, int64_t upto);

@@ -5,6 +5,7 @@
 #include <float.h>
 
 enum { NS_PER_MS = 1000000 };
+enum { MAPS_SHARE = 8 }; /* the maps of all loops may take this part of the node's memory */
 
 /* How far a compacted partition is clean. */
 struct cleaned {
@@ -126,10 +127,12 @@ static int64_t step_bytes(const struct config *config)
     return bytes < CLEAN_STEP_BYTES ? bytes : CLEAN_STEP_BYTES;
 }
 
-/* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. */
+/* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
 static uint64_t map_bytes(const struct disk_loop *disk)
 {
-    int64_t bytes = config_int(disk->config, C_log_cleaner_dedupe_buffer_size) / disk->node->disks->n;
+    int64_t all = config_int(disk->config, C_log_cleaner_dedupe_buffer_size);
+    int64_t most = io_memory_max(disk->node->io) / MAPS_SHARE;
+    int64_t bytes = (all < most ? all : most) / disk->node->disks->n;
 
     return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
 }

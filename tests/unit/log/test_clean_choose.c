@@ -134,3 +134,15 @@ TEST(clean_choose, groups_keep_within_the_limits)
     v = (struct clean_view){.segments = far, .n = 4, .log_end = 1LL << 40};
     CHECK_EQ(clean_group(&v, &c, 0, 1LL << 40), 2);
 }
+
+/* One step replaces a whole group, so a group has a limited number of segments, however small they are. */
+TEST(clean_choose, a_group_has_few_segments)
+{
+    struct clean_segment tiny[2 * CLEAN_GROUP_MAX] = {{0}};
+    struct clean_view v = {.segments = tiny, .n = 2 * CLEAN_GROUP_MAX, .log_end = 2 * CLEAN_GROUP_MAX};
+    struct log_config c = config();
+
+    for (uint32_t i = 0; i < v.n; i++)
+        tiny[i].base = i;
+    CHECK_EQ(clean_group(&v, &c, 0, v.log_end), CLEAN_GROUP_MAX);
+}

@@ -7,6 +7,7 @@
 #include "log/marker.h"
 #include "log/snapshot_files.h"
 #include "proto/bigend.h"
+#include <stdlib.h>
 
 enum { GROUP_MAX = 32 };
 
@@ -41,7 +42,50 @@ void producer_batch_of(const struct batch_view *v, struct producer_batch *b)
     }
 }
 
+/* True once a minute. */
+static bool warning_due(const struct log_env *env, int64_t *warned_ms)
+{
+    enum { QUIET_MS = 60000 };
+
+    if (*warned_ms > 0 && llabs(env->now_ms - *warned_ms) < QUIET_MS)
+        return false;
+    *warned_ms = env->now_ms;
+    return true;
+}
+
 /* ---- roll ---- */
+
+/* Settings and timestamps are the clients' own, and could make each batch a segment with four files. So a log with many segments rolls only
+ * when its active segment has some size, or some age by the node's clock. Both grow by a step with each further segment, up to Kafka's
+ * defaults. The number of segments then grows with the square root of bytes and of time, and retention is late by a small part of its time. */
+enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
+enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
+
+/* 0: the topic's settings apply as they are. */
+static int64_t roll_steps(const struct log *log)
+{
+    const struct log_env *env = log->env;
+    bool crowded = env->config.segments_max > 0 && env->segments_n >= env->config.segments_max;
+    int64_t n = log->segments_n;
+    int64_t steps = crowded ? (n + 1 - LOG_SEGMENTS_FEW) * CROWDED_STEPS : n + 1 - LOG_SEGMENTS_MANY;
+
+    if (steps > 0)
+        return steps;
+    return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
+}
+
+/* The settings ask for a roll, before the active segment grows to `bytes`. False: it is put off. */
+static bool may_roll(const struct log *log, int64_t bytes, int64_t now_ms)
+{
+    int64_t steps = roll_steps(log), age_ms = now_ms - log->active_ms;
+
+    if (steps == 0 || bytes > steps * STEP_BYTES || bytes > DEFAULT_SEGMENT_BYTES ||
+        age_ms >= steps * STEP_MS || age_ms >= DEFAULT_SEGMENT_MS)
+        return true;
+    if (warning_due(log->env, &log->env->rolls_warned_ms))
+        TRACE(log->env->io, log_roll_delayed, log->name, log->segments_n, log->producers.n);
+    return false;
+}
 
 /* The active segment isn't compacted. So on a compacted topic it may only be active for as long as a record may stay
  * uncompacted. A jitter that isn't shorter is ignored, or each append would roll. */
@@ -72,6 +116,20 @@ static bool indexes_full(const struct log *log, const struct segment *s)
            (s->index_n >= bytes / INDEX_ROW || s->time_n + 1 >= bytes / TIME_ROW) && s->size > 0;
 }
 
+/* The settings say that `len` more bytes don't fit. */
+static bool roll_by_size(const struct log *log, size_t len, int64_t now_ms)
+{
+    int64_t bytes = log_active(log)->size + (int64_t)len;
+
+    return bytes > log->config->segment_bytes && may_roll(log, bytes, now_ms);
+}
+
+/* Compaction keeps the aborted transactions of a whole segment in memory. */
+static bool aborted_full(const struct segment *s)
+{
+    return s->aborted_n != INDEX_UNKNOWN && s->aborted_n >= SEGMENT_ABORTED_MAX;
+}
+
 static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t last_offset, int64_t now_ms)
 {
     struct segment *s = log_active(log);
@@ -85,9 +143,10 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
     err = segment_times(s);
     if (err)
         return log_failed(log, err, "reading timestamps");
-    if ((s->size > 0 && s->size + (int64_t)v->len > log->config->segment_bytes) ||
-        last_offset - s->base > INT32_MAX || indexes_full(log, s) ||
-        roll_by_time(log, s, v->max_timestamp, now_ms))
+    if ((s->size > 0 && roll_by_size(log, v->len, now_ms)) || last_offset - s->base > INT32_MAX ||
+        aborted_full(s) ||
+        ((indexes_full(log, s) || roll_by_time(log, s, v->max_timestamp, now_ms)) &&
+         may_roll(log, s->size + (int64_t)v->len, now_ms)))
         return log_roll(log, log->end, now_ms);
     return E_OK;
 }
@@ -203,7 +262,7 @@ static enum err group_take(struct log *log, const struct log_append *a, struct s
         if (err)
             break;
         aborts = is_abort(&v);
-        if (g->n > 0 && (aborts || s->size + (int64_t)(g->len + v.len) > log->config->segment_bytes ||
+        if (g->n > 0 && (aborts || roll_by_size(log, g->len + v.len, a->now_ms) ||
                          v.last_offset - s->base > INT32_MAX || v.leader_epoch != g->views[0].leader_epoch))
             break;
         if (g->n == 0) {
@@ -252,12 +311,19 @@ static int64_t producers_kept(struct log_env *env, int64_t excess)
     return ((int64_t)1 << bit) - 1;
 }
 
+/* How many producers all logs of the loop may have; 0: any. */
+static int64_t producers_max(const struct log_env *env)
+{
+    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* a table has room to grow */
+
+    return env->config.producers_bytes_max / PRODUCER_BYTES;
+}
+
 /* Called for each new producer. From time to time it counts those of all logs, and halves the largest tables if there are too many. */
 static void producers_limit(struct log_env *env)
 {
-    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* a table has room to grow */
     enum { ADDED_MAX = 16384 };
-    int64_t max = env->config.producers_bytes_max / PRODUCER_BYTES, all = 0;
+    int64_t max = producers_max(env), all = 0;
 
     if (max == 0 || ++env->producers_added <= (max / 16 < ADDED_MAX ? max / 16 : ADDED_MAX))
         return;
@@ -321,6 +387,23 @@ static enum err group_write(struct log *log, struct group *g)
 
 /* ---- checks ---- */
 
+/* A producer with an open transaction can't be forgotten, so the number of those is limited instead. Each log may have a few, whatever
+ * the others have. */
+static enum err transaction_admit(struct log *log, const struct producer_batch *b)
+{
+    struct log_env *env = log->env;
+    const struct producer *r = producers_get(&log->producers, b->producer_id);
+    int64_t max = producers_max(env) / 2;
+    bool crowded = max > 0 && env->transactions_n >= max;
+
+    if (log->producers.open_n < (crowded ? LOG_TRANSACTIONS_FEW : LOG_TRANSACTIONS_MAX) ||
+        (r && r->txn_first >= 0))
+        return E_OK;
+    if (warning_due(env, &env->transactions_warned_ms))
+        TRACE(env->io, log_transactions_full, log->name, log->producers.open_n);
+    return E_NOT_ENOUGH_REPLICAS;
+}
+
 /* Refuses an append before anything is changed. *past: the earlier batch, if this one is a duplicate. */
 static enum err append_admit(struct log *log, const struct log_append *a, struct producer_past *past)
 {
@@ -352,6 +435,8 @@ static enum err append_admit(struct log *log, const struct log_append *a, struct
         b.transaction_version = a->transaction_version;
         err = producers_check(&log->producers, &b,
                               a->origin == LOG_FROM_CLIENT ? FROM_CLIENT : FROM_COORDINATOR, past);
+        if (!err && b.transactional && a->origin == LOG_FROM_CLIENT)
+            err = transaction_admit(log, &b);
     }
     return err;
 }

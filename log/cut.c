@@ -42,7 +42,7 @@ enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms)
             return err;
     }
     for (int kind = 0; kind < SEGMENT_FILES; kind++)
-        log_remove_later(env, segment_path(s, (enum segment_file)kind, s->suffix), due_ms);
+        log_remove_later(env, segment_path(s, (enum segment_file)kind, s->suffix), false, due_ms);
     segment_free(s);
     return E_OK;
 }
@@ -248,25 +248,37 @@ static enum err expired(struct log *log, uint32_t i, int64_t now_ms, int64_t *si
     return E_OK;
 }
 
+/* Deletes the snapshots before the first segment. Finding all of them needs a listing, so only the last step does that. */
+static enum err snapshots_retire(struct log *log, const int64_t *bases, bool last_step)
+{
+    char *path = log_path(log);
+    enum err err = last_step ? snapshot_remove_before(log->env->io, path, log->segments[0]->base) : E_OK;
+
+    for (int i = 0; i < RETAIN_STEP && !last_step && !err; i++)
+        err = snapshot_remove(log->env->io, path, bases[i]);
+    heap_free(log->env->heap, path);
+    return err;
+}
+
 enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed)
 {
-    int64_t size = log_size(log);
-    uint32_t n = 0;
+    int64_t size = log_size(log), bases[RETAIN_STEP];
+    uint32_t n = 0, most = log->env->config.in_steps ? RETAIN_STEP : UINT32_MAX;
     const char *why;
     enum err err = E_OK;
-    char *path;
 
     *removed = 0;
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
     log->env->now_ms = now_ms;
-    while (n < log->segments_n && log_segment_end(log, n) <= up_to) {
+    while (n < log->segments_n && n < most && log_segment_end(log, n) <= up_to) {
         err = expired(log, n, now_ms, &size, &why);
         if (err)
             return log_failed(log, err, "retention");
         if (!why)
             break;
         TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[n]->base, why);
+        bases[n % RETAIN_STEP] = log->segments[n]->base;
         n++;
     }
     if (n == 0)
@@ -279,10 +291,8 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
         err = log_sync(&log, 1, LOG_SYNC_ALL); /* the new segment must be on disk before the old ones go */
     if (!err)
         err = segments_drop(log, 0, n, false, now_ms);
-    path = log_path(log);
     if (!err)
-        err = snapshot_remove_before(log->env->io, path, log->segments[0]->base);
-    heap_free(log->env->heap, path);
+        err = snapshots_retire(log, bases, n < most);
     if (err)
         return log_failed(log, err, "retention");
     *removed = (int)n;
@@ -318,7 +328,7 @@ enum err log_delete(struct log *log, int64_t now_ms)
         err = log_failed(log, err, "deleting a log");
     } else {
         TRACE(env->io, log_deleted, log->name, to);
-        log_remove_later(env, to, log_removal_ms(log, now_ms));
+        log_remove_later(env, to, true, log_removal_ms(log, now_ms));
     }
     log_abandon(log);
     return err;

@@ -1,8 +1,10 @@
 /* What the logs of one DISK loop share: log directories, their errors, open files, and files to delete later. */
 #include "base/check.h"
 #include "log/log_internal.h"
+#include "log/whole_file.h"
 
 enum { FILE_IDLE_MS = 60000, FULL_RETRY_MS = 500 };
+enum { REMOVE_STEP = 64, LISTED_PER_REMOVAL = 32 /* listing so many files takes as long as deleting one */ };
 
 struct log_env *log_env_new(const struct log_env_config *config)
 {
@@ -23,6 +25,7 @@ struct log_env *log_env_new(const struct log_env_config *config)
 static void removal_free(struct log_env *env, struct log_removal *r)
 {
     list_remove(&r->link);
+    env->removals_n--;
     heap_free(env->heap, r->path);
     heap_free(env->heap, r);
 }
@@ -30,6 +33,7 @@ static void removal_free(struct log_env *env, struct log_removal *r)
 void log_env_drop(struct log_env *env)
 {
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
+    ASSERT(env->segments_n == 0 && env->transactions_n == 0);
     /* The next start removes what is left, when it opens the log or the directory. */
     list_each_safe (it, &env->removals)
         removal_free(env, container_of(it, struct log_removal, link));
@@ -128,7 +132,7 @@ int64_t log_removal_ms(const struct log *log, int64_t now_ms)
 {
     int64_t bytes_free, all;
 
-    if (log->dir->full ||
+    if (log->dir->full || log->env->removals_n >= REMOVALS_MAX ||
         (log->env->config.keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
          bytes_free < 2 * log->env->config.keep_free))
         return now_ms;
@@ -145,30 +149,66 @@ int log_env_files_open(const struct log_env *env)
     return env->files_n;
 }
 
-void log_remove_later(struct log_env *env, char *path, int64_t due_ms)
+static void removal_add(struct log_env *env, struct list *before, struct log_removal what)
 {
     struct log_removal *r = heap_alloc(env->heap, sizeof *r);
+
+    *r = what;
+    list_add(before, &r->link);
+    env->removals_n++;
+}
+
+void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms)
+{
     struct list *at = &env->removals;
 
-    *r = (struct log_removal){.due_ms = due_ms, .path = path};
     while (at->prev != &env->removals && container_of(at->prev, struct log_removal, link)->due_ms > due_ms)
         at = at->prev;
-    list_add(at, &r->link);
+    removal_add(env, at, (struct log_removal){.due_ms = due_ms, .path = path, .has_files = is_dir});
+}
+
+struct emptying {
+    struct log_env *env;
+    struct log_removal *dir;
+};
+
+static void file_found(void *arg, const char *name, bool is_dir)
+{
+    const struct emptying *e = arg;
+    char *path = path_join(e->env->heap, e->dir->path, name);
+
+    removal_add(e->env, &e->dir->link, (struct log_removal){.due_ms = e->dir->due_ms, .path = path});
+}
+
+/* Deletes a file, or puts the files of a directory before it in the list. What can't be removed now is found again by the next start. */
+static void removal_run(struct log_env *env, struct log_removal *r)
+{
+    enum err err;
+
+    if (r->has_files) {
+        r->has_files = false;
+        (void)!dir_list(env->io, r->path, file_found, &(struct emptying){env, r});
+        return;
+    }
+    err = path_remove(env->io, r->path);
+    if (err && err != E_NOENT)
+        TRACE(env->io, log_dir_failed, r->path, err_text(err), "removing");
+    removal_free(env, r);
 }
 
 int64_t log_env_due(struct log_env *env, int64_t now_ms)
 {
+    /* A step grows with a long list, so that deletion keeps up with any clients. */
+    int64_t left = REMOVE_STEP + env->removals_n / REMOVALS_MAX * REMOVE_STEP, next;
     struct log_removal *r;
-    int64_t next;
 
     env->now_ms = now_ms;
-    while ((r = list_first(&env->removals, struct log_removal, link)) && r->due_ms <= now_ms) {
-        /* If it can't be removed now, the next start of its log finds it again. */
-        enum err err = path_remove(env->io, r->path);
+    while ((r = list_first(&env->removals, struct log_removal, link)) && r->due_ms <= now_ms &&
+           (left > 0 || !env->config.in_steps)) {
+        int64_t had = env->removals_n;
 
-        if (err && err != E_NOENT)
-            TRACE(env->io, log_dir_failed, r->path, err_text(err), "removing");
-        removal_free(env, r);
+        removal_run(env, r);
+        left -= 1 + (env->removals_n - had) / LISTED_PER_REMOVAL;
     }
     files_rest(env, now_ms - FILE_IDLE_MS);
     next = r ? r->due_ms : INT64_MAX;

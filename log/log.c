@@ -259,6 +259,7 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
+    log->producers.open_sum = &env->transactions_n;
     log->active_ms = io_wall_ms(env->io);
     err = log_recover(log, &start, metadata_agree);
     if (err) {

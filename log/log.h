@@ -26,6 +26,9 @@ struct log_env_config {
     int64_t producer_expiration_ms;
     /* For the producers of all its logs. Beyond it, the logs with the most producers forget the older half. 0: no limit. */
     int64_t producers_bytes_max;
+    /* For all its logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
+    int64_t segments_max;
+    bool in_steps;     /* log_retain() and log_env_due() do only a short step's work in one call */
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* bytes of the disk that appends leave free, else E_FULL; 0: none */
     /* A directory has failed for good; called once for each. May be NULL. */
@@ -41,7 +44,8 @@ struct log_dir *log_env_dir(struct log_env *env, const char *path); /* the same 
 /* Takes the directory offline and logs `why` and `what`, the operation that failed. E_KAFKA_STORAGE_ERROR: another loop has logged it. */
 void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);
 const struct log_counters *log_env_counters(const struct log_env *env);
-/* Closes files that were unused for a while and deletes those that are due. Returns the wall time of the next call, INT64_MAX: none. */
+/* Closes files that were unused for a while and deletes those that are due. Returns the wall time of the next call, which is now or
+ * earlier if a step has left work; INT64_MAX: none. */
 int64_t log_env_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);
 
@@ -159,6 +163,7 @@ struct log_append {
  * E_RECORD_LIST_TOO_LARGE   more than segment.bytes from a client
  * E_OUT_OF_ORDER_SEQUENCE_NUMBER, E_INVALID_PRODUCER_EPOCH, E_INVALID_TXN_STATE,
  * E_TRANSACTION_COORDINATOR_FENCED   as producers_check() says
+ * E_NOT_ENOUGH_REPLICAS a client's batch would open a transaction, and too many are open; producers try again
  * E_CORRUPT_MESSAGE     FROM_LEADER: not whole batches, a wrong CRC; what came before it stays appended
  * E_OFFSET_OUT_OF_RANGE FROM_LEADER: begins before the log's end
  * E_FULL                nothing was appended; try again
@@ -246,7 +251,9 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* DeleteRecords: hides everything before `offset`; log_retain() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An
  * offset before the log's start changes nothing. */
 enum err log_start_set(struct log *log, int64_t offset, int64_t up_to);
-/* Deletes segments by time, size and log start, but none that reaches past up_to. *removed: how many. */
+/* Deletes segments by time, size and log start, but none that reaches past up_to. *removed: how many. With `in_steps` they are
+ * RETAIN_STEP at most; if it was that many, call it again. */
+enum { RETAIN_STEP = 16 };
 enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed);
 /* Forgets producers that expired (producer.id.expiration.ms). */
 void log_producers_expire(struct log *log, int64_t now_ms);

@@ -33,6 +33,7 @@ struct log_removal {
     struct list link;
     int64_t due_ms;
     char *path;
+    bool has_files; /* a directory, whose files are deleted first */
 };
 
 struct log_env {
@@ -47,8 +48,13 @@ struct log_env {
     struct list pages; /* of index.c, likewise */
     int pages_n;
     struct list removals; /* by due_ms */
+    int64_t removals_n;
     struct list logs;
+    int64_t segments_n;      /* of all logs */
+    int64_t transactions_n;  /* open ones, of all logs */
     int64_t producers_added; /* since all were last counted */
+    int64_t rolls_warned_ms;
+    int64_t transactions_warned_ms;
     struct log_dir **dirs;
     int dirs_n;
     struct log_counters counters;
@@ -104,6 +110,15 @@ int64_t log_segment_end(const struct log *log, uint32_t i); /* base of the next,
 /* `fresh` takes the place of n segments from `first` on; the old ones are the caller's. */
 void log_segments_splice(struct log *log, uint32_t first, uint32_t n, struct segment *const *fresh,
                          uint32_t fresh_n);
+/* The limits of append.c. */
+enum {
+    LOG_SEGMENTS_MANY = 1000,
+    LOG_SEGMENTS_FEW = 16,
+    SNAPSHOT_PRODUCERS_MANY = 1000,
+    SEGMENT_ABORTED_MAX = 50000,
+    LOG_TRANSACTIONS_MAX = 10000,
+    LOG_TRANSACTIONS_FEW = 4,
+};
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
 /* Call it before an append. After a truncation, or if the replica is a new copy, the checkpoint may have a recovery
  * point after the log's end. Then a start would assume that new records before that point had been synced. The
@@ -111,8 +126,10 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
 enum err recovery_limit(struct log *log);
 /* Renamed to .deleted, removed at now + file.delete.delay.ms (delay 0: at once); frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
-void log_remove_later(struct log_env *env, char *path, int64_t due_ms); /* takes the path */
-/* When a file that is given up now may be deleted: after file.delete.delay.ms, or at once if the disk is nearly full. */
+void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms); /* takes the path */
+/* When a file that is given up now may be deleted: after file.delete.delay.ms, or at once if the disk is nearly full or
+ * REMOVALS_MAX files wait already. */
+enum { REMOVALS_MAX = 8192 };
 int64_t log_removal_ms(const struct log *log, int64_t now_ms);
 /* Returns true if the directory was full a moment ago. Then no append is tried. */
 bool log_still_full(const struct log *log, int64_t now_ms);

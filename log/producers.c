@@ -22,12 +22,20 @@ void producers_init(struct producers *p, struct heap *h, uint64_t seed)
     *p = (struct producers){.heap = h, .seed = seed};
 }
 
+static void open_count(struct producers *p, int64_t more)
+{
+    p->open_n = (uint32_t)(p->open_n + more);
+    if (p->open_sum)
+        *p->open_sum += more;
+}
+
 void producers_clear(struct producers *p, int64_t end)
 {
+    open_count(p, -(int64_t)p->open_n);
     heap_free(p->heap, p->rows);
     heap_free(p->heap, p->index);
     heap_free(p->heap, p->unstable);
-    *p = (struct producers){.heap = p->heap, .seed = p->seed, .end = end};
+    *p = (struct producers){.heap = p->heap, .seed = p->seed, .open_sum = p->open_sum, .end = end};
 }
 
 void producers_drop(struct producers *p)
@@ -300,6 +308,7 @@ static void apply_marker(struct producers *p, struct producer *r, const struct p
         u->marker = b->last_offset;
     if (b->coordinator_epoch >= 0) /* else compaction has emptied the marker */
         r->coordinator_epoch = b->coordinator_epoch;
+    open_count(p, -(r->txn_first >= 0));
     r->txn_first = -1;
     r->last_timestamp = b->max_timestamp;
 }
@@ -319,6 +328,7 @@ static void apply_data(struct producers *p, struct producer *r, const struct pro
     r->last_timestamp = b->max_timestamp;
     if (b->transactional && r->txn_first == -1) {
         r->txn_first = b->base_offset;
+        open_count(p, 1);
         producers_unstable_put(p, r->txn_first, -1);
     }
 }
@@ -349,6 +359,8 @@ void producers_reach(struct producers *p, int64_t end)
 void producers_put(struct producers *p, const struct producer *row)
 {
     struct producer *r = find_or_add(p, row->id);
+
+    open_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
     *r = *row;
     if (r->txn_first >= 0)
         producers_unstable_put(p, r->txn_first, -1);

@@ -17,6 +17,7 @@ struct segment *segment_new(struct log *log, int64_t base, const char *suffix)
                           .max_timestamp = -1,
                           .max_timestamp_offset = base,
                           .first_timestamp = INT64_MIN};
+    log->env->segments_n++;
     return s;
 }
 
@@ -32,6 +33,7 @@ void segment_free(struct segment *s)
     index_pages_drop(s);
     tail_drop(s);
     damage_forget(s);
+    s->log->env->segments_n--;
     heap_free(s->log->env->heap, s);
 }
 

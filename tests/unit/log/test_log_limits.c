@@ -1,5 +1,6 @@
 /* Limits on the memory and time that a client's batches cost a log after they are appended. */
 #include "log/log_internal.h"
+#include "log/marker.h"
 #include "tests/unit/log/log_world.h"
 
 static struct log_world world;
@@ -14,23 +15,44 @@ static void in_world(void (*fn)(struct loop *loop, void *arg))
     sim_drop(s);
 }
 
-static void append(struct log_world *w, int64_t producer_id, int64_t timestamp)
+/* A batch with one record. */
+struct one {
+    int64_t producer_id; /* -1: none */
+    int32_t sequence;
+    bool transactional;
+    int64_t timestamp;
+    int64_t now_ms;
+    size_t value_len;
+    enum log_origin origin;
+};
+
+static enum err append_to(struct log *log, struct one one)
 {
-    struct batch_record record = {.timestamp = timestamp, .value = SLICE("v")};
+    static uint8_t value[100000];
+    struct batch_record record = {.timestamp = one.timestamp, .value = slice_of(value, one.value_len)};
     struct batch_spec spec;
     struct bytes batch;
 
     batch_spec_init(&spec);
-    spec.producer_id = producer_id;
+    spec.base_offset = log_end(log);
+    spec.attributes = one.transactional ? BATCH_TRANSACTIONAL : 0;
+    spec.producer_id = one.producer_id;
     spec.producer_epoch = 0;
-    spec.base_sequence = 0;
+    spec.base_sequence = one.sequence;
     spec.v = &record;
     spec.n = 1;
-    bytes_init(&batch, io_heap(w->io));
+    bytes_init(&batch, log->env->heap);
     batch_build(NULL, &spec, &batch);
-    CHECK_OK(
-        log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batch), .origin = LOG_FROM_CLIENT}));
+    enum err err = log_append(
+        log, &(struct log_append){.bytes = bytes_slice(&batch), .origin = one.origin, .now_ms = one.now_ms});
     bytes_drop(&batch);
+    return err;
+}
+
+static void append(struct log_world *w, int64_t producer_id, int64_t timestamp)
+{
+    CHECK_OK(
+        append_to(w->log, (struct one){.producer_id = producer_id, .timestamp = timestamp, .value_len = 1}));
 }
 
 static void invent_producers(struct loop *loop, void *arg)
@@ -95,4 +117,287 @@ static void search_in_steps(struct loop *loop, void *arg)
 TEST(log_limits, a_long_search_goes_in_steps)
 {
     in_world(search_in_steps);
+}
+
+/* ---- segments ---- */
+
+enum { MINUTE_MS = 60000 };
+
+/* The timestamps jump, so that each batch is too late for the last one's segment if segment.ms is short. */
+static void append_jumping(struct log *log, int n, struct one one)
+{
+    one.producer_id = -1;
+    for (int i = 0; i < n; i++) {
+        one.timestamp = log_end(log) * 10;
+        CHECK_OK(append_to(log, one));
+    }
+}
+
+static struct log *another_log(struct log_world *w)
+{
+    struct log *log;
+
+    CHECK_OK(log_open(w->env, w->dir, "other-0", &(struct uuid){{9}}, &w->config,
+                      &(struct log_start){.start = -1}, &log));
+    return log;
+}
+
+static const struct tiny {
+    int64_t segment_ms;
+    int32_t segment_bytes, segment_index_bytes;
+    enum log_origin origin;
+} TINY[] = {{1, 1 << 30, 1 << 20, LOG_FROM_CLIENT},
+            {1, 1 << 30, 1 << 20, LOG_FROM_LEADER},
+            {INT64_MAX, 100, 1 << 20, LOG_FROM_CLIENT},
+            {INT64_MAX, 1 << 30, 4, LOG_FROM_CLIENT}};
+static const struct tiny *tiny;
+
+static void roll_each_batch(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+
+    w->config.segment_ms = tiny->segment_ms;
+    w->config.segment_bytes = tiny->segment_bytes;
+    w->config.segment_index_bytes = tiny->segment_index_bytes;
+    CHECK_OK(world_start(w, w->io));
+    append_jumping(w->log, LOG_SEGMENTS_MANY, (struct one){.origin = tiny->origin});
+    CHECK_EQ(w->log->segments_n, LOG_SEGMENTS_MANY);
+    append_jumping(w->log, 200, (struct one){.origin = tiny->origin, .now_ms = 1});
+    CHECK_EQ(w->log->segments_n, LOG_SEGMENTS_MANY);
+    CHECK_EQ(trace_count(io_trace(w->io), TR_log_roll_delayed), 1);
+    world_drop(w);
+}
+
+/* Tiny segments are made as the settings say, until the log has many. Batches are still accepted then, also from a leader. */
+TEST_EACH(log_limits, a_log_has_limited_tiny_segments, TINY)
+{
+    tiny = row;
+    in_world(roll_each_batch);
+}
+
+static void roll_by_age_and_size(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+    int removed;
+
+    w->config.segment_ms = 1;
+    CHECK_OK(world_start(w, w->io));
+    append_jumping(w->log, LOG_SEGMENTS_MANY, (struct one){0});
+    for (int64_t minute = 0; minute <= 1 + 2 + 3; minute++)
+        append_jumping(w->log, 2, (struct one){.now_ms = minute * MINUTE_MS});
+    CHECK_EQ(w->log->segments_n, LOG_SEGMENTS_MANY + 3);
+    append_jumping(w->log, 50, (struct one){.now_ms = 6 * MINUTE_MS, .value_len = 100000});
+    CHECK_EQ(w->log->segments_n, LOG_SEGMENTS_MANY + 4);
+
+    w->config.retention_ms = 0;
+    CHECK_OK(log_retain(w->log, log_end(w->log) * 10, log_end(w->log), &removed));
+    CHECK_EQ(log_size(w->log), 0);
+    append_jumping(w->log, 5, (struct one){.now_ms = 6 * MINUTE_MS});
+    CHECK_EQ(w->log->segments_n, 5);
+    world_drop(w);
+}
+
+/* Each segment beyond the limit lasts a minute or a MiB longer. Retention deletes them, and then the settings apply again. */
+TEST(log_limits, a_log_with_many_segments_still_rolls)
+{
+    in_world(roll_by_age_and_size);
+}
+
+static void crowd_the_loop(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+
+    w->config.segment_ms = 1;
+    CHECK_OK(world_start(w, w->io));
+    w->env->config.segments_max = 100;
+    struct log *other = another_log(w);
+    append_jumping(w->log, 200, (struct one){0});
+    append_jumping(other, 200, (struct one){0});
+    CHECK_EQ(w->log->segments_n, 100);
+    CHECK_EQ(other->segments_n, LOG_SEGMENTS_FEW);
+    CHECK_OK(log_delete(w->log, 0));
+    w->log = other;
+    append_jumping(other, 10, (struct one){0});
+    CHECK_EQ(other->segments_n, LOG_SEGMENTS_FEW + 10);
+    world_drop(w);
+}
+
+/* The logs of a loop share a limit. While one log has used it up, each other one still gets a few segments. */
+TEST(log_limits, a_loop_has_limited_tiny_segments)
+{
+    in_world(crowd_the_loop);
+}
+
+static void roll_with_many_producers(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+
+    w->config.segment_ms = 1;
+    CHECK_OK(world_start(w, w->io));
+    for (int id = 0; id < SNAPSHOT_PRODUCERS_MANY; id++)
+        append(w, id, 0);
+    append_jumping(w->log, 20, (struct one){0});
+    CHECK_EQ(w->log->segments_n, 1);
+    append_jumping(w->log, 20, (struct one){.now_ms = MINUTE_MS});
+    CHECK_EQ(w->log->segments_n, 2);
+    world_drop(w);
+}
+
+/* A roll writes all producers to a snapshot. Tiny batches don't cause a large one each. */
+TEST(log_limits, large_snapshots_are_rare)
+{
+    in_world(roll_with_many_producers);
+}
+
+/* ---- deletion ---- */
+
+static void count_file(void *arg, const char *name, bool is_dir)
+{
+    ++*(int *)arg;
+}
+
+static int files_in(struct log_world *w, const char *dir)
+{
+    int n = 0;
+
+    CHECK_OK(dir_list(w->io, dir, count_file, &n));
+    return n;
+}
+
+static void delete_with_a_long_delay(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+    int removed;
+
+    w->config.segment_ms = 1;
+    w->config.file_delete_delay_ms = INT32_MAX;
+    CHECK_OK(world_start(w, w->io));
+    for (int round = 0; round < REMOVALS_MAX / SEGMENT_FILES / 100 + 3; round++) {
+        append_jumping(w->log, 100, (struct one){0});
+        CHECK_OK(log_start_set(w->log, log_end(w->log), log_end(w->log)));
+        CHECK_OK(log_retain(w->log, 0, log_end(w->log), &removed));
+        (void)log_env_due(w->env, 0);
+        CHECK(round > 0 || w->env->removals_n == removed * SEGMENT_FILES);
+    }
+    CHECK(w->env->removals_n <= REMOVALS_MAX);
+    world_drop(w);
+}
+
+/* Only a limited number of files wait for file.delete.delay.ms. */
+TEST(log_limits, limited_files_wait_for_their_deletion)
+{
+    in_world(delete_with_a_long_delay);
+}
+
+static void delete_a_large_log(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+    int steps = 1;
+
+    w->config.segment_ms = 1;
+    w->config.file_delete_delay_ms = 0;
+    CHECK_OK(world_start(w, w->io));
+    w->env->config.in_steps = true;
+    int others = files_in(w, WORLD_DIR);
+    append_jumping(w->log, 200, (struct one){0});
+    CHECK_OK(log_delete(w->log, 0));
+    w->log = NULL;
+    while (log_env_due(w->env, 0) <= 0)
+        steps++;
+    CHECK(steps >= 10);
+    CHECK_EQ(files_in(w, WORLD_DIR), others);
+    world_drop(w);
+}
+
+/* The files of a deleted log are removed in steps. */
+TEST(log_limits, a_large_directory_is_removed_in_steps)
+{
+    in_world(delete_a_large_log);
+}
+
+/* ---- transactions ---- */
+
+static enum err transaction_open(struct log *log, int64_t id, enum log_origin origin)
+{
+    return append_to(log, (struct one){.producer_id = id, .transactional = true, .origin = origin});
+}
+
+static void transaction_abort(struct log *log, int64_t id)
+{
+    struct bytes batch;
+
+    bytes_init(&batch, log->env->heap);
+    marker_build(&(struct marker){.producer_id = id}, 0, &batch);
+    CHECK_OK(
+        log_append(log, &(struct log_append){.bytes = bytes_slice(&batch), .origin = LOG_FROM_COORDINATOR}));
+    bytes_drop(&batch);
+}
+
+static void open_transactions(struct loop *loop, void *arg)
+{
+    enum { MAX = LOG_TRANSACTIONS_MAX };
+    struct log_world *w = arg;
+
+    CHECK_OK(world_start(w, w->io));
+    for (int id = 0; id < MAX; id++)
+        CHECK_OK(transaction_open(w->log, id, LOG_FROM_CLIENT));
+    CHECK_OK(world_stop(w));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(transaction_open(w->log, MAX, LOG_FROM_CLIENT), E_NOT_ENOUGH_REPLICAS);
+    CHECK_OK(append_to(w->log, (struct one){.producer_id = 0, .sequence = 1, .transactional = true}));
+    transaction_abort(w->log, 0);
+    CHECK_OK(transaction_open(w->log, MAX, LOG_FROM_CLIENT));
+    CHECK_OK(transaction_open(w->log, MAX + 1, LOG_FROM_LEADER));
+    world_drop(w);
+}
+
+/* A partition has limited open transactions. Those that are open go on and end, and a follower takes any number. */
+TEST(log_limits, a_partition_has_limited_open_transactions)
+{
+    in_world(open_transactions);
+}
+
+static void open_transactions_everywhere(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+    int n = 0;
+
+    CHECK_OK(world_start(w, w->io));
+    w->env->config.producers_bytes_max = 300 * sizeof(struct producer);
+    struct log *other = another_log(w);
+    while (n < 300 && transaction_open(w->log, n, LOG_FROM_CLIENT) == E_OK)
+        n++;
+    CHECK(n > 50 && n < 150);
+    for (int id = 0; id < LOG_TRANSACTIONS_FEW; id++)
+        CHECK_OK(transaction_open(other, id, LOG_FROM_CLIENT));
+    CHECK_EQ(transaction_open(other, n, LOG_FROM_CLIENT), E_NOT_ENOUGH_REPLICAS);
+    CHECK_OK(log_truncate(w->log, 10));
+    CHECK_OK(transaction_open(other, n, LOG_FROM_CLIENT));
+    log_abandon(other);
+    world_drop(w);
+}
+
+/* The open transactions of a loop's logs fit into the producers' memory. Each log may still open a few. */
+TEST(log_limits, a_loop_has_limited_open_transactions)
+{
+    in_world(open_transactions_everywhere);
+}
+
+static void abort_transactions(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+
+    CHECK_OK(world_start(w, w->io));
+    for (int i = 0; i <= SEGMENT_ABORTED_MAX; i++) {
+        CHECK_OK(append_to(w->log, (struct one){.producer_id = 1, .sequence = i, .transactional = true}));
+        transaction_abort(w->log, 1);
+    }
+    CHECK_EQ(w->log->segments[0]->aborted_n, SEGMENT_ABORTED_MAX);
+    world_drop(w);
+}
+
+/* A segment has no more aborted transactions than compaction can keep in memory. */
+TEST(log_limits, a_segment_has_limited_aborted_transactions)
+{
+    in_world(abort_transactions);
 }

@@ -352,7 +352,6 @@ static enum err delete_one(struct partitions *ps, struct delete_part *part)
 {
     struct partition *p;
     enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
-    int removed;
 
     if (err)
         return err;
@@ -365,9 +364,7 @@ static enum err delete_one(struct partitions *ps, struct delete_part *part)
         return err;
     ps->moved = true;
     part->out->low_watermark = log_start(p->log);
-    err = log_retain(p->log, io_wall_ms(ps->io), p->rep.hw, &removed);
-    upkeep_files(ps);
-    return err;
+    return upkeep_retain(ps, p);
 }
 
 static void deleted_everywhere(struct hw_wait *w, enum err err)

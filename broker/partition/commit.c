@@ -1,12 +1,10 @@
 /* Appends record batches to partitions. All appends of one turn of the DISK loop share one flush to disk. */
 #include "broker/partition/partitions_internal.h"
 
-enum { SYNC_MAX = 256 /* logs that one flush takes */ };
-
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *wait)
 {
-    int64_t before = log_size(p->log);
     enum err err = log_append(p->log, a);
+    int64_t appended = a->duplicate ? 0 : (int64_t)a->bytes.len;
 
     if (err)
         return err;
@@ -17,8 +15,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         p->received_bytes += a->bytes.len;
         p->received_records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }
-    p->unseen_bytes += log_size(p->log) - before;
-    partition_tell_followers(ps, p, log_size(p->log) - before);
+    p->unseen_bytes += appended;
+    partition_tell_followers(ps, p, appended);
     if (*wait) {
         if (list_empty(&p->unsynced))
             list_add(&ps->unsynced, &p->unsynced);

@@ -5,6 +5,9 @@
 
 enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
 enum {
+    MEMORY_PER_SEGMENT = 16384
+}; /* segments take 200 bytes each, but also four inodes and the time of a start */
+enum {
     FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
     INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */
 };
@@ -55,7 +58,7 @@ struct partitions *partitions_new(struct disk_loop *disk, const struct dir_told 
 {
     struct node *node = disk->node;
     struct partitions *ps = heap_alloc(node->heap, sizeof(*ps));
-    struct log_env_config env = {.io = node->io, .failed = dir_failed, .arg = ps};
+    struct log_env_config env = {.io = node->io, .in_steps = true, .failed = dir_failed, .arg = ps};
     uint64_t seed;
 
     io_random(node->io, &seed, sizeof(seed));
@@ -67,6 +70,7 @@ struct partitions *partitions_new(struct disk_loop *disk, const struct dir_told 
     map_init(&ps->resting, ps->heap, seed);
     list_init(&ps->unsynced);
     list_init(&ps->commits);
+    list_init(&ps->answered);
     env.codecs = ps->codecs;
     env.files_max = files_max(node);
     env.index_pages_max = INDEX_PAGES_PER_LOOP_MAX;
@@ -74,6 +78,8 @@ struct partitions *partitions_new(struct disk_loop *disk, const struct dir_told 
     env.producer_expiration_ms = config_int(node->config, C_producer_id_expiration_ms);
     env.producers_bytes_max =
         io_memory_max(node->io) / PRODUCERS_SHARE / config_int(node->config, C_num_io_threads);
+    env.segments_max =
+        io_memory_max(node->io) / MEMORY_PER_SEGMENT / config_int(node->config, C_num_io_threads);
     ps->env = log_env_new(&env);
     ps->n_dirs = n_dirs;
     leader_begin(ps);

@@ -229,6 +229,7 @@ void partition_free(struct partitions *ps, struct partition *p)
     list_remove(&p->changed);
     list_remove(&p->risen);
     list_remove(&p->to_flush);
+    list_remove(&p->to_retain);
     heap_free(ps->heap, p->own_config);
     heap_free(ps->heap, p);
 }
@@ -258,6 +259,7 @@ enum err partition_make(struct partitions *ps, const struct image_topic *topic, 
     list_init(&p->changed);
     list_init(&p->risen);
     list_init(&p->to_flush);
+    list_init(&p->to_retain);
     err = partition_load(ps, p, topic);
     if (err) {
         TRACE(ps->io, partition_not_loaded, (int)topic->name.len, (const char *)topic->name.p, index,

@@ -20,7 +20,7 @@
 #include "log/checkpoint.h"
 #include "log/log.h"
 
-enum { PARTITION_KEY = 20 };
+enum { PARTITION_KEY = 20, SYNC_MAX = 256 /* logs that one flush takes */ };
 
 /* What a fetch may see: all records, those below the high watermark, or those below the last stable offset. */
 enum reader { READS_ALL, READS_REPLICATED, READS_COMMITTED };
@@ -50,6 +50,7 @@ struct partition {
     struct list unsynced;          /* in partitions.unsynced while a flush is due */
     struct list risen;             /* in partitions.risen while followers don't know its new high watermark */
     struct list to_flush;          /* in upkeep's list while its flush.ms runs */
+    struct list to_retain;         /* in upkeep's list while it has more segments to delete */
     uint64_t received_bytes;       /* appended by producers and coordinators while this process led it … */
     uint64_t received_records;     /* … and how many records that were */
     bool appended;                 /* to, since the last round of retention */
@@ -107,6 +108,8 @@ struct partitions {
     bool isr_ticks;
     bool closing;
     uint64_t questions;        /* number of requests to transaction coordinators */
+    struct list answered;      /* verifications that wait for no coordinator, oldest first */
+    int verifications_n;       /* of all partitions */
     uint64_t replicated_bytes; /* copied from leaders */
     struct fetchers *fetchers;
     struct upkeep *upkeep;

@@ -2,14 +2,15 @@
 #include "base/check.h"
 #include "base/trace.h"
 
-enum { NS_PER_MS = 1000000 };
+enum { NS_PER_MS = 1000000, STEP_NS = 5 * NS_PER_MS };
 
 struct upkeep {
     struct partitions *ps;
     struct timer timer;
-    int64_t due;          /* loop time that the timer is set to; INT64_MAX: not set */
-    struct list to_flush; /* partitions whose flush.ms runs */
-    int64_t flush_due;    /* loop time; INT64_MAX: there are none */
+    int64_t due;           /* loop time that the timer is set to; INT64_MAX: not set */
+    struct list to_flush;  /* partitions whose flush.ms runs */
+    int64_t flush_due;     /* loop time; INT64_MAX: there are none */
+    struct list to_retain; /* partitions with more segments to delete */
     int64_t retain_due;
     int64_t files_due;
     struct msg step; /* continues the walk over all partitions */
@@ -55,11 +56,14 @@ void upkeep_appended(struct partitions *ps, struct partition *p)
     flush_later(ps->upkeep, p);
 }
 
-/* Syncs the logs whose flush.ms is over. */
+/* Syncs logs whose flush.ms is over, with one flush. Those that it doesn't take are due in the next turn. */
 static void flush_round(struct upkeep *u)
 {
     int64_t now = io_wall_ms(u->ps->io);
+    struct partition *due[SYNC_MAX];
+    struct log *logs[SYNC_MAX];
     struct list round;
+    int n = 0;
 
     list_init(&round);
     list_take(&round, &u->to_flush);
@@ -68,30 +72,52 @@ static void flush_round(struct upkeep *u)
         struct partition *p = container_of(it, struct partition, to_flush);
 
         list_remove(it);
-        if (log_sync_due(p->log) > now) {
+        if (n == SYNC_MAX || log_sync_due(p->log) > now) {
             flush_later(u, p);
             continue;
         }
-        if (log_sync(&p->log, 1, LOG_SYNC_DATA) != E_OK)
-            TRACE(u->ps->io, sync_failed, 1);
-        partition_advance(u->ps, p);
+        due[n] = p;
+        logs[n++] = p->log;
     }
+    if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
+        TRACE(u->ps->io, sync_failed, n);
+    for (int i = 0; i < n; i++)
+        partition_advance(u->ps, due[i]);
 }
 
 /* ---- retention ---- */
 
+enum err upkeep_retain(struct partitions *ps, struct partition *p)
+{
+    int removed;
+    enum err err = log_retain(p->log, io_wall_ms(ps->io), p->rep.hw, &removed);
+
+    list_remove(&p->to_retain);
+    if (removed == RETAIN_STEP)
+        list_add(&ps->upkeep->to_retain, &p->to_retain);
+    if (removed > 0 || err)
+        upkeep_files(ps); /* which sets the timer for the next step, too */
+    return err;
+}
+
+static void retain_more(struct upkeep *u, struct partition *p)
+{
+    enum err err = upkeep_retain(u->ps, p);
+
+    if (err)
+        TRACE(u->ps->io, retain_failed, (int)strlen(log_name(p->log)), log_name(p->log), err_text(err));
+}
+
 static void retain_one(struct upkeep *u, const struct resting *r)
 {
-    int64_t now_ms = io_wall_ms(u->ps->io);
     struct partition *p = r->fresh && !r->loaded ? NULL : partition_of_name(u->ps, r);
-    int removed = 0;
     enum err err;
 
     if (!p)
         return;
-    err = log_retain(p->log, now_ms, p->rep.hw, &removed);
+    err = upkeep_retain(u->ps, p);
     if (!err) {
-        log_producers_expire(p->log, now_ms);
+        log_producers_expire(p->log, io_wall_ms(u->ps->io));
         if (!p->appended)
             err = log_rest(p->log);
     }
@@ -103,11 +129,15 @@ static void retain_one(struct upkeep *u, const struct resting *r)
 /* One step of a walk over all partitions. Returns false if the walk has ended, or upkeep was stopped. */
 static bool walk_step(struct upkeep *u, void (*each)(struct upkeep *, const struct resting *))
 {
+    int64_t until = loop_spent(u->ps->disk->loop) + STEP_NS;
     const struct resting *r = NULL;
 
     u->stepping = false;
-    for (int i = 0; i < UPKEEP_STEP && !u->stopped && (r = map_next(&u->ps->resting, &u->at)); i++)
+    for (int i = 0; i < UPKEEP_STEP && !u->stopped && (r = map_next(&u->ps->resting, &u->at)); i++) {
         each(u, r);
+        if (loop_spent(u->ps->disk->loop) > until)
+            break;
+    }
     if (!r || u->stopped)
         return false;
     u->stepping = true;
@@ -132,7 +162,7 @@ static void retain_step(struct msg *msg)
         return;
     u->retain_due = ms_from_now(u, config_int(u->ps->disk->config, C_log_retention_check_interval_ms));
     timer_for(u, u->retain_due);
-    u->files_due = 0; /* segments may wait to be removed now */
+    u->files_due = 0; /* files may be unused by now */
     timer_for(u, loop_now(u->ps->disk->loop));
 }
 
@@ -144,15 +174,17 @@ static void upkeep_fire(struct timer *t)
     u->due = INT64_MAX;
     if (u->flush_due <= now)
         flush_round(u);
+    if (!list_empty(&u->to_retain))
+        retain_more(u, list_first(&u->to_retain, struct partition, to_retain));
     if (u->files_due <= now) {
         int64_t wall = io_wall_ms(u->ps->io), next = log_env_due(u->ps->env, wall);
-        u->files_due = next == INT64_MAX ? INT64_MAX : ms_from_now(u, next > wall ? next - wall : 1);
+        u->files_due = next == INT64_MAX ? INT64_MAX : ms_from_now(u, next > wall ? next - wall : 0);
     }
     if (u->retain_due <= now && !u->stepping) {
         u->retain_due = INT64_MAX;
         walk_begin(u, retain_step);
     }
-    timer_for(u, u->flush_due);
+    timer_for(u, list_empty(&u->to_retain) ? u->flush_due : now);
     timer_for(u, u->files_due);
     timer_for(u, u->retain_due);
 }
@@ -164,6 +196,7 @@ struct upkeep *upkeep_new(struct partitions *ps)
     u->ps = ps;
     u->due = u->flush_due = u->retain_due = u->files_due = INT64_MAX;
     list_init(&u->to_flush);
+    list_init(&u->to_retain);
     list_init(&u->timer.link);
     u->timer.fire = upkeep_fire;
     return u;

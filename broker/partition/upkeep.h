@@ -2,10 +2,10 @@
  * of unused files, and deletion of renamed files after their delay. After a power cut it also scans all
  * partitions. checkpoint_rounds.h and cleaner.h do the other work of this kind.
  * Loop:   the partitions' own.
- * Memory: a list of the partitions that wait for flush.ms. A walk over all partitions keeps only its position, so
- *         partitions may come and go meanwhile.
- * Always: the timer is set to what is due first. A walk is cut into steps of UPKEEP_STEP partitions, and the
- *         loop's other messages run between them. */
+ * Memory: lists of the partitions that wait for flush.ms, and for the next step of retention. A walk over all
+ *         partitions keeps only its position, so partitions may come and go meanwhile.
+ * Always: the timer is set to what is due first. All work is cut into short steps, of UPKEEP_STEP partitions at most
+ *         in a walk, and the loop's other messages run between them. */
 #pragma once
 #include "broker/partition/partitions.h"
 
@@ -22,4 +22,6 @@ void upkeep_stop(struct upkeep *u);
 bool upkeep_stopped(const struct upkeep *u); /* true: the last step after upkeep_stop() has ended */
 void upkeep_drop(struct upkeep *u);
 void upkeep_appended(struct partitions *ps, struct partition *p);
+/* Deletes the segments that retention or the log's start give up: the first ones now, the others in later steps. */
+enum err upkeep_retain(struct partitions *ps, struct partition *p);
 void upkeep_files(struct partitions *ps); /* files were renamed, to be deleted later */

@@ -7,8 +7,9 @@
 
 /* A producer that begins to write to the partition in a transaction. */
 struct verification {
-    struct list link; /* partition.verifications, in the order in which they began */
-    struct heap *heap;
+    struct list link;     /* partition.verifications, in the order in which they began */
+    struct list answered; /* in partitions.answered unless it is ASKED */
+    struct partitions *ps;
     int64_t producer_id;
     int16_t producer_epoch;
     enum { ASKED, CONFIRMED, FAILED } state;
@@ -26,7 +27,9 @@ static void verification_end(struct verification *v, enum err err)
     list_init(&waits);
     list_take(&waits, &v->waits);
     list_remove(&v->link);
-    heap_free(v->heap, v);
+    list_remove(&v->answered);
+    v->ps->verifications_n--;
+    heap_free(v->ps->heap, v);
     while (!list_empty(&waits)) {
         struct verification_wait *w = list_first(&waits, struct verification_wait, link);
 
@@ -70,12 +73,16 @@ static struct verification *verification_new(struct partitions *ps, struct parti
 {
     struct verification *v = heap_alloc(ps->heap, sizeof(*v));
 
-    v->heap = ps->heap;
+    while (ps->verifications_n >= VERIFICATIONS_MAX && !list_empty(&ps->answered))
+        verification_end(list_first(&ps->answered, struct verification, answered), E_OK);
+    ps->verifications_n++;
+    v->ps = ps;
     v->producer_id = w->producer_id;
     v->producer_epoch = w->producer_epoch;
     v->first_sequence = w->sequence;
     v->state = FAILED;
     list_init(&v->waits);
+    list_init(&v->answered);
     list_add(&p->verifications, &v->link);
     return v;
 }
@@ -123,6 +130,7 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
         w->done(w, turn_check(ps, p, w));
     } else {
         v->state = ASKED;
+        list_remove(&v->answered);
         v->add = w->add;
         v->question = w->question = ++ps->questions;
         list_add(&v->waits, &w->link);
@@ -145,6 +153,8 @@ void partition_verified(struct partitions *ps, const struct uuid *topic_id, int3
             continue;
         v->state = err ? FAILED : CONFIRMED;
         v->answered_ns = loop_now(ps->disk->loop);
+        list_remove(&v->answered);
+        list_add(&ps->answered, &v->answered);
         list_take(&waits, &v->waits);
         break;
     }

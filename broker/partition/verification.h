@@ -9,7 +9,7 @@
  *
  * Loop:   the partition's DISK loop.
  * Memory: a struct verification_wait is lent until `done`. A producer whose first batch failed is remembered
- *         for ten seconds.
+ *         for ten seconds. Clients can invent producers, so a loop forgets the oldest beyond VERIFICATIONS_MAX.
  * Always: 1. A confirmation counts until the transaction ends. Its marker, a newer epoch of the producer and
  *            a newer leader epoch end the wait of all batches with an error. An answer that comes later is
  *            ignored.
@@ -20,6 +20,8 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "proto/uuid.h"
+
+enum { VERIFICATIONS_MAX = 10000 };
 
 struct partition;
 struct partitions;

@@ -241,6 +241,38 @@ TEST(verification, keeps_the_order_of_a_producer)
     node_world_drop(w);
 }
 
+static void invent_producers(struct msg *msg)
+{
+    struct at_partition *a = container_of(msg, struct at_partition, msg);
+    struct partitions *ps = a->w->whole->node->disks->v[0]->partitions;
+    struct partition *p = partition_loaded(ps, &a->topic, 0);
+
+    for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
+        struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
+
+        CHECK(partition_verify(ps, p, &one.wait));
+        partition_verified(ps, &a->topic, 0, one.wait.question, E_INVALID_PRODUCER_ID_MAPPING);
+    }
+    CHECK(ps->verifications_n <= VERIFICATIONS_MAX);
+    a->done = true;
+}
+
+/* A loop remembers a limited number of producers whose first batch failed, and forgets none that waits for its coordinator. */
+TEST(verification, invented_producers_take_limited_memory)
+{
+    struct node_world *w = lone(6, NULL);
+    struct at_partition v;
+
+    verify(&v, w, 5, 0);
+    struct at_partition flood = {.w = w, .topic = v.topic, .msg.run = invent_producers};
+    loop_post(w->whole->node->disks->v[0]->loop, &flood.msg);
+    CHECK(sim_run(w->sim, disk_done, &flood, A_MS * 1000));
+    CHECK(!v.ended);
+    answer(&v, E_OK);
+    CHECK(v.ended == 1 && v.err == E_OK);
+    node_world_drop(w);
+}
+
 struct late_wait {
     struct at_partition at;
     struct hw_wait hw;

@@ -4,9 +4,8 @@
 #include "log/reserve.h"
 
 enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
-enum {
-    MEMORY_PER_SEGMENT = 16384
-}; /* segments take 200 bytes each, but also four inodes and the time of a start */
+/* A segment takes only 200 bytes of memory, but also four inodes, and time at each start. */
+enum { MEMORY_PER_SEGMENT = 16384 };
 enum {
     FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
     INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */

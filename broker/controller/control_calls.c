@@ -120,7 +120,8 @@ static void call_keep(struct control_call *call)
     if (!call->may_be_resent && !(forward_allowed(call) && c->n_voters > 1))
         return;
     call->ctl.api = forward_answer_kept(call, &call->ctl.again);
-    call->ctl.keep_ms = (int32_t)((call->deadline - loop_now(c->loop)) / NS_A_MS) + KEPT_ANSWER_GRACE_MS;
+    if (call->ctl.api) /* only then is its time limited */
+        call->ctl.keep_ms = (int32_t)((call->deadline - loop_now(c->loop)) / NS_A_MS) + KEPT_ANSWER_GRACE_MS;
 }
 
 /* A request isn't sent again after its answer has been dropped, so its time is limited. */

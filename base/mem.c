@@ -230,6 +230,15 @@ void arena_init(struct arena *a, struct heap *h, size_t max)
     *a = (struct arena){.heap = h, .max = max};
 }
 
+size_t arena_limit(struct arena *a, size_t more)
+{
+    size_t was = a->max;
+
+    if (more < a->max - a->used)
+        a->max = a->used + more;
+    return was;
+}
+
 static struct arena_chunk *chunk_add(struct arena *a, size_t len)
 {
     size_t room = a->chunks ? 2 * (a->chunks->room + sizeof(struct arena_chunk)) : CHUNK_FIRST;

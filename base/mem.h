@@ -72,6 +72,8 @@ struct arena {
     struct allowance *allowance; /* NULL: none */
 };
 void arena_init(struct arena *a, struct heap *h, size_t max);
+/* For the time of a decoding: the arena hands out at most `more` further bytes. Returns a->max as it was, to be set again. */
+size_t arena_limit(struct arena *a, size_t more);
 void *arena_alloc(struct arena *a, size_t len);
 struct slice arena_copy(struct arena *a, struct slice s);
 char *arena_str(struct arena *a, struct slice s);

@@ -12,6 +12,7 @@ import tempfile
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients"))
+from hostile_broker import HostileBroker  # noqa: E402
 from nodes import free_ports  # noqa: E402
 
 BIN = os.path.realpath(sys.argv[1])
@@ -503,6 +504,16 @@ def escapes(n):
     assert json.dumps(name) in json.dumps(n.json("consumer-groups", "--list"))
     n.ask("consumer-groups", "--delete", "--group", name)
     n.ask("topics", "--delete", "--topic", "escapes")
+
+
+@test("consume ignores a broker's invalid topic names, and reports an error of its group without escape sequences")
+def hostile(_):
+    with HostileBroker([(b"x" * 600, [0]), (b"^(", [0]), (b"t", [0])]) as broker:
+        consume = ["consume", "--bootstrap-server", broker.at, "--include", ".*"]
+        assert run(*consume, "--timeout-ms", "1") == ""
+        error = run(*consume, "--group", "g", code=1)
+        assert r"no \u001b[2J" in error and "\x1b" not in error, error
+        assert "no valid name" in run("produce", "--bootstrap-server", broker.at, "--topic", "x" * 600, feed="a\n", code=1)
 
 
 @test("no command of `weir metadata` shows a password")

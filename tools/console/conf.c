@@ -210,7 +210,7 @@ static const struct rd_kafka_metadata *metadata_try(struct console *c, rd_kafka_
         return m;
     if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
                               m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))
-        console_fail(c, "%s: %s", m->topics[0].topic, rd_kafka_err2str(m->topics[0].err));
+        console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
     rd_kafka_metadata_destroy(m);
     return NULL;
 }
@@ -223,6 +223,8 @@ const struct rd_kafka_metadata *console_metadata(struct console *c, const char *
     const char *at = flag_text(&c->flags, "bootstrap-server");
 
     c->exit = EXIT_OK;
+    if (name && !topic)
+        console_fail(c, "%s is no valid name of a topic", name);
     while (!c->failed && !console_stopped() && !(m = metadata_try(c, topic))) {
         rd_kafka_poll(c->rk, 10);
         if (c->exit == EXIT_FAILED && !c->failed)

@@ -167,16 +167,13 @@ static int64_t messages_read(struct console *c, struct feed *f, const struct for
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
-            if (!v[i]->err) {
+            if (feed_is_record(c, v[i])) {
                 if (c->json)
                     message_json(&c->out, v[i]);
                 else
                     message_print(&c->out, format, v[i]);
                 n++;
                 last = console_now_us();
-            } else if (v[i]->err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-                console_fail(c, "%s-%d: %s", rd_kafka_topic_name(v[i]->rkt), v[i]->partition,
-                             rd_kafka_message_errstr(v[i]));
             }
             rd_kafka_message_destroy(v[i]);
             if (c->out.len > FLUSH_BYTES)

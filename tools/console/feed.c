@@ -1,6 +1,7 @@
 /* Reads records of one or more topics into one queue. With a group, the group assigns the partitions. Without
  * one, or if a partition was named, all partitions that were asked for are read. */
 #include "base/regex.h"
+#include "metadata/topic_name.h"
 #include "tools/console/console.h"
 #include <stdlib.h>
 
@@ -37,10 +38,12 @@ static void feed_room(struct console *c, struct feed *f, const struct rd_kafka_m
     f->parts = arena_alloc(&c->arena, (n + 1) * sizeof(*f->parts));
 }
 
+/* A broker may send any name. librdkafka has no handle for a long one, and takes one with '^' for a pattern. */
 static bool is_included(struct console *c, const struct feed *f, const char *topic)
 {
     struct regex_matcher *m = regex_matcher_new(c->heap);
-    bool included = !f->include || regex_matches(m, f->include, SLICE(topic));
+    bool included =
+        topic && topic_name_ok(SLICE(topic)) && (!f->include || regex_matches(m, f->include, SLICE(topic)));
 
     if (regex_gave_up(m))
         console_fail(c, "the regular expression of --include takes too long to match; simplify it");
@@ -110,6 +113,17 @@ ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_messa
         rd_kafka_metadata_destroy(m);
     }
     return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, room);
+}
+
+bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
+{
+    if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
+        return !m->err;
+    if (m->rkt)
+        console_fail(c, "%s-%d: %s", rd_kafka_topic_name(m->rkt), m->partition, rd_kafka_message_errstr(m));
+    else /* an error of the group */
+        console_fail(c, "%s", rd_kafka_message_errstr(m));
+    return false;
 }
 
 void feed_close(struct console *c, struct feed *f)

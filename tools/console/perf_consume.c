@@ -63,11 +63,9 @@ static void messages_read(struct perf *p, struct feed *f, int64_t max)
         ssize_t got = feed_read(p->c, f, TURN_MS, v, (size_t)(max - p->n < BATCH ? max - p->n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
-            if (!v[i]->err) {
+            if (feed_is_record(p->c, v[i])) {
                 p->n++;
                 p->bytes += (int64_t)(v[i]->len + v[i]->key_len);
-            } else if (v[i]->err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-                console_fail(p->c, "%s", rd_kafka_message_errstr(v[i]));
             }
             rd_kafka_message_destroy(v[i]);
         }

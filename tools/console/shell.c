@@ -75,7 +75,7 @@ static unsigned char complete(EditLine *el, int key)
     line = heap_str(s->tool.heap, slice_of(info->buffer, (size_t)(info->cursor - info->buffer)));
     meta_shell_complete(&s->m.shell, line, &from, candidate, &c);
     typed = strlen(line) - from;
-    if (c.n == 1 && c.common.p[c.common.len - 1] != '/')
+    if (c.n == 1 && c.common.len > 0 && c.common.p[c.common.len - 1] != '/')
         bytes_add(&c.common, " ", 1);
     bytes_add(&c.common, "", 1);
     if (c.n > 0 && c.common.len - 1 > typed) {

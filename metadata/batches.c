@@ -100,6 +100,8 @@ static enum err read_records(struct record_iter *it, struct arena *a, struct bat
         out->control = control = arena_alloc(a, (size_t)it->batch.count * sizeof(*control));
     else
         out->records = records = arena_alloc(a, (size_t)it->batch.count * sizeof(*records));
+    if (!control && !records)
+        return E_NOMEM;
     for (out->n = 0; !(err = record_next(it, &r)); out->n++) {
         if (out->is_control)
             err = read_control(&r, &control[out->n]);
@@ -127,6 +129,7 @@ enum err batches_read_packed(struct slice in, struct codec_cache *codecs, struct
 {
     struct record_iter it;
     struct batch_view v;
+    size_t arena_max;
     bool packed;
     enum err err;
 
@@ -145,7 +148,9 @@ enum err batches_read_packed(struct slice in, struct codec_cache *codecs, struct
                                   .is_control = v.attributes & BATCH_CONTROL};
     *used = v.len;
     record_iter_open(&it, a->heap, codecs, &v, packed ? RECORD_BYTES_MAX : v.len);
+    arena_max = arena_limit(a, BATCHES_MEMORY_MAX);
     err = read_records(&it, a, out);
+    a->max = arena_max;
     record_iter_close(&it);
     return err;
 }

@@ -48,10 +48,13 @@ struct batch_content {
     const struct control_record *control;
     int n;
 };
-/* E_TRUNCATED: `in` doesn't hold a whole batch. E_CORRUPT_MESSAGE, E_MALFORMED, E_UNSUPPORTED_VERSION. */
+/* What the decoded records of one batch may take. Our batches have about 1 MiB, and Kafka's up to 8 MiB of small records, which take
+ * ten times as much when they are decoded. */
+enum { BATCHES_MEMORY_MAX = 128 << 20 };
+/* E_TRUNCATED: `in` doesn't hold a whole batch. E_NOMEM: BATCHES_MEMORY_MAX. E_CORRUPT_MESSAGE, E_MALFORMED, E_UNSUPPORTED_VERSION. */
 enum err batches_read(struct slice in, struct arena *a, struct batch_content *out, size_t *used);
 /* Like batches_read(), but the batch may be compressed. A small batch can expand to a huge one, so it may
- * have at most BATCHES_PACKED_MAX records, and the arena limits their memory (E_NOMEM). */
+ * have at most BATCHES_PACKED_MAX records. */
 enum { BATCHES_PACKED_MAX = 10000 };
 enum err batches_read_packed(struct slice in, struct codec_cache *codecs, struct arena *a,
                              struct batch_content *out, size_t *used);

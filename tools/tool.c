@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000, RETRY_MS = 50 };
+enum { RESPONSE_MAX = 512 << 20 }; /* Metadata of a million partitions takes a quarter of it */
 
 void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
 {
@@ -265,6 +266,7 @@ void tool_options_at(struct tool *t, const char *bootstrap)
                                 .client_id = "weir-tools",
                                 .software_version = WEIR_VERSION_TEXT,
                                 .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * 1000000ll,
+                                .response_more = RESPONSE_MAX,
                                 .setup_ns = SETUP_MS * 1000000ll,
                                 .setup_max_ns = SETUP_MAX_MS * 1000000ll};
 }

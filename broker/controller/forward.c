@@ -1,4 +1,5 @@
 #include "broker/controller/forward.h"
+#include "broker/net/net.h"
 #include "broker/peer/leader_apis.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
@@ -87,7 +88,8 @@ static enum err envelope_read(struct channel_call *forwarded)
 
     if (out->error_code)
         return err_of_wire(out->error_code);
-    if (proto_response_body(api, call->version, out->response_data, call->arena, call->out))
+    if (client_decode(api, call->version, out->response_data, forwarded->response_more, call->arena,
+                      call->out))
         return E_UNKNOWN_SERVER_ERROR;
     call->shown_from = out->shown_from;
     return E_OK;
@@ -116,4 +118,7 @@ void forward_call(struct control_call *call)
                                             .make = call->request ? envelope_make : NULL,
                                             .read = call->request ? envelope_read : own_read,
                                             .arg = call};
+    /* Answers for clients, such as that of DeleteAcls, don't depend on the size of the request. */
+    if (call->handler->traits & FORWARDED)
+        call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;
 }

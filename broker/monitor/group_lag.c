@@ -205,6 +205,15 @@ static void ends_ask(void *arg)
 
 /* ---- the first step: groups and their offsets ---- */
 
+/* The response is smaller than the groups that it describes. */
+static struct client_call *coordinator_ask(struct group_lag *l, int16_t api_key, const void *in)
+{
+    struct client_call *call = client_ask(l->client, client_node(l->net->node->id), api_key, in);
+
+    call->response_more = state_memory_max(l->net->node->io, STATE_GROUPS);
+    return call;
+}
+
 static void offsets_ask(void *arg)
 {
     struct group_lag *l = arg;
@@ -225,7 +234,7 @@ static void offsets_ask(void *arg)
         in->groups.v[i].group_id = list->groups.v[i].group_id;
         in->groups.v[i].topics.n = -1; /* all of them */
     }
-    l->offsets = client_ask(l->client, client_node(l->net->node->id), API_OffsetFetch, in);
+    l->offsets = coordinator_ask(l, API_OffsetFetch, in);
     client_then(l->client, ends_ask, l);
 }
 
@@ -233,7 +242,6 @@ void group_lag_start(struct group_lag *l)
 {
     l->client = monitor_client(l->net, DIAL_BROKERS, l->image, GROUP_LAG_MS);
     map_init(&l->wanted, l->net->node->heap, (uint64_t)loop_now(l->net->loop));
-    l->list = client_ask(l->client, client_node(l->net->node->id), API_ListGroups,
-                         client_in(l->client, API_ListGroups));
+    l->list = coordinator_ask(l, API_ListGroups, client_in(l->client, API_ListGroups));
     client_then(l->client, offsets_ask, l);
 }

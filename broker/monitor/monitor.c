@@ -236,7 +236,8 @@ static void node_ask(struct status_get *g, enum dial_to to, int32_t node)
     struct NodeStatusRequest *in = client_in(g->clients[to], API_NodeStatus);
 
     in->node_id = node;
-    g->calls[g->n_calls++] = client_ask(g->clients[to], client_node(node), API_NodeStatus, in);
+    g->calls[g->n_calls] = client_ask(g->clients[to], client_node(node), API_NodeStatus, in);
+    g->calls[g->n_calls++]->response_more = STATUS_BYTES_MAX;
 }
 
 static void status_collected(struct collect_wait *w, struct collection *c)

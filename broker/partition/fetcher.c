@@ -13,7 +13,12 @@ enum {
     VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
     NO_SESSION = -1,
     THROTTLE_LOOK_MS = 100, /* how often a stream that waits checks whether the rate has changed */
-    THROTTLE_PARTS = 4      /* a throttled request asks for 1/4 of the rate's bytes per second */
+    THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
+    LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
+    LARGE_LOOK_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
+    /* What a partition takes of a response, without its records. */
+    PARTITION_BYTES =
+        2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
 };
 
 enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_THROTTLED, STREAM_KINDS };
@@ -28,6 +33,8 @@ struct fetch_stream {
     int32_t session;       /* at the leader; 0: none */
     int32_t session_epoch; /* of the next request; 0: it names all partitions */
     bool left;             /* a partition left the stream since the last request */
+    int32_t batch_max;     /* the largest max.message.bytes of the partitions in the session */
+    bool large; /* the last response was too large; while `busy`, it has node.fetches_large_batch */
     bool busy, resting;
     int64_t rest_ms;
     struct timer rest;
@@ -94,7 +101,6 @@ static void stream_send(struct msg *msg)
     const struct endpoint *at = b ? dial_broker(f->net->node, b) : NULL;
     struct client *client;
 
-    client_call_init(&s->call, API_Fetch, client_node(s->leader), s->in, &s->arena);
     s->call.err = at ? client_make(f, s->kind) : E_BROKER_NOT_AVAILABLE;
     if (s->call.err) {
         call_home(s);
@@ -102,8 +108,6 @@ static void stream_send(struct msg *msg)
     }
     client = f->clients[s->kind];
     client_place(client, s->leader, at->host, at->port);
-    s->call.version_min = VERSION_MIN;
-    s->call.done = call_done;
     client_send(client, &s->call);
 }
 
@@ -171,8 +175,10 @@ static void request_make(struct fetch_stream *s)
     s->in->min_bytes = (int32_t)config_int(c, C_replica_fetch_min_bytes);
     s->in->max_bytes = bytes_max(s);
     s->left = false;
-    if (s->session_epoch == 0)
+    if (s->session_epoch == 0) {
         list_take(&s->followed, &s->told);
+        s->batch_max = 0;
+    }
     s->in->session_id = steady ? s->session : 0;
     s->in->session_epoch = steady ? s->session_epoch : NO_SESSION;
     list_each (it, &s->followed)
@@ -184,9 +190,25 @@ static void request_make(struct fetch_stream *s)
 
         if (!is_told(s, p))
             part_ask(ps, p, &s->in->topics.v[n++], &s->arena);
+        if (log_settings(p->log)->max_message_bytes > s->batch_max)
+            s->batch_max = log_settings(p->log)->max_message_bytes;
     }
     if (steady)
         list_take(&s->told, &s->followed);
+}
+
+/* The leader sends its first batch whole, even if that is more than was asked for. */
+static void call_make(struct fetch_stream *s)
+{
+    const struct partitions *ps = s->fetchers->ps;
+
+    client_call_init(&s->call, API_Fetch, client_node(s->leader), s->in, &s->arena);
+    s->call.version_min = VERSION_MIN;
+    s->call.done = call_done;
+    s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
+    s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
+    if (s->large)
+        s->call.records_max += (size_t)io_memory_max(ps->io) / LARGE_BATCH_SHARE;
 }
 
 /* The next request names all partitions and begins a new session in place of this one. */
@@ -285,10 +307,14 @@ static void stream_go(struct fetch_stream *s)
     }
     if (list_empty(&s->followed) && list_empty(&s->told))
         return;
+    if (s->large && atomic_exchange(&f->ps->disk->node->fetches_large_batch, true)) {
+        stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
+        return;
+    }
     if (!f->net)
         f->net = net_of_disk(f->ps->disk);
-    arena_reset(&s->arena);
     request_make(s);
+    call_make(s);
     s->busy = true;
     f->busy++;
     s->msg.run = stream_send;
@@ -480,6 +506,21 @@ static bool session_answered(struct fetch_stream *s, const struct FetchResponse 
     return false;
 }
 
+/* The response isn't needed any more. */
+static void call_over(struct fetch_stream *s)
+{
+    const struct partitions *ps = s->fetchers->ps;
+    bool too_large = s->call.err == E_MESSAGE_TOO_LARGE;
+
+    arena_reset(&s->arena);
+    if (s->large && too_large)
+        TRACE(ps->io, follower_response_too_large, s->leader, (long long)s->call.records_max);
+    if (s->large)
+        atomic_store(&ps->disk->node->fetches_large_batch, false);
+    s->large = too_large && !s->large;
+    s->busy = false;
+}
+
 static void stream_answered(struct msg *msg)
 {
     struct fetch_stream *s = container_of(msg, struct fetch_stream, msg);
@@ -491,14 +532,14 @@ static void stream_answered(struct msg *msg)
     if (f->stopping)
         return;
     if (session_answered(s, out)) {
-        s->busy = false;
+        call_over(s);
         stream_go(s);
         return;
     }
     for (int i = 0; !failed && i < out->responses.n; i++)
         for (int j = 0; j < out->responses.v[i].partitions.n; j++)
             failed |= part_answered(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
-    s->busy = false;       /* not before: the next request takes the memory of this answer */
+    call_over(s);
     unsynced_flush(f->ps); /* the next request says that it is on disk */
     if (failed)
         stream_rest(s);

@@ -4,11 +4,15 @@
  * Loop:   a NET loop; every call and callback runs there.
  * Memory: a call is lent, with `in` and `arena`, until `done`. The response and the frame that it points into
  *         come from `arena`, which must have no limit.
+ * Limits: a response may take RESPONSE_USUAL_MAX, plus 16 times the size of its request (for a result of each element), plus
+ *         `response_more` of the call and of the client. That holds for its frame, and again for what is decoded from it.
+ *         The frame may also have the call's `records_max`.
  * Order:  calls to one node leave in the order given. `done` runs once for each, never inside client_send().
  * Errors: call->err is E_OK if a response came, whatever it says. Else E_REFUSED, E_RESET, E_EOF or E_TIMEOUT;
  *         E_TLS, or an error of SASL (client_why() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
  *         common version, or none that can express the request); E_UNKNOWN_TOPIC_OR_PARTITION or
- *         E_BROKER_NOT_AVAILABLE (no such target); E_CANCELED (client_close()).
+ *         E_BROKER_NOT_AVAILABLE (no such target); E_CANCELED (client_close()); E_MESSAGE_TOO_LARGE (the
+ *         response exceeds its limit; it is dropped, and the connection goes on).
  *
  * A tool is a chain of steps. Each step sends its requests in parallel and names the step that runs when all
  * have been answered.
@@ -39,6 +43,8 @@ struct client;
 struct client_security;
 struct peer;
 
+enum { RESPONSE_USUAL_MAX = 256 * 1024 };
+
 struct client_options {
     struct io *io;
     struct loop *net;           /* of the client */
@@ -51,6 +57,7 @@ struct client_options {
     /* socket.connection.setup.timeout.ms: how long one address may take to accept before the next is tried.
      * It doubles with each silent address, up to the second value. 0: as long as the calls wait. */
     int64_t setup_ns, setup_max_ns;
+    size_t response_more;             /* for all calls, once the connection is ready */
     struct client_security *security; /* NULL: plain text. The client takes a reference of its own */
     /* A connection is ready. Gives the node's API versions, lent for the callback, which must not call the
      * client. The node id is -1 for the bootstrap connection. May be NULL. */
@@ -97,6 +104,7 @@ struct client_call {
     const void *in;
     struct arena *arena;
     int64_t timeout_ns; /* 0: the client's */
+    size_t response_more, records_max;
     void (*done)(struct client_call *call);
     void *arg;
     /* the answer */
@@ -127,6 +135,10 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg);
 void client_call_init(struct client_call *call, int16_t api_key, struct client_route route, const void *in,
                       struct arena *arena);
 void client_send(struct client *c, struct client_call *call);
+/* Decodes a response (without its length) into `out`, in at most `max` bytes of the arena. After an error `out` has its defaults.
+ * E_MESSAGE_TOO_LARGE, or the errors of proto_decode(). */
+enum err client_decode(const struct proto_api *api, int version, struct slice frame, size_t max,
+                       struct arena *a, void *out);
 /* Sets the address of a node for later calls. An existing connection is used until it ends. A negative id is
  * ignored: calls to it end with E_BROKER_NOT_AVAILABLE. */
 void client_place(struct client *c, int32_t node, struct slice host, uint16_t port);

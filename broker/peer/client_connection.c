@@ -151,6 +151,30 @@ void peer_ready(struct peer *p)
 
 /* ---- Receiving ---- */
 
+/* ApiVersions and SASL, which a server answers before it is trusted. */
+static bool is_setup(const struct peer *p, const struct client_call *call)
+{
+    return call == &p->versions_call || call == &p->login_call;
+}
+
+static size_t response_max(const struct peer *p, const struct client_call *call)
+{
+    return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * call->frame.len +
+           (is_setup(p, call) ? 0 : call->response_more + p->client->o.response_more);
+}
+
+enum err client_decode(const struct proto_api *api, int version, struct slice frame, size_t max,
+                       struct arena *a, void *out)
+{
+    size_t arena_max = arena_limit(a, max);
+    enum err err = proto_response_body(api, version, frame, a, out);
+
+    a->max = arena_max;
+    if (err)
+        proto_defaults(api->response, out);
+    return err == E_NOMEM ? E_MESSAGE_TOO_LARGE : err;
+}
+
 static enum err frame_decode(struct peer *p, struct client_call *call)
 {
     int version = call->version;
@@ -165,7 +189,7 @@ static enum err frame_decode(struct peer *p, struct client_call *call)
         get_be16(p->frame.p + 4) == err_wire(E_UNSUPPORTED_VERSION))
         version = 0;
     call->out = proto_new(call->api->response, call->arena, 1);
-    return proto_response_body(call->api, version, p->frame, call->arena, call->out);
+    return client_decode(call->api, version, p->frame, response_max(p, call), call->arena, call->out);
 }
 
 static void frame_done(struct peer *p)
@@ -175,27 +199,31 @@ static void frame_done(struct peer *p)
 
     p->frame = SLICE_NULL;
     p->got = 0;
-    if (err) {
+    if (err && (err != E_MESSAGE_TOO_LARGE || is_setup(p, call))) {
         call->out = NULL;
         peer_fail(p, E_MALFORMED);
         return;
     }
-    call_answered(call, E_OK);
+    call_answered(call, err);
 }
 
-static bool frame_begin(struct peer *p)
+/* A response that is too large ends only its own call: the calls behind it may be those of other clients. */
+static void frame_begin(struct peer *p)
 {
     struct client_call *call = list_first(&p->pending, struct client_call, link);
-    uint32_t max = call == &p->versions_call || call == &p->login_call ? LOGIN_RESPONSE_MAX : RESPONSE_MAX;
     uint32_t size = get_be32(p->head);
+    bool fits = call && size <= response_max(p, call) + call->records_max;
 
-    if (!call || size > max || size < 4) {
+    if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup(p, call))) {
         peer_fail(p, E_MALFORMED);
-        return false;
+    } else if (fits) {
+        p->frame = slice_of(arena_alloc(call->arena, size), size);
+        p->read = 0;
+    } else {
+        p->got = 0;
+        p->skip = size;
+        call_answered(call, E_MESSAGE_TOO_LARGE);
     }
-    p->frame = slice_of(arena_alloc(call->arena, size), size);
-    p->read = 0;
-    return true;
 }
 
 static size_t peer_fill(uint8_t *to, size_t want, struct slice in)
@@ -231,14 +259,17 @@ static void peer_came(struct sock *s, size_t len)
     while (in.len && peer_is_open(p)) {
         size_t n;
 
-        if (p->frame.p) {
+        if (p->skip) {
+            n = in.len < p->skip ? in.len : p->skip;
+            p->skip -= n;
+        } else if (p->frame.p) {
             n = peer_fill(p->frame.p + p->read, p->frame.len - p->read, in);
             p->read += n;
         } else {
             n = peer_fill(p->head + p->got, sizeof(p->head) - p->got, in);
             p->got += (uint8_t)n;
-            if (p->got == sizeof(p->head) && !frame_begin(p))
-                return;
+            if (p->got == sizeof(p->head))
+                frame_begin(p);
         }
         in = slice_of(in.p + n, in.len - n);
         if (p->frame.p && p->read == p->frame.len)
@@ -313,6 +344,7 @@ static void peer_next(struct peer *p, enum err why)
     p->login_again = 0;
     p->frame = SLICE_NULL;
     p->got = 0;
+    p->skip = 0;
     p->why = E_OK;
     if (c->closing || list_empty(&p->waiting)) {
         p->state = PEER_IDLE;

@@ -11,9 +11,7 @@
 enum {
     PEER_ADDRS_MAX = 8,
     CLIENT_SCRATCH = 16 * 1024,
-    RESPONSE_MAX = 512 * 1024 * 1024,
-    /* For the responses to ApiVersions and SASL, which arrive before the server is trusted. */
-    LOGIN_RESPONSE_MAX = 512 * 1024,
+    RESPONSE_PER_REQUEST_BYTE = 16,
     CLIENT_RETRY_NS = 100 * 1000 * 1000, /* between two questions for a leader that isn't elected yet */
 };
 
@@ -55,6 +53,7 @@ struct peer {
     uint8_t got;
     struct slice frame;
     size_t read;
+    size_t skip; /* bytes that are still to come of a response that is dropped */
 };
 
 struct client {

@@ -130,6 +130,7 @@ static void call_send(struct msg *msg)
         c->call.version_max = c->version_max;
     }
     c->call.timeout_ns = try_ns(c);
+    c->call.response_more = c->response_more;
     c->call.done = call_answered;
     client_send(u->client, &c->call);
 }

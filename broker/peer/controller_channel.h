@@ -33,6 +33,7 @@ struct channel_call {
     const void *in;
     struct arena *arena; /* without a limit */
     int64_t timeout_ms;
+    size_t response_more; /* as in struct client_call */
     /* fills `in` before the first attempt; NULL: it is filled already */
     enum err (*make)(struct channel_call *c);
     int32_t *left_ms; /* a field of `in` that gets the remaining time before each attempt; NULL: none */

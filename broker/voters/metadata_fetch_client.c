@@ -17,6 +17,7 @@
 #include "broker/peer/dial.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport.h"
+#include "metadata/batches.h"
 #include "proto_gen.h"
 #include <stdio.h>
 
@@ -262,6 +263,9 @@ static void fetch_send(struct metadata_fetch_client *f)
     arena_reset(&q->arena);
     client_call_init(&q->call, API_Fetch, client_any(), fetch_request(f), &q->arena);
     q->call.version_min = VERSION_MIN;
+    /* The first batch comes whole. One that is larger than this couldn't be replayed. */
+    q->call.records_max =
+        (size_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes) + BATCHES_MEMORY_MAX;
     q->call.done = fetch_answered;
     q->call.arg = f;
     client_send(client_of(f, &f->sources[at], &f->sources[at].client, METADATA_FETCH_CALL_MS), &q->call);
@@ -413,6 +417,7 @@ static void snapshot_run(struct msg *msg)
     struct snapshot_fetch *p = container_of(msg, struct snapshot_fetch, msg);
     struct metadata_fetch_client *f = p->fetch_client;
     struct metadata_reader me = reader_of(f);
+    int32_t max_bytes = (int32_t)config_int(f->node->config, C_controller_quorum_fetch_snapshot_max_bytes);
     int at = source_of(f, p->from);
 
     if (at < 0) {
@@ -423,11 +428,9 @@ static void snapshot_run(struct msg *msg)
         snapshot_return(p, E_BROKER_NOT_AVAILABLE);
         return;
     }
-    client_call_init(
-        &p->call, API_FetchSnapshot, client_any(),
-        snapshot_request(&p->arena, &me, p->id, p->at,
-                         (int32_t)config_int(f->node->config, C_controller_quorum_fetch_snapshot_max_bytes)),
-        &p->arena);
+    client_call_init(&p->call, API_FetchSnapshot, client_any(),
+                     snapshot_request(&p->arena, &me, p->id, p->at, max_bytes), &p->arena);
+    p->call.records_max = (size_t)max_bytes;
     p->call.done = snapshot_answered;
     p->call.arg = p;
     client_send(client_of(f, &f->sources[at], &f->sources[at].bulk, SNAPSHOT_FETCH_CALL_MS), &p->call);

@@ -300,6 +300,49 @@ TEST(client, ignores_partitions_with_gaps)
     nw_drop(w);
 }
 
+/* The first answer has a long frame, the second a short one that decodes to much, the third is small. */
+static void answer_too_much(struct request *r)
+{
+    struct MetadataResponse *out = r->out;
+    int turn = (nw_of(r)->n_ran - 1) % 3;
+
+    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics,
+                    turn == 0   ? 20
+                    : turn == 1 ? 10000
+                                : 1);
+    for (int i = 0; i < out->topics.n; i++)
+        out->topics.v[i].name = turn == 0 ? slice_of(arena_alloc(&r->arena, 30000), 30000) : SLICE("t");
+    request_reply(r);
+}
+
+static void ask_too_much(struct tool *t)
+{
+    for (int i = 0; i < 4; i++)
+        t->calls[i] = client_ask(t->client, client_any(), API_Metadata, client_in(t->client, API_Metadata));
+    t->calls[3]->response_more = 1 << 20;
+    client_then(t->client, next_step, t);
+}
+
+/* A response that is larger than its call allows, on the wire or decoded, ends that call and no other. */
+TEST(client, a_response_above_its_limit_is_dropped)
+{
+    struct net_world *w = nw_new(10);
+    struct tool t;
+
+    w->versions = announce_metadata;
+    w->run = answer_too_much;
+    tool_start(&t, w, "10.0.0.1:9092", ask_too_much);
+    nw_run(w, 1000);
+    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.calls[0]->err, E_MESSAGE_TOO_LARGE);
+    CHECK_EQ(t.calls[1]->err, E_MESSAGE_TOO_LARGE);
+    CHECK_OK(t.calls[2]->err);
+    CHECK_OK(t.calls[3]->err);
+    CHECK(arena_size(client_arena(t.client)) < 900000); /* the last frame and the second */
+    tool_stop(&t);
+    nw_drop(w);
+}
+
 static void ask_metadata(struct tool *t)
 {
     t->calls[0] = client_ask(t->client, client_any(), API_Metadata, client_in(t->client, API_Metadata));

@@ -45,6 +45,32 @@ TEST(replica_log, recovery_point_covers_only_what_has_committed)
     trio_drop(&w);
 }
 
+static bool has_all_records(void *arg)
+{
+    const struct trio *w = arg;
+
+    return trio_replica_size(w, 2, 0) == trio_replica_size(w, 0, 0);
+}
+
+/* A follower copies a batch that is larger than its fetches, also if the topic doesn't allow such batches any more. */
+TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
+{
+    static const char *const small[] = {"replica.fetch.response.max.bytes=1000"};
+    struct uuid topic;
+    struct trio w;
+
+    trio_init_with(&w, 4, small, 1);
+    topic = trio_topic(&w, 1, 3, "max.message.bytes", "1000000");
+    whole_crash(w.v[2], SIM_PROCESS);
+    for (int i = 0; i < 2; i++)
+        trio_produce(&w, 0, topic, 0, 5000); /* 550 KB */
+    trio_set(&w, "max.message.bytes", "1000");
+    whole_start(w.v[2]);
+    CHECK(sim_run(w.sim, has_all_records, &w, 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * A_MS));
+    trio_drop(&w);
+}
+
 /* A consumer's fetch of t-0 from node 1, which follows. */
 static struct FetchRequest *fetch_in(struct trio *w, struct uuid topic)
 {

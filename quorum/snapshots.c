@@ -158,7 +158,9 @@ void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int
 
 bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id)
 {
-    if (snapshots_busy(s) || !is_needed(s, index, id))
+    bool can_continue = id.offset <= INT64_MAX / 2 && id.epoch >= 0 && id.epoch < INT32_MAX;
+
+    if (!can_continue || snapshots_busy(s) || !is_needed(s, index, id))
         return false;
     s->fetch =
         (struct snapshot_fetch){.node = node, .index = index, .piece = {.id = id, .done = piece_written}};

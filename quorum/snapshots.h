@@ -35,7 +35,8 @@ void snapshots_written(struct snapshots *s, bool good); /* from storage.written(
 unsigned snapshots_trailing(const struct snapshots *s); /* entries of the newest one that stay in memory */
 bool snapshots_busy(const struct snapshots *s);
 
-/* Begins to fetch that node's snapshot. Returns false if it isn't needed, or if another one is being written or fetched. */
+/* Begins to fetch that node's snapshot. Returns false if it isn't needed, if no log could continue it, or if another one is being
+ * written or fetched. */
 bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id);
 /* As quorum_snapshot_piece(). */
 void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,

@@ -364,6 +364,27 @@ TEST_EACH(observer, a_leader_of_an_older_epoch_contradicts_nothing, stale)
     }
 }
 
+static void last_offset_of_all(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->snapshot = (struct snapshot_id){INT64_MAX, f->epoch};
+    w->meddle = NULL;
+}
+
+/* A snapshot that leaves no offsets for the log behind it isn't fetched. */
+TEST(observer, a_snapshot_at_the_largest_offset_is_ignored)
+{
+    struct observer_world w;
+
+    oworld_init(&w, 10);
+    oworld_write(&w, 5);
+    w.meddle = last_offset_of_all;
+    CHECK(oworld_start(&w));
+    caught_up(&w);
+    CHECK(!w.meddle);
+    CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_install), 0);
+    oworld_drop(&w);
+}
+
 /* The voter itself finds the difference: another epoch lies before that offset in its log. */
 TEST(observer, a_voter_sees_that_a_copy_diverges)
 {

@@ -227,26 +227,20 @@ void ctl_lost(struct controller *c)
     ASSERT(invariant(c));
 }
 
-enum err ctl_follow(struct controller *c, struct slice batch)
+enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
-    struct batch_content b;
-    struct image *draft;
-    size_t used;
+    struct image *draft = image_draft(c->image, &c->grave);
     enum err err;
 
     ASSERT(!c->leads);
-    err = batches_read(batch, &c->work, &b, &used);
-    if (!err) {
-        draft = image_draft(c->image, &c->grave);
-        err = image_follow(draft, &c->grave, &b, &c->work) ? E_MALFORMED : E_OK;
-        image_seal(draft);
-        if (err) {
-            image_unref(draft, &c->grave);
-        } else {
-            c->committed = b.last_offset;
-            replace(c, &c->image, draft);
-            replace(c, &c->tip, image_ref(draft));
-        }
+    err = image_follow(draft, &c->grave, batch, &c->work, why);
+    image_seal(draft);
+    if (err) {
+        image_unref(draft, &c->grave);
+    } else {
+        c->committed = draft->offset;
+        replace(c, &c->image, draft);
+        replace(c, &c->tip, image_ref(draft));
     }
     arena_reset(&c->work);
     return err;

@@ -189,8 +189,8 @@ bool ctl_turn(struct controller *c, int64_t now_ms);
 bool ctl_committed(struct controller *c, int64_t offset);
 /* A transaction is open, so ctl_image() lacks some of what has committed. */
 bool ctl_in_transaction(const struct controller *c);
-/* A batch of another leader has committed; ctl_image() may have changed. */
-enum err ctl_follow(struct controller *c, struct slice batch);
+/* A batch of another leader has committed; ctl_image() may have changed. After an error it hasn't. */
+enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX]);
 bool ctl_idle(const struct controller *c); /* no request waits, no batch is in flight */
 
 /* ---- Decisions (decide_*.c): `in` and `out` are the generated structs of that API ----

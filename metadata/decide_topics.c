@@ -302,7 +302,7 @@ static const struct image_topic *made_before(const struct image *tip, const stru
 {
     const struct image_topic *t = uuid_is_zero(o->id) ? NULL : image_topic_by_name(tip, name);
 
-    return t && uuid_eq(t->id, own_uuid(o, i)) ? t : NULL;
+    return t && t->partitions.count > 0 && uuid_eq(t->id, own_uuid(o, i)) ? t : NULL;
 }
 
 static void tell_topic(const struct image *tip, struct ctl_out *o, const struct config_change *configs, int n,
@@ -574,7 +574,7 @@ static bool grow_by_hand(const struct image *tip, const grown *g, struct by_topi
 {
     const struct image_topic *t = image_topic_by_name(tip, g->name);
 
-    if (!t || g->assignments.n <= 0 || g->count <= 0 ||
+    if (!t || t->partitions.count == 0 || g->assignments.n <= 0 || g->count <= 0 ||
         (int64_t)g->count - t->partitions.count != g->assignments.n ||
         g->assignments.n > PARTITIONS_PER_REQUEST_MAX)
         return true; /* grow_topic() refuses it */
@@ -592,7 +592,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
     struct spread s;
     int count;
 
-    if (!t)
+    if (!t || t->partitions.count == 0) /* it has no replication factor to continue with */
         return api_error_plain(E_UNKNOWN_TOPIC_OR_PARTITION);
     count = (int)t->partitions.count;
     if (g->count == count)

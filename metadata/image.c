@@ -326,7 +326,7 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 {
     if (c->leader != LEADER_SAME) {
         p->leader = c->leader;
-        p->leader_epoch++;
+        p->leader_epoch += p->leader_epoch < PARTITION_EPOCH_MAX;
     }
     if (c->recovering >= 0)
         p->recovering = c->recovering > 0;
@@ -344,7 +344,7 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
         p->replicas = c->replicas;
     if (c->dirs.n >= 0)
         p->dirs = c->dirs;
-    p->partition_epoch++;
+    p->partition_epoch += p->partition_epoch < PARTITION_EPOCH_MAX;
 }
 
 /* ---- walks ---- */

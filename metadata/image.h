@@ -6,8 +6,21 @@
  *         loop that loads the image when the node starts.
  * Memory: what an accessor returns lives as long as the image that it was asked of.
  * Order:  topics are walked by name, partitions by number, brokers by id, configs by resource.
- * Always: topic names and ids match one to one; partitions of a topic are 0 .. n-1; a topic's configs are
- *         removed with it. */
+ *
+ * The records may come from a broken or hostile leader. image_refuses() lets a reader rely on these sentences:
+ *  1. Topic names and ids match one to one. A name is valid (topic_name.h), so it is no path, and it isn't that of the metadata
+ *     log. A topic's configs are removed with it.
+ *  2. The partitions of a topic are 0 .. n-1.
+ *  3. A partition has at least one replica, and a directory for each. Their broker ids aren't negative.
+ *  4. Neither the replicas nor the ISR name a broker twice. The ISR, and those being added or removed, are replicas.
+ *  5. The leader is in the ISR, or -1. A partition that recovers has at most one replica in its ISR.
+ *  6. The epochs of a partition are between 0 and PARTITION_EPOCH_MAX. Ids of registered nodes aren't negative.
+ *  7. An ACL has a known resource type, pattern type, operation and permission, and none that is for filters only.
+ *  8. No text is longer than 32767 bytes.
+ * A reader must handle everything else, much of which Kafka's controllers write too:
+ *  - a topic without partitions; a replica or leader that isn't registered; an ELR that names any brokers
+ *  - any name and value of a setting, quota, feature, credential or endpoint. Settings are parsed where they are used
+ *  - any image after any other: under the same id a topic may have another name, fewer partitions or lower epochs. */
 #pragma once
 #include "metadata/acl.h"
 #include "metadata/features.h"
@@ -25,7 +38,8 @@ enum config_resource {
 };
 
 #define SETTING_MIN_ISR "min.insync.replicas"
-enum { CLUSTER_ID_MAX = 63 };
+enum { CLUSTER_ID_MAX = 63, PARTITION_EPOCH_MAX = INT32_MAX / 2 };
+enum { REFUSAL_TEXT_MAX = 512 }; /* room for the reason why a batch of records is refused */
 
 struct image {
     uint32_t refs;
@@ -240,6 +254,7 @@ static inline struct ids partition_elr(const struct image_partition *p)
 {
     return (struct ids){p->ids + p->n_replicas + p->n_isr + p->n_removing + p->n_adding, p->n_elr};
 }
+#define REQUEST_AT_MAX_MS (INT64_MAX / 2)
 static inline int64_t request_due_ms(const struct RequestDoneRecord *r)
 {
     return r->at_ms + r->keep_ms;
@@ -258,7 +273,7 @@ bool ids_has(struct ids ids, int32_t id);
 /* A change record that changes nothing yet. */
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index);
 /* Applies a change record. It doesn't contain the epochs: as in Kafka, each change raises the partition epoch, and one with a
- * leader raises the leader epoch. */
+ * leader raises the leader epoch. Both stay at PARTITION_EPOCH_MAX. */
 void partition_merge(struct record_partition *p, const struct record_partition_change *c);
 
 /* ---- Holding ---- */

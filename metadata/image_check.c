@@ -2,8 +2,10 @@
 #include "base/check.h"
 #include "metadata/change.h"
 #include "metadata/image_kinds.h"
+#include "metadata/invariant.h"
 #include "metadata/topic_name.h"
 #include <inttypes.h>
+#include <stdio.h>
 
 #define TEXT(s) (int)((s).len > 300 ? 300 : (s).len), (const char *)(s).p
 
@@ -51,7 +53,8 @@ static const char *refuse_topic(const struct image *i, const struct meta_record 
 
     if (t->name.len == 0 || t->name.len >= NAME_KEY_MAX / 2)
         return arena_printf(a, "a topic's name has %zu bytes", t->name.len);
-    if (!topic_name_ok(t->name)) /* it becomes part of a directory's name */
+    /* The name becomes part of a directory's name. */
+    if (!topic_name_ok(t->name) || slice_eq(t->name, SLICE(METADATA_TOPIC)))
         return arena_printf(a, "a topic can't be named %.*s", TEXT(t->name));
     if (image_topic_by_id(i, t->topic_id))
         return arena_printf(a, "topic id %s is given to %.*s, but it is in use", id_text(t->topic_id, a),
@@ -70,27 +73,25 @@ static const char *refuse_remove_topic(const struct image *i, const struct meta_
                : arena_printf(a, "topic id %s, which doesn't exist, is removed", id_text(id, a));
 }
 
-/* Later changes raise these epochs, so they must be far from the largest number. */
-enum { EPOCH_MAX = INT32_MAX / 2 };
-
-/* Refuses lists and epochs that the image can't hold. */
-static const char *refuse_lists(const struct image_topic *t, const struct record_partition *p,
-                                struct arena *a)
+/* p is the partition as the record leaves it. */
+static const char *refuse_state(const struct image_topic *t, struct record_partition p, struct arena *a)
 {
-    const struct ids lists[] = {p->replicas, p->isr, p->removing, p->adding, p->elr, p->last_elr};
+    const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
+    const char *rule;
 
     for (size_t n = 0; n < sizeof(lists) / sizeof(lists[0]); n++)
         if (lists[n].n < 0 || lists[n].n > UINT16_MAX)
-            return arena_printf(a, "%.*s-%d names %d brokers in one list", TEXT(t->name), p->index,
+            return arena_printf(a, "%.*s-%d names %d brokers in one list", TEXT(t->name), p.index,
                                 lists[n].n);
-    if (p->leader_epoch < 0 || p->leader_epoch > EPOCH_MAX || p->partition_epoch < 0 ||
-        p->partition_epoch > EPOCH_MAX)
-        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d", TEXT(t->name), p->index,
-                            p->leader_epoch, p->partition_epoch);
-    if (p->dirs.n != p->replicas.n)
-        return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p->index,
-                            p->replicas.n, p->dirs.n);
-    return NULL;
+    if (p.leader_epoch > PARTITION_EPOCH_MAX || p.partition_epoch > PARTITION_EPOCH_MAX)
+        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d", TEXT(t->name), p.index,
+                            p.leader_epoch, p.partition_epoch);
+    if (p.dirs.n != p.replicas.n)
+        return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p.index,
+                            p.replicas.n, p.dirs.n);
+    p.elr.n = 0; /* Kafka leaves former replicas there; our next change of the partition removes them */
+    rule = partition_fault(&p);
+    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", TEXT(t->name), p.index, rule) : NULL;
 }
 
 static const char *refuse_partition(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -104,7 +105,7 @@ static const char *refuse_partition(const struct image *i, const struct meta_rec
     if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
         return arena_printf(a, "partition %d of %.*s comes where %u is the next", p->index, TEXT(t->name),
                             t->partitions.count);
-    return refuse_lists(t, p, a);
+    return refuse_state(t, *p, a);
 }
 
 static const char *refuse_partition_change(const struct image *i, const struct meta_record *r,
@@ -121,18 +122,8 @@ static const char *refuse_partition_change(const struct image *i, const struct m
     if (!p)
         return arena_printf(a, "%.*s-%d changes, but it doesn't exist", TEXT(t->name), c->index);
     partition_record(t, p, &now);
-#define TAKE(field)                                                                                          \
-    if (c->field.n >= 0)                                                                                     \
-        now.partition.field = c->field;
-    TAKE(replicas)
-    TAKE(isr)
-    TAKE(removing)
-    TAKE(adding)
-    TAKE(elr)
-    TAKE(last_elr)
-    TAKE(dirs)
-#undef TAKE
-    return refuse_lists(t, &now.partition, a);
+    partition_merge(&now.partition, c);
+    return refuse_state(t, now.partition, a);
 }
 
 static const char *refuse_config(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -159,9 +150,18 @@ static const char *refuse_feature(const struct image *i, const struct meta_recor
 
 static const char *refuse_acl(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    return image_acl(i, r->acl.id)
-               ? arena_printf(a, "ACL %s is created, but it exists", id_text(r->acl.id, a))
-               : NULL;
+    const struct AccessControlEntryRecord *acl = &r->acl;
+
+    if (image_acl(i, acl->id))
+        return arena_printf(a, "ACL %s is created, but it exists", id_text(acl->id, a));
+    if (!acl_resource_name(acl->resource_type) || acl->resource_type == RES_ANY ||
+        (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) ||
+        !acl_operation_name(acl->operation) || acl->operation == OP_ANY ||
+        (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY))
+        return arena_printf(a, "ACL %s has resource type %d, pattern type %d, operation %d and permission %d",
+                            id_text(acl->id, a), acl->resource_type, acl->pattern_type, acl->operation,
+                            acl->permission_type);
+    return NULL;
 }
 
 static const char *refuse_remove_acl(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -236,7 +236,7 @@ static const char *refuse_request_done(const struct image *i, const struct meta_
 {
     const struct RequestDoneRecord *d = &r->request_done;
 
-    return d->at_ms < 0 || d->at_ms > INT64_MAX / 2 || d->keep_ms < 0 || d->piece < 0 ||
+    return d->at_ms < 0 || d->at_ms > REQUEST_AT_MAX_MS || d->keep_ms < 0 || d->piece < 0 ||
                    d->piece > d->last_piece
                ? arena_printf(
                      a, "piece %d of %d of the answer to request %s is kept from %" PRId64 " ms for %d ms",
@@ -268,21 +268,43 @@ const char *image_refuses(const struct image *i, const struct meta_record *r, st
     return arena_printf(a, "there is no record of type %d", r->type);
 }
 
-const char *image_follow(struct image *draft, struct grave *g, const struct batch_content *batch,
-                         struct arena *a)
+enum err image_replay_checked(struct image *draft, struct grave *g, const struct meta_record *r,
+                              int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX])
 {
-    draft->epoch = batch->epoch;
-    draft->append_ms = batch->append_ms;
-    for (int i = 0; i < batch->n && !batch->is_control; i++) {
-        const char *why = image_refuses(draft, &batch->records[i], a);
+    const char *reason = image_refuses(draft, r, a);
 
-        if (why)
-            return why;
-        image_replay(draft, g, &batch->records[i]);
-        draft->offset = batch->base_offset + i;
+    if (!reason) {
+        image_replay(draft, g, r);
+        return E_OK;
     }
-    draft->offset = batch->last_offset;
-    return NULL;
+    (void)snprintf(why, REFUSAL_TEXT_MAX, "the %s record at offset %" PRId64 " is invalid: %s",
+                   record_name(r->type), offset, reason);
+    return E_MALFORMED;
+}
+
+enum err image_follow(struct image *draft, struct grave *g, struct slice batch, struct arena *a,
+                      char why[REFUSAL_TEXT_MAX])
+{
+    struct batch_content c;
+    size_t used;
+    enum err err = batches_read(batch, a, &c, &used);
+
+    if (err) {
+        (void)snprintf(why, REFUSAL_TEXT_MAX, "the batch after offset %" PRId64 " can't be read",
+                       draft->offset);
+        return err;
+    }
+    draft->epoch = c.epoch;
+    draft->append_ms = c.append_ms;
+    for (int i = 0; i < c.n && !c.is_control && !err; i++) {
+        /* A batch may have more records than offsets. */
+        int64_t offset = i < c.last_offset - c.base_offset ? c.base_offset + i : c.last_offset;
+
+        err = image_replay_checked(draft, g, &c.records[i], offset, a, why);
+        draft->offset = offset;
+    }
+    draft->offset = c.last_offset;
+    return err;
 }
 
 /* ---- does it go back? ---- */
@@ -339,17 +361,15 @@ static void tell(struct faults *f, bool note, const char *what)
     f->each(f->arg, arena_printf(&f->arena, "%.*s-%d: %s", TEXT(f->topic->name), f->index, what), note);
 }
 
-static void check_list(struct faults *f, const char *name, struct ids ids, struct ids replicas, bool kafkas)
+static void check_eligible(struct faults *f, const char *name, struct ids ids, struct ids replicas)
 {
     for (int n = 0; n < ids.n; n++) {
         struct ids before = {.v = ids.v, .n = n};
 
         if (ids_has(before, ids.v[n]))
             FAULT(f, "%s names broker %d twice", name, ids.v[n]);
-        if (!ids_has(replicas, ids.v[n]) && kafkas)
+        if (!ids_has(replicas, ids.v[n]))
             NOTE(f, "%s names broker %d, which is no replica", name, ids.v[n]);
-        else if (!ids_has(replicas, ids.v[n]))
-            FAULT(f, "%s names broker %d, which is no replica", name, ids.v[n]);
     }
 }
 
@@ -407,8 +427,6 @@ static void check_leader(struct faults *f, const struct record_partition *p)
     for (int n = 0; n < p->isr.n && better < 0; n++)
         if (could_lead(f->image, p, p->isr.v[n]))
             better = p->isr.v[n];
-    if (!ids_has(p->isr, p->leader))
-        FAULT(f, "its leader %d isn't in the ISR", p->leader);
     if (!b)
         FAULT(f, "its leader %d isn't registered", p->leader);
     else if (b->reg.fenced && better >= 0)
@@ -423,19 +441,11 @@ static void check_partition(struct faults *f, const struct image_partition *p)
     const struct record_partition *r = &all.partition;
 
     partition_record(f->topic, p, &all);
-    if (r->replicas.n == 0)
-        FAULT(f, "it has %d replicas", r->replicas.n);
-    check_list(f, "the list of replicas", r->replicas, r->replicas, false);
-    check_list(f, "the ISR", r->isr, r->replicas, false);
-    check_list(f, "the list of eligible leaders", r->elr, r->replicas, true);
-    check_list(f, "the last known list of eligible leaders", r->last_elr, r->replicas, true);
-    check_list(f, "the list of those being added", r->adding, r->replicas, false);
-    check_list(f, "the list of those being removed", r->removing, r->replicas, false);
+    check_eligible(f, "the list of eligible leaders", r->elr, r->replicas);
+    check_eligible(f, "the last known list of eligible leaders", r->last_elr, r->replicas);
     for (int n = 0; n < r->elr.n; n++)
         if (ids_has(r->isr, r->elr.v[n]))
             FAULT(f, "broker %d is in the ISR and eligible besides", r->elr.v[n]);
-    if (r->leader_epoch < 0 || r->partition_epoch < 0)
-        FAULT(f, "its leader epoch is %d, its partition epoch %d", r->leader_epoch, r->partition_epoch);
     if (r->leader < 0)
         check_leaderless(f, r);
     else
@@ -448,8 +458,6 @@ static void check_topic(struct faults *f)
     const struct image_partition *p;
 
     for (f->index = 0; (p = image_partitions_next(&w)); f->index++) {
-        if (partition_index(p) != f->index)
-            FAULT(f, "it comes where partition %d was expected", partition_index(p));
         check_partition(f, p);
         arena_reset(&f->arena);
     }

@@ -83,6 +83,11 @@ static void each_topic(void *arg, const struct pval *before, const struct pval *
                              *now = (const struct image_topic *)after;
     struct diff_walk *w = arg;
 
+    if (old && now && !slice_eq(old->name, now->name)) { /* another topic has got its id */
+        each_topic(arg, before, NULL);
+        each_topic(arg, NULL, after);
+        return;
+    }
     if (w->ops->topic)
         w->ops->topic(w->ops->arg, old, now);
     w->topic = now ? now : old;

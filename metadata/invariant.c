@@ -20,6 +20,14 @@ static bool within(struct ids small, struct ids large)
     return true;
 }
 
+static bool none_negative(struct ids v)
+{
+    for (int i = 0; i < v.n; i++)
+        if (v.v[i] < 0)
+            return false;
+    return true;
+}
+
 static bool apart(struct ids a, struct ids b)
 {
     for (int i = 0; i < a.n; i++)
@@ -30,18 +38,19 @@ static bool apart(struct ids a, struct ids b)
 
 const char *partition_fault(const struct record_partition *p)
 {
-    if (p->replicas.n == 0 || !distinct(p->replicas) || p->dirs.n != p->replicas.n)
-        return "1: replicas and their directories";
+    if (p->replicas.n == 0 || !none_negative(p->replicas) || !distinct(p->replicas) ||
+        p->dirs.n != p->replicas.n)
+        return "1: there are replicas, each on another broker and with a directory";
     if (!within(p->isr, p->replicas) || !distinct(p->isr))
-        return "2: the ISR lies within the replicas";
+        return "2: the ISR names only replicas, and none twice";
     if (!within(p->elr, p->replicas) || !distinct(p->elr) || !apart(p->elr, p->isr))
         return "3: the ELR lies within the replicas and outside the ISR";
     if (p->leader != LEADER_NONE && !ids_has(p->isr, p->leader))
         return "4: the leader is in the ISR";
     if (!within(p->adding, p->replicas) || !within(p->removing, p->replicas))
-        return "5: adding and removing replicas";
+        return "5: brokers that are being added or removed are replicas";
     if (p->recovering && p->isr.n > 1)
-        return "6: who recovers is alone in the ISR";
+        return "6: the ISR has one replica at most while the leader recovers";
     if (p->leader_epoch < 0 || p->partition_epoch < 0)
         return "7: epochs aren't negative";
     return NULL;

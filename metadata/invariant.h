@@ -1,9 +1,9 @@
 /* What is true of every image that our controller decided, in numbered sentences. Tests check all of them after
- * each step. change.c asserts 1 to 7 for each partition that it changes. (image_check.h demands less, because
- * Kafka may have written the image.)
+ * each step. change.c asserts 1 to 7 for each partition that it changes. (image.h promises less, because
+ * Kafka or a broken leader may have written the image.)
  *
  * Of a partition:
- *  1. It has at least one replica. No broker has two of them. Each replica has a directory.
+ *  1. It has at least one replica. No broker has two of them, or a negative id. Each replica has a directory.
  *  2. The ISR contains only replicas, and none twice.
  *  3. The ELR contains only replicas, none twice, and none that is in the ISR.
  *  4. The leader is in the ISR, or there is no leader.

@@ -159,5 +159,5 @@ int64_t requests_clock(const struct image *tip)
     while ((q = image_requests_next(&w)))
         if (q->done.at_ms > newest)
             newest = q->done.at_ms;
-    return newest;
+    return newest < REQUEST_AT_MAX_MS / 2 ? newest : REQUEST_AT_MAX_MS / 2; /* the clock runs on from there */
 }

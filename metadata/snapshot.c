@@ -102,7 +102,7 @@ bool snapshot_step(struct snapshot_writer *w, int max, struct bytes *out)
 void snapshot_read_start(struct snapshot_reader *r, struct grave *g)
 {
     *r = (struct snapshot_reader){.grave = g, .draft = image_new(g)};
-    arena_init(&r->arena, g->heap, SNAPSHOT_READ_BYTES);
+    arena_init(&r->arena, g->heap, SIZE_MAX);
     r->codecs = codec_cache_new(g->heap);
 }
 
@@ -117,7 +117,8 @@ static enum err read_control_batch(struct snapshot_reader *r, const struct batch
         r->draft->append_ms = c->append_ms;
         return E_OK;
     }
-    if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER)
+    if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER ||
+        r->draft->before /* in a transaction */)
         return E_MALFORMED;
     r->footer = true;
     return E_OK;
@@ -134,15 +135,14 @@ enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *
         return err;
     if (r->footer)
         return E_MALFORMED;
-    if (c.is_control)
+    if (c.is_control) {
+        r->offset += c.n;
         return read_control_batch(r, &c);
+    }
     if (!r->header)
         return E_MALFORMED;
-    for (int i = 0; i < c.n && !err; i++) {
-        err = image_refuses(r->draft, &c.records[i], &r->arena) ? E_MALFORMED : E_OK;
-        if (!err)
-            image_replay(r->draft, r->grave, &c.records[i]);
-    }
+    for (int i = 0; i < c.n && !err; i++)
+        err = image_replay_checked(r->draft, r->grave, &c.records[i], r->offset++, &r->arena, r->why);
     return err;
 }
 

@@ -17,8 +17,7 @@
 
 enum {
     SNAPSHOT_BATCH_MAX = 1000,
-    SNAPSHOT_BATCH_BYTES = 1 << 20, /* of records, before they are compressed; the last one may exceed it */
-    SNAPSHOT_READ_BYTES = 1 << 28   /* what a batch's records may take in memory */
+    SNAPSHOT_BATCH_BYTES = 1 << 20 /* of records, before they are compressed; the last one may exceed it */
 };
 
 /* Names a snapshot. It holds everything before `offset`; `epoch` is that of its last record. */
@@ -51,8 +50,10 @@ struct snapshot_reader {
     struct voters voters; /* n is 0 if the file has none */
     struct arena arena;
     struct codec_cache *codecs;
+    int64_t offset; /* of the next record in the file */
     bool header;
     bool footer;
+    char why[REFUSAL_TEXT_MAX]; /* names the record that was refused; empty: none was */
 };
 void snapshot_read_start(struct snapshot_reader *r, struct grave *g);
 /* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,

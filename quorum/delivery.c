@@ -84,22 +84,19 @@ void delivery_resume(struct delivery *d, const struct entries *log, struct image
     image_unref(image, d->env->grave);
 }
 
-static enum err replay_into_draft(struct delivery *d, struct slice batch)
+static enum err replay_into_draft(struct delivery *d, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
-    struct batch_content c;
     struct arena a;
-    size_t used;
     enum err err;
 
     arena_init(&a, d->env->heap, SIZE_MAX);
-    err = batches_read(batch, &a, &c, &used);
-    if (!err && image_follow(d->draft, d->env->grave, &c, &a))
-        err = E_MALFORMED;
+    err = image_follow(d->draft, d->env->grave, batch, &a, why);
     arena_drop(&a);
     return err;
 }
 
-enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed)
+enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed,
+                       char why[REFUSAL_TEXT_MAX])
 {
     d->index++;
     d->reached = (struct snapshot_id){e->last_offset + 1, e->epoch};
@@ -112,9 +109,8 @@ enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replay
     }
     *replayed += e->batch.len;
     if (!d->loaded)
-        return replay_into_draft(d, e->batch);
-    d->env->ops.committed(d->env->ops.arg, e->batch);
-    return E_OK;
+        return replay_into_draft(d, e->batch, why);
+    return d->env->ops.committed(d->env->ops.arg, e->batch, why);
 }
 
 void delivery_caught_up(struct delivery *d)

@@ -31,7 +31,8 @@ void delivery_drop(struct delivery *d);
  * than was delivered, it replaces the broker's image. Takes over the reference. */
 void delivery_resume(struct delivery *d, const struct entries *log, struct image *image, int32_t epoch);
 /* Delivers the entry after `index`, which has committed. Adds to *replayed how many bytes had to be replayed for it. */
-enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed);
+enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed,
+                       char why[REFUSAL_TEXT_MAX]);
 /* This node has everything that its leader had committed: the broker gets its first image, unless it has one. */
 void delivery_caught_up(struct delivery *d);
 /* Tells the broker who leads, if that is news. next_offset: of the next record if this node leads, else -1. */

@@ -1,5 +1,6 @@
 #include "quorum/metadata_snapshot.h"
 #include "base/check.h"
+#include "base/trace.h"
 #include "log/whole_file.h"
 #include "proto/batch.h"
 #include <inttypes.h>
@@ -139,6 +140,8 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_
         return err;
     snapshot_read_start(&s, g);
     err = load_batches(&s, file, g->heap);
+    if (s.why[0])
+        TRACE(io, metadata_snapshot_refused, (long long)id.offset, s.why);
     if (!err && s.voters.index == 0)
         err = E_MALFORMED;
     *voters = s.voters;

@@ -277,6 +277,7 @@ static void deliver(struct quorum *q)
     while (!q->delivery_paused && q->phase == RUNNING && q->delivery.index < deliverable(q)) {
         uint64_t index = q->delivery.index + 1;
         const struct entry *e = entries_at(&q->core.log, index);
+        char why[REFUSAL_TEXT_MAX];
         enum err err;
 
         if (replayed >= most) {
@@ -291,9 +292,9 @@ static void deliver(struct quorum *q)
             peers_update(&q->peers);
             report_voters(q);
         }
-        err = delivery_next(&q->delivery, e, &replayed);
+        err = delivery_next(&q->delivery, e, &replayed, why);
         if (err)
-            fail(q, err, "reading a committed batch");
+            fail(q, err, why);
     }
 }
 

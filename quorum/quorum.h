@@ -74,8 +74,9 @@ struct quorum_ops {
     /* This node leads and the quorum has appended a control batch: the next record gets this offset. The only callback that
      * runs inside the call that caused it. Neither it nor send() may call the quorum. */
     void (*skipped)(void *arg, int64_t next_offset);
-    /* A batch has committed that was submitted elsewhere, or whose `done` had reported an error. */
-    void (*committed)(void *arg, struct slice batch);
+    /* A batch has committed that was submitted elsewhere, or whose `done` had reported an error. If it can't be replayed, the
+     * quorum fails with this error and `why`. So no later batch is applied, and no snapshot lacks this one. */
+    enum err (*committed)(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX]);
     /* A snapshot of the leader replaced the state of this node; the reference is the caller's. */
     void (*installed)(void *arg, struct image *image);
     /* Returns the committed image, to be written as a snapshot; released() gives it back. Asked after a commit, one at a time.

@@ -108,19 +108,18 @@ static void on_skipped(void *arg, int64_t next_offset)
         ctl_skip(c->ctl, next_offset);
 }
 
-static void on_committed(void *arg, struct slice batch)
+static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct control *c = arg;
     enum err err;
 
     observers_wake(c->node->observers);
     if (c->leads) /* a control batch: ctl_skip() handles it */
-        return;
-    err = ctl_follow(c->ctl, batch);
-    if (err)
-        c->ops.failed(c->ops.arg, err, "a committed metadata batch can't be read");
-    else
+        return E_OK;
+    err = ctl_follow(c->ctl, batch, why);
+    if (!err)
         control_publish_image(c);
+    return err;
 }
 
 static struct image *on_hold(void *arg)

@@ -187,5 +187,5 @@ void groups_appended(struct groups *gs, struct group_effects *fx, enum err err, 
 /* ---- Which partition ---- */
 
 /* The partition of __consumer_offsets that has a group, or that of __transaction_state that has a transactional id: as Kafka's
- * Utils.abs(id.hashCode()) % partitions. */
+ * Utils.abs(id.hashCode()) % partitions. 0 if the topic has no partitions. */
 int32_t group_partition(struct slice id, int32_t partitions);

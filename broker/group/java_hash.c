@@ -59,5 +59,5 @@ int32_t group_partition(struct slice id, int32_t partitions)
 {
     int32_t h = java_hash(id);
 
-    return h == INT32_MIN ? 0 : (h < 0 ? -h : h) % partitions;
+    return h == INT32_MIN || partitions == 0 ? 0 : (h < 0 ? -h : h) % partitions;
 }

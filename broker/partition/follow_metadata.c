@@ -117,20 +117,24 @@ static bool is_registered(const struct partitions *ps)
     return self && uuid_eq(self->reg.incarnation, n->incarnation);
 }
 
-void partition_adopt(struct partitions *ps, struct partition *p, const struct image_topic *topic)
+void partition_adopt(struct partitions *ps, struct partition *p)
 {
     const struct image *image = ps->disk->image;
-    const struct image_partition *ip = image_partition(topic, p->index);
+    const struct image_topic *topic = image_topic_by_id(image, p->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, p->index) : NULL;
     const int32_t self = ps->disk->node->id;
     struct replica others[REPLICAS_MAX];
-    struct replication_state s = {.leader = ip->leader,
-                                  .leader_epoch = ip->leader_epoch,
-                                  .partition_epoch = ip->partition_epoch,
-                                  .log_end = log_end(p->log),
-                                  .replicas = others};
+    struct replication_state s;
     bool committed, led = p->rep.role == ROLE_LEADER;
     int64_t hw = p->rep.hw;
 
+    if (!ip) /* it is about to be deleted */
+        return;
+    s = (struct replication_state){.leader = ip->leader,
+                                   .leader_epoch = ip->leader_epoch,
+                                   .partition_epoch = ip->partition_epoch,
+                                   .log_end = log_end(p->log),
+                                   .replicas = others};
     for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
         const int32_t id = partition_replicas(ip).v[i];
         const struct image_broker *b = image_broker(image, id);
@@ -173,7 +177,7 @@ static void replica_changed(struct partitions *ps, const struct image_topic *top
     else if (!is_replica)
         partition_gone(ps, topic, partition_index(ip), E_NOT_LEADER_OR_FOLLOWER);
     else if (p)
-        partition_adopt(ps, p, topic);
+        partition_adopt(ps, p);
     else if (ip->leader >= 0 && ip->leader != self && is_replica)
         (void)partition_make(ps, topic, partition_index(ip), &p);
 }
@@ -220,12 +224,9 @@ static void broker_changed(void *arg, const struct image_broker *before, const s
     struct partitions *ps = arg;
     const int32_t id = (before ? before : after)->reg.id;
 
-    map_each (struct partition, p, &ps->loaded) {
-        const struct image_topic *topic =
-            replication_follower(&p->rep, id) ? image_topic_by_id(ps->disk->image, p->topic_id) : NULL;
-        if (topic && image_partition(topic, p->index))
-            partition_adopt(ps, p, topic);
-    }
+    map_each (struct partition, p, &ps->loaded)
+        if (replication_follower(&p->rep, id))
+            partition_adopt(ps, p);
 }
 
 /* If log.durable was turned on just now, everything that clients can already read is synced, too. */
@@ -239,8 +240,7 @@ void partition_reconfigure(struct partitions *ps, struct partition *p, struct sl
         log_configure(p->move->log, config);
     if (config->durable && log_synced(p->log) < log_end(p->log) && list_empty(&p->unsynced))
         list_add(&ps->unsynced, &p->unsynced);
-    if (image_topic_by_id(ps->disk->image, p->topic_id)) /* min.insync.replicas may have changed */
-        partition_adopt(ps, p, image_topic_by_id(ps->disk->image, p->topic_id));
+    partition_adopt(ps, p); /* min.insync.replicas may have changed */
     partition_advance(ps, p);
     cleaner_met(ps, p);
 }

@@ -278,8 +278,7 @@ enum err partition_make(struct partitions *ps, const struct image_topic *topic, 
     resting_of(ps, p)->fresh = false;
     cleaner_met(ps, p);
     ps->moved = true;
-    if (image_partition(topic, index))
-        partition_adopt(ps, p, topic);
+    partition_adopt(ps, p);
     *out = p;
     return E_OK;
 }

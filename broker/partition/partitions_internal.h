@@ -19,8 +19,8 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
 /* Loads a partition. It must not be loaded already. */
 enum err partition_make(struct partitions *ps, const struct image_topic *topic, int32_t index,
                         struct partition **out);
-/* Applies role, epochs and ISR from the newest image to a loaded partition. */
-void partition_adopt(struct partitions *ps, struct partition *p, const struct image_topic *topic);
+/* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
+void partition_adopt(struct partitions *ps, struct partition *p);
 void partition_free(struct partitions *ps, struct partition *p); /* its log is closed or deleted */
 struct resting *resting_of(const struct partitions *ps, const struct partition *p);
 void resting_put(struct partitions *ps, struct resting *r);

@@ -169,5 +169,5 @@ int64_t quotas_most(const struct quotas *q, const struct image *i, const struct 
     if (!quota_of_client(i, c, name, &limit))
         return INT64_MAX;
     most = limit.per_second * (double)(windows * q->window_ms) / 1000;
-    return most < 9e18 ? (int64_t)most : INT64_MAX;
+    return most < 0 ? 0 : most < 9e18 ? (int64_t)most : INT64_MAX;
 }

@@ -211,8 +211,9 @@ static void on_skipped(void *arg, int64_t next_offset)
     ctl_skip(n.ctl, next_offset);
 }
 
-static void on_committed(void *arg, struct slice batch)
+static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
+    return E_OK;
 }
 
 static struct image *on_hold(void *arg)

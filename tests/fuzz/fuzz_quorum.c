@@ -93,15 +93,12 @@ static void image_end(struct quorum_files *d, struct image *image)
 
 static enum err replay_batch(struct quorum_files *d, struct image *draft, struct slice batch)
 {
-    struct batch_content c;
+    char why[REFUSAL_TEXT_MAX];
     struct arena a;
-    size_t used;
     enum err err;
 
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    err = batches_read(batch, &a, &c, &used);
-    if (!err && image_follow(draft, &d->grave, &c, &a))
-        err = E_MALFORMED;
+    err = image_follow(draft, &d->grave, batch, &a, why);
     arena_drop(&a);
     return err;
 }

@@ -52,9 +52,10 @@ static void on_skipped(void *arg, int64_t next_offset)
     n->next = next_offset;
 }
 
-static void on_committed(void *arg, struct slice batch)
+static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     qwork_apply(arg, batch);
+    return E_OK;
 }
 
 static void on_installed(void *arg, struct image *image)

@@ -54,7 +54,7 @@ static void check_image(struct cluster *c, bool over)
 
 static void commit_one(struct cluster *c)
 {
-    CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes)));
+    CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
     ctl_world_commit(&c->w);
 }
 

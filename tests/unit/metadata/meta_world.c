@@ -1,5 +1,6 @@
 #include "tests/unit/metadata/meta_world.h"
 #include "base/check.h"
+#include "metadata/change.h"
 
 static struct uuid random_uuid(struct test_random *r)
 {
@@ -50,22 +51,37 @@ static const struct image_topic *random_topic(struct test_random *r, const struc
     return (const struct image_topic *)v;
 }
 
+/* One to three different brokers. */
+static struct ids random_replicas(struct test_random *r, struct arena *a)
+{
+    int32_t *v = arena_alloc(a, 3 * sizeof(*v));
+
+    for (int i = 0; i < 3; i++)
+        v[i] = 3 * i + (int32_t)test_random_below(r, 3);
+    return (struct ids){v, 1 + (int32_t)test_random_below(r, 3)};
+}
+
+static struct ids random_prefix(struct test_random *r, struct ids of)
+{
+    return (struct ids){of.v, (int32_t)test_random_below(r, (uint64_t)of.n + 1)};
+}
+
 static void random_partition(struct test_random *r, const struct image_topic *t, struct arena *a,
                              struct meta_record *out)
 {
-    struct ids replicas = random_ids(r, a, 3);
+    struct ids replicas = random_replicas(r, a), isr = random_prefix(r, replicas);
 
     out->type = RECORD_PARTITION;
     out->partition =
         (struct record_partition){.topic = t->id,
                                   .index = (int32_t)test_random_below(r, t->partitions.count + 1u),
-                                  .leader = (int32_t)test_random_below(r, 5) - 1,
+                                  .leader = isr.n && test_random_below(r, 4) ? isr.v[isr.n - 1] : LEADER_NONE,
                                   .leader_epoch = (int32_t)test_random_below(r, 1000),
                                   .partition_epoch = 3,
-                                  .recovering = test_random_below(r, 2) == 0,
+                                  .recovering = isr.n <= 1 && test_random_below(r, 2),
                                   .replicas = replicas,
-                                  .isr = random_ids(r, a, 3),
-                                  .adding = random_ids(r, a, 1),
+                                  .isr = isr,
+                                  .adding = random_prefix(r, replicas),
                                   .elr = random_ids(r, a, 2),
                                   .dirs = random_dirs(r, a, replicas.n)};
 }
@@ -73,22 +89,25 @@ static void random_partition(struct test_random *r, const struct image_topic *t,
 static void random_change(struct test_random *r, const struct image_topic *t, struct arena *a,
                           struct meta_record *out)
 {
+    const struct image_partition *p = image_partition(t, (int32_t)test_random_below(r, t->partitions.count));
     bool move = test_random_below(r, 2) == 0;
-    struct ids replicas = random_ids(r, a, 3);
+    struct ids replicas = move ? random_replicas(r, a) : ids_copy(a, partition_replicas(p));
+    struct ids isr = random_prefix(r, replicas);
+    int32_t leader = isr.n ? isr.v[0] : LEADER_NONE;
 
     out->type = RECORD_PARTITION_CHANGE;
-    out->partition_change =
-        (struct record_partition_change){.topic = t->id,
-                                         .index = (int32_t)test_random_below(r, t->partitions.count),
-                                         .leader = (int32_t)test_random_below(r, 4) - 2,
-                                         .recovering = (int8_t)((int)test_random_below(r, 3) - 1),
-                                         .replicas = move ? replicas : IDS_SAME,
-                                         .dirs = move ? random_dirs(r, a, replicas.n) : UUIDS_SAME,
-                                         .isr = random_ids(r, a, 3),
-                                         .removing = random_ids(r, a, 1),
-                                         .adding = IDS_SAME,
-                                         .elr = IDS_SAME,
-                                         .last_elr = random_ids(r, a, 1)};
+    out->partition_change = (struct record_partition_change){
+        .topic = t->id,
+        .index = partition_index(p),
+        .leader = ids_has(isr, p->leader) ? LEADER_SAME : leader,
+        .recovering = (int8_t)(isr.n > 1 ? 0 : (int)test_random_below(r, 3) - 1),
+        .replicas = move ? replicas : IDS_SAME,
+        .dirs = move ? random_dirs(r, a, replicas.n) : UUIDS_SAME,
+        .isr = isr,
+        .removing = random_prefix(r, replicas),
+        .adding = move ? random_prefix(r, replicas) : IDS_SAME,
+        .elr = IDS_SAME,
+        .last_elr = random_ids(r, a, 1)};
 }
 
 static void random_broker(struct test_random *r, struct arena *a, struct meta_record *out)

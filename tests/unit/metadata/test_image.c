@@ -108,6 +108,33 @@ TEST_EACH(image, records_replayed_give_the_image, SEEDS)
     history_end(&h);
 }
 
+static void tell_topic(void *arg, const struct image_topic *before, const struct image_topic *after)
+{
+    bytes_printf(arg, "%c>%c ", before ? before->name.p[0] : '-', after ? after->name.p[0] : '-');
+}
+
+/* A topic that has the id of an earlier one but another name is another topic: brokers must delete the earlier one's directories. */
+TEST(image, a_reused_id_is_a_deletion_and_a_creation)
+{
+    const struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("a"), {{1}}}},
+                                    {.type = RECORD_REMOVE_TOPIC, .remove_topic = {{{1}}}},
+                                    {.type = RECORD_TOPIC, .topic = {SLICE("b"), {{1}}}}};
+    struct history h;
+    struct bytes told;
+
+    history_start(&h, 1);
+    for (; h.n <= 3; h.n++) {
+        h.old[h.n] = image_draft(h.old[h.n - 1], &h.g);
+        image_replay(h.old[h.n], &h.g, &v[h.n - 1]);
+        image_seal(h.old[h.n]);
+    }
+    bytes_init(&told, h.heap);
+    image_diff(h.old[1], h.old[3], &(struct image_diff){.topic = tell_topic, .arg = &told});
+    CHECK(slice_eq(bytes_slice(&told), SLICE("a>- ->b ")));
+    bytes_drop(&told);
+    history_end(&h);
+}
+
 /* ---- apply(diff(a, b), a) == b ---- */
 
 struct patch {
@@ -353,6 +380,85 @@ TEST(image, snapshot_is_packed_and_bounded)
     history_end(&h);
 }
 
+/* Reads a snapshot that has this batch between its header and its footer. */
+static enum err read_with_batch(struct history *h, struct slice batch, char why[REFUSAL_TEXT_MAX])
+{
+    struct snapshot_writer w;
+    struct snapshot_reader r;
+    struct image *read;
+    struct bytes file;
+    enum err err = E_OK;
+    size_t used;
+
+    bytes_init(&file, h->heap);
+    snapshot_start(&w, h->heap, h->old[0], NULL);
+    CHECK(snapshot_step(&w, 1, &file));
+    bytes_add(&file, batch.p, batch.len);
+    CHECK(!snapshot_step(&w, 1, &file));
+    snapshot_end(&w);
+    snapshot_read_start(&r, &h->g);
+    for (size_t at = 0; at < file.len && !err; at += used)
+        err = snapshot_read_step(&r, slice_of(file.p + at, file.len - at), &used);
+    memcpy(why, r.why, sizeof(r.why));
+    if (!snapshot_read_end(&r, 1, 1, &read))
+        image_unref(read, &h->g);
+    bytes_drop(&file);
+    return err;
+}
+
+static void batch_of(struct history *h, struct meta_record r, struct bytes *out)
+{
+    struct bytes value;
+
+    bytes_init(&value, h->heap);
+    bytes_init(out, h->heap);
+    record_encode(&r, &value);
+    batches_data(&(struct batch_place){0}, bytes_slice(&value), &value.len, 1, &h->a, out);
+    bytes_drop(&value);
+}
+
+/* A snapshot is refused if it has an invalid record, which is named, or if it ends inside a transaction. */
+TEST(image, a_snapshot_that_no_leader_writes_is_refused)
+{
+    char why[REFUSAL_TEXT_MAX];
+    struct history h;
+    struct bytes batch;
+
+    history_start(&h, 1);
+    batch_of(&h, (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("../x"), {{1}}}}, &batch);
+    CHECK_EQ(read_with_batch(&h, bytes_slice(&batch), why), E_MALFORMED);
+    CHECK_STR(why, "the TOPIC record at offset 1 is invalid: a topic can't be named ../x");
+    bytes_drop(&batch);
+    batch_of(&h, (struct meta_record){.type = RECORD_BEGIN_TRANSACTION}, &batch);
+    CHECK_EQ(read_with_batch(&h, bytes_slice(&batch), why), E_MALFORMED);
+    bytes_drop(&batch);
+    history_end(&h);
+}
+
+/* A batch of 2 MB that promises as many records is refused, in a snapshot and in the log, before memory is taken for them. */
+TEST(image, a_batch_of_too_many_records_is_refused)
+{
+    enum { BYTES = 2 << 20 };
+    char why[REFUSAL_TEXT_MAX];
+    struct history h;
+    struct bytes batch;
+    struct image *draft;
+
+    history_start(&h, 1);
+    batch_of(&h, (struct meta_record){.type = RECORD_NO_OP}, &batch);
+    memset(bytes_more(&batch, BYTES), 0, BYTES);
+    put_be32(batch.p + 8, (uint32_t)batch.len - BATCH_PREFIX);
+    put_be32(batch.p + 57, BYTES); /* the count */
+    put_be32(batch.p + 17, crc32c(0, batch.p + 21, batch.len - 21));
+    CHECK_EQ(read_with_batch(&h, bytes_slice(&batch), why), E_NOMEM);
+    draft = image_draft(h.old[0], &h.g);
+    CHECK_EQ(image_follow(draft, &h.g, bytes_slice(&batch), &h.a, why), E_NOMEM);
+    CHECK(arena_size(&h.a) < BYTES);
+    image_unref(draft, &h.g);
+    bytes_drop(&batch);
+    history_end(&h);
+}
+
 /* Topics are walked by name, and names that differ only by '.' and '_' find each other. */
 TEST(image, names_in_order_and_collisions)
 {
@@ -398,7 +504,12 @@ TEST(image, what_cannot_happen_is_said)
     CHECK(!image_refuses(i, &r, &a));
     image_replay(i, &g, &r);
     CHECK(image_refuses(i, &r, &a)); /* twice */
-    r = (struct meta_record){.type = RECORD_PARTITION, .partition = {.topic = {{1}}, .index = 1}};
+    r = (struct meta_record){.type = RECORD_PARTITION,
+                             .partition = {.topic = {{1}},
+                                           .index = 1,
+                                           .leader = LEADER_NONE,
+                                           .replicas = {(const int32_t[]){1}, 1},
+                                           .dirs = {(const struct uuid[]){{{1}}}, 1}}};
     CHECK(image_refuses(i, &r, &a)); /* the first is missing */
     r.partition.index = 0;
     r.partition.leader_epoch = INT32_MAX;

@@ -136,9 +136,12 @@ static void make_meet(struct world *w, struct meta_record *r)
     case RECORD_PARTITION:
         r->partition.topic = (struct uuid){{few(w)}};
         r->partition.index = few(w);
-        if (few(w) && r->partition.dirs.n != r->partition.replicas.n) {
-            r->partition.dirs.n = r->partition.replicas.n;
-            r->partition.dirs.v = arena_alloc(&w->a, (size_t)r->partition.dirs.n * sizeof(struct uuid));
+        if (few(w)) {
+            struct record_partition sound = partition(few(w), few(w), few(w) - 1, few(w)).partition;
+
+            sound.elr = r->partition.elr;
+            sound.last_elr = r->partition.last_elr;
+            r->partition = sound;
         }
         break;
     case RECORD_PARTITION_CHANGE:
@@ -223,6 +226,91 @@ TEST(image_check, contradictions_are_refused_in_words)
     world_end(&w);
 }
 
+#define BROKER_LIST(...)                                                                                     \
+    {                                                                                                        \
+        (const int32_t[]){__VA_ARGS__}, sizeof((int32_t[]){__VA_ARGS__}) / sizeof(int32_t)                   \
+    }
+
+static const struct {
+    int32_t leader;
+    struct ids replicas, isr, adding, removing, elr;
+    bool recovering;
+    const char *rule; /* NULL: the partition is accepted */
+} PARTITIONS[] = {
+    {-1, .rule = "a-0 breaks rule 1:"},
+    {1, BROKER_LIST(1, 1), BROKER_LIST(1), .rule = "a-0 breaks rule 1:"},
+    {-2, BROKER_LIST(-2), BROKER_LIST(-2), .rule = "a-0 breaks rule 1:"},
+    {2, BROKER_LIST(1), BROKER_LIST(2), .rule = "a-0 breaks rule 2:"},
+    {1, BROKER_LIST(1, 2), BROKER_LIST(1, 1), .rule = "a-0 breaks rule 2:"},
+    {2, BROKER_LIST(1, 2), BROKER_LIST(1), .rule = "a-0 breaks rule 4:"},
+    {-7, BROKER_LIST(1, 2), BROKER_LIST(1), .rule = "a-0 breaks rule 4:"},
+    {1, BROKER_LIST(1), BROKER_LIST(1), .adding = BROKER_LIST(2), .rule = "a-0 breaks rule 5:"},
+    {1, BROKER_LIST(1), BROKER_LIST(1), .removing = BROKER_LIST(2), .rule = "a-0 breaks rule 5:"},
+    {1, BROKER_LIST(1, 2), BROKER_LIST(1, 2), .recovering = true, .rule = "a-0 breaks rule 6:"},
+    /* As Kafka writes them: a former replica in the ELR, an empty ISR, and an ISR without a leader. */
+    {1, BROKER_LIST(1, 2), BROKER_LIST(1), .elr = BROKER_LIST(3)},
+    {-1, BROKER_LIST(1, 2), .elr = BROKER_LIST(1)},
+    {-1, BROKER_LIST(1, 2), BROKER_LIST(2), .recovering = true},
+};
+
+/* A partition must keep the promises of image.h, whether a record creates it or changes it. */
+TEST_EACH(image_check, a_partition_is_sound_or_refused, PARTITIONS)
+{
+    struct world w;
+    struct meta_record first[] = {topic("a", 1), partition(1, 0, 1, 2)};
+    struct meta_record r[] = {{.type = RECORD_PARTITION,
+                               .partition = {.topic = {{1}},
+                                             .leader = row->leader,
+                                             .recovering = row->recovering,
+                                             .replicas = row->replicas,
+                                             .isr = row->isr,
+                                             .adding = row->adding,
+                                             .removing = row->removing,
+                                             .elr = row->elr,
+                                             .dirs = {DIRS, row->replicas.n}}},
+                              {.type = RECORD_PARTITION_CHANGE,
+                               .partition_change = {.topic = {{1}},
+                                                    .leader = row->leader,
+                                                    .recovering = row->recovering,
+                                                    .replicas = row->replicas,
+                                                    .isr = row->isr,
+                                                    .adding = row->adding,
+                                                    .removing = row->removing,
+                                                    .elr = row->elr,
+                                                    .dirs = {DIRS, row->replicas.n}}}};
+
+    world_start(&w, 1);
+    CHECK(!apply(&w, &first[0]) && !apply(&w, &first[1]));
+    for (int i = 0; i < 2; i++) {
+        const char *why = image_refuses(w.draft, &r[i], &w.a);
+
+        CHECK(row->rule ? why && strstr(why, row->rule) : !why);
+    }
+    world_end(&w);
+}
+
+/* No topic can take the directory of the metadata log, and no ACL has a number without a meaning. */
+TEST(image_check, reserved_names_and_unknown_numbers_are_refused)
+{
+    const struct meta_record good = {.type = RECORD_ACL,
+                                     .acl = {.resource_type = RES_TOPIC,
+                                             .pattern_type = ACL_LITERAL,
+                                             .operation = OP_READ,
+                                             .permission_type = ACL_DENY}};
+    struct meta_record bad[] = {topic("__cluster_metadata", 1), good, good, good, good};
+    struct world w;
+
+    bad[1].acl.resource_type = -1;
+    bad[2].acl.pattern_type = ACL_MATCH;
+    bad[3].acl.operation = 100;
+    bad[4].acl.permission_type = ACL_ANY_PERMISSION;
+    world_start(&w, 1);
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+        CHECK(apply(&w, &bad[i]));
+    CHECK(!apply(&w, &good));
+    world_end(&w);
+}
+
 static void one_fault(void *arg, const char *sentence, bool note)
 {
     (void)snprintf(arg, 160, "%s%s", note ? "note: " : "", sentence);
@@ -234,7 +322,6 @@ static const struct {
     bool fenced, leaves; /* broker 1 */
     const char *sentence;
 } FAULTS[] = {{1, 2, false, false, ""},
-              {3, 2, false, false, "a-0: its leader 3 isn't in the ISR"},
               {1, 2, true, false, "a-0: its leader 1 is fenced, but broker 2 could lead"},
               {1, 2, false, true,
                "note: 1 partitions are led by a broker that is about to shut down, but others could lead: "

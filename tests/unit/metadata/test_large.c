@@ -136,7 +136,8 @@ TEST(controller, follower_sees_transactions_as_the_leader_does)
     ctl_load(follower.c, image_ref(ctl_image(leader.c)));
     submit_large(&leader, &call, &resp);
     while (leader.n_proposed) {
-        CHECK_OK(ctl_follow(follower.c, bytes_slice(&leader.proposed[0]->bytes)));
+        CHECK_OK(
+            ctl_follow(follower.c, bytes_slice(&leader.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
         ctl_world_commit(&leader);
         CHECK_EQ(ctl_in_transaction(follower.c), ctl_in_transaction(leader.c));
         CHECK_EQ(ctl_image(follower.c)->offset, ctl_image(leader.c)->offset);

@@ -519,7 +519,7 @@ TEST(requests, a_large_one_counts_as_a_whole)
     call.r.keep_ms = KEEP_MS;
     ctl_world_turns(&c.w);
     CHECK(c.w.n_proposed >= 2);
-    CHECK_OK(ctl_follow(c.follower, bytes_slice(&c.w.proposed[0]->bytes)));
+    CHECK_OK(ctl_follow(c.follower, bytes_slice(&c.w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
     ctl_world_commit(&c.w);
     CHECK(ctl_in_transaction(c.w.c));
     c.w.n_proposed = 0;

@@ -17,7 +17,7 @@ static void three(struct cluster *c)
 static void commit_all(struct cluster *c)
 {
     while (c->w.n_proposed) {
-        CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes)));
+        CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
         ctl_world_commit(&c->w);
     }
 }

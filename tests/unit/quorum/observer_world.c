@@ -71,7 +71,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     w->epoch = epoch;
 }
 
-static void on_committed(void *arg, struct slice batch)
+static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct observer_world *w = arg;
     struct image *draft = image_draft(w->committed, &w->grave);
@@ -91,6 +91,7 @@ static void on_committed(void *arg, struct slice batch)
     w->committed = draft;
     arena_drop(&a);
     told(w);
+    return E_OK;
 }
 
 static void on_installed(void *arg, struct image *image)

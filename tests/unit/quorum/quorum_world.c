@@ -53,12 +53,13 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
 }
 
 /* Nobody else leads: only what the quorum writes itself. */
-static void on_committed(void *arg, struct slice batch)
+static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct batch_view v;
 
     CHECK_OK(batch_view(batch, &v));
     CHECK(v.attributes & BATCH_CONTROL);
+    return E_OK;
 }
 
 static void on_skipped(void *arg, int64_t next_offset)

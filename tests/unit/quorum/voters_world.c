@@ -136,10 +136,11 @@ static void on_committed(void *arg, struct slice batch)
     arena_drop(&a);
 }
 
-static void on_followed(void *arg, struct slice batch)
+static enum err on_followed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     vnode_told(arg, batch.len);
     on_committed(arg, batch);
+    return E_OK;
 }
 
 static void on_installed(void *arg, struct image *image)

@@ -1,5 +1,5 @@
 /* Whole nodes in the simulator, and a few clients that send them a sequence of valid requests (valid.h). The clients also act as
- * brokers and as a voter that have logged in. Compaction and a restart follow each sequence.
+ * brokers and as a voter that have logged in, and the active controller writes the records of a broken one (leader.h). Compaction and a restart follow each sequence.
  *
  * A finding is a report of a sanitizer, an assertion, an answer that can't be decoded, a stack deeper than a loop's, an allocation
  * above 24 MB, a heap above HEAP_MAX, or a single node that can't start again.
@@ -10,19 +10,21 @@
  * report says where the memory was allocated.
  * FUZZ_CANARY: fails when a member of a classic group gets an assignment. */
 #include "broker/api/handlers.h"
+#include "broker/controller/control_internal.h"
+#include "leader.h"
+#include "metadata/image_check.h"
 #include "tests/sim/client_wire.h"
 #include "tests/sim/whole.h"
-#include "valid.h"
 #include <stdlib.h>
 
 enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };
 static const int64_t MS = 1000000;
 
 /* Steps that aren't requests, numbered below the APIs' keys. */
-enum { WAIT = -1, RESTART = -2, DISCONNECT = -3, ANY_API = -4, END = -5 };
+enum { WAIT = -1, RESTART = -2, RECORDS = -3, DISCONNECT = -4, ANY_API = -5, END = -6 };
 
 struct step {
-    uint8_t kind; /* a row of the handlers' table; the numbers behind it are WAIT, RESTART and DISCONNECT */
+    uint8_t kind; /* a row of the handlers' table; the numbers behind it are WAIT to DISCONNECT */
     uint8_t version;
     uint8_t
         client; /* from the lowest bits on: the client, its group, and whether it prefers the controller port */
@@ -46,6 +48,7 @@ struct world {
     int hello_opens;                /* wire.opens of that one when it sent RaftHello */
     struct ask asks[ASKS];
     bool print;
+    bool has_odd_records; /* a node may refuse to start with them */
 
     /* The request that is being sent. */
     const struct step *step;
@@ -229,6 +232,80 @@ static void request(struct world *w, const struct handler *h, const struct step 
     exchange(w, &w->wires[to_controller ? CLIENTS : step->client % CLIENTS], send_step);
 }
 
+/* ---- Records of a broken leader ---- */
+
+struct odd_records {
+    struct msg msg;
+    struct control *control;
+    struct ctl_request request;
+    struct step step;
+    struct maker maker;
+    struct arena arena;
+    int left;
+    bool print;
+};
+
+/* One record in each step, because it must fit the tip. */
+static void decide_odd_records(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    struct odd_records *x = out;
+    struct meta_record r;
+
+    make_record(&x->maker, tip, &r);
+    o->more = --x->left > 0;
+    if (image_refuses(tip, &r, o->work))
+        return;
+    if (x->print)
+        printf("record %s\n", record_name(r.type));
+    *ctl_emit(o, r.type, false) = r;
+}
+
+static void odd_records_done(struct ctl_request *r, enum err err)
+{
+    struct odd_records *x = r->out;
+    struct heap *heap = x->arena.heap;
+
+    arena_drop(&x->arena);
+    heap_free(heap, x);
+}
+
+static void odd_records_submit(struct msg *msg)
+{
+    struct odd_records *x = container_of(msg, struct odd_records, msg);
+
+    x->request = (struct ctl_request){
+        .decide = decide_odd_records, .out = x, .arena = &x->arena, .done = odd_records_done};
+    control_submit(x->control, &x->request);
+}
+
+static void write_odd_records(struct world *w, const struct step *step)
+{
+    for (int i = 0; i < w->nodes_n; i++) {
+        struct control *c = (struct control *)whole_control(w->nodes[i]);
+        struct odd_records *x;
+
+        if (!c || !c->leads)
+            continue;
+        x = heap_alloc(c->node->heap, sizeof(*x));
+        *x = (struct odd_records){.msg.run = odd_records_submit,
+                                  .control = c,
+                                  .step = *step,
+                                  .left = 1 + step->version % 16,
+                                  .print = w->print};
+        arena_init(&x->arena, c->node->heap, SIZE_MAX);
+        x->maker = (struct maker){.known = &w->known,
+                                  .client = step->client % CLIENTS,
+                                  .odd = x->step.odd,
+                                  .arena = &x->arena,
+                                  .codecs = w->codecs,
+                                  .resource = CONFIG_TOPIC};
+        memcpy(&x->maker.random.state, step->seed, sizeof(step->seed));
+        loop_post(control_loop(c), &x->msg);
+        w->has_odd_records = true;
+    }
+    (void)sim_run(w->s, NULL, NULL, 50 * MS);
+}
+
 /* ---- Nodes ---- */
 
 static void restart(struct world *w, uint8_t how)
@@ -244,7 +321,7 @@ static void restart(struct world *w, uint8_t how)
     whole_crash(node, how % 3 == 1 ? SIM_POWER : SIM_PROCESS);
     whole_start(node);
     (void)sim_run(w->s, whole_up, node, 15000 * MS);
-    if (node->stopped &&
+    if (node->stopped && !w->has_odd_records &&
         w->nodes_n == 1) /* in a cluster, a voter that lies may leave a log that it refuses */
         check_failed(__FILE__, __LINE__, node->text);
     (void)sim_run(w->s, NULL, NULL, 50 * MS);
@@ -298,6 +375,8 @@ static void run_step(struct world *w, const struct step *step)
         (void)sim_run(w->s, NULL, NULL, (step->version < 240 ? step->version * 4 : 11000) * MS);
     } else if (kind == RESTART) {
         restart(w, step->version);
+    } else if (kind == RECORDS) {
+        write_odd_records(w, step);
     } else if (kind == DISCONNECT) {
         ASSERT(sim_call(w->s, w->io, LOOP_NET, disconnect, &w->wires[step->client % (CLIENTS + 1)]));
     } else {
@@ -352,6 +431,8 @@ static const int16_t themes[][16] = {
     {API_BrokerRegistration, API_BrokerHeartbeat, API_CreateTopics, API_AlterPartitionReassignments,
      API_Metadata, API_Fetch, API_AlterPartition, API_AssignReplicasToDirs, API_ElectLeaders, API_Envelope,
      API_Raft, API_Raft, END},
+    {RECORDS, ANY_API, API_Produce, API_Fetch, API_FindCoordinator, RECORDS, ANY_API, API_InitProducerId,
+     API_CreatePartitions, API_AlterPartitionReassignments, API_ElectLeaders, API_OffsetCommit, WAIT, END},
     {ANY_API, END},
 };
 

@@ -191,7 +191,7 @@ static const struct usual_range {
     {"matchType transactionVersion clientTransactionVersion state", 0, 2},
     {"mechanism endpointType upgradeType", 1, 2},
     {"resourceType resourceTypeFilter operation", 2, 7},
-    {"resourcePatternType patternTypeFilter", 3, 4},
+    {"resourcePatternType patternType patternTypeFilter", 3, 4},
     {"permissionType", 2, 3},
     {"transactionStatus", 0, 5},
     {"Value.epoch assignmentEpoch term RaftMessage.epoch", 1, 4},

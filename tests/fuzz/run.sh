@@ -22,9 +22,11 @@ for target in "${targets[@]}"; do
     name=$(basename "$target")
     mkdir -p "$build/corpus/$name"
     # A decoder runs on the main stack, which gets the size of a loop's. An input of fuzz_requests runs a whole cluster.
-    timeout=$([ "$name" = fuzz_requests ] && echo 60 || echo 10)
+    # It reaches so much code that libFuzzer's "entropic" choice of inputs would take 40 % of the time.
+    flags=(-timeout=10)
+    [ "$name" = fuzz_requests ] && flags=(-timeout=60 -entropic=0)
     if (ulimit -s 256 && exec "$target" -max_total_time=$((share > 0 ? share : 1)) -max_len=4096 -rss_limit_mb=1024 \
-        -timeout="$timeout" -artifact_prefix="$build/found/$name-" "$build/corpus/$name") >"$build/found/$name.log" 2>&1; then
+        "${flags[@]}" -artifact_prefix="$build/found/$name-" "$build/corpus/$name") >"$build/found/$name.log" 2>&1; then
         passed=$((passed + 1))
         grep -E '^Done' "$build/found/$name.log" | sed "s/^/$name: /"
     else

@@ -38,7 +38,7 @@ while IFS=$'\t' read -r name file line with scenario seeds; do
     if [ "$scenario" = fuzz ]; then
         build "$file" $out/canary.c fuzz_requests
         SECONDS=0
-        if $out/fuzz_requests -max_total_time="$seeds" -max_len=4096 -artifact_prefix=$out/ >$out/log 2>&1; then
+        if $out/fuzz_requests -max_total_time="$seeds" -max_len=4096 -entropic=0 -artifact_prefix=$out/ >$out/log 2>&1; then
             echo "FAIL canary $name: not caught within $seeds s"
             failed=1
         else

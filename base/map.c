@@ -64,11 +64,12 @@ void map_drop(struct map *m)
     map_init(m, m->heap, m->seed);
 }
 
+/* Takes the place of a removed row if it meets one. Otherwise a key that comes and goes would make its search longer each time. */
 static void index_add(struct map *m, uint32_t row)
 {
     uint32_t i = m->rows[row].hash & m->index_mask;
 
-    while (m->index[i])
+    while (m->index[i] && m->rows[m->index[i] - 1].value)
         i = (i + 1) & m->index_mask;
     m->index[i] = row + 1;
 }
@@ -100,6 +101,7 @@ static void rebuild(struct map *m)
     m->rows_room = room;
     m->index_mask = 2 * room - 1;
     m->n_rows = n;
+    m->first = 0;
     for (uint32_t i = 0; i < n; i++)
         index_add(m, i);
 }
@@ -155,6 +157,8 @@ void *map_remove(struct map *m, struct slice key)
     r->value = NULL;
     r->key = SLICE_NULL;
     m->count--;
+    while (m->first < m->n_rows && !m->rows[m->first].value)
+        m->first++;
     return old;
 }
 
@@ -164,8 +168,8 @@ static uint32_t row_at(const struct map *m, uint32_t turn)
 {
     uint32_t low = 0, high = m->n_rows;
 
-    if (high == 0 || turn <= m->rows[0].turn)
-        return 0;
+    if (m->first == high || turn <= m->rows[m->first].turn)
+        return m->first;
     uint32_t guess = turn - m->rows[0].turn;
     if (guess < high && m->rows[guess].turn == turn)
         return guess;

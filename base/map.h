@@ -10,6 +10,7 @@ struct map {
     struct map_row *rows; /* dense, in insertion order; a removed row has a NULL value */
     uint32_t *index;      /* open addressing: row number + 1 */
     uint32_t n_rows;      /* removed ones included */
+    uint32_t first;       /* all rows before this one are removed */
     uint32_t rows_room;
     uint32_t index_mask;
     uint32_t count;

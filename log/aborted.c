@@ -178,6 +178,7 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
         for (uint32_t j = 0; !err && *more && j < rows.n; j++) {
             if (rows.v[j].first < upto)
                 list_add_one(out, &rows.v[j]);
+            out->rows_read++;
             *more = rows.v[j].stable < upto;
         }
     }

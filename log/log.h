@@ -188,6 +188,7 @@ struct aborted_list {
     struct heap *heap;
     struct aborted *v;
     uint32_t n, room;
+    uint32_t rows_read; /* to find them */
 };
 struct log_limits {
     int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */

@@ -40,9 +40,9 @@ enum { FOLLOWERS_FROM = 11 };
 enum { IDLE_READS = 4 };
 /* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
 enum { FOLLOWERS_APART_MS = 7 };
-/* A consumer gets records from at most this many partitions of each DISK loop, which limits the time of a visit. The other partitions
- * are answered as if max.bytes were used up. */
-enum { RANGES_MAX = 2000 };
+/* A consumer gets records from at most RANGES_MAX partitions of each DISK loop, and from none after ABORTED_MAX aborted transactions
+ * have been read. That limits the time of a visit. The other partitions are answered as if max.bytes were used up. */
+enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
 
 struct fetch_lane {
     struct watcher watcher;
@@ -149,7 +149,7 @@ static int64_t lane_read(struct lane *lane)
 {
     const struct fetch *f = lane->scatter->state;
     struct fetch_lane *fl = lane->state;
-    int64_t found = 0;
+    int64_t found = 0, aborted = 0;
     int ranges = 0;
     bool news = false;
 
@@ -159,9 +159,10 @@ static int64_t lane_read(struct lane *lane)
         struct fetch_part *part = container_of(it, struct fetch_part, item);
         fetch_part_drop(part);
         part->diverging.epoch = -1;
-        part->no_room = ranges == RANGES_MAX;
+        part->no_room = ranges == RANGES_MAX || aborted >= ABORTED_MAX;
         it->err = fetch_part_read(lane->disk->partitions, &f->by, part, fl->counted);
         found += (int64_t)part->range.len;
+        aborted += part->aborted.rows_read;
         ranges += f->by.replica < 0 && part->range.len > 0;
         news |= it->err != E_OK || fetch_part_has_news(&f->by, part);
     }

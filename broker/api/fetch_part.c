@@ -3,6 +3,8 @@
 
 /* A range this near to its file's end, written since the partition was loaded, is taken to be in memory. */
 enum { WARM_BYTES = 16 << 20 };
+/* A fetch that waits holds no longer list of aborted transactions for a partition, because no budget counts it. */
+enum { WAITING_ABORTED_MAX = 32 };
 
 static enum err part_diverges(struct partition *p, struct fetch_part *part)
 {
@@ -112,6 +114,10 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
         return E_OK;
     limits.up_to = part->hw;
     if (by->reads == READS_COMMITTED) {
+        size_t sent_max = (size_t)config_int(ps->disk->config, C_fetch_max_bytes);
+
+        if (limits.max_bytes > sent_max) /* aborted transactions are listed for the whole range */
+            limits.max_bytes = sent_max;
         limits.up_to = part->last_stable;
         limits.aborted = &part->aborted;
         part->aborted.heap = ps->heap;
@@ -125,6 +131,7 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
 bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part *part)
 {
     return part->diverging.epoch >= 0 || part->nearest >= 0 || part->risen ||
+           part->aborted.n > WAITING_ABORTED_MAX ||
            (by->replica >= 0 && part->log_start > part->wish->own_start);
 }
 

@@ -218,3 +218,56 @@ TEST(read_committed, producers_are_described_with_their_transaction)
     CHECK(p.current_txn_start_offset == -1 && p.coordinator_epoch >= 0);
     node_world_drop(b.w);
 }
+
+static void abort_transactions(struct bench *b, int n)
+{
+    for (int i = 0; i < n; i++) {
+        produce_one(b, true, i);
+        end_txn(b, false);
+        node_run(b->w, 20);
+    }
+}
+
+/* A fetch that names a partition many times doesn't get its list of aborted transactions as many times. */
+TEST(read_committed, an_answer_lists_a_limited_number_of_aborted_transactions)
+{
+    enum { ABORTS = 100, TIMES = 1500 };
+    struct FetchRequest_FetchPartition one;
+    const struct FetchResponse *out;
+    struct FetchRequest *in;
+    struct bench b;
+    int listed_n = 0;
+
+    bench_open(&b, 7);
+    abort_transactions(&b, ABORTS);
+    in = node_fetch_in(b.w, 0, "t", 0, 0, 0, 1);
+    in->isolation_level = 1;
+    one = in->topics.v[0].partitions.v[0];
+    PROTO_ARRAY_NEW(&b.w->asks[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, TIMES);
+    for (int i = 0; i < TIMES; i++)
+        in->topics.v[0].partitions.v[i] = one;
+    out = node_ask(b.w, 0, 12, in);
+    for (int i = 0; i < TIMES; i++) {
+        const struct FetchResponse_PartitionData *p = &out->responses.v[0].partitions.v[i];
+
+        CHECK(p->records.len == 0 || p->aborted_transactions.n == ABORTS);
+        listed_n += p->aborted_transactions.n;
+    }
+    CHECK(listed_n >= ABORTS && listed_n <= 50000 + ABORTS);
+    node_world_drop(b.w);
+}
+
+/* A fetch doesn't wait for min.bytes while it holds a long list of aborted transactions. */
+TEST(read_committed, many_aborted_transactions_end_the_wait)
+{
+    struct FetchRequest *in;
+    struct bench b;
+
+    bench_open(&b, 8);
+    abort_transactions(&b, 40);
+    in = node_fetch_in(b.w, 0, "t", 0, 0, 60000, 1 << 20);
+    in->isolation_level = 1;
+    node_send(b.w, 0, 12, in);
+    CHECK_EQ(node_fetched(node_wait(b.w, 0, 100))->aborted_transactions.n, 40);
+    node_world_drop(b.w);
+}

@@ -11,8 +11,11 @@ void watcher_init(struct watcher *w, enum reader reader, int32_t replica)
     w->replica = replica;
 }
 
+/* A fetch may name a partition many times. It adds all its watches at once, so an earlier one is the partition's last. */
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p)
 {
+    if (!list_empty(&p->watchers) && container_of(p->watchers.prev, struct watch, link)->watcher == w)
+        return;
     watch->watcher = w;
     list_add(&p->watchers, &watch->link);
     list_add(&w->watches, &watch->mine);

@@ -341,7 +341,10 @@ static void search_end(struct group_coordinator *gc, struct searching_call *s)
 {
     struct led_groups *l = led_groups_find(gc, s->partition, s->call);
 
-    if (l) {
+    if (l && s->search.err == E_NOMEM) {
+        group_refuse(&s->call->request, E_COORDINATOR_NOT_AVAILABLE);
+        s->call->answered(s->call);
+    } else if (l) {
         s->call->search = &s->search;
         s->call->request.matched_earlier = s->search.image_offset != gc->disk->image->offset;
         call_decide(l, s->call);
@@ -383,7 +386,8 @@ static void search_start(struct group_coordinator *gc, int32_t partition, struct
 
     s->call = call;
     s->partition = partition;
-    topic_search_init(&s->search, gc->disk->node->heap, regex, gc->disk->image);
+    topic_search_init(&s->search, gc->disk->node->heap, call->request.arena->allowance, regex,
+                      gc->disk->image);
     search_step(gc, s);
 }
 

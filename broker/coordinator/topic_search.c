@@ -2,13 +2,14 @@
 
 enum { TOPICS_PER_STEP = 1000 };
 
-void topic_search_init(struct topic_search *s, struct heap *heap, struct slice regex,
-                       const struct image *image)
+void topic_search_init(struct topic_search *s, struct heap *heap, struct allowance *allowance,
+                       struct slice regex, const struct image *image)
 {
     *s = (struct topic_search){.image_offset = image->offset, .matcher = regex_matcher_new(heap)};
     arena_init(&s->arena, heap, SIZE_MAX);
     bytes_init(&s->found, heap);
     s->text = arena_copy(&s->arena, regex);
+    s->arena.allowance = allowance;
     s->err = regex_new(heap, regex, REGEX_RE2, &s->regex);
 }
 
@@ -27,8 +28,11 @@ bool topic_search_step(struct topic_search *s, const struct image *image,
             struct slice name = arena_copy(&s->arena, t->name);
 
             bytes_add(&s->found, &name, sizeof(name));
+            allowance_count(s->arena.allowance, sizeof(name));
         }
-        if (regex_gave_up(s->matcher))
+        if (allowance_exceeded(s->arena.allowance))
+            s->err = E_NOMEM;
+        else if (regex_gave_up(s->matcher))
             s->err = E_INVALID_REGULAR_EXPRESSION;
     }
     return true;

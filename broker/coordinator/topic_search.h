@@ -15,8 +15,9 @@ struct topic_search {
     struct regex_matcher *matcher;
 };
 
-void topic_search_init(struct topic_search *s, struct heap *heap, struct slice regex,
-                       const struct image *image);
+/* The names that it finds count in `allowance`. If that is exceeded, the search ends with E_NOMEM. */
+void topic_search_init(struct topic_search *s, struct heap *heap, struct allowance *allowance,
+                       struct slice regex, const struct image *image);
 /* Matches only the topics for which `visible` returns true. Returns true if the search has ended. Each step may get a newer image. */
 bool topic_search_step(struct topic_search *s, const struct image *image,
                        bool (*visible)(const void *arg, struct slice topic), const void *arg);

@@ -37,59 +37,63 @@ bool transaction_has(const struct TransactionLogValue *v, struct slice topic, in
     return has(find(v, topic), partition);
 }
 
-/* Gives `t` room for `more` partitions. */
-static void widen(struct arena *a, topic_partitions *t, int32_t more)
+static bool has_all(const struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
-    int32_t *ids = arena_alloc(a, (size_t)(t->partition_ids.n + more) * sizeof(ids[0]));
+    for (int32_t i = 0; i < n; i++) {
+        const topic_partitions *t = find(v, topics[i].name);
 
-    if (t->partition_ids.n > 0)
-        memcpy(ids, t->partition_ids.v, (size_t)t->partition_ids.n * sizeof(ids[0]));
-    t->partition_ids.v = ids;
+        for (int32_t j = 0; j < topics[i].partitions.n; j++)
+            if (!has(t, topics[i].partitions.v[j]))
+                return false;
+    }
+    return true;
 }
 
-static bool add_to_topic(struct arena *a, topic_partitions *t, const added_topic *from)
+/* Makes one entry of n entries for the same topic. It has each of their partitions once. */
+static topic_partitions merge(struct arena *a, const topic_partitions *same, int32_t n)
 {
-    topic_partitions had = *t;
+    topic_partitions to = {.topic = same[0].topic};
+    size_t count = 0;
+    int32_t *ids;
 
-    for (int32_t i = 0; i < from->partitions.n; i++) {
-        if (has(&had, from->partitions.v[i]))
-            continue;
-        if (t->partition_ids.v == had.partition_ids.v)
-            widen(a, t, from->partitions.n);
-        t->partition_ids.v[t->partition_ids.n++] = from->partitions.v[i];
-    }
-    if (t->partition_ids.n == had.partition_ids.n)
-        return false;
-    qsort(t->partition_ids.v, (size_t)t->partition_ids.n, sizeof(t->partition_ids.v[0]), partition_cmp);
-    had.partition_ids.n = t->partition_ids.n;
-    t->partition_ids.n = 1;
-    for (int32_t i = 1; i < had.partition_ids.n; i++) /* a request may name a partition twice */
-        if (t->partition_ids.v[i] != t->partition_ids.v[i - 1])
-            t->partition_ids.v[t->partition_ids.n++] = t->partition_ids.v[i];
-    return true;
+    for (int32_t i = 0; i < n; i++)
+        count += (size_t)same[i].partition_ids.n;
+    to.partition_ids.v = ids = arena_alloc(a, count * sizeof(ids[0]));
+    count = 0;
+    for (int32_t i = 0; i < n; i++)
+        for (int32_t j = 0; j < same[i].partition_ids.n; j++)
+            ids[count++] = same[i].partition_ids.v[j];
+    qsort(ids, count, sizeof(ids[0]), partition_cmp);
+    for (size_t i = 0; i < count; i++)
+        if (to.partition_ids.n == 0 || ids[i] != ids[to.partition_ids.n - 1])
+            ids[to.partition_ids.n++] = ids[i];
+    return to;
 }
 
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
-    int32_t had = v->transaction_partitions.n > 0 ? v->transaction_partitions.n : 0;
-    topic_partitions *all = arena_alloc(a, (size_t)(had + n) * sizeof(all[0]));
-    bool more = false;
+    int32_t count = v->transaction_partitions.n > 0 ? v->transaction_partitions.n : 0;
+    topic_partitions *all;
 
-    if (had > 0)
-        memcpy(all, v->transaction_partitions.v, (size_t)had * sizeof(all[0]));
+    v->transaction_partitions.n = count;
+    if (has_all(v, topics, n))
+        return false;
+    all = arena_alloc(a, (size_t)(count + n) * sizeof(all[0]));
+    if (count > 0)
+        memcpy(all, v->transaction_partitions.v, (size_t)count * sizeof(all[0]));
+    for (int32_t i = 0; i < n; i++)
+        if (topics[i].partitions.n > 0)
+            all[count++] = (topic_partitions){
+                .topic = topics[i].name, .partition_ids = {topics[i].partitions.v, topics[i].partitions.n}};
+    qsort(all, (size_t)count, sizeof(all[0]), topic_cmp);
     v->transaction_partitions.v = all;
-    v->transaction_partitions.n = had;
-    for (int32_t i = 0; i < n; i++) {
-        topic_partitions *t = find(v, topics[i].name);
-        if (!t && topics[i].partitions.n > 0) {
-            all[v->transaction_partitions.n++] = (topic_partitions){.topic = topics[i].name};
-            qsort(all, (size_t)v->transaction_partitions.n, sizeof(all[0]), topic_cmp);
-            t = find(v, topics[i].name);
-        }
-        if (t && add_to_topic(a, t, &topics[i]))
-            more = true;
+    v->transaction_partitions.n = 0;
+    for (int32_t from = 0, to = 0; from < count; from = to) {
+        while (to < count && slice_eq(all[to].topic, all[from].topic))
+            to++;
+        all[v->transaction_partitions.n++] = merge(a, &all[from], to - from);
     }
-    return more;
+    return true;
 }
 
 size_t transaction_partitions_size(const struct TransactionLogValue *v)

@@ -7,6 +7,8 @@
  *  3. Partitions move one by one from members with many to members with few, until no move makes the group more even. */
 
 enum { NOBODY = -1 };
+/* Searches for chains end after so many steps in all. Chains only even out members that can't take each other's partitions. */
+enum { CHAIN_STEPS_MAX = 3000000 };
 
 struct topic {
     int32_t first;        /* its partitions are shares[first …] */
@@ -20,7 +22,7 @@ struct topic {
 struct share {
     int32_t topic;
     int32_t owner;
-    int32_t next; /* of the same owner; NOBODY: the last */
+    int32_t prev, next; /* in the ring of its owner's partitions */
 };
 
 struct work {
@@ -29,8 +31,10 @@ struct work {
     struct share *shares;
     int32_t shares_n;
     int32_t *load; /* of each member */
-    int32_t *head; /* its partitions */
+    int32_t *head; /* one of its partitions, if it has any */
     int32_t *by;   /* for pass_on(): two entries for each member */
+    bool *done;    /* the member can give no partition away */
+    int64_t chain_steps;
     uint32_t look;
 };
 
@@ -49,8 +53,8 @@ static void work_init(struct work *w, struct assignor_task *t)
     w->load = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->head = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->by = arena_alloc(t->arena, 2 * (size_t)t->members_n * sizeof(int32_t));
+    w->done = arena_alloc(t->arena, (size_t)t->members_n * sizeof(bool));
     for (int32_t m = 0; m < t->members_n; m++) {
-        w->head[m] = NOBODY;
         for (int32_t i = 0; i < t->members[m].topics_n; i++) {
             struct topic *topic = &w->topics[t->members[m].topics[i]];
             topic->subscribers[topic->subscribers_n++] = m;
@@ -60,8 +64,12 @@ static void work_init(struct work *w, struct assignor_task *t)
 
 static void take(struct work *w, int32_t m, int32_t share)
 {
-    w->shares[share].owner = m;
-    w->shares[share].next = w->head[m];
+    struct share *s = &w->shares[share];
+
+    s->owner = m;
+    s->next = w->load[m] > 0 ? w->head[m] : share;
+    s->prev = w->load[m] > 0 ? w->shares[s->next].prev : share;
+    w->shares[s->prev].next = w->shares[s->next].prev = share;
     w->head[m] = share;
     w->load[m]++;
 }
@@ -102,12 +110,13 @@ static int32_t least_loaded(struct work *w, struct topic *topic)
 
 static void move(struct work *w, int32_t share, int32_t to)
 {
-    int32_t from = w->shares[share].owner, *at = &w->head[from];
+    const struct share *s = &w->shares[share];
 
-    while (*at != share)
-        at = &w->shares[*at].next;
-    *at = w->shares[share].next;
-    w->load[from]--;
+    w->shares[s->prev].next = s->next;
+    w->shares[s->next].prev = s->prev;
+    w->head[s->owner] =
+        s->next; /* give() goes on here, so it doesn't look at the same partitions for each move */
+    w->load[s->owner]--;
     take(w, to, share);
 }
 
@@ -115,7 +124,7 @@ static void move(struct work *w, int32_t share, int32_t to)
 static bool give(struct work *w, int32_t m)
 {
     w->look++;
-    for (int32_t share = w->head[m]; share != NOBODY; share = w->shares[share].next) {
+    for (int32_t i = 0, share = w->head[m]; i < w->load[m]; i++, share = w->shares[share].next) {
         int32_t to = least_loaded(w, &w->topics[w->shares[share].topic]);
         if (w->load[to] + 2 <= w->load[m]) {
             move(w, share, to);
@@ -126,21 +135,27 @@ static bool give(struct work *w, int32_t m)
 }
 
 /* If subscriptions differ, m may have to give a partition to a member that then gives one to another. Finds
- * the shortest such chain from m to a member that has at least two fewer. */
+ * the shortest such chain from m to a member that has at least two fewer. m has the most partitions of all that aren't done, so if there is no
+ * chain, there is none from the members that the search has reached either. */
 static bool pass_on(struct work *w, int32_t m)
 {
     int32_t n = w->t->members_n, head = 0, tail = 0, to = NOBODY;
     int32_t *by = w->by, *queue = w->by + n; /* by: the partition by which each member is reached */
 
+    if (w->chain_steps > CHAIN_STEPS_MAX)
+        return false;
+    w->chain_steps += n;
     for (int32_t i = 0; i < n; i++)
         by[i] = NOBODY;
     w->look++;
     for (queue[tail++] = m; head < tail && to == NOBODY; head++)
-        for (int32_t share = w->head[queue[head]]; share != NOBODY && to == NOBODY;
-             share = w->shares[share].next) {
+        for (int32_t left = w->load[queue[head]], share = w->head[queue[head]]; left > 0 && to == NOBODY;
+             left--, share = w->shares[share].next) {
             struct topic *topic = &w->topics[w->shares[share].topic];
+            w->chain_steps++;
             if (topic->looked == w->look)
                 continue;
+            w->chain_steps += topic->subscribers_n;
             topic->looked = w->look;
             for (int32_t i = 0; i < topic->subscribers_n && to == NOBODY; i++) {
                 int32_t next = topic->subscribers[i];
@@ -157,34 +172,35 @@ static bool pass_on(struct work *w, int32_t m)
         move(w, share, at);
         at = owner;
     }
+    for (int32_t i = 0; to == NOBODY && i < tail; i++)
+        w->done[queue[i]] = true;
     return to != NOBODY;
 }
 
-static int32_t most_loaded(const struct work *w, const bool *done)
+static int32_t most_loaded(const struct work *w)
 {
     int32_t most = NOBODY;
 
     for (int32_t m = 0; m < w->t->members_n; m++)
-        if (!done[m] && (most == NOBODY || w->load[m] > w->load[most]))
+        if (!w->done[m] && (most == NOBODY || w->load[m] > w->load[most]))
             most = m;
     return most;
 }
 
 static void balance(struct work *w)
 {
-    bool *done = arena_alloc(w->t->arena, (size_t)w->t->members_n * sizeof(done[0]));
     bool moved = true;
 
     while (moved) {
         int32_t m, least = INT32_MAX;
         moved = false;
         for (int32_t i = 0; i < w->t->members_n; i++) {
-            done[i] = false;
+            w->done[i] = false;
             least = w->load[i] < least ? w->load[i] : least;
         }
-        while ((m = most_loaded(w, done)) != NOBODY && w->load[m] >= least + 2) {
-            done[m] = !give(w, m) && !pass_on(w, m);
-            moved = moved || !done[m];
+        while ((m = most_loaded(w)) != NOBODY && w->load[m] >= least + 2) {
+            w->done[m] = !give(w, m) && !pass_on(w, m);
+            moved = moved || !w->done[m];
         }
     }
 }

@@ -42,9 +42,5 @@ static inline size_t proto_item_size(const struct proto_field *f)
 void proto_field_default(const struct proto_field *f, void *at);
 bool proto_field_is_default(const struct proto_field *f, const void *at);
 
-/* proto_decode_prefix() with a limit, as proto_request.elements_max. */
-enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
-                              int64_t elements, void *msg, size_t *used);
-
 /* A field of the message itself, by its name in Kafka's JSON. NULL: there is none. */
 const struct proto_field *proto_field_find(const struct proto_type *t, const char *name);

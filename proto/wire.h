@@ -132,6 +132,9 @@ enum err proto_decode(const struct proto_type *t, int version, struct slice in, 
 /* The same, but says how many bytes the message took and leaves the rest alone. */
 enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
                              void *msg, size_t *used);
+/* proto_decode_prefix() with a limit, as proto_request.elements_max. */
+enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                              int64_t elements, void *msg, size_t *used);
 
 /* The parts that proto_encode() leaves out of its output, in the order of the message. The caller sends each of them
  * where it belongs: before the byte `at` of the output. Begin with {.arena = …}; without an arena records

@@ -784,11 +784,11 @@ void classic_drop(struct group *g)
         group_member_remove(g, m);
     map_each (struct joining, j, &g->joining)
         heap_free(g->heap, j);
-    ASSERT(g->votes.count == 0 && g->waiting_to_join == 0);
+    ASSERT(g->votes.protocols.count == 0 && g->waiting_to_join == 0);
     map_drop(&g->members);
     map_drop(&g->static_members);
     map_drop(&g->joining);
-    map_drop(&g->votes);
+    map_drop(&g->votes.protocols);
     heap_free(g->heap, g->protocol_type.p);
     heap_free(g->heap, g->protocol.p);
     g->protocol_type = g->protocol = SLICE_NULL;

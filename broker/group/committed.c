@@ -110,7 +110,7 @@ static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t prod
     struct committed *partition = map_get(&t->partitions, key_of(c));
     uint8_t key[8];
     struct transaction *txn;
-    struct pending *p;
+    struct pending *p, **at;
 
     put_be64(key, (uint64_t)producer_id);
     txn = map_get(&gs->transactions, slice_of(key, sizeof(key)));
@@ -125,15 +125,19 @@ static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t prod
         memcpy(partition->key, c->key, sizeof(c->key));
         (void)map_put(&t->partitions, key_of(partition), partition);
     }
-    p = partition->pending;
-    while (p && p->transaction != txn)
-        p = p->next;
-    if (!p) {
+    at = &partition->pending;
+    while (*at && (*at)->transaction != txn)
+        at = &(*at)->next;
+    p = *at;
+    if (p) {
+        *at = p->next;
+    } else {
         p = heap_alloc(t->group->offsets_heap, sizeof(*p));
-        *p = (struct pending){.next = partition->pending, .transaction = txn, .topic = t};
+        *p = (struct pending){.transaction = txn, .topic = t};
         list_add(&txn->pending, &p->link);
-        partition->pending = p;
     }
+    p->next = partition->pending; /* at the front, because a request may repeat the partition many times */
+    partition->pending = p;
     heap_free(t->group->offsets_heap, p->commit);
     p->commit = c;
 }

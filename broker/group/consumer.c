@@ -38,11 +38,13 @@ static int64_t topics_hash(const struct step *s, const struct consumer_group *cg
     const struct image_topic *t;
     uint64_t sum = 0;
 
+    for (int32_t i = 0; i < gone_n; i++)
+        for (int32_t j = 0; j < gone[i]->topics.n; j++)
+            ((struct subscribed_topic *)map_get(&cg->topics, gone[i]->topics.v[j]))->leaving++;
     if (cg)
         map_each (struct subscribed_topic, sub, &cg->topics) {
-            int32_t members = sub->members;
-            for (int32_t i = 0; i < gone_n; i++)
-                members -= topic_names_has(&gone[i]->topics, sub->name);
+            int32_t members = sub->members - sub->leaving;
+            sub->leaving = 0;
             t = members > 0 && !(m && topic_names_has(&m->topics, sub->name)) ? find_topic(s, sub->name)
                                                                               : NULL;
             sum += t ? (uint64_t)topic_hash(t) : 0;
@@ -106,38 +108,42 @@ static int index_order(const void *a, const void *b)
     return *(const int32_t *)a - *(const int32_t *)b;
 }
 
-/* Fills in the topics that exist, and which of them each member subscribes to. */
+/* Fills in the topics that exist, and which of them each member subscribes to. Most members subscribe to the same topics as the one before
+ * them, and share its list. */
 static void task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
 {
-    struct map index; /* name → its topic's place, + 1 */
+    struct map index; /* name → its place in t->topics */
     struct arena *a = t->arena;
+    bool *same = arena_alloc(a, (size_t)t->members_n * sizeof(same[0]));
     const struct image_topic *it;
-    int32_t all = 0;
 
-    for (int32_t i = 0; i < t->members_n; i++)
-        all += members[i]->topics.n;
-    t->topics = arena_alloc(a, (size_t)all * sizeof(t->topics[0]));
     map_init(&index, s->gs->heap, s->gs->seed);
-    for (int32_t i = 0; i < t->members_n; i++)
-        for (int32_t j = 0; j < members[i]->topics.n; j++)
-            if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j]))) {
-                t->topics[t->topics_n++] =
-                    (struct assignor_topic){.id = it->id, .partitions = (int32_t)it->partitions.count};
-                (void)map_put(&index, members[i]->topics.v[j], t->topics);
-            }
+    for (int32_t i = 0; i < t->members_n; i++) {
+        same[i] = i > 0 && topic_names_same(&members[i - 1]->topics, &members[i]->topics);
+        for (int32_t j = 0; !same[i] && j < members[i]->topics.n; j++)
+            if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
+                (void)map_put(&index, it->name, (void *)it);
+    }
+    t->topics = arena_alloc(a, index.count * sizeof(t->topics[0]));
+    map_each (const struct image_topic, topic, &index)
+        t->topics[t->topics_n++] =
+            (struct assignor_topic){.id = topic->id, .partitions = (int32_t)topic->partitions.count};
     qsort(t->topics, (size_t)t->topics_n, sizeof(t->topics[0]), topic_order);
     for (int32_t i = 0; i < t->topics_n; i++)
         (void)map_put(&index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
-    for (int32_t i = 0; i < t->members_n; i++) {
-        int32_t *mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0])), n = 0;
-        for (int32_t j = 0; j < members[i]->topics.n; j++) {
-            struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
-            if (topic) {
-                topic->subscribers++;
-                mine[n++] = (int32_t)(topic - t->topics);
+    for (int32_t i = 0, *mine = NULL, n = 0; i < t->members_n; i++) {
+        if (!same[i]) {
+            mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
+            n = 0;
+            for (int32_t j = 0; j < members[i]->topics.n; j++) {
+                const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
+                if (topic)
+                    mine[n++] = (int32_t)(topic - t->topics);
             }
+            qsort(mine, (size_t)n, sizeof(mine[0]), index_order);
         }
-        qsort(mine, (size_t)n, sizeof(mine[0]), index_order);
+        for (int32_t j = 0; j < n; j++)
+            t->topics[mine[j]].subscribers++;
         t->members[i].topics = mine;
         t->members[i].topics_n = n;
     }

@@ -250,6 +250,7 @@ static void consumer_free(struct consumer_group *cg, struct consumer *m)
     heap_free(cg->heap, m->topics.v);
     heap_free(cg->heap, m->own.v);
     heap_free(cg->heap, m->regex.p);
+    votes_remove(&cg->votes, m->classic);
     heap_free(cg->heap, m->classic);
     heap_free(cg->heap, m->id.p);
     heap_free(cg->heap, m->instance_id.p);
@@ -276,6 +277,7 @@ void consumer_drop(struct groups *gs, struct group *g)
     map_drop(&cg->static_members);
     map_drop(&cg->topics);
     map_drop(&cg->held);
+    map_drop(&cg->votes.protocols);
     heap_free(cg->heap, cg);
     g->consumer = NULL;
 }
@@ -304,6 +306,7 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
     map_init(&cg->topics, cg->heap, gs->seed);
     map_init(&cg->held, cg->heap, gs->seed);
     map_init(&cg->patterns, cg->heap, gs->seed);
+    map_init(&cg->votes.protocols, cg->heap, gs->seed);
     g->consumer = cg;
     return cg;
 }
@@ -318,6 +321,7 @@ static void replay_classic(struct groups *gs, struct consumer_group *cg, struct 
         protocols[i] = (member_protocol){.name = v->supported_protocols.v[i].name,
                                          .metadata = v->supported_protocols.v[i].metadata};
     m->classic = member_protocols_copy(cg->heap, protocols, n);
+    votes_add(&cg->votes, m->classic);
     m->classic_session_ms = v->session_timeout_ms;
 }
 
@@ -340,6 +344,7 @@ static void replay_member(struct groups *gs, struct consumer_group *cg, struct s
     set_text(cg, &m->client_host, v->client_host);
     set_text(cg, &m->assignor, v->server_assignor);
     m->rebalance_timeout_ms = v->rebalance_timeout_ms;
+    votes_remove(&cg->votes, m->classic);
     heap_free(cg->heap, m->classic);
     m->classic = NULL;
     if (v->classic_member_metadata && v->classic_member_metadata->supported_protocols.n > 0)

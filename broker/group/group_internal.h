@@ -23,6 +23,9 @@
 
 #define NEVER INT64_MAX
 
+/* A classic member's subscription or assignment is a message inside bytes. It may have as many elements as a request. */
+enum { NESTED_ELEMENTS_MAX = 50000 };
+
 /* One call of the core: its time, and the records and answers that result from it. */
 struct step {
     struct groups *gs;
@@ -51,6 +54,13 @@ struct groups {
 
 enum group_state { GROUP_EMPTY, GROUP_PREPARING_REBALANCE, GROUP_COMPLETING_REBALANCE, GROUP_STABLE };
 
+/* Which protocols the members of the classic protocol support. */
+struct votes {
+    struct map protocols; /* name → struct protocol_votes */
+    uint32_t members;
+    uint32_t passes; /* grows with each pass over a member's protocols */
+};
+
 struct group {
     struct slice id;
     /* Child heaps of groups.heap, which measure the group's size: one for its offsets, one for everything else. */
@@ -65,11 +75,10 @@ struct group {
     struct map members;        /* id → struct member */
     struct map static_members; /* group.instance.id → struct member */
     struct map joining;        /* id → struct joining: ids that were given out and haven't joined */
-    struct map votes;          /* protocol's name → struct protocol_votes */
-    uint32_t count;            /* grows with each pass over a member's protocols */
-    struct member *leader;     /* NULL: no members */
-    uint32_t waiting_to_join;  /* members with a JoinGroup that isn't answered */
-    uint32_t yet_to_sync;      /* members of this generation that haven't sent SyncGroup */
+    struct votes votes;
+    struct member *leader;    /* NULL: no members */
+    uint32_t waiting_to_join; /* members with a JoinGroup that isn't answered */
+    uint32_t yet_to_sync;     /* members of this generation that haven't sent SyncGroup */
 
     /* While PREPARING_REBALANCE. A group that was empty waits for initial_delay_ms, and again while members join, until
      * initial_left_ms are used up. */
@@ -147,7 +156,7 @@ struct protocol_votes {
     struct slice name;
     uint32_t members; /* that support it */
     uint32_t votes;
-    /* group.count of the last pass, so that a protocol that a member names twice counts once */
+    /* votes.passes of the last pass, so that a protocol that a member names twice counts once */
     uint32_t counted;
     uint8_t text[];
 };
@@ -160,6 +169,11 @@ struct joining {
 
 struct member_protocols *member_protocols_copy(struct heap *heap, const member_protocol *v, int32_t n);
 bool member_protocols_same(const struct member_protocols *p, const member_protocol *v, int32_t n);
+/* p == NULL: the member uses the new protocol, and doesn't count. */
+void votes_add(struct votes *votes, const struct member_protocols *p);
+void votes_remove(struct votes *votes, const struct member_protocols *p);
+/* True if every member supports one of these. */
+bool votes_agree(const struct votes *votes, const member_protocol *v, int32_t n);
 struct member *group_member_new(struct group *g, struct slice id, struct slice instance_id,
                                 struct slice client_id, struct slice client_host);
 /* Set its protocols first. It becomes the leader if there is none. */
@@ -171,7 +185,7 @@ void group_member_protocols_set(struct group *g, struct member *m, const member_
 struct slice group_member_metadata(const struct member *m, struct slice protocol);
 void group_member_assign(struct group *g, struct member *m, struct slice assignment);
 
-/* True if every member supports one of these. */
+/* True if the group has this type, and votes_agree(). */
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n);
 /* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
@@ -222,7 +236,8 @@ struct consumer_group {
     struct map topics;         /* name → struct subscribed_topic */
     struct map held; /* topic id, partition → struct held_partition: members have it, or still revoke it */
     struct map patterns; /* regular expression → struct pattern */
-    uint32_t images;     /* groups.images when topics_hash was compared last */
+    struct votes votes;
+    uint32_t images; /* groups.images when topics_hash was compared last */
 };
 
 /* The topics that a regular expression matches, for all members that subscribe by it. */
@@ -231,12 +246,14 @@ struct pattern {
     struct names topics;
     int64_t resolved_ms; /* wall */
     uint32_t topic_sets; /* groups.topic_sets when it was last resolved */
+    int32_t users;       /* only for patterns_record_unused() */
     uint8_t text[];
 };
 
 struct subscribed_topic {
     struct slice name;
     int32_t members;
+    int32_t leaving; /* only for topics_hash(); 0 otherwise */
     uint8_t text[];
 };
 

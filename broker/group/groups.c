@@ -160,7 +160,7 @@ struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms)
     map_init(&g->members, g->heap, gs->seed);
     map_init(&g->static_members, g->heap, gs->seed);
     map_init(&g->joining, g->heap, gs->seed);
-    map_init(&g->votes, g->heap, gs->seed);
+    map_init(&g->votes.protocols, g->heap, gs->seed);
     map_init(&g->topics, g->offsets_heap, gs->seed);
     ASSERT(!map_put(&gs->by_id, g->id, g));
     return g;

@@ -28,52 +28,61 @@ struct member_protocols *member_protocols_copy(struct heap *heap, const member_p
     return p;
 }
 
-static void votes_add(struct group *g, const struct member_protocols *p)
+void votes_add(struct votes *votes, const struct member_protocols *p)
 {
-    g->count++;
+    if (!p)
+        return;
+    votes->members++;
+    votes->passes++;
     for (int32_t i = 0; i < p->n; i++) {
         struct slice name = p->v[i].name;
-        struct protocol_votes *pv = map_get(&g->votes, name);
+        struct protocol_votes *pv = map_get(&votes->protocols, name);
 
         if (!pv) {
-            pv = heap_alloc(g->heap, sizeof(*pv) + name.len);
+            pv = heap_alloc(votes->protocols.heap, sizeof(*pv) + name.len);
             pv->name = slice_of(memcpy(pv->text, name.p, name.len), name.len);
-            (void)map_put(&g->votes, pv->name, pv);
+            (void)map_put(&votes->protocols, pv->name, pv);
         }
-        if (pv->counted != g->count)
+        if (pv->counted != votes->passes)
             pv->members++;
-        pv->counted = g->count;
+        pv->counted = votes->passes;
     }
 }
 
-static void votes_remove(struct group *g, const struct member_protocols *p)
+void votes_remove(struct votes *votes, const struct member_protocols *p)
 {
-    g->count++;
+    if (!p)
+        return;
+    votes->members--;
+    votes->passes++;
     for (int32_t i = 0; i < p->n; i++) {
-        struct protocol_votes *pv = map_get(&g->votes, p->v[i].name);
+        struct protocol_votes *pv = map_get(&votes->protocols, p->v[i].name);
 
-        if (!pv || pv->counted == g->count) /* the member named it twice */
+        if (!pv || pv->counted == votes->passes) /* the member named it twice */
             continue;
-        pv->counted = g->count;
+        pv->counted = votes->passes;
         if (--pv->members == 0) {
-            map_remove(&g->votes, pv->name);
-            heap_free(g->heap, pv);
+            map_remove(&votes->protocols, pv->name);
+            heap_free(votes->protocols.heap, pv);
         }
     }
+}
+
+bool votes_agree(const struct votes *votes, const member_protocol *v, int32_t n)
+{
+    for (int32_t i = 0; i < n; i++) {
+        const struct protocol_votes *pv = map_get(&votes->protocols, v[i].name);
+        if ((pv ? pv->members : 0) == votes->members)
+            return true;
+    }
+    return false;
 }
 
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n)
 {
     if (g->state == GROUP_EMPTY)
         return protocol_type.len > 0 && n > 0;
-    if (!g->protocol_type.p || !slice_eq(g->protocol_type, protocol_type))
-        return false;
-    for (int32_t i = 0; i < n; i++) {
-        const struct protocol_votes *pv = map_get(&g->votes, v[i].name);
-        if ((pv ? pv->members : 0) == g->members.count)
-            return true;
-    }
-    return false;
+    return g->protocol_type.p && slice_eq(g->protocol_type, protocol_type) && votes_agree(&g->votes, v, n);
 }
 
 /* Each member votes for the first of its protocols that all support. Where votes are equal, Kafka takes the one that comes first
@@ -82,18 +91,18 @@ struct slice group_choose_protocol(struct group *g)
 {
     const struct protocol_votes *best = NULL;
 
-    map_each (struct protocol_votes, pv, &g->votes)
+    map_each (struct protocol_votes, pv, &g->votes.protocols)
         pv->votes = 0;
     map_each (struct member, m, &g->members) {
         for (int32_t i = 0; i < m->protocols->n; i++) {
-            struct protocol_votes *pv = map_get(&g->votes, m->protocols->v[i].name);
+            struct protocol_votes *pv = map_get(&g->votes.protocols, m->protocols->v[i].name);
             if (pv->members == g->members.count) {
                 pv->votes++;
                 break;
             }
         }
     }
-    map_each (struct protocol_votes, pv, &g->votes)
+    map_each (struct protocol_votes, pv, &g->votes.protocols)
         if (pv->votes > 0 && (!best || pv->votes > best->votes ||
                               (pv->votes == best->votes && java_bucket(pv->name) < java_bucket(best->name))))
             best = pv;
@@ -118,7 +127,7 @@ struct member *group_member_new(struct group *g, struct slice id, struct slice i
 
 void group_member_add(struct group *g, struct member *m)
 {
-    votes_add(g, m->protocols);
+    votes_add(&g->votes, m->protocols);
     ASSERT(!map_put(&g->members, m->id, m));
     if (m->instance_id.p)
         ASSERT(!map_put(&g->static_members, m->instance_id, m));
@@ -131,7 +140,7 @@ void group_member_remove(struct group *g, struct member *m)
     uint32_t first = 0;
 
     ASSERT(!m->join && !m->sync);
-    votes_remove(g, m->protocols);
+    votes_remove(&g->votes, m->protocols);
     map_remove(&g->members, m->id);
     if (m->instance_id.p)
         map_remove(&g->static_members, m->instance_id);
@@ -160,9 +169,9 @@ void group_member_protocols_set(struct group *g, struct member *m, const member_
 {
     struct member_protocols *new = member_protocols_copy(g->heap, v, n);
 
-    if (m->protocols) {    /* else the member is new, and group_member_add() follows */
-        votes_add(g, new); /* first, so that a protocol that stays isn't freed and made again */
-        votes_remove(g, m->protocols);
+    if (m->protocols) {            /* else the member is new, and group_member_add() follows */
+        votes_add(&g->votes, new); /* first, so that a protocol that stays isn't freed and made again */
+        votes_remove(&g->votes, m->protocols);
     }
     heap_free(g->heap, m->protocols);
     m->protocols = new;
@@ -210,9 +219,9 @@ static bool subscription_add(struct arena *arena, struct slice metadata, struct 
     struct ConsumerProtocolSubscription in;
     size_t used;
 
-    if (metadata.len < 2 ||
-        proto_decode_prefix(&ConsumerProtocolSubscription_type, 0, slice_of(metadata.p + 2, metadata.len - 2),
-                            arena, &in, &used))
+    if (metadata.len < 2 || proto_decode_limited(&ConsumerProtocolSubscription_type, 0,
+                                                 slice_of(metadata.p + 2, metadata.len - 2), arena,
+                                                 NESTED_ELEMENTS_MAX, &in, &used))
         return false;
     for (int32_t i = 0; i < in.topics.n; i++)
         (void)map_put(topics, in.topics.v[i], topics);

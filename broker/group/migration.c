@@ -26,9 +26,10 @@ static bool read_subscription(struct arena *a, struct slice metadata,
     size_t used;
 
     return version >= 0 &&
-           !proto_decode_prefix(&ConsumerProtocolSubscription_type,
-                                version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
-                                slice_of(metadata.p + 2, metadata.len - 2), a, out, &used);
+           !proto_decode_limited(&ConsumerProtocolSubscription_type,
+                                 version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
+                                 slice_of(metadata.p + 2, metadata.len - 2), a, NESTED_ELEMENTS_MAX, out,
+                                 &used);
 }
 
 /* false: it can't be read, or it has data of a client's own assignor, which would be lost. */
@@ -43,8 +44,8 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
     if (bytes.len == 0)
         return true;
     if (bytes.len < 2 ||
-        proto_decode_prefix(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a, &in,
-                            &used) ||
+        proto_decode_limited(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
+                             NESTED_ELEMENTS_MAX, &in, &used) ||
         in.user_data.len > 0)
         return false;
     for (int32_t i = 0; i < in.assigned_partitions.n; i++)
@@ -183,7 +184,8 @@ static bool may_downgrade(const struct groups *gs, const struct consumer_group *
 {
     uint32_t left = cg->members.count - (uint32_t)n, classic = 0;
 
-    if (!gs->config.downgrade || left == 0 || left > (uint32_t)gs->config.max_size)
+    if (!gs->config.downgrade || left == 0 || left > cg->votes.members ||
+        left > (uint32_t)gs->config.max_size)
         return false;
     map_each (struct consumer, m, &cg->members)
         classic += may_be_classic(cg, m);
@@ -210,6 +212,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     struct consumer_group *cg = g->consumer;
     struct groups *then;
     struct group *to;
+    struct map leaving;
 
     if (!may_downgrade(s->gs, cg, gone, n))
         return false;
@@ -218,13 +221,13 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     to->state = GROUP_STABLE;
     to->generation = group_next_epoch(cg->epoch);
     to->protocol_type = heap_copy(to->heap, SLICE("consumer"));
-    map_each (struct consumer, c, &cg->members) {
-        bool stays = true;
-        for (int32_t i = 0; i < n; i++)
-            stays = stays && gone[i] != c;
-        if (stays)
+    map_init(&leaving, s->gs->heap, s->gs->seed);
+    for (int32_t i = 0; i < n; i++)
+        (void)map_put(&leaving, gone[i]->id, gone[i]);
+    map_each (struct consumer, c, &cg->members)
+        if (!map_get(&leaving, c->id))
             group_member_add(to, classic_member(to, c));
-    }
+    map_drop(&leaving);
     to->protocol = heap_copy(to->heap, group_choose_protocol(to));
     if (!to->protocol.p) {
         groups_close(then, E_NOT_COORDINATOR, s->fx);
@@ -268,27 +271,17 @@ void migration_downgraded(struct step *s, enum err err)
 
 /* ---- Classic members in a consumer group ---- */
 
-static bool supports(const struct member_protocols *have, struct slice name)
-{
-    for (int32_t i = 0; i < have->n; i++)
-        if (slice_eq(have->v[i].name, name))
-            return true;
-    return false;
-}
-
 /* True if all other classic members support one of the protocols. So the group can become a classic one
  * later. */
-static bool fits(const struct consumer_group *cg, const struct JoinGroupRequest *in,
-                 const struct consumer *old)
+static bool fits(struct consumer_group *cg, const struct JoinGroupRequest *in, const struct consumer *old)
 {
-    for (int32_t i = 0; i < in->protocols.n; i++) {
-        bool all = true;
-        map_each (struct consumer, m, &cg->members)
-            all = all && (!m->classic || m == old || supports(m->classic, in->protocols.v[i].name));
-        if (all)
-            return slice_eq(in->protocol_type, SLICE("consumer"));
-    }
-    return false;
+    const struct member_protocols *had = old ? old->classic : NULL;
+    bool agree;
+
+    votes_remove(&cg->votes, had);
+    agree = votes_agree(&cg->votes, in->protocols.v, in->protocols.n);
+    votes_add(&cg->votes, had);
+    return agree && slice_eq(in->protocol_type, SLICE("consumer"));
 }
 
 static enum err find_static(const struct consumer_group *cg, struct slice id, struct slice instance_id,

@@ -169,26 +169,30 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     return found;
 }
 
-static bool is_used(const struct consumer_group *cg, struct slice regex, struct consumer *const *gone,
-                    int32_t n)
+static void count_user(const struct consumer_group *cg, const struct consumer *m, int by)
 {
-    map_each (struct consumer, m, &cg->members) {
-        bool stays = slice_eq(m->regex, regex);
-        for (int32_t i = 0; stays && i < n; i++)
-            stays = gone[i] != m;
-        if (stays)
-            return true;
-    }
-    return false;
+    struct pattern *p = map_get(&cg->patterns, m->regex);
+
+    if (p)
+        p->users += by;
 }
 
 void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
                             struct consumer *const *gone, int32_t n, const struct consumer *m)
 {
-    if (cg)
-        map_each (struct pattern, p, &cg->patterns)
-            if (!(m && slice_eq(m->regex, p->regex)) && !is_used(cg, p->regex, gone, n))
-                record_pattern(s, group, p->regex, NULL, false);
+    if (!cg || cg->patterns.count == 0)
+        return;
+    map_each (struct pattern, p, &cg->patterns)
+        p->users = 0;
+    map_each (struct consumer, it, &cg->members)
+        count_user(cg, it, 1);
+    for (int32_t i = 0; i < n; i++)
+        count_user(cg, gone[i], -1);
+    if (m)
+        count_user(cg, m, 1);
+    map_each (struct pattern, p, &cg->patterns)
+        if (p->users == 0)
+            record_pattern(s, group, p->regex, NULL, false);
 }
 
 void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,

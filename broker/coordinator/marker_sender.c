@@ -24,6 +24,9 @@ struct ending_partition {
     struct ending_partition **asked; /* its place in a request under way */
 };
 
+_Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
+               "a transaction reserves this memory");
+
 struct marker_target {
     struct list link;
     struct marker_sender *sender;
@@ -199,6 +202,8 @@ static void marker_route(struct marker_sender *s, struct ending_partition *m)
 /* Groups the partitions by transaction and by topic, as the request needs them. */
 static void request_fill(struct marker_request *r)
 {
+    int32_t *indexes = arena_alloc(&r->arena, (size_t)r->n * sizeof(*indexes));
+
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersRequest_WritableTxnMarker, r->in->markers, r->n);
     r->in->markers.n = 0;
     for (int32_t i = 0; i < r->n;) {
@@ -220,8 +225,7 @@ static void request_fill(struct marker_request *r)
             struct slice name = r->asked[i]->topic;
 
             t->name = arena_copy(&r->arena, name);
-            t->partition_indexes.v =
-                arena_alloc(&r->arena, (size_t)(end - i) * sizeof(*t->partition_indexes.v));
+            t->partition_indexes.v = &indexes[i];
             for (; i < end && r->asked[i]->topic.p == name.p; i++)
                 t->partition_indexes.v[t->partition_indexes.n++] = r->asked[i]->partition;
         }

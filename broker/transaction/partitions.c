@@ -102,7 +102,8 @@ size_t transaction_partitions_size(const struct TransactionLogValue *v)
 
     for (int32_t i = 0; i < v->transaction_partitions.n; i++) {
         const topic_partitions *t = &v->transaction_partitions.v[i];
-        size += sizeof(*t) + (size_t)t->partition_ids.n * sizeof(t->partition_ids.v[0]) + t->topic.len;
+        size += sizeof(*t) + (size_t)t->partition_ids.n * (sizeof(int32_t) + TRANSACTION_MARKER_BYTES) +
+                t->topic.len;
     }
     return size;
 }

@@ -84,6 +84,10 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
                                                                 struct ListTransactionsResponse *out,
                                                                 struct arena *a);
 
+/* Each partition of a transaction reserves so many bytes for the caller, who needs them while it writes the marker. Otherwise transactions
+ * that time out together would take many times config.memory_max. */
+enum { TRANSACTION_MARKER_BYTES = 72 };
+
 /* A transaction that ends, and the partitions that need a marker. Partitions are known only by name. One that
  * no longer exists, or whose topic was deleted and created again, counts as written. */
 struct transaction_topic {

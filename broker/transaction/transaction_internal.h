@@ -98,7 +98,8 @@ typedef struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic added_topic;
 bool transaction_has(const struct TransactionLogValue *v, struct slice topic, int32_t partition);
 /* Adds partitions to those of v, with memory from `a`. false: v had them all. */
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n);
-size_t transaction_partitions_size(const struct TransactionLogValue *v); /* of a copy */
+/* The size of a copy, which includes TRANSACTION_MARKER_BYTES for each partition. */
+size_t transaction_partitions_size(const struct TransactionLogValue *v);
 /* Gives v a copy of its partitions in one block, which is returned. */
 void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue *v);
 

@@ -341,3 +341,54 @@ TEST(transaction_coordinator, the_next_coordinator_goes_on)
         trio_drop(&w);
     }
 }
+
+struct memory_watch {
+    const struct heap *heap;
+    size_t used, largest_rise;
+};
+
+/* The simulator calls it after each event. */
+static bool note_memory(void *arg)
+{
+    struct memory_watch *m = arg;
+    size_t used = heap_used(m->heap);
+
+    if (used > m->used + m->largest_rise)
+        m->largest_rise = used - m->used;
+    m->used = used;
+    return false;
+}
+
+/* The request with the markers of a transaction takes a few hundred bytes for each topic, however many topics there are. */
+TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
+{
+    enum { TOPICS = 1500 };
+    struct node_world *w = lone(21);
+    struct CreateTopicsRequest *create = node_in(w, 1, API_CreateTopics);
+    struct AddPartitionsToTxnRequest *in;
+    struct memory_watch m = {.heap = w->whole->node->heap};
+    struct txn_producer p;
+    int32_t first = 0;
+
+    PROTO_ARRAY_NEW(&w->asks[1].arena, CreateTopicsRequest_CreatableTopic, create->topics, TOPICS);
+    for (int i = 0; i < TOPICS; i++) {
+        create->topics.v[i].name = SLICE(arena_printf(&w->asks[1].arena, "t%d", i));
+        create->topics.v[i].num_partitions = create->topics.v[i].replication_factor = 1;
+    }
+    (void)node_ask(w, 1, 7, create);
+    p = init(w, 60000);
+    in = (void *)txn_add_request(&w->asks[0], p, "t");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic,
+                    in->v3_and_below_topics, TOPICS);
+    for (int i = 0; i < TOPICS; i++)
+        in->v3_and_below_topics.v[i] = (struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic){
+            .name = create->topics.v[i].name, .partitions = {&first, 1}};
+    (void)node_ask(w, 0, ADD_VERSION, in);
+    m.used = heap_used(m.heap);
+    node_send(w, 0, END, end_of(&w->asks[0], p, true));
+    (void)sim_run(w->sim, note_memory, &m, 5000 * A_MS);
+    CHECK_EQ(node_offset(w, "t1499", 0, -1), 1);
+    if (m.largest_rise > 2000 * TOPICS)
+        test_fail(__FILE__, __LINE__, "one step took %zu bytes", m.largest_rise);
+    node_world_drop(w);
+}

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/deadlines.h"
 #include "broker/group/assignor.h"
 
 /* Balances a group and moves few partitions:
@@ -14,8 +15,9 @@ struct topic {
     int32_t first;        /* its partitions are shares[first …] */
     int32_t *subscribers; /* as indices in assignor_task.members */
     int32_t subscribers_n;
-    int32_t least; /* the subscriber with the fewest partitions, if `looked` equals work.look */
-    uint32_t looked;
+    int32_t at;      /* in `subscribers`: the last one that was found to have the fewest partitions */
+    int32_t low;     /* how many it had */
+    uint32_t looked; /* equals work.look: all subscribers have been looked at since the last move */
 };
 
 /* One partition. */
@@ -33,7 +35,9 @@ struct work {
     int32_t *load; /* of each member */
     int32_t *head; /* one of its partitions, if it has any */
     int32_t *by;   /* for pass_on(): two entries for each member */
-    bool *done;    /* the member can give no partition away */
+    /* The members that may still give a partition away. It serves as a priority queue: the one with the most comes first. */
+    struct deadlines givers;
+    struct deadline *turns; /* of each member */
     int64_t chain_steps;
     uint32_t look;
 };
@@ -53,7 +57,7 @@ static void work_init(struct work *w, struct assignor_task *t)
     w->load = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->head = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->by = arena_alloc(t->arena, 2 * (size_t)t->members_n * sizeof(int32_t));
-    w->done = arena_alloc(t->arena, (size_t)t->members_n * sizeof(bool));
+    w->turns = arena_alloc(t->arena, (size_t)t->members_n * sizeof(w->turns[0]));
     for (int32_t m = 0; m < t->members_n; m++) {
         for (int32_t i = 0; i < t->members[m].topics_n; i++) {
             struct topic *topic = &w->topics[t->members[m].topics[i]];
@@ -96,28 +100,51 @@ static void keep(struct work *w, int32_t m)
     }
 }
 
+/* Finds a subscriber that has no more partitions than the one found last, or else the one with the fewest. The search goes on where the
+ * last one ended, so one round gives a partition to each of the subscribers with the fewest. */
 static int32_t least_loaded(struct work *w, struct topic *topic)
 {
-    if (topic->looked != w->look) {
-        topic->looked = w->look;
-        topic->least = topic->subscribers[0];
-        for (int32_t i = 1; i < topic->subscribers_n; i++)
-            if (w->load[topic->subscribers[i]] < w->load[topic->least])
-                topic->least = topic->subscribers[i];
-    }
-    return topic->least;
+    int32_t least = 0;
+
+    if (topic->looked == w->look)
+        return topic->subscribers[topic->at];
+    for (; topic->at < topic->subscribers_n; topic->at++)
+        if (w->load[topic->subscribers[topic->at]] <= topic->low)
+            return topic->subscribers[topic->at];
+    for (int32_t i = 1; i < topic->subscribers_n; i++)
+        if (w->load[topic->subscribers[i]] < w->load[topic->subscribers[least]])
+            least = i;
+    topic->looked = w->look;
+    topic->at = least;
+    topic->low = w->load[topic->subscribers[least]];
+    return topic->subscribers[least];
+}
+
+static void giver_add(struct work *w, int32_t m)
+{
+    deadline_set(&w->givers, &w->turns[m], -(int64_t)w->load[m] * w->t->members_n + m);
+}
+
+static void giver_remove(struct work *w, int32_t m)
+{
+    deadline_set(&w->givers, &w->turns[m], INT64_MAX);
 }
 
 static void move(struct work *w, int32_t share, int32_t to)
 {
     const struct share *s = &w->shares[share];
+    int32_t from = s->owner;
 
     w->shares[s->prev].next = s->next;
     w->shares[s->next].prev = s->prev;
-    w->head[s->owner] =
-        s->next; /* give() goes on here, so it doesn't look at the same partitions for each move */
-    w->load[s->owner]--;
+    /* give() goes on here, so it doesn't look at the same partitions for each move */
+    w->head[from] = s->next;
+    w->load[from]--;
     take(w, to, share);
+    if (w->turns[from].at)
+        giver_add(w, from);
+    if (w->turns[to].at)
+        giver_add(w, to);
 }
 
 /* Moves one of m's partitions to a member that has at least two fewer. false: there is no such member. */
@@ -125,7 +152,12 @@ static bool give(struct work *w, int32_t m)
 {
     w->look++;
     for (int32_t i = 0, share = w->head[m]; i < w->load[m]; i++, share = w->shares[share].next) {
-        int32_t to = least_loaded(w, &w->topics[w->shares[share].topic]);
+        struct topic *topic = &w->topics[w->shares[share].topic];
+        int32_t to;
+
+        if (topic->low + 2 > w->load[m]) /* too many; a subscriber may have fewer by now */
+            topic->low = w->load[m] - 2;
+        to = least_loaded(w, topic);
         if (w->load[to] + 2 <= w->load[m]) {
             move(w, share, to);
             return true;
@@ -135,7 +167,7 @@ static bool give(struct work *w, int32_t m)
 }
 
 /* If subscriptions differ, m may have to give a partition to a member that then gives one to another. Finds
- * the shortest such chain from m to a member that has at least two fewer. m has the most partitions of all that aren't done, so if there is no
+ * the shortest such chain from m to a member that has at least two fewer. m has the most partitions of all givers, so if there is no
  * chain, there is none from the members that the search has reached either. */
 static bool pass_on(struct work *w, int32_t m)
 {
@@ -173,36 +205,33 @@ static bool pass_on(struct work *w, int32_t m)
         at = owner;
     }
     for (int32_t i = 0; to == NOBODY && i < tail; i++)
-        w->done[queue[i]] = true;
+        giver_remove(w, queue[i]);
     return to != NOBODY;
-}
-
-static int32_t most_loaded(const struct work *w)
-{
-    int32_t most = NOBODY;
-
-    for (int32_t m = 0; m < w->t->members_n; m++)
-        if (!w->done[m] && (most == NOBODY || w->load[m] > w->load[most]))
-            most = m;
-    return most;
 }
 
 static void balance(struct work *w)
 {
     bool moved = true;
 
+    deadlines_init(&w->givers, w->t->arena->heap);
     while (moved) {
+        const struct deadline *first;
         int32_t m, least = INT32_MAX;
+
         moved = false;
         for (int32_t i = 0; i < w->t->members_n; i++) {
-            w->done[i] = false;
+            giver_add(w, i);
             least = w->load[i] < least ? w->load[i] : least;
         }
-        while ((m = most_loaded(w)) != NOBODY && w->load[m] >= least + 2) {
-            w->done[m] = !give(w, m) && !pass_on(w, m);
-            moved = moved || !w->done[m];
+        while ((first = deadlines_first(&w->givers)) &&
+               w->load[m = (int32_t)(first - w->turns)] >= least + 2) {
+            if (give(w, m) || pass_on(w, m))
+                moved = true;
+            else
+                giver_remove(w, m);
         }
     }
+    deadlines_drop(&w->givers);
 }
 
 void assign_uniform(struct assignor_task *t)

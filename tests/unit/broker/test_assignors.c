@@ -155,3 +155,36 @@ TEST(assignor, uniform_is_fast_with_many_members)
     CHECK_EQ(moved(&k), 9);
     heap_drop(k.heap);
 }
+
+/* Whatever members subscribe to and had before, each partition gets an owner, and no member has two more than one that could take one
+ * of them. */
+TEST(assignor, uniform_leaves_no_move_that_makes_a_group_more_even)
+{
+    static struct task k;
+    struct test_random r;
+
+    test_random_init(&r, 1);
+    for (int round = 0; round < 300; round++) {
+        int partitions[3], all = 0;
+
+        for (int i = 0; i < 3; i++)
+            all += partitions[i] = 1 + (int)test_random_below(&r, 60);
+        task_init(&k, partitions);
+        add_member(&k, "first", NULL, 7);
+        while (k.t.members_n < 20) {
+            int assigned = 0;
+
+            for (int n = 1 + (int)test_random_below(&r, 6); n > 0; n--)
+                add_member(&k, "next", NULL, (int)test_random_below(&r, 8));
+            again(&k);
+            for (const struct assignor_member *a = k.members; a < k.members + k.t.members_n; a++) {
+                assigned += a->after.n;
+                for (const struct assignor_member *b = k.members; b < k.members + k.t.members_n; b++)
+                    for (int i = 0; b->after.n + 2 <= a->after.n && i < b->topics_n * a->after.n; i++)
+                        CHECK(a->after.v[i / b->topics_n].topic_id.b[0] != 'a' + b->topics[i % b->topics_n]);
+            }
+            CHECK_EQ(assigned, all);
+        }
+        heap_drop(k.heap);
+    }
+}

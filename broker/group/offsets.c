@@ -6,6 +6,7 @@
  * topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */
 
 enum { STEP_RECORDS = 1000 /* about as much as one step of expiry deletes, so that it stays short */ };
+enum { STEP_BYTES = 1 << 20 /* and the size of the groups that it looks at */ };
 
 static void record_deletion(struct step *s, const struct group *g, struct slice topic, int32_t partition)
 {
@@ -425,6 +426,7 @@ static bool expire_topics(struct step *s, const struct group *g)
 bool offsets_expire(struct step *s)
 {
     uint32_t from = s->gs->check_from;
+    size_t bytes = 0;
     struct group *g;
 
     while ((g = map_next(&s->gs->by_id, &s->gs->check_from))) {
@@ -434,6 +436,9 @@ bool offsets_expire(struct step *s)
             s->gs->check_from = from; /* it may have more */
             return false;
         }
+        bytes += sizeof(*g) + heap_used(g->heap) + heap_used(g->offsets_heap);
+        if (bytes > STEP_BYTES)
+            return false;
         from = s->gs->check_from;
     }
     s->gs->check_from = 0;

@@ -249,6 +249,7 @@ static void consumer_free(struct consumer_group *cg, struct consumer *m)
     map_remove(&cg->members, m->id);
     heap_free(cg->heap, m->topics.v);
     heap_free(cg->heap, m->own.v);
+    subscribers_remove(cg, m);
     heap_free(cg->heap, m->regex.p);
     votes_remove(&cg->votes, m->classic);
     heap_free(cg->heap, m->classic);
@@ -273,6 +274,7 @@ void consumer_drop(struct groups *gs, struct group *g)
     map_each (struct pattern, p, &cg->patterns)
         patterns_replay(gs, cg, p->regex, NULL);
     map_drop(&cg->patterns);
+    map_drop(&cg->subscribers);
     map_drop(&cg->members);
     map_drop(&cg->static_members);
     map_drop(&cg->topics);
@@ -306,6 +308,7 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
     map_init(&cg->topics, cg->heap, gs->seed);
     map_init(&cg->held, cg->heap, gs->seed);
     map_init(&cg->patterns, cg->heap, gs->seed);
+    map_init(&cg->subscribers, cg->heap, gs->seed);
     map_init(&cg->votes.protocols, cg->heap, gs->seed);
     g->consumer = cg;
     return cg;
@@ -332,7 +335,9 @@ static void replay_member(struct groups *gs, struct consumer_group *cg, struct s
 
     heap_free(cg->heap, m->own.v);
     m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
+    subscribers_remove(cg, m);
     set_text(cg, &m->regex, v->subscribed_topic_regex);
+    subscribers_add(cg, m);
     consumer_refresh_topics(gs, cg, m);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);

@@ -235,7 +235,8 @@ struct consumer_group {
     struct map static_members; /* group.instance.id → struct consumer */
     struct map topics;         /* name → struct subscribed_topic */
     struct map held; /* topic id, partition → struct held_partition: members have it, or still revoke it */
-    struct map patterns; /* regular expression → struct pattern */
+    struct map patterns;    /* regular expression → struct pattern */
+    struct map subscribers; /* regular expression → struct subscribers */
     struct votes votes;
     uint32_t images; /* groups.images when topics_hash was compared last */
 };
@@ -247,6 +248,14 @@ struct pattern {
     int64_t resolved_ms; /* wall */
     uint32_t topic_sets; /* groups.topic_sets when it was last resolved */
     int32_t users;       /* only for patterns_record_unused() */
+    uint8_t text[];
+};
+
+/* The members that subscribe by one regular expression. It may have no struct pattern yet. */
+struct subscribers {
+    struct slice regex;
+    struct list members; /* struct consumer.by_regex */
+    uint32_t n;
     uint8_t text[];
 };
 
@@ -278,6 +287,7 @@ struct consumer {
     struct names own;                 /* topics that it subscribes to by name */
     struct slice regex;               /* and by regular expression; null or empty: none */
     struct names topics;              /* both together */
+    struct list by_regex;             /* subscribers.members, if it has an expression */
     struct member_protocols *classic; /* of a member that uses the classic protocol; NULL: the new one */
     int32_t classic_session_ms;
     int32_t rebalance_timeout_ms;
@@ -334,6 +344,9 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
  * NULL. */
 void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
                             struct consumer *const *gone, int32_t n, const struct consumer *m);
+/* Call them after m->regex is set, and before it changes or is freed. */
+void subscribers_add(struct consumer_group *cg, struct consumer *m);
+void subscribers_remove(struct consumer_group *cg, struct consumer *m);
 void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,
                      const struct ConsumerGroupRegularExpressionValue *v); /* NULL: a tombstone */
 

@@ -75,6 +75,42 @@ struct names topic_names_union(struct arena *a, const struct names *x, const str
     return topic_names_sorted(a, all, x->n + y->n);
 }
 
+/* ---- The members of an expression ---- */
+
+void subscribers_add(struct consumer_group *cg, struct consumer *m)
+{
+    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+
+    if (m->regex.len == 0)
+        return;
+    if (!all) {
+        all = heap_alloc(cg->heap, sizeof(*all) + m->regex.len);
+        all->regex = slice_of(memcpy(all->text, m->regex.p, m->regex.len), m->regex.len);
+        list_init(&all->members);
+        (void)map_put(&cg->subscribers, all->regex, all);
+    }
+    list_add(&all->members, &m->by_regex);
+    all->n++;
+}
+
+void subscribers_remove(struct consumer_group *cg, struct consumer *m)
+{
+    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+
+    if (!all)
+        return;
+    list_remove(&m->by_regex);
+    if (--all->n == 0)
+        heap_free(cg->heap, map_remove(&cg->subscribers, m->regex));
+}
+
+static uint32_t subscribers_count(const struct consumer_group *cg, struct slice regex)
+{
+    const struct subscribers *all = map_get(&cg->subscribers, regex);
+
+    return all ? all->n : 0;
+}
+
 /* ---- Patterns ---- */
 
 static void record_pattern(struct step *s, struct slice group, struct slice regex, const struct names *topics,
@@ -122,11 +158,7 @@ struct slice groups_regex_due(const struct groups *gs, const struct group_reques
 static bool has_room(const struct step *s, struct slice group, const struct consumer_group *cg,
                      struct slice regex, size_t each)
 {
-    size_t bytes = 0;
-
-    map_each (struct consumer, m, &cg->members)
-        bytes += slice_eq(m->regex, regex) ? each : 0;
-    if (group_may_grow(s->gs, group_find(s->gs, group), bytes))
+    if (group_may_grow(s->gs, group_find(s->gs, group), subscribers_count(cg, regex) * each))
         return true;
     s->fx->no_memory_for = group;
     return false;
@@ -183,9 +215,7 @@ void patterns_record_unused(struct step *s, struct slice group, const struct con
     if (!cg || cg->patterns.count == 0)
         return;
     map_each (struct pattern, p, &cg->patterns)
-        p->users = 0;
-    map_each (struct consumer, it, &cg->members)
-        count_user(cg, it, 1);
+        p->users = (int32_t)subscribers_count(cg, p->regex);
     for (int32_t i = 0; i < n; i++)
         count_user(cg, gone[i], -1);
     if (m)
@@ -199,6 +229,7 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
                      const struct ConsumerGroupRegularExpressionValue *v)
 {
     struct pattern *p = map_remove(&cg->patterns, regex);
+    struct subscribers *all = map_get(&cg->subscribers, regex);
 
     if (v) {
         struct pattern *new = heap_alloc(cg->heap, sizeof(*new) + regex.len);
@@ -208,9 +239,9 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
         /* One that is loaded from the log may be older than the last topic: the next heartbeat resolves it. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
         (void)map_put(&cg->patterns, new->regex, new);
-        map_each (struct consumer, m, &cg->members)
-            if (slice_eq(m->regex, regex))
-                consumer_refresh_topics(gs, cg, m);
+        if (all)
+            list_each (it, &all->members)
+                consumer_refresh_topics(gs, cg, container_of(it, struct consumer, by_regex));
     }
     if (p) {
         heap_free(cg->heap, p->topics.v);

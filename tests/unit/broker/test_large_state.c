@@ -1,5 +1,6 @@
 /* Clients can build large groups and transactions with many cheap requests. The step that follows must not take quadratic time. */
 #include "base/map.h"
+#include "broker/coordinator/marker_sender.h"
 #include "broker/coordinator/topic_search.h"
 #include "broker/group/assignor.h"
 #include "broker/transaction/transaction_internal.h"
@@ -141,6 +142,21 @@ static clock_t remove_one_of_many_members_with_expressions(int n)
     return leave_and_drop(&w, 1);
 }
 
+static clock_t load_members_with_expressions(int n)
+{
+    struct group_world w;
+    clock_t from;
+
+    world_init(&w);
+    for (int i = 0; i < n; i++)
+        join_consumer(&w, i, 0, true);
+    from = clock();
+    group_world_failover(&w);
+    from = clock() - from;
+    group_world_drop(&w);
+    return from;
+}
+
 /* A subscription of version 0 that names the topic "" so many times. */
 static struct slice subscription_of(struct arena *a, int topics)
 {
@@ -269,6 +285,36 @@ static clock_t balance_beside_a_member_without_topics(int n)
     return took;
 }
 
+/* All of them get their partitions from the first member, or else from nobody. */
+static clock_t add_many_members(int n, int members_before)
+{
+    static const int32_t first[] = {0};
+    struct assignor_topic topic = {.id = {{1}}, .partitions = n};
+    struct heap *heap = heap_new(true);
+    struct arena arena;
+    struct assignor_task t = {.topics = &topic, .topics_n = 1, .arena = &arena};
+    clock_t took;
+
+    arena_init(&arena, heap, SIZE_MAX);
+    t.members = arena_alloc(&arena, (size_t)n * sizeof(t.members[0]));
+    (void)assign(&t, members_before, first, 1);
+    took = assign(&t, n / 5 - members_before, first, 1);
+    for (int i = 0; i < t.members_n; i++)
+        CHECK_EQ(t.members[i].after.n, 5);
+    heap_drop(heap);
+    return took;
+}
+
+static clock_t share_the_partitions_of_one_member_among_many(int n)
+{
+    return add_many_members(n, 1);
+}
+
+static clock_t share_free_partitions_among_many(int n)
+{
+    return add_many_members(n, 0);
+}
+
 /* ---- Transactions ---- */
 
 /* Each entry of the request has one partition. */
@@ -315,10 +361,13 @@ static const struct {
     {remove_the_first_key_again_and_again, 40000},
     {remove_members_with_topics_of_their_own, 3200},
     {remove_one_of_many_members_with_expressions, 4000},
+    {load_members_with_expressions, 12800},
     {join_a_consumer_group_with_other_protocols, 16000},
     {commit_a_partition_that_many_transactions_commit, 6400},
     {take_over_one_of_two_topics, 16000},
     {balance_beside_a_member_without_topics, 80000},
+    {share_the_partitions_of_one_member_among_many, 40000},
+    {share_free_partitions_among_many, 40000},
     {add_many_topics_to_a_transaction, 4000},
     {add_one_topic_in_many_entries, 4000},
 };
@@ -345,6 +394,43 @@ TEST(large_state, a_subscription_with_too_many_topics_is_refused)
     join_consumer(&w, 0, 1, false);
     CHECK_EQ(join_classic(&w, "a", 1, 40000), 0);
     CHECK_EQ(join_classic(&w, "a", 1, 60000), err_wire(E_INCONSISTENT_GROUP_PROTOCOL));
+    group_world_drop(&w);
+}
+
+/* A partition counts with the memory that its marker will take, because all transactions may time out together. */
+TEST(large_state, partitions_of_a_transaction_reserve_memory_for_their_markers)
+{
+    enum { PARTITIONS = 1000 };
+    static int32_t partitions[PARTITIONS];
+    struct TransactionLogValue_PartitionsSchema topic = {.topic = SLICE("t"),
+                                                         .partition_ids = {partitions, PARTITIONS}};
+    struct TransactionLogValue v = {.transaction_partitions = {&topic, 1}};
+    struct transaction_topic ended = {.name = topic.topic, .partitions = partitions, .n = PARTITIONS};
+    struct heap *state = heap_new(true), *markers = heap_new(true);
+    struct ending e;
+
+    (void)transaction_copy_partitions(state, &v);
+    ending_init(&e, markers, &(struct transaction_end){.topics = &ended, .topics_n = 1}, 0);
+    CHECK(heap_used(markers) < 2 * heap_used(state));
+    heap_drop(state);
+    heap_drop(markers);
+}
+
+/* The search for expired offsets goes in steps, even if it finds none. */
+TEST(large_state, expiry_looks_at_a_part_of_the_groups_in_one_step)
+{
+    struct group_world w;
+    int steps_n = 0;
+
+    group_world_init(&w);
+    for (int i = 0; i < 10000; i++)
+        CHECK_EQ(group_world_commit(&w, arena_printf(&w.arena, "g%d", i), "t", 0, 1), 0);
+    for (w.now.ms = groups_due(w.groups); groups_due(w.groups) <= w.now.ms; steps_n++) {
+        group_effects_reset(&w.fx);
+        groups_tick(w.groups, w.now, &w.fx);
+        CHECK(w.fx.records_n == 0 && steps_n < 100);
+    }
+    CHECK(steps_n > 2);
     group_world_drop(&w);
 }
 

@@ -40,7 +40,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
 
 # What an object of a pure folder may take from outside: functions of memory and text alone. All else is the world.
 ALLOWED = re.compile(
-    r"mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|casestr|spn|cspn|pbrk)|bcmp|"
+    r"mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|casestr|spn|cspn|pbrk)|bcmp|(__)?stpcpy(_chk)?|"
     r"(__)?v?snprintf(_chk)?|(__isoc99_)?sscanf|strto(l|ul|ll|ull|d|f)|__isoc23_strto\w+|qsort|bsearch|abs|labs|"
     r"(ceil|floor|log2?|log10|exp2?|pow|sqrt|round|lround|llround|fmod|fabs|ldexp|frexp|nextafter)f?|"
     r"__(mem|str)\w+_chk|__stack_chk_fail|__assert_fail|_GLOBAL_OFFSET_TABLE_|__ctype_\w+_loc|"

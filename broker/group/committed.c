@@ -44,8 +44,15 @@ static void partition_free(struct heap *heap, struct committed *c)
     heap_free(heap, c);
 }
 
-static void topic_drop(struct topic_offsets *t)
+static void topic_drop(struct groups *gs, struct topic_offsets *t)
 {
+    struct topic_offsets *next = container_of(t->same_topic.next, struct topic_offsets, same_topic);
+
+    if (next == t)
+        map_remove(&gs->by_topic, t->name);
+    else if (map_get(&gs->by_topic, t->name) == t)
+        (void)map_put(&gs->by_topic, next->name, next);
+    list_remove(&t->same_topic);
     map_each (struct committed, c, &t->partitions)
         partition_free(t->group->offsets_heap, c);
     map_drop(&t->partitions);
@@ -53,10 +60,10 @@ static void topic_drop(struct topic_offsets *t)
     heap_free(t->group->offsets_heap, t);
 }
 
-void offsets_drop(struct group *g)
+void offsets_drop(struct groups *gs, struct group *g)
 {
     map_each (struct topic_offsets, t, &g->topics)
-        topic_drop(t);
+        topic_drop(gs, t);
     map_drop(&g->topics);
 }
 
@@ -72,17 +79,17 @@ void offsets_move(struct group *from, struct group *to)
         t->group = to;
 }
 
-static void partition_drop(struct topic_offsets *t, struct committed *c)
+static void partition_drop(struct groups *gs, struct topic_offsets *t, struct committed *c)
 {
     map_remove(&t->partitions, key_of(c));
     partition_free(t->group->offsets_heap, c);
     if (t->partitions.count == 0)
-        topic_drop(t);
+        topic_drop(gs, t);
 }
 
 static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struct slice name)
 {
-    struct topic_offsets *t = map_get(&g->topics, name);
+    struct topic_offsets *t = map_get(&g->topics, name), *oldest;
 
     if (t)
         return t;
@@ -91,6 +98,12 @@ static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struc
     t->name = slice_of(memcpy(t->text, name.p, name.len), name.len);
     map_init(&t->partitions, g->offsets_heap, gs->seed);
     (void)map_put(&g->topics, t->name, t);
+    list_init(&t->same_topic);
+    oldest = map_get(&gs->by_topic, name);
+    if (oldest)
+        list_add(&oldest->same_topic, &t->same_topic);
+    else
+        (void)map_put(&gs->by_topic, t->name, t);
     return t;
 }
 
@@ -152,7 +165,7 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
     if (!v) {
         c = committed_find(g, key->topic, key->partition);
         if (c)
-            partition_drop(map_get(&g->topics, key->topic), c);
+            partition_drop(gs, map_get(&g->topics, key->topic), c);
         return;
     }
     t = topic_get(gs, g ? g : group_new(gs, key->group, -1), key->topic);
@@ -192,7 +205,7 @@ void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commi
         else
             heap_free(t->group->offsets_heap, c);
         if (!commit && partition->count == 0 && !partition->pending)
-            partition_drop(t, partition);
+            partition_drop(gs, t, partition);
     }
     heap_free(gs->heap, txn);
 }

@@ -38,16 +38,21 @@ static int64_t topics_hash(const struct step *s, const struct consumer_group *cg
     const struct image_topic *t;
     uint64_t sum = 0;
 
+    for (int32_t i = 0; i < gone_n; i++) {
+        struct topic_list *l = gone[i]->list;
+
+        if (l && ++l->leaving == l->members)
+            for (int32_t j = 0; j < l->topics.n; j++)
+                ((struct subscribed_topic *)map_get(&cg->topics, l->topics.v[j]))->leaving++;
+    }
     for (int32_t i = 0; i < gone_n; i++)
-        for (int32_t j = 0; j < gone[i]->topics.n; j++)
-            ((struct subscribed_topic *)map_get(&cg->topics, gone[i]->topics.v[j]))->leaving++;
+        if (gone[i]->list)
+            gone[i]->list->leaving = 0;
     if (cg)
         map_each (struct subscribed_topic, sub, &cg->topics) {
-            int32_t members = sub->members - sub->leaving;
+            t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
             sub->leaving = 0;
-            t = members > 0 && !(m && topic_names_has(&m->topics, sub->name)) ? find_topic(s, sub->name)
-                                                                              : NULL;
-            sum += t ? (uint64_t)topic_hash(t) : 0;
+            sum += t && !(m && topic_names_has(&m->topics, sub->name)) ? (uint64_t)topic_hash(t) : 0;
         }
     for (int32_t i = 0; m && i < m->topics.n; i++) {
         t = find_topic(s, m->topics.v[i]);
@@ -108,22 +113,38 @@ static int index_order(const void *a, const void *b)
     return *(const int32_t *)a - *(const int32_t *)b;
 }
 
-/* Fills in the topics that exist, and which of them each member subscribes to. Most members subscribe to the same topics as the one before
- * them, and share its list. */
+/* Finds for each member the first one that shares its list of topics, which may be itself. */
+static int32_t *first_with_list(const struct step *s, struct consumer *const *members, int32_t n)
+{
+    int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
+    struct map seen; /* the address of a list's names → its first member's place in `first` */
+
+    map_init(&seen, s->gs->heap, s->gs->seed);
+    for (int32_t i = 0; i < n; i++) {
+        struct slice address = slice_of(&members[i]->topics.v, sizeof(members[i]->topics.v));
+        const int32_t *earlier = members[i]->topics.n > 0 ? map_get(&seen, address) : NULL;
+
+        first[i] = earlier ? *earlier : i;
+        if (!earlier && members[i]->topics.n > 0)
+            (void)map_put(&seen, address, &first[i]);
+    }
+    map_drop(&seen);
+    return first;
+}
+
+/* Fills in the topics that exist, and which of them each member subscribes to. */
 static void task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
 {
     struct map index; /* name → its place in t->topics */
     struct arena *a = t->arena;
-    bool *same = arena_alloc(a, (size_t)t->members_n * sizeof(same[0]));
+    const int32_t *first = first_with_list(s, members, t->members_n);
     const struct image_topic *it;
 
     map_init(&index, s->gs->heap, s->gs->seed);
-    for (int32_t i = 0; i < t->members_n; i++) {
-        same[i] = i > 0 && topic_names_same(&members[i - 1]->topics, &members[i]->topics);
-        for (int32_t j = 0; !same[i] && j < members[i]->topics.n; j++)
+    for (int32_t i = 0; i < t->members_n; i++)
+        for (int32_t j = 0; first[i] == i && j < members[i]->topics.n; j++)
             if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
                 (void)map_put(&index, it->name, (void *)it);
-    }
     t->topics = arena_alloc(a, index.count * sizeof(t->topics[0]));
     map_each (const struct image_topic, topic, &index)
         t->topics[t->topics_n++] =
@@ -131,32 +152,36 @@ static void task_topics(const struct step *s, struct consumer *const *members, s
     qsort(t->topics, (size_t)t->topics_n, sizeof(t->topics[0]), topic_order);
     for (int32_t i = 0; i < t->topics_n; i++)
         (void)map_put(&index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
-    for (int32_t i = 0, *mine = NULL, n = 0; i < t->members_n; i++) {
-        if (!same[i]) {
-            mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
-            n = 0;
+    for (int32_t i = 0; i < t->members_n; i++) {
+        struct assignor_member *to = &t->members[i];
+
+        if (first[i] == i) {
+            int32_t *mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
             for (int32_t j = 0; j < members[i]->topics.n; j++) {
                 const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
                 if (topic)
-                    mine[n++] = (int32_t)(topic - t->topics);
+                    mine[to->topics_n++] = (int32_t)(topic - t->topics);
             }
-            qsort(mine, (size_t)n, sizeof(mine[0]), index_order);
+            qsort(mine, (size_t)to->topics_n, sizeof(mine[0]), index_order);
+            to->topics = mine;
         }
-        for (int32_t j = 0; j < n; j++)
-            t->topics[mine[j]].subscribers++;
-        t->members[i].topics = mine;
-        t->members[i].topics_n = n;
+        to->topics = t->members[first[i]].topics;
+        to->topics_n = t->members[first[i]].topics_n;
+        for (int32_t j = 0; j < to->topics_n; j++)
+            t->topics[to->topics[j]].subscribers++;
     }
     map_drop(&index);
 }
 
-/* `it` with the topics that its regular expression matches now. Its record will say the same. */
-static struct consumer *with_topics(struct arena *a, struct consumer *it, const struct names *matched)
+/* `it` with the topics that its regular expression matches now. Its record will say the same. like: the last result, or NULL. */
+static struct consumer *with_topics(struct arena *a, struct consumer *it, const struct names *matched,
+                                    const struct consumer *like)
 {
     struct consumer *then = arena_alloc(a, sizeof(*then));
 
     *then = *it;
-    then->topics = topic_names_union(a, &it->own, matched);
+    then->topics = like && topic_names_same(&like->own, &it->own) ? like->topics
+                                                                  : topic_names_union(a, &it->own, matched);
     return then;
 }
 
@@ -171,12 +196,15 @@ static struct assignment make_target(struct step *s, struct slice group, const s
     struct consumer **members = arena_alloc(a, (size_t)most * sizeof(members[0]));
     struct assignor_task task = {.arena = a,
                                  .members = arena_alloc(a, (size_t)most * sizeof(task.members[0]))};
+    struct consumer *last = NULL;
 
     if (cg)
-        map_each (struct consumer, it, &cg->members)
-            if (it != old)
-                members[task.members_n++] =
-                    matched && slice_eq(it->regex, m->regex) ? with_topics(a, it, matched) : it;
+        map_each (struct consumer, it, &cg->members) {
+            if (it != old && matched && slice_eq(it->regex, m->regex))
+                members[task.members_n++] = last = with_topics(a, it, matched, last);
+            else if (it != old)
+                members[task.members_n++] = it;
+        }
     members[task.members_n++] = m;
     for (int32_t i = 0; i < task.members_n; i++)
         task.members[i] = (struct assignor_member){
@@ -358,6 +386,11 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
 
     if (updated || news || !old)
         consumer_record_member(s, group, m);
+    if (changed && (!topic_names_same(&before.own, &m->own) || !slice_eq(before.regex, m->regex)) &&
+        !limits_allow_subscription(s, cg, old, &m->topics)) {
+        s->too_many_topics = true;
+        return;
+    }
     if (old && !slice_eq(before.regex, m->regex))
         patterns_record_unused(s, group, cg, &old, 1, m);
     if (changed || !cg || cg->images != s->gs->images) {

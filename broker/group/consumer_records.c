@@ -145,24 +145,67 @@ static void count_topics(struct consumer_group *cg, const struct names *names, i
             t->name = slice_of(memcpy(t->text, names->v[i].p, names->v[i].len), names->v[i].len);
             (void)map_put(&cg->topics, t->name, t);
         }
-        t->members += by;
-        if (t->members == 0) {
+        t->lists += by;
+        if (t->lists == 0) {
             map_remove(&cg->topics, t->name);
             heap_free(cg->heap, t);
         }
     }
 }
 
-void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m)
+/* Finds the group's list with these topics, or makes it. */
+static struct topic_list *list_get(struct groups *gs, struct consumer_group *cg, const struct names *topics)
+{
+    struct slice key = topic_names_key(&gs->scratch, topics);
+    struct topic_list *l = map_get(&cg->lists, key);
+    uint8_t *at;
+
+    if (l)
+        return l;
+    l = heap_alloc(cg->heap, sizeof(*l) + (size_t)topics->n * sizeof(l->v[0]) + key.len);
+    l->topics = (struct names){l->v, topics->n};
+    at = memcpy(l->v + topics->n, key.p, key.len);
+    l->key = slice_of(at, key.len);
+    for (int32_t i = 0; i < topics->n; i++) {
+        l->v[i] = slice_of(at + sizeof(uint32_t), topics->v[i].len);
+        at = l->v[i].p + l->v[i].len;
+    }
+    (void)map_put(&cg->lists, l->key, l);
+    cg->lists_weight += topic_names_weight(&l->topics);
+    count_topics(cg, &l->topics, 1);
+    return l;
+}
+
+/* list == NULL: none. */
+static void set_list(struct consumer_group *cg, struct consumer *m, struct topic_list *list)
+{
+    struct topic_list *old = m->list;
+
+    cg->subscriptions -= (size_t)m->topics.n;
+    m->list = list;
+    m->topics = list ? list->topics : (struct names){0};
+    cg->subscriptions += (size_t)m->topics.n;
+    if (list)
+        list->members++;
+    if (old && --old->members == 0) {
+        count_topics(cg, &old->topics, -1);
+        cg->lists_weight -= topic_names_weight(&old->topics);
+        heap_free(cg->heap, map_remove(&cg->lists, old->key));
+    }
+}
+
+void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+                             const struct consumer *like)
 {
     const struct pattern *p = map_get(&cg->patterns, m->regex);
-    struct names all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
-    struct names topics = topic_names_copy(cg->heap, all.v, all.n);
+    struct names all;
 
-    count_topics(cg, &topics, 1);
-    count_topics(cg, &m->topics, -1);
-    heap_free(cg->heap, m->topics.v);
-    m->topics = topics;
+    if (like && topic_names_same(&like->own, &m->own)) {
+        set_list(cg, m, like->list);
+        return;
+    }
+    all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
+    set_list(cg, m, list_get(gs, cg, &all));
 }
 
 static void held_key(const struct assigned *p, uint8_t key[HELD_KEY])
@@ -243,11 +286,10 @@ static void consumer_free(struct consumer_group *cg, struct consumer *m)
 {
     has_nothing(cg, m);
     set_assignment(cg, &m->target, (struct assignment){0});
-    count_topics(cg, &m->topics, -1);
+    set_list(cg, m, NULL);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);
     map_remove(&cg->members, m->id);
-    heap_free(cg->heap, m->topics.v);
     heap_free(cg->heap, m->own.v);
     subscribers_remove(cg, m);
     heap_free(cg->heap, m->regex.p);
@@ -270,7 +312,7 @@ void consumer_drop(struct groups *gs, struct group *g)
         return;
     map_each (struct consumer, m, &cg->members)
         consumer_free(cg, m);
-    ASSERT(cg->topics.count == 0 && cg->held.count == 0);
+    ASSERT(cg->topics.count == 0 && cg->lists_weight == 0 && cg->subscriptions == 0 && cg->held.count == 0);
     map_each (struct pattern, p, &cg->patterns)
         patterns_replay(gs, cg, p->regex, NULL);
     map_drop(&cg->patterns);
@@ -278,6 +320,7 @@ void consumer_drop(struct groups *gs, struct group *g)
     map_drop(&cg->members);
     map_drop(&cg->static_members);
     map_drop(&cg->topics);
+    map_drop(&cg->lists);
     map_drop(&cg->held);
     map_drop(&cg->votes.protocols);
     heap_free(cg->heap, cg);
@@ -306,6 +349,7 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
     map_init(&cg->members, cg->heap, gs->seed);
     map_init(&cg->static_members, cg->heap, gs->seed);
     map_init(&cg->topics, cg->heap, gs->seed);
+    map_init(&cg->lists, cg->heap, gs->seed);
     map_init(&cg->held, cg->heap, gs->seed);
     map_init(&cg->patterns, cg->heap, gs->seed);
     map_init(&cg->subscribers, cg->heap, gs->seed);
@@ -338,7 +382,7 @@ static void replay_member(struct groups *gs, struct consumer_group *cg, struct s
     subscribers_remove(cg, m);
     set_text(cg, &m->regex, v->subscribed_topic_regex);
     subscribers_add(cg, m);
-    consumer_refresh_topics(gs, cg, m);
+    consumer_refresh_topics(gs, cg, m, NULL);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);
     set_text(cg, &m->instance_id, v->instance_id);

@@ -31,6 +31,7 @@ struct step {
     struct groups *gs;
     struct group_time now;
     struct group_effects *fx;
+    bool too_many_topics; /* its records would take a group beyond limits_allow_topics() */
 };
 
 struct groups {
@@ -39,6 +40,7 @@ struct groups {
     struct group_config config;
     struct map by_id;        /* struct group */
     struct map transactions; /* producer id → struct transaction: open ones that have committed offsets */
+    struct map by_topic;     /* name → the oldest struct topic_offsets of that topic, in any group */
     uint64_t commits;        /* counts the records of offsets */
     struct arena scratch;    /* for the record that is being applied */
     struct group_time now;   /* of the last step */
@@ -234,6 +236,9 @@ struct consumer_group {
     struct map members;        /* id → struct consumer */
     struct map static_members; /* group.instance.id → struct consumer */
     struct map topics;         /* name → struct subscribed_topic */
+    struct map lists;          /* key → struct topic_list */
+    size_t lists_weight;       /* their topic_names_weight() together */
+    size_t subscriptions;      /* the sum of the members' topics.n */
     struct map held; /* topic id, partition → struct held_partition: members have it, or still revoke it */
     struct map patterns;    /* regular expression → struct pattern */
     struct map subscribers; /* regular expression → struct subscribers */
@@ -259,9 +264,19 @@ struct subscribers {
     uint8_t text[];
 };
 
+/* The members that subscribe to the same topics share one list. So the work of a step grows with the group's lists, and not with its
+ * members times their topics. */
+struct topic_list {
+    struct slice key; /* topic_names_key() */
+    struct names topics;
+    int32_t members;
+    int32_t leaving;  /* only for topics_hash(); 0 otherwise */
+    struct slice v[]; /* the key follows; the names lie in it */
+};
+
 struct subscribed_topic {
     struct slice name;
-    int32_t members;
+    int32_t lists;   /* that have it */
     int32_t leaving; /* only for topics_hash(); 0 otherwise */
     uint8_t text[];
 };
@@ -287,6 +302,7 @@ struct consumer {
     struct names own;                 /* topics that it subscribes to by name */
     struct slice regex;               /* and by regular expression; null or empty: none */
     struct names topics;              /* both together */
+    struct topic_list *list;          /* owns `topics`; NULL: the member has no record yet */
     struct list by_regex;             /* subscribers.members, if it has an expression */
     struct member_protocols *classic; /* of a member that uses the classic protocol; NULL: the new one */
     int32_t classic_session_ms;
@@ -329,10 +345,14 @@ bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
 size_t topic_names_size(const struct names *names);                                 /* of a copy */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n); /* one block; sorted */
-struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y);
+struct names topic_names_union(struct arena *a, const struct names *x,
+                               const struct names *y); /* may be x or y */
+struct slice topic_names_key(struct arena *a,
+                             const struct names *names); /* each name behind its length in 4 bytes */
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
- * changed. */
-void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m);
+ * changed. like: a member with the same expression that has just been updated, or NULL. */
+void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+                             const struct consumer *like);
 
 /* ---- patterns.c ---- */
 
@@ -429,7 +449,8 @@ bool offsets_expire(struct step *s);
 struct topic_offsets {
     struct group *group;
     struct slice name;
-    struct map partitions; /* struct committed */
+    struct map partitions;  /* struct committed */
+    struct list same_topic; /* a ring of those of all groups, which groups.by_topic points into */
     uint8_t text[];
 };
 
@@ -466,7 +487,7 @@ int32_t committed_partition(const struct committed *c);
 /* v == NULL: a tombstone, which also removes pending offsets. producer_id: the transaction; -1: in none. */
 void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetCommitKey *key,
                     const struct OffsetCommitValue *v);
-void offsets_drop(struct group *g);
+void offsets_drop(struct groups *gs, struct group *g);
 void offsets_move(struct group *from, struct group *to); /* `to` must have none */
 /* call it when no group is left */
 void transactions_forget(struct groups *gs);
@@ -475,6 +496,13 @@ void transactions_forget(struct groups *gs);
 
 /* g == NULL: the group is new. */
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
+/* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */
+size_t topic_names_weight(const struct names *names);
+/* True if the group's lists_weight and subscriptions may grow by so much. cg == NULL: the group is new. */
+bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t subscriptions);
+/* The same for one member's new subscription. old == NULL: the member is new. */
+bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
+                               const struct names *topics);
 /* Call this before a request is decided. false: the request has been refused. */
 bool limits_admit(struct step *s, struct group_request *r);
 /* Call this after it is decided. If its records would add too much to a group of the new protocol, drops them and refuses the request. */

@@ -114,6 +114,7 @@ struct groups *groups_new(struct heap *heap, uint64_t seed, const struct group_c
     gs->config = *config;
     gs->check_due = NEVER;
     map_init(&gs->by_id, heap, seed);
+    map_init(&gs->by_topic, heap, seed);
     map_init(&gs->transactions, heap, seed);
     deadlines_init(&gs->deadlines, heap);
     arena_init(&gs->scratch, heap, SIZE_MAX);
@@ -196,7 +197,7 @@ void group_drop(struct groups *gs, struct group *g)
     deadline_set(&gs->deadlines, &g->due, NEVER);
     classic_drop(g);
     consumer_drop(gs, g);
-    offsets_drop(g);
+    offsets_drop(gs, g);
     map_remove(&gs->by_id, g->id);
     heap_drop(g->heap);
     heap_drop(g->offsets_heap);
@@ -213,6 +214,7 @@ void groups_close(struct groups *gs, enum err err, struct group_effects *fx)
         group_drop(gs, g);
     }
     map_drop(&gs->by_id);
+    map_drop(&gs->by_topic);
     transactions_forget(gs);
     deadlines_drop(&gs->deadlines);
     arena_drop(&gs->scratch);

@@ -143,6 +143,36 @@ bool limits_admit(struct step *s, struct group_request *r)
     return false;
 }
 
+/* ---- Groups of the new protocol: their topics ---- */
+
+/* One step may compute a group's assignment or remove all its members. These limits keep it short, however much memory there is. */
+enum { LISTS_WEIGHT_MAX = 200000, SUBSCRIPTIONS_MAX = 5000000, NAME_BYTES_PER_WEIGHT = 128 };
+
+size_t topic_names_weight(const struct names *names)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < names->n; i++)
+        bytes += names->v[i].len;
+    return (size_t)names->n + bytes / NAME_BYTES_PER_WEIGHT;
+}
+
+bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t subscriptions)
+{
+    return (weight == 0 || (cg ? cg->lists_weight : 0) + weight <= LISTS_WEIGHT_MAX) &&
+           (subscriptions == 0 || (cg ? cg->subscriptions : 0) + subscriptions <= SUBSCRIPTIONS_MAX);
+}
+
+bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
+                               const struct names *topics)
+{
+    bool shared = cg && map_get(&cg->lists, topic_names_key(&s->fx->arena, topics));
+    size_t freed = old && old->list && old->list->members == 1 ? topic_names_weight(&old->topics) : 0;
+
+    return limits_allow_topics(cg, shared ? 0 : growth_between(freed, topic_names_weight(topics)),
+                               growth_between(old ? (size_t)old->topics.n : 0, (size_t)topics->n));
+}
+
 /* ---- Groups of the new protocol: from the records ---- */
 
 /* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
@@ -155,6 +185,10 @@ void limits_review(struct step *s, struct group_request *r)
     struct growth growth = {0};
     bool has_member = false;
 
+    if (s->too_many_topics) {
+        groups_appended(gs, s->fx, E_GROUP_MAX_SIZE_REACHED, s->now);
+        return;
+    }
     for (int32_t i = 0; id.p && i < s->fx->records_n; i++) {
         const struct batch_record *record = &s->fx->records[i];
         int type = get_be16(record->key.p);

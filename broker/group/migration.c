@@ -126,19 +126,33 @@ static bool read_member(struct step *s, const struct group *g, struct slice prot
 }
 
 /* The members keep their partitions and their generation. false: a subscription or an assignment can't be
- * read. */
+ * read, or there are too many topics for a group of the new protocol. */
 static bool record_upgrade(struct step *s, struct group *g)
 {
     struct slice protocol = group_choose_protocol(g);
+    size_t weight = 0, subscriptions = 0;
+    struct map lists;
+    bool ok = true;
 
+    map_init(&lists, s->gs->heap, s->gs->seed);
     map_each (struct member, m, &g->members) {
         struct consumer c;
-        if (!read_member(s, g, protocol, m, &c))
-            return false;
+        ok = read_member(s, g, protocol, m, &c);
+        if (ok) {
+            weight +=
+                map_put(&lists, topic_names_key(&s->fx->arena, &c.own), m) ? 0 : topic_names_weight(&c.own);
+            subscriptions += (size_t)c.own.n;
+            ok = limits_allow_topics(NULL, weight, subscriptions);
+        }
+        if (!ok)
+            break;
         consumer_record_member(s, g->id, &c);
         consumer_record_target(s, g->id, c.id, c.assigned);
         consumer_record_current(s, g->id, &c);
     }
+    map_drop(&lists);
+    if (!ok)
+        return false;
     /* the epoch after this one begins with the member that joins */
     consumer_record_group(s, g->id, g->generation, 0);
     consumer_record_target_epoch(s, g->id, g->generation, 0);

@@ -458,19 +458,20 @@ bool groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid top
                           struct group_effects *fx)
 {
     struct step s = {.gs = gs, .now = gs->now, .fx = fx};
+    const struct topic_offsets *oldest = map_get(&gs->by_topic, topic), *t = oldest;
 
-    map_each (struct group, g, &gs->by_id) {
-        const struct topic_offsets *t = map_get(&g->topics, topic);
-        if (!t)
-            continue;
+    if (!t)
+        return false;
+    do {
         map_each (struct committed, c, &t->partitions) {
             const struct committed *of = c->count > 0 ? c : c->pending->commit;
             if (other_topic(of->topic_id, topic_id) || pending_for_another(c, topic_id))
                 continue;
             if (is_full(fx))
                 return true;
-            record_deletion(&s, g, topic, committed_partition(c));
+            record_deletion(&s, t->group, topic, committed_partition(c));
         }
-    }
+        t = container_of(t->same_topic.next, struct topic_offsets, same_topic);
+    } while (t != oldest);
     return false;
 }

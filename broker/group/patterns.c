@@ -1,5 +1,6 @@
 #include "base/growth.h"
 #include "broker/group/group_internal.h"
+#include "proto/bigend.h"
 #include <stdlib.h>
 
 /* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that match
@@ -29,6 +30,17 @@ size_t topic_names_size(const struct names *names)
     return size;
 }
 
+/* The names of a record are nearly always sorted already. */
+static void names_sort(struct slice *v, int32_t n)
+{
+    int32_t i = 1;
+
+    while (i < n && slice_cmp(v[i - 1], v[i]) <= 0)
+        i++;
+    if (i < n)
+        qsort(v, (size_t)n, sizeof(v[0]), name_cmp);
+}
+
 /* Sorts the names, because Kafka's records have them in the order of UTF-16. */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n)
 {
@@ -39,7 +51,7 @@ struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t 
         to.v[i] = slice_of(memcpy(text, v[i].p, v[i].len), v[i].len);
         text += v[i].len;
     }
-    qsort(to.v, (size_t)n, sizeof(to.v[0]), name_cmp);
+    names_sort(to.v, n);
     return to;
 }
 
@@ -49,7 +61,7 @@ struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t 
 
     for (int32_t i = 0; i < n; i++) /* v may be NULL if n is 0 */
         to.v[i] = v[i];
-    qsort(to.v, (size_t)n, sizeof(to.v[0]), name_cmp);
+    names_sort(to.v, n);
     for (int32_t i = 0; i < n; i++)
         if (to.n == 0 || !slice_eq(to.v[to.n - 1], to.v[i]))
             to.v[to.n++] = to.v[i];
@@ -58,7 +70,7 @@ struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t 
 
 bool topic_names_same(const struct names *a, const struct names *b)
 {
-    for (int32_t i = 0; i < a->n && a->n == b->n; i++)
+    for (int32_t i = 0; i < a->n && a->n == b->n && a->v != b->v; i++)
         if (!slice_eq(a->v[i], b->v[i]))
             return false;
     return a->n == b->n;
@@ -66,13 +78,35 @@ bool topic_names_same(const struct names *a, const struct names *b)
 
 struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y)
 {
-    struct slice *all = arena_alloc(a, (size_t)(x->n + y->n) * sizeof(all[0]));
+    struct names all = {0};
 
-    for (int32_t i = 0; i < x->n; i++)
-        all[i] = x->v[i];
-    for (int32_t i = 0; i < y->n; i++)
-        all[x->n + i] = y->v[i];
-    return topic_names_sorted(a, all, x->n + y->n);
+    if (x->n == 0 || y->n == 0)
+        return x->n > 0 ? *x : *y;
+    all.v = arena_alloc(a, (size_t)(x->n + y->n) * sizeof(all.v[0]));
+    for (int32_t i = 0, j = 0; i < x->n || j < y->n;) {
+        int c = i == x->n ? 1 : j == y->n ? -1 : slice_cmp(x->v[i], y->v[j]);
+
+        all.v[all.n++] = c <= 0 ? x->v[i] : y->v[j];
+        i += c <= 0;
+        j += c >= 0;
+    }
+    return all;
+}
+
+struct slice topic_names_key(struct arena *a, const struct names *names)
+{
+    size_t len = 0;
+    uint8_t *key, *at;
+
+    for (int32_t i = 0; i < names->n; i++)
+        len += sizeof(uint32_t) + names->v[i].len;
+    at = key = arena_alloc(a, len + 1); /* not NULL, even without names */
+    for (int32_t i = 0; i < names->n; i++) {
+        put_be32(at, (uint32_t)names->v[i].len);
+        memcpy(at + sizeof(uint32_t), names->v[i].p, names->v[i].len);
+        at += sizeof(uint32_t) + names->v[i].len;
+    }
+    return slice_of(key, len);
 }
 
 /* ---- The members of an expression ---- */
@@ -154,11 +188,34 @@ struct slice groups_regex_due(const struct groups *gs, const struct group_reques
     return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;
 }
 
-/* Each member that has the expression gets its own copy of the topics, which grows by `each` bytes. */
-static bool has_room(const struct step *s, struct slice group, const struct consumer_group *cg,
-                     struct slice regex, size_t each)
+/* How many lists the members of an expression have at most: those that name the same topics beside it share one. */
+static size_t subscribers_lists(const struct consumer_group *cg, struct slice regex)
 {
-    if (group_may_grow(s->gs, group_find(s->gs, group), subscribers_count(cg, regex) * each))
+    const struct subscribers *all = map_get(&cg->subscribers, regex);
+    const struct consumer *last = NULL;
+    size_t n = 0;
+
+    if (all)
+        list_each (it, &all->members) {
+            const struct consumer *m = container_of(it, struct consumer, by_regex);
+
+            n += !last || !topic_names_same(&last->own, &m->own);
+            last = m;
+        }
+    return n;
+}
+
+/* True if the group's limits allow that the expression matches `found` instead of the topics of p, which may be NULL. */
+static bool has_room(const struct step *s, struct slice group, const struct consumer_group *cg,
+                     struct slice regex, const struct pattern *p, const struct names *found)
+{
+    const struct names *had = p ? &p->topics : &(const struct names){0};
+    size_t lists = subscribers_lists(cg, regex);
+
+    if (group_may_grow(s->gs, group_find(s->gs, group),
+                       lists * growth_between(topic_names_size(had), topic_names_size(found))) &&
+        limits_allow_topics(cg, lists * growth_between(topic_names_weight(had), topic_names_weight(found)),
+                            subscribers_count(cg, regex) * growth_between((size_t)had->n, (size_t)found->n)))
         return true;
     s->fx->no_memory_for = group;
     return false;
@@ -185,8 +242,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
         }
         found = arena_alloc(a, sizeof(*found));
         *found = topic_names_sorted(a, v, n);
-        if (cg && !has_room(s, group, cg, m->regex,
-                            growth_between(p ? topic_names_size(&p->topics) : 0, topic_names_size(found))))
+        if (cg && !has_room(s, group, cg, m->regex, p, found))
             *found = p ? p->topics : (struct names){.v = found->v};
         if (p && topic_names_same(found, &p->topics)) {
             p->topic_sets = s->gs->topic_sets - r->matched_earlier;
@@ -230,6 +286,7 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
 {
     struct pattern *p = map_remove(&cg->patterns, regex);
     struct subscribers *all = map_get(&cg->subscribers, regex);
+    const struct consumer *last = NULL;
 
     if (v) {
         struct pattern *new = heap_alloc(cg->heap, sizeof(*new) + regex.len);
@@ -240,8 +297,12 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
         (void)map_put(&cg->patterns, new->regex, new);
         if (all)
-            list_each (it, &all->members)
-                consumer_refresh_topics(gs, cg, container_of(it, struct consumer, by_regex));
+            list_each (it, &all->members) {
+                struct consumer *m = container_of(it, struct consumer, by_regex);
+
+                consumer_refresh_topics(gs, cg, m, last);
+                last = m;
+            }
     }
     if (p) {
         heap_free(cg->heap, p->topics.v);

@@ -76,14 +76,9 @@ static void wait_until_due(struct partitions *ps, struct hw_wait *w)
 
 void partition_wait(struct partitions *ps, struct partition *p, struct hw_wait *w)
 {
-    struct list *at = &p->waits;
-
     ASSERT(p->rep.role == ROLE_LEADER);
-    /* the list is sorted by offset; a retry of an older batch belongs further to the front */
-    while (at->prev != &p->waits &&
-           container_of(at->prev, struct hw_wait, link)->last_offset > w->last_offset)
-        at = at->prev;
-    list_add(at, &w->link);
+    list_add(&p->waits,
+             &w->link); /* a retry of an older batch waits its turn, too: a request may have thousands */
     wait_until_due(ps, w);
 }
 

@@ -36,7 +36,7 @@ struct partition {
     struct list watchers;          /* struct watch.link */
     struct list changed;           /* in partitions.changed */
     uint64_t change;               /* partitions.changes when it was added there */
-    struct list waits;             /* struct hw_wait.link, by offset */
+    struct list waits;             /* struct hw_wait.link, in order of arrival */
     struct list start_waits;       /* struct hw_wait.link */
     struct list verifications;     /* transactions that begin to write here: verification.h */
     int64_t unseen_bytes;          /* appended since the high watermark rose last */
@@ -203,7 +203,7 @@ struct partition *partition_loaded(struct partitions *ps, const struct uuid *top
 void partition_advance(struct partitions *ps, struct partition *p);
 
 /* ---- waiting for the high watermark ---- */
-/* Waits until all in-sync replicas have the record at `last_offset`. `done` runs once, on this loop:
+/* Waits until all in-sync replicas have the record at `last_offset`, and those of earlier waits. `done` runs once, on this loop:
  * E_OK, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND, E_REQUEST_TIMED_OUT, E_NOT_LEADER_OR_FOLLOWER, E_UNKNOWN_TOPIC_OR_PARTITION (the
  * topic was deleted), E_KAFKA_STORAGE_ERROR. */
 struct hw_wait {

@@ -302,7 +302,7 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
 
 /* ---- the whole ---- */
 
-enum err log_delete(struct log *log, int64_t now_ms)
+static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
 {
     struct log_env *env = log->env;
     char *name, *from, *to;
@@ -319,8 +319,9 @@ enum err log_delete(struct log *log, int64_t now_ms)
     from = log_path(log);
     to = path_join(env->heap, log->dir->path, name);
     err = path_move(env->io, from, to);
-    if (!err)
+    if (!err && sync)
         err = dir_sync(env->io, log->dir->path);
+    log->dir->deletions_loose |= !err && !sync;
     heap_free(env->heap, name);
     heap_free(env->heap, from);
     if (err) {
@@ -332,6 +333,29 @@ enum err log_delete(struct log *log, int64_t now_ms)
     }
     log_abandon(log);
     return err;
+}
+
+enum err log_delete(struct log *log, int64_t now_ms)
+{
+    return directory_delete(log, now_ms, true);
+}
+
+enum err log_delete_unsynced(struct log *log, int64_t now_ms)
+{
+    return directory_delete(log, now_ms, false);
+}
+
+void log_deletions_sync(struct log_env *env)
+{
+    for (int i = 0; i < env->dirs_n; i++) {
+        struct log_dir *dir = env->dirs[i];
+        enum err err = dir->deletions_loose && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
+
+        /* Without space or a descriptor, the next call tries again. */
+        dir->deletions_loose = err == E_FULL || err == E_FILES;
+        if (err && !dir->deletions_loose)
+            log_dir_fail(env, dir, err, "deleting a log");
+    }
 }
 
 enum err log_rename(struct log *log, const char *name)

@@ -29,6 +29,7 @@ struct log_dir {
     char *path;
     bool offline;          /* sticky: everything in it answers E_KAFKA_STORAGE_ERROR */
     enum err why;          /* … because of this */
+    bool deletions_loose;  /* log_delete_unsynced() has renamed a log, which isn't durable yet */
     bool full;             /* the disk is full: appends get E_FULL until there is space */
     int64_t full_retry_ms; /* wall clock: until then nothing is tried */
     int64_t room;          /* bytes that may be appended … */

@@ -306,6 +306,7 @@ enum err log_rest(struct log *log)
 
 void log_configure(struct log *log, const struct log_config *config)
 {
+    log->env->counters.reconfigurations++;
     log->config = config;
 }
 

@@ -36,7 +36,8 @@ struct log_env_config {
     void *arg;
 };
 struct log_counters {
-    uint64_t appends, bytes_in, rolls, syncs, files_opened, index_reads, recovered_bytes, truncations;
+    uint64_t appends, bytes_in, rolls, syncs, files_opened, index_reads, recovered_bytes, truncations,
+        reconfigurations;
 };
 struct log_env *log_env_new(const struct log_env_config *config);
 void log_env_drop(struct log_env *env);                             /* all its logs are closed */
@@ -110,6 +111,10 @@ void log_abandon(struct log *log); /* frees it as it is */
 void log_cut_unsynced(struct log *log);
 /* Renames the directory at once, durably; its files are deleted after file.delete.delay.ms. Frees the log. */
 enum err log_delete(struct log *log, int64_t now_ms);
+/* The same for many logs, with one sync: the deletions are durable after log_deletions_sync(). Call that before other work of the loop,
+ * and before a log with one of these names is made. An I/O error in it takes the directory offline. */
+enum err log_delete_unsynced(struct log *log, int64_t now_ms);
+void log_deletions_sync(struct log_env *env);
 /* Gives the log's directory another name, durably. E_FULL: try again. E_EXISTS: there is another directory of that name. */
 enum err log_rename(struct log *log, const char *name);
 void log_configure(struct log *log, const struct log_config *config); /* from now on */

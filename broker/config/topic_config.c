@@ -56,19 +56,32 @@ int64_t group_setting(const struct config *config, const struct image *image, st
     return setting_int(config, image, CONFIG_GROUP, group, id, heap);
 }
 
+/* Searches for the text, which is much faster than to split a long list for each partition of a topic. */
+static bool list_has(struct slice list, struct slice item)
+{
+    const uint8_t *end = list.p + list.len, *at = list.p;
+
+    while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
+        const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p)),
+                      *from = comma ? comma + 1 : list.p;
+        struct slice rest = slice_of(from, (size_t)(end - from));
+
+        if (slice_eq(slice_trim(list_value_next(&rest)), item))
+            return true;
+        if (!rest.p)
+            break;
+        at = rest.p;
+    }
+    return false;
+}
+
 /* The value is "*" or "partition:broker,…": it was checked when it was set. */
 bool topic_throttles(const struct image *image, struct slice topic, const char *setting, int32_t partition,
                      int32_t broker)
 {
-    struct slice rest = image_config(image, CONFIG_TOPIC, topic, setting);
+    struct slice list = image_config(image, CONFIG_TOPIC, topic, setting);
     char pair[32];
     int n = snprintf(pair, sizeof(pair), "%d:%d", partition, broker);
 
-    while (rest.p) {
-        struct slice one = slice_trim(list_value_next(&rest));
-
-        if (slice_eq(one, SLICE("*")) || slice_eq(one, slice_of(pair, (size_t)n)))
-            return true;
-    }
-    return false;
+    return list.p && (list_has(list, SLICE("*")) || list_has(list, slice_of(pair, (size_t)n)));
 }

@@ -15,7 +15,7 @@ static void partition_withdraw(struct partitions *ps, struct partition *p, enum 
 }
 
 /* The topic was deleted, or the replica moved to another broker. The partition's directory is renamed now and removed later.
- * Requests that wait for the partition get the error `answer`. */
+ * Requests that wait for the partition get the error `answer`. partitions_adopted() syncs all renames together. */
 static void partition_delete(struct partitions *ps, struct partition *p, enum err answer)
 {
     struct resting *r = resting_of(ps, p);
@@ -25,7 +25,7 @@ static void partition_delete(struct partitions *ps, struct partition *p, enum er
     directory_move_cancel(ps, p);
     partition_withdraw(ps, p, answer);
     TRACE(ps->io, partition_deleted, log_name(p->log));
-    err = log_delete(p->log, io_wall_ms(ps->io));
+    err = log_delete_unsynced(p->log, io_wall_ms(ps->io));
     if (err)
         TRACE(ps->io, partition_not_deleted, (int)r->name.len, (const char *)r->name.p, err_text(err));
     resting_forget(ps, r);
@@ -255,17 +255,24 @@ static void settings_changed(struct partitions *ps, const struct image_topic *to
     }
 }
 
+struct configs_walk {
+    struct partitions *ps;
+    const struct image_topic
+        *last; /* a topic's settings come one after the other, and are applied together */
+};
+
 static void config_changed(void *arg, const struct image_config *before, const struct image_config *after)
 {
-    struct partitions *ps = arg;
+    struct configs_walk *w = arg;
     const struct image_config *c = before ? before : after;
     const struct image_topic *topic;
 
     if (c->type != CONFIG_TOPIC)
         return;
-    topic = image_topic_by_name(ps->disk->image, c->resource);
-    if (topic)
-        settings_changed(ps, topic);
+    topic = image_topic_by_name(w->ps->disk->image, c->resource);
+    if (topic && topic != w->last)
+        settings_changed(w->ps, topic);
+    w->last = topic;
 }
 
 static void defaults_changed(struct partitions *ps)
@@ -280,17 +287,19 @@ static void defaults_changed(struct partitions *ps)
 
 void partitions_adopted(struct partitions *ps, const struct published *old, const struct published *now)
 {
-    struct image_diff ops = {
-        .broker = broker_changed, .partition = partition_changed, .config = config_changed, .arg = ps};
+    struct image_diff ops = {.broker = broker_changed, .partition = partition_changed, .arg = ps};
 
     if (!old || old->config != now->config)
         defaults_changed(ps);
-    if (!old)
-        ops.config = NULL; /* no partition is loaded yet */
     /* A topic may have been deleted and created again: its old directories must be gone first. */
     image_diff(old ? old->image : NULL, now->image,
                &(struct image_diff){.partition = partition_deleted, .arg = ps});
+    log_deletions_sync(ps->env);
     image_diff(old ? old->image : NULL, now->image, &ops);
+    log_deletions_sync(ps->env); /* of replicas that have moved away */
+    if (old)
+        image_diff(old->image, now->image,
+                   &(struct image_diff){.config = config_changed, .arg = &(struct configs_walk){.ps = ps}});
     ps->run = true;
     ps->registered |= is_registered(ps);
     unsynced_flush(ps);

@@ -1,4 +1,5 @@
 /* A topic that is deleted and made again at once: what the new one acknowledged is its own, and stays. */
+#include "base/trace.h"
 #include "node_world.h"
 #include "trio_topic.h"
 
@@ -80,6 +81,23 @@ TEST(recreate, a_disk_that_stalls_takes_nothing_of_the_new_topic)
         }
         node_world_drop(w);
     }
+}
+
+/* A sync of the log directory for each partition would keep the DISK loop from other topics for seconds. */
+TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
+{
+    static const char *const sets[] = {"num.io.threads=1"};
+    struct node_world *w = node_world_new(1, 1, sets, 1);
+    int64_t calls;
+
+    CHECK_EQ(node_topic(w, "t", MANY, NULL, 0), 0);
+    each_gets(w, MANY, 1);
+    calls = sim_file_calls(w->sim, 1);
+    delete_now(w);
+    node_run(w, 3000);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_deleted), MANY);
+    CHECK_EQ((sim_file_calls(w->sim, 1) - calls) / MANY, 2); /* a rename, and a look at the free space */
+    node_world_drop(w);
 }
 
 static void records_delete(struct node_world *w, int64_t before)

@@ -111,3 +111,39 @@ TEST(upkeep, flush_ms_syncs_many_partitions_together)
         CHECK_EQ(log_synced(p->log), 1);
     node_world_drop(w);
 }
+
+/* Settings that change together are applied to each partition once. The lists of throttled replicas are read entry by entry. */
+TEST(upkeep, settings_of_a_topic_are_applied_together)
+{
+    static const struct node_setting settings[] = {
+        {"retention.ms", "100000"},
+        {"segment.ms", "100000"},
+        {"leader.replication.throttled.replicas", "10:1,0:11, 1:1 ,12:1"},
+        {"follower.replication.throttled.replicas", "*"}};
+    struct node_world *w = begin();
+    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    struct IncrementalAlterConfigsRequest *in;
+    uint64_t before;
+
+    CHECK_EQ(node_topic(w, "t", 3, NULL, 0), 0);
+    for (int i = 0; i < 3; i++)
+        CHECK_EQ(node_produce(w, "t", i, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
+    before = log_env_counters(ps->env)->reconfigurations;
+    in = node_in(w, 0, API_IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_TOPIC;
+    in->resources.v[0].resource_name = SLICE("t");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, 4);
+    for (int i = 0; i < 4; i++) {
+        in->resources.v[0].configs.v[i].name = SLICE(settings[i].name);
+        in->resources.v[0].configs.v[i].value = SLICE(settings[i].value);
+    }
+    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, -1, in))->responses.v[0].error_code,
+             0);
+    node_run(w, 100);
+    CHECK_EQ(log_env_counters(ps->env)->reconfigurations - before, 3);
+    map_each (struct partition, p, &ps->loaded)
+        CHECK(p->throttled_leader == (p->index == 1) && p->throttled_follower);
+    node_world_drop(w);
+}

@@ -30,15 +30,21 @@ size_t topic_names_size(const struct names *names)
     return size;
 }
 
-/* The names of a record are nearly always sorted already. */
-static void names_sort(struct slice *v, int32_t n)
+/* Sorts the names, and drops those that are repeated. Those of a record are nearly always in order already. */
+static void names_normalize(struct names *names)
 {
-    int32_t i = 1;
+    struct slice *v = names->v;
+    int32_t n = names->n, ordered = 1;
 
-    while (i < n && slice_cmp(v[i - 1], v[i]) <= 0)
-        i++;
-    if (i < n)
-        qsort(v, (size_t)n, sizeof(v[0]), name_cmp);
+    while (ordered < n && slice_cmp(v[ordered - 1], v[ordered]) < 0)
+        ordered++;
+    if (ordered >= n)
+        return;
+    qsort(v, (size_t)n, sizeof(v[0]), name_cmp);
+    names->n = 1;
+    for (int32_t i = 1; i < n; i++)
+        if (!slice_eq(v[names->n - 1], v[i]))
+            v[names->n++] = v[i];
 }
 
 /* Sorts the names, because Kafka's records have them in the order of UTF-16. */
@@ -51,20 +57,17 @@ struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t 
         to.v[i] = slice_of(memcpy(text, v[i].p, v[i].len), v[i].len);
         text += v[i].len;
     }
-    names_sort(to.v, n);
+    names_normalize(&to);
     return to;
 }
 
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n)
 {
-    struct names to = {.v = arena_alloc(a, (size_t)n * sizeof(v[0]))};
+    struct names to = {.v = arena_alloc(a, (size_t)n * sizeof(v[0])), .n = n};
 
     for (int32_t i = 0; i < n; i++) /* v may be NULL if n is 0 */
         to.v[i] = v[i];
-    names_sort(to.v, n);
-    for (int32_t i = 0; i < n; i++)
-        if (to.n == 0 || !slice_eq(to.v[to.n - 1], to.v[i]))
-            to.v[to.n++] = to.v[i];
+    names_normalize(&to);
     return to;
 }
 

@@ -249,7 +249,8 @@ def deaf(node):
     finally:
         for c in held:
             c.close()
-    assert grown < 100 << 20, f"{grown >> 20} MB for 60 clients that don't read"
+    factor = 6 if "tsan" in node.binary.split(os.sep) else 1  # ThreadSanitizer keeps about five bytes for each one in use
+    assert grown < factor * 100 << 20, f"{grown >> 20} MB for 60 clients that don't read"
     wire.well(node)
     return f"+{grown >> 20} MB, slowest answer {slowest * 1000:.0f} ms"
 

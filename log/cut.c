@@ -321,7 +321,7 @@ static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
     err = path_move(env->io, from, to);
     if (!err && sync)
         err = dir_sync(env->io, log->dir->path);
-    log->dir->deletions_loose |= !err && !sync;
+    log->dir->deletions_unsynced |= !err && !sync;
     heap_free(env->heap, name);
     heap_free(env->heap, from);
     if (err) {
@@ -349,11 +349,11 @@ void log_deletions_sync(struct log_env *env)
 {
     for (int i = 0; i < env->dirs_n; i++) {
         struct log_dir *dir = env->dirs[i];
-        enum err err = dir->deletions_loose && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
+        enum err err = dir->deletions_unsynced && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
 
         /* Without space or a descriptor, the next call tries again. */
-        dir->deletions_loose = err == E_FULL || err == E_FILES;
-        if (err && !dir->deletions_loose)
+        dir->deletions_unsynced = err == E_FULL || err == E_FILES;
+        if (err && !dir->deletions_unsynced)
             log_dir_fail(env, dir, err, "deleting a log");
     }
 }

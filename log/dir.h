@@ -27,13 +27,13 @@
 
 struct log_dir {
     char *path;
-    bool offline;          /* sticky: everything in it answers E_KAFKA_STORAGE_ERROR */
-    enum err why;          /* … because of this */
-    bool deletions_loose;  /* log_delete_unsynced() has renamed a log, which isn't durable yet */
-    bool full;             /* the disk is full: appends get E_FULL until there is space */
-    int64_t full_retry_ms; /* wall clock: until then nothing is tried */
-    int64_t room;          /* bytes that may be appended … */
-    int64_t room_until_ms; /* … until then without looking at the disk again */
+    bool offline;            /* sticky: everything in it answers E_KAFKA_STORAGE_ERROR */
+    enum err why;            /* … because of this */
+    bool deletions_unsynced; /* log_delete_unsynced() has renamed a log, which isn't durable yet */
+    bool full;               /* the disk is full: appends get E_FULL until there is space */
+    int64_t full_retry_ms;   /* wall clock: until then nothing is tried */
+    int64_t room;            /* bytes that may be appended … */
+    int64_t room_until_ms;   /* … until then without looking at the disk again */
 };
 
 /* meta.properties. E_NOENT: the directory isn't formatted; E_MALFORMED: a line is missing or wrong. */

@@ -345,10 +345,10 @@ bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
 size_t topic_names_size(const struct names *names);                                 /* of a copy */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n); /* one block; sorted */
-struct names topic_names_union(struct arena *a, const struct names *x,
-                               const struct names *y); /* may be x or y */
-struct slice topic_names_key(struct arena *a,
-                             const struct names *names); /* each name behind its length in 4 bytes */
+/* The result may be x or y itself. */
+struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y);
+/* Each name behind its length in 4 bytes. */
+struct slice topic_names_key(struct arena *a, const struct names *names);
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
  * changed. like: a member with the same expression that has just been updated, or NULL. */
 void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m,

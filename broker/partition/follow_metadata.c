@@ -257,8 +257,8 @@ static void settings_changed(struct partitions *ps, const struct image_topic *to
 
 struct configs_walk {
     struct partitions *ps;
-    const struct image_topic
-        *last; /* a topic's settings come one after the other, and are applied together */
+    /* A topic's settings come one after the other, and are applied together. */
+    const struct image_topic *last;
 };
 
 static void config_changed(void *arg, const struct image_config *before, const struct image_config *after)

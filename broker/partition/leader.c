@@ -77,8 +77,8 @@ static void wait_until_due(struct partitions *ps, struct hw_wait *w)
 void partition_wait(struct partitions *ps, struct partition *p, struct hw_wait *w)
 {
     ASSERT(p->rep.role == ROLE_LEADER);
-    list_add(&p->waits,
-             &w->link); /* a retry of an older batch waits its turn, too: a request may have thousands */
+    /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have thousands. */
+    list_add(&p->waits, &w->link);
     wait_until_due(ps, w);
 }
 

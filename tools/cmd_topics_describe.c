@@ -3,12 +3,13 @@
 #include "tools/cmd_topics.h"
 #include "tools/commands.h"
 #include "tools/screen.h"
+#include <stdlib.h>
 
 typedef struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic described_topic;
 typedef struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition described_partition;
 typedef struct DescribeConfigsResponse_DescribeConfigsResult described_configs;
 
-enum { FROM_DEFAULT = 5 };
+enum { FROM_DEFAULT = 5, PAGE_TOPICS = 2000 };
 
 struct page {
     struct client_call *call;
@@ -18,7 +19,7 @@ struct page {
 struct describe {
     struct page *pages, **end;
     const struct DescribeTopicPartitionsRequest_Cursor *cursor;
-    int asked; /* resources of the DescribeConfigs */
+    int first, last; /* the newest request has names[first] up to, but without, names[last] */
     bool under_replicated, unavailable, under_min, at_min, overrides;
     bool filtered; /* one of the first four is true: print only the partitions that it selects */
 };
@@ -40,10 +41,14 @@ static void partitions_ask(struct tool *t, struct topics *s)
 {
     struct DescribeTopicPartitionsRequest *in = tool_request(t, API_DescribeTopicPartitions);
     struct page *page = arena_alloc(&t->arena, sizeof(*page));
+    struct describe *d = s->describe;
 
-    PROTO_ARRAY_NEW(&t->arena, DescribeTopicPartitionsRequest_TopicRequest, in->topics, s->n);
-    for (int i = 0; i < s->n; i++)
-        in->topics.v[i].name = s->names[i];
+    while (d->cursor && d->first + 1 < s->n && slice_cmp(s->names[d->first], d->cursor->topic_name) < 0)
+        d->first++;
+    d->last = s->n - d->first > PAGE_TOPICS ? d->first + PAGE_TOPICS : s->n;
+    PROTO_ARRAY_NEW(&t->arena, DescribeTopicPartitionsRequest_TopicRequest, in->topics, d->last - d->first);
+    for (int i = 0; i < in->topics.n; i++)
+        in->topics.v[i].name = s->names[d->first + i];
     in->response_partition_limit = (int32_t)flag_number(&t->flags, "partition-size-limit-per-response");
     in->cursor = (struct DescribeTopicPartitionsRequest_Cursor *)s->describe->cursor;
     page->call = tool_ask(t, client_any(), API_DescribeTopicPartitions, in);
@@ -72,8 +77,15 @@ static void describe_more(struct tool *t)
     while (last && last->next)
         last = last->next;
     out = last ? tool_answer(t, last->call) : NULL;
-    if (!out || !out->next_cursor)
+    if (!out || (!out->next_cursor && d->last == s->n))
         return;
+    if (!out->next_cursor) {
+        d->cursor = NULL;
+        d->first = d->last;
+        partitions_ask(t, s);
+        tool_again(t);
+        return;
+    }
     int order = d->cursor ? slice_cmp(out->next_cursor->topic_name, d->cursor->topic_name) : 1;
     if (!tool_answer_fits(t, last->call,
                           order ? order > 0 : out->next_cursor->partition_index > d->cursor->partition_index))
@@ -88,14 +100,21 @@ static void describe_more(struct tool *t)
 
 /* ---- Printing ---- */
 
+static int configs_order(const void *a, const void *b)
+{
+    return slice_cmp(((const described_configs *)a)->resource_name,
+                     ((const described_configs *)b)->resource_name);
+}
+
+/* The results have been sorted. */
 static const described_configs *configs_of(const struct topics *s, struct slice topic)
 {
     const struct DescribeConfigsResponse *out = s->configs->out;
+    const described_configs key = {.resource_name = topic};
 
-    for (int i = 0; out && i < out->results.n; i++)
-        if (slice_eq(out->results.v[i].resource_name, topic))
-            return &out->results.v[i];
-    return NULL;
+    return out->results.n > 0
+               ? bsearch(&key, out->results.v, (size_t)out->results.n, sizeof(key), configs_order)
+               : NULL;
 }
 
 static bool has_override(const described_configs *c)
@@ -334,11 +353,14 @@ static void one_text(struct tool *t, const described_topic *topic, const describ
 static void describe_print(struct tool *t)
 {
     const struct topics *s = t->state;
+    const struct DescribeConfigsResponse *configs = s->n ? tool_answer(t, s->configs) : NULL;
     struct json j = tool_json(t);
     int n;
 
-    if (s->n && !tool_answer(t, s->configs))
+    if (s->n && !configs)
         return;
+    if (configs && configs->results.n > 0)
+        qsort(configs->results.v, (size_t)configs->results.n, sizeof(described_configs), configs_order);
     described_topic *v = topics_join(t, s->describe, &n);
     if (t->json)
         json_open(&j, NULL, '[');

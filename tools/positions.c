@@ -116,10 +116,10 @@ static void leader_ask(struct tool *t, struct positions_asked *s, int32_t leader
 
         if (p->leader != leader)
             continue;
-        if (!topic || !slice_eq(topic->name, p->topic)) {
+        if (!topic || !slice_eq(topic->name, p->topic) || topic->partitions.n == CLIENT_PORTION) {
             int n = 0;
 
-            while (i + n < s->at.n && slice_eq(s->at.v[i + n].topic, p->topic))
+            while (i + n < s->at.n && n < CLIENT_PORTION && slice_eq(s->at.v[i + n].topic, p->topic))
                 n++;
             topic = &in->topics.v[in->topics.n++];
             topic->name = p->topic;

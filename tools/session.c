@@ -60,7 +60,7 @@ static void run_calls(struct msg *msg)
         s->unanswered++;
     for (struct added *a = s->first; a; a = next) {
         next = a->next;
-        client_send(s->t->client, &a->call);
+        client_send_portions(s->t->client, &a->call);
     }
 }
 

@@ -438,7 +438,7 @@ struct client_call *client_ask(struct client *c, struct client_route to, int16_t
     client_call_init(call, api_key, to, in, &c->arena);
     call->done = asked_done;
     c->n_asked++;
-    client_send(c, call);
+    client_send_portions(c, call);
     return call;
 }
 

@@ -43,7 +43,7 @@ struct client;
 struct client_security;
 struct peer;
 
-enum { RESPONSE_USUAL_MAX = 256 * 1024 };
+enum { RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
 
 struct client_options {
     struct io *io;
@@ -135,6 +135,10 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg);
 void client_call_init(struct client_call *call, int16_t api_key, struct client_route route, const void *in,
                       struct arena *arena);
 void client_send(struct client *c, struct client_call *call);
+/* The same, but a request about many groups, topics or partitions is sent in portions, one after the other, so that it stays within
+ * the node's limits on a request. `out` has the results of all portions. The timeout applies to each, and the first error ends the
+ * call. An entry for a topic isn't divided: give it at most CLIENT_PORTION partitions, and name the topic again for the rest. */
+void client_send_portions(struct client *c, struct client_call *call);
 /* Decodes a response (without its length) into `out`, in at most `max` bytes of the arena. After an error `out` has its defaults.
  * E_MESSAGE_TOO_LARGE, or the errors of proto_decode(). */
 enum err client_decode(const struct proto_api *api, int version, struct slice frame, size_t max,
@@ -151,6 +155,7 @@ void client_forget_leaders(struct client *c);
 /* For tools: memory from the client's own arena, valid until it is closed. */
 struct arena *client_arena(struct client *c);
 void *client_in(struct client *c, int16_t api_key); /* a request with defaults */
+/* Sends with client_send_portions(). */
 struct client_call *client_ask(struct client *c, struct client_route route, int16_t api_key, const void *in);
 /* Runs `next` when all calls of client_ask() have ended. */
 void client_then(struct client *c, void (*next)(void *arg), void *arg);

@@ -300,18 +300,25 @@ static void conn_closed(struct sock *s, enum err why)
 static const struct sock_ops conn_ops = {
     .open = conn_open, .room = conn_room, .came = conn_came, .closed = conn_closed};
 
-/* Closes the oldest connection without a request, so that idle ones don't keep out health checks. */
-static void surplus_cut(struct http *h)
+static struct conn *oldest_in(struct http *h, enum state state)
 {
-    list_each (it, &h->conns) {
-        struct conn *c = container_of(it, struct conn, link);
+    list_each (it, &h->conns)
+        if (container_of(it, struct conn, link)->state == state)
+            return container_of(it, struct conn, link);
+    return NULL;
+}
 
-        if (c->state != READING)
-            continue;
-        c->state = FINISHING;
-        conn_cut(c);
+/* Makes room for a new connection, so that neither idle clients nor slow readers keep out health checks. */
+static void surplus_cut(struct http *h, struct conn *newest)
+{
+    struct conn *c = oldest_in(h, READING), *slow = oldest_in(h, SENDING);
+
+    if (c == newest && slow)
+        c = slow;
+    if (!c)
         return;
-    }
+    c->state = FINISHING;
+    conn_cut(c);
 }
 
 static void conn_arrived(struct listener *l, int ticket, const struct addr *peer)
@@ -329,7 +336,7 @@ static void conn_arrived(struct listener *l, int ticket, const struct addr *peer
     sock_adopt(h->loop, &c->sock, &conn_ops, ticket);
     deadline_in(c, HTTP_REQUEST_MS);
     if (h->n_conns > HTTP_CONNS_MAX)
-        surplus_cut(h);
+        surplus_cut(h, c);
 }
 
 /* ---- the server ---- */

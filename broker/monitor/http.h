@@ -1,7 +1,7 @@
 /* A small HTTP server for the status page, metrics and health checks: GET only, one request per connection.
  * Loop:   one NET loop.
  * Memory: HTTP_CONNS_MAX connections, each with a request of HTTP_REQUEST_MAX bytes and a piece of an answer. One more
- *         closes the oldest one whose request isn't complete, perhaps itself.
+ *         closes the oldest one whose request isn't complete, else the oldest one whose answer is being sent, else itself.
  *         Answers are made piece by piece while they are sent, so a long answer never is in memory as a whole.
  * Always: a connection is closed if its request is longer, if the request isn't complete after HTTP_REQUEST_MS, or if the
  *         client reads nothing of the answer for HTTP_SEND_MS. */

@@ -464,6 +464,14 @@ void group_coordinator_drop(struct group_coordinator *gc)
     heap_free(gc->disk->node->heap, gc);
 }
 
+const struct groups *group_coordinator_groups(struct group_coordinator *gc, int32_t partition)
+{
+    struct coordinator *c;
+
+    return coordinator_find(gc->partitions, partition, &c) ? NULL
+                                                           : ((const struct led_groups *)c->state)->groups;
+}
+
 /* ---- requests ---- */
 
 void group_coordinator_call(struct group_coordinator *gc, int32_t partition, struct group_call *call)

@@ -14,6 +14,9 @@ void group_coordinator_adopted(struct group_coordinator *gc, const struct publis
 void group_coordinator_stop(struct group_coordinator *gc);
 void group_coordinator_drop(struct group_coordinator *gc); /* after its loop has stopped */
 
+/* The groups of a partition of __consumer_offsets, lent until the callback returns. NULL: it isn't led here, or is being loaded. */
+const struct groups *group_coordinator_groups(struct group_coordinator *gc, int32_t partition);
+
 /* The part of a request that goes to one partition of __consumer_offsets. */
 struct group_call {
     struct group_request request; /* the answer is in its `out`, also after an error */

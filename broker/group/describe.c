@@ -11,6 +11,11 @@ static const char *const states[] = {
     [GROUP_STABLE] = "Stable",
 };
 
+const char *group_state_name(const struct group *g)
+{
+    return g->consumer ? consumer_group_state(g->consumer) : states[g->state];
+}
+
 /* ---- ListGroups ---- */
 
 static bool chosen(const struct slice *filter, int32_t n, const char *word)
@@ -62,7 +67,7 @@ void groups_list(struct step *s, struct group_request *r)
 
     PROTO_ARRAY_NEW(r->arena, ListGroupsResponse_ListedGroup, out->groups, (int32_t)s->gs->by_id.count);
     map_each (struct group, g, &s->gs->by_id) {
-        const char *state = g->consumer ? consumer_group_state(g->consumer) : states[g->state];
+        const char *state = group_state_name(g);
         const char *type = g->consumer ? "consumer" : "classic";
         if (!chosen(in->states_filter.v, in->states_filter.n, state) ||
             !chosen(in->types_filter.v, in->types_filter.n, type))

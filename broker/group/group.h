@@ -184,6 +184,34 @@ bool groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid top
  * loop does nothing else between the step and this call. */
 void groups_appended(struct groups *gs, struct group_effects *fx, enum err err, struct group_time now);
 
+/* ---- Reading all committed offsets in steps, for the metrics ---- */
+
+/* A place in a map: the values of map_next()'s position before and after the current value. */
+struct walk_place {
+    uint32_t before, after;
+};
+/* Starts as zeros. The groups may change between the steps of a walk. */
+struct offsets_walk {
+    struct walk_place group, topic;
+    uint32_t partition;
+};
+struct partition_offset {
+    int32_t partition;
+    int64_t offset;
+};
+struct walked_offsets {
+    struct partition_offset *v; /* the caller sets these two */
+    int32_t room;
+    int32_t n;
+    int32_t seen;       /* also counts the partitions that were left out; at most `room` */
+    struct slice group; /* lent until the groups change */
+    const char *state;  /* of the group, as in ListGroups; a constant */
+    struct uuid topic_id;
+};
+/* Returns the next offsets, perhaps none, of one group for one topic. The oldest group comes first. Negative offsets, and
+ * those of deleted topics, are left out. false: the walk has ended. */
+bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, struct walked_offsets *out);
+
 /* ---- Which partition ---- */
 
 /* The partition of __consumer_offsets that has a group, or that of __transaction_state that has a transactional id: as Kafka's

@@ -510,5 +510,6 @@ void limits_review(struct step *s, struct group_request *r);
 
 /* ---- describe.c ---- */
 
+const char *group_state_name(const struct group *g);
 void groups_list(struct step *s, struct group_request *r);
 void groups_describe(struct step *s, struct group_request *r);

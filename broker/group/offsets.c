@@ -278,6 +278,52 @@ void offsets_fetch(struct step *s, struct group_request *r)
     group_answer_committed(s, r);
 }
 
+/* ---- Reading in steps ---- */
+
+/* The value at that place, or the next one. *same: the last call returned it, too. */
+static void *value_at(const struct map *m, struct walk_place *place, bool *same)
+{
+    uint32_t at = place->before;
+    void *value = map_next(m, &at);
+
+    *same = at == place->after;
+    place->after = at;
+    return value;
+}
+
+bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, struct walked_offsets *out)
+{
+    bool same;
+    const struct group *g = value_at(&gs->by_id, &walk->group, &same);
+    const struct topic_offsets *t;
+    const struct committed *c = NULL;
+
+    out->n = out->seen = 0;
+    if (!g)
+        return false;
+    if (!same)
+        walk->topic = (struct walk_place){0};
+    t = value_at(&g->topics, &walk->topic, &same);
+    if (!t) {
+        walk->group.before = walk->group.after;
+        return true;
+    }
+    if (!same)
+        walk->partition = 0;
+    out->group = g->id;
+    out->state = group_state_name(g);
+    out->topic_id = id_by_name(gs, t->name);
+    while (!uuid_is_zero(out->topic_id) && out->seen < out->room &&
+           (c = map_next(&t->partitions, &walk->partition))) {
+        out->seen++;
+        if (c->count > 0 && c->offset >= 0 && !other_topic(c->topic_id, out->topic_id))
+            out->v[out->n++] = (struct partition_offset){committed_partition(c), c->offset};
+    }
+    if (!c)
+        walk->topic.before = walk->topic.after;
+    return true;
+}
+
 /* ---- Subscriptions ---- */
 
 /* The topics that a group's members subscribe to. Their offsets aren't deleted and don't expire. */

@@ -53,7 +53,7 @@ struct share {
     uint64_t replicated_bytes;
     bool offline[DIRS_MAX];
 
-    /* of the consumer groups: it comes from requests to brokers, not from a loop */
+    /* of the consumer groups: it comes from several loops and brokers */
     struct group_lag lag;
     struct published *held;
 
@@ -72,6 +72,7 @@ struct collector {
     struct collection *current; /* under way */
     struct collection *newest;  /* held */
     int shares_out;
+    bool finds_lag; /* one search at a time: while a DISK loop hangs, their copies of offsets would pile up */
     struct msg again; /* answers waiting requests with `newest`, and ends a stop */
     bool posted;
     struct list served; /* struct collect_wait.link */
@@ -84,6 +85,8 @@ static void share_free(struct share *s)
 {
     struct heap *heap = s->of->node->heap;
 
+    if (s->held)
+        slot_release(s->of->slot, s->held);
     heap_free(heap, s->counts.apis);
     heap_free(heap, s->counts.errors);
     heap_free(heap, s->reads);
@@ -393,10 +396,11 @@ static void partition_count(struct numbers *n, struct topic_numbers *t, struct p
 static struct topic_numbers *topic_of(struct collection *c, struct map *names, struct slice name)
 {
     struct topic_numbers *t = map_get(names, name);
-    const struct image_topic *it = c->numbers.image ? image_topic_by_name(c->numbers.image, name) : NULL;
+    const struct image_topic *it;
 
     if (t)
         return t;
+    it = c->numbers.image ? image_topic_by_name(c->numbers.image, name) : NULL;
     t = &c->numbers.topics[c->numbers.n_topics++];
     t->name = name;
     if (it)
@@ -410,7 +414,7 @@ static void unused_add(struct collection *c, struct map *names, const struct ima
 {
     struct numbers *n = &c->numbers;
     struct heap *heap = c->of->node->heap;
-    const struct topic_numbers *known = map_get(names, t->name);
+    struct topic_numbers *known = map_get(names, t->name);
     bool *seen = known ? heap_alloc(heap, t->partitions.count) : NULL;
     struct image_partitions all = image_partitions_from(t, 0);
     const struct image_partition *ip;
@@ -429,7 +433,8 @@ static void unused_add(struct collection *c, struct map *names, const struct ima
                                         .n = (uint8_t)ip->n_replicas,
                                         .isr = (uint8_t)ip->n_isr,
                                         .min = 1};
-        partition_count(n, topic_of(c, names, t->name), p);
+        known = known ? known : topic_of(c, names, t->name);
+        partition_count(n, known, p);
     }
     heap_free(heap, seen);
 }
@@ -651,6 +656,25 @@ static struct share *share_send(struct collection *c, struct loop *loop, const c
     return s;
 }
 
+static void groups_known(struct group_lag *lag)
+{
+    struct share *s = container_of(lag, struct share, lag);
+
+    s->of->finds_lag = false;
+    share_back(&s->msg);
+}
+
+static void groups_ask(struct collection *c)
+{
+    struct share *s = share_send(c, c->of->loop, "groups", -1, NULL);
+
+    c->of->finds_lag = true;
+    s->held = slot_hold(c->of->slot);
+    s->lag = (struct group_lag){
+        .net = c->of->net, .image = s->held->image, .arena = &s->arena, .done = groups_known};
+    group_lag_start(&s->lag);
+}
+
 /* The control loop has answered which loops exist: asks each of them. */
 static void loops_known(struct share *control)
 {
@@ -669,28 +693,12 @@ static void loops_known(struct share *control)
         s->disk = control->disks->v[i];
         loop_post(s->loop, &s->msg);
     }
+    if (control->disks && c->held && !c->of->finds_lag)
+        groups_ask(c);
     if (control->reader) {
         s = share_send(c, control->reader, "reader", -1, reader_fill);
         loop_post(s->loop, &s->msg);
     }
-}
-
-static void groups_known(struct group_lag *lag)
-{
-    struct share *s = container_of(lag, struct share, lag);
-
-    slot_release(s->of->slot, s->held);
-    share_back(&s->msg);
-}
-
-static void groups_ask(struct collection *c)
-{
-    struct share *s = share_send(c, c->of->loop, "groups", -1, NULL);
-
-    s->held = slot_hold(c->of->slot);
-    s->lag = (struct group_lag){
-        .net = c->of->net, .image = s->held->image, .arena = &s->arena, .done = groups_known};
-    group_lag_start(&s->lag);
 }
 
 static struct collection *collection_new(struct collector *of)
@@ -717,8 +725,6 @@ static struct collection *collection_new(struct collector *of)
     s = share_send(c, control_loop(node->control), "control", -1, control_fill);
     s->returned = loops_known;
     loop_post(s->loop, &s->msg);
-    if (c->held && image_broker(c->numbers.image, node->id))
-        groups_ask(c);
     return c;
 }
 

@@ -155,7 +155,7 @@ static void labels(const struct exposition *e, enum metric_scope scope, int i, s
 
 static void number(struct bytes *to, double v)
 {
-    if (v == (double)(int64_t)v)
+    if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
         bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
     else
         bytes_printf(to, " %.10g\n", v);

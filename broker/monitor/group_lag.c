@@ -1,17 +1,48 @@
 #include "broker/monitor/group_lag.h"
 #include "base/check.h"
-#include "proto/bigend.h"
+#include "broker/coordinator/group_coordinator.h"
 #include <proto_gen.h>
 
-enum { LATEST = -1, END_KEY = sizeof(struct uuid) + 4 };
+enum {
+    LATEST = -1,
+    PIECE_OFFSETS = 1000,
+    PIECE_COST = 10,  /* a piece takes about as long as so many offsets */
+    STEP_COST = 20000 /* in offsets */
+};
 
-/* A partition with committed offsets, and where it ends. */
-struct wanted_end {
-    uint8_t key[END_KEY];
-    const struct image_topic *topic;
+/* Offsets of one group for one topic. */
+struct piece {
+    struct piece *next;
+    struct slice group, state;
+    struct uuid topic_id;
+    bool continues;                /* the previous piece has the same group and topic */
+    const struct topic_ends *ends; /* NULL: the topic is unknown */
+    int32_t n;
+    struct partition_offset v[];
+};
+
+/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its DISK loop, which adds pieces, and the
+ * monitor's loop, which notes their partitions. */
+struct offsets_copy {
+    struct msg msg;
+    struct group_lag *lag;
+    struct disk_loop *disk;
     int32_t partition;
-    int32_t leader;
-    int64_t end; /* -1: not known */
+    struct offsets_walk walk;
+    int series, series_max;
+    bool complete;
+    struct arena arena;
+    struct piece *first, *last;
+    struct piece *noted; /* the last piece that the monitor's loop has seen */
+};
+
+enum { END_UNWANTED = 0, END_WANTED, END_KNOWN };
+
+/* Where the partitions of a topic end. */
+struct topic_ends {
+    const struct image_topic *topic;
+    uint8_t *state;
+    int64_t *end;
 };
 
 struct client *monitor_client(struct net_loop *net, enum dial_to to, const struct image *image,
@@ -44,204 +75,280 @@ static void closed(void *arg)
     l->done(l);
 }
 
-static void lag_end(struct group_lag *l)
-{
-    map_drop(&l->wanted);
-    client_close(l->client, closed, l);
-}
-
 /* ---- the third step: lags ---- */
 
-static struct wanted_end *end_find(const struct group_lag *l, const struct uuid *topic, int32_t partition)
+static bool is_partition(const struct topic_ends *t, int32_t partition)
 {
-    uint8_t key[END_KEY];
-
-    memcpy(key, topic, sizeof(*topic));
-    put_be32(key + sizeof(*topic), (uint32_t)partition);
-    return map_get(&l->wanted, slice_of(key, sizeof(key)));
-}
-
-static const struct image_topic *topic_of(const struct group_lag *l,
-                                          const struct OffsetFetchResponse_OffsetFetchResponseTopics *t)
-{
-    return t->name.len ? image_topic_by_name(l->image, t->name) : image_topic_by_id(l->image, t->topic_id);
+    return t && (uint32_t)partition < t->topic->partitions.count;
 }
 
 static void ends_learn(struct group_lag *l, const struct ListOffsetsResponse *out)
 {
     for (int32_t i = 0; i < out->topics.n; i++) {
-        const struct image_topic *t = image_topic_by_name(l->image, out->topics.v[i].name);
-        for (int32_t j = 0; t && j < out->topics.v[i].partitions.n; j++) {
+        const struct image_topic *topic = image_topic_by_name(l->image, out->topics.v[i].name);
+        struct topic_ends *t = topic ? map_get(&l->topics, slice_of(&topic->id, sizeof(topic->id))) : NULL;
+
+        for (int32_t j = 0; j < out->topics.v[i].partitions.n; j++) {
             const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p =
                 &out->topics.v[i].partitions.v[j];
-            struct wanted_end *w = end_find(l, &t->id, p->partition_index);
-            if (w && !p->error_code)
-                w->end = p->offset;
+
+            if (!is_partition(t, p->partition_index) || p->error_code || p->offset < 0)
+                continue;
+            t->state[p->partition_index] = END_KNOWN;
+            t->end[p->partition_index] = p->offset;
         }
     }
 }
 
-static void topic_sum(struct group_lag *l, struct slice group, struct slice state,
-                      const struct OffsetFetchResponse_OffsetFetchResponseTopics *in)
+static void piece_sum(const struct piece *p, struct group_numbers *g)
 {
-    const struct image_topic *t = topic_of(l, in);
-    struct group_numbers g = {.group = group, .state = state};
+    for (int32_t i = 0; i < p->n; i++) {
+        const struct partition_offset *c = &p->v[i];
 
-    for (int32_t i = 0; t && i < in->partitions.n; i++) {
-        const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p = &in->partitions.v[i];
-        const struct wanted_end *w = end_find(l, &t->id, p->partition_index);
-        if (!w || w->end < 0 || p->committed_offset < 0)
+        if (!is_partition(p->ends, c->partition) || p->ends->state[c->partition] != END_KNOWN)
             continue;
-        g.partitions++;
-        g.lag += w->end > p->committed_offset ? w->end - p->committed_offset : 0;
+        g->partitions++;
+        if (p->ends->end[c->partition] > c->offset &&
+            __builtin_add_overflow(g->lag, p->ends->end[c->partition] - c->offset, &g->lag))
+            g->lag = INT64_MAX;
     }
-    if (g.partitions == 0)
-        return;
-    g.topic = arena_copy(l->arena, t->name);
-    l->groups[l->n++] = g;
 }
 
-static void lags_sum(void *arg)
+static void copy_sum(struct group_lag *l, const struct offsets_copy *c)
+{
+    for (const struct piece *p = c->first, *next; p; p = next) {
+        struct group_numbers g = {.state = p->state};
+        const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
+
+        for (next = p; next == p || (next && next->continues); next = next->next)
+            piece_sum(next, &g);
+        if (g.partitions == 0 || !p->ends)
+            continue;
+        g.group =
+            before && slice_eq(before->group, p->group) ? before->group : arena_copy(l->arena, p->group);
+        g.topic = p->ends->topic->name;
+        l->groups[l->n++] = g;
+    }
+}
+
+/* Adds up one copy, and lets the loop do other work. */
+static void sum_step(struct msg *msg)
+{
+    struct group_lag *l = container_of(msg, struct group_lag, step);
+
+    if (l->summed == l->n_copies) {
+        map_drop(&l->topics);
+        client_close(l->client, closed, l);
+        return;
+    }
+    copy_sum(l, &l->copies[l->summed]);
+    arena_drop(&l->copies[l->summed++].arena);
+    loop_post(l->net->loop, &l->step);
+}
+
+static void ends_answered(void *arg)
 {
     struct group_lag *l = arg;
-    const struct ListGroupsResponse *list = l->list->out;
-    const struct OffsetFetchResponse *offsets = l->offsets->out;
-    int32_t n = 0;
+    size_t series = 0;
 
-    for (int i = 0; i < l->n_ends; i++)
-        if (!l->ends[i]->err)
-            ends_learn(l, l->ends[i]->out);
-    for (int32_t i = 0; i < offsets->groups.n; i++)
-        n += offsets->groups.v[i].topics.n;
-    l->groups = arena_alloc(l->arena, (size_t)n * sizeof(*l->groups));
-    for (int32_t i = 0; i < offsets->groups.n; i++) {
-        const struct OffsetFetchResponse_OffsetFetchResponseGroup *g = &offsets->groups.v[i];
-        struct slice name = arena_copy(l->arena, g->group_id), state = SLICE("");
-        if (i < list->groups.n && slice_eq(list->groups.v[i].group_id, g->group_id))
-            state = arena_copy(l->arena, list->groups.v[i].group_state);
-        for (int32_t j = 0; j < g->topics.n; j++)
-            topic_sum(l, name, state, &g->topics.v[j]);
-    }
-    lag_end(l);
+    for (int i = 0; i < l->n_calls; i++)
+        if (!l->calls[i]->err)
+            ends_learn(l, l->calls[i]->out);
+    for (int i = 0; i < l->n_copies; i++)
+        series += (size_t)l->copies[i].series;
+    l->groups = arena_alloc(l->arena, series * sizeof(*l->groups));
+    l->step.run = sum_step;
+    loop_post(l->net->loop, &l->step);
 }
 
 /* ---- the second step: where the partitions end ---- */
 
-static void want(struct group_lag *l, const struct image_topic *t, int32_t partition)
+/* The request for one leader. Its arrays are NULL while their elements are counted. */
+struct ends_request {
+    struct ListOffsetsRequest_ListOffsetsTopic *topics;
+    struct ListOffsetsRequest_ListOffsetsPartition *partitions;
+    int32_t n_topics, n_partitions;
+    const struct topic_ends *topic; /* of the last entry */
+    int32_t in_topic;               /* partitions in that entry */
+};
+
+static void end_add(struct ends_request *r, const struct topic_ends *t, int32_t partition)
 {
-    const struct image_partition *ip = t ? image_partition(t, partition) : NULL;
-    struct wanted_end *w;
-
-    if (!ip || ip->leader < 0 || end_find(l, &t->id, partition))
-        return;
-    w = arena_alloc(client_arena(l->client), sizeof(*w));
-    *w = (struct wanted_end){.topic = t, .partition = partition, .leader = ip->leader, .end = -1};
-    memcpy(w->key, &t->id, sizeof(t->id));
-    put_be32(w->key + sizeof(t->id), (uint32_t)partition);
-    (void)map_put(&l->wanted, slice_of(w->key, sizeof(w->key)), w);
-}
-
-/* All wanted partitions that this broker leads. NULL: none. */
-static struct ListOffsetsRequest *ends_of(struct group_lag *l, int32_t leader)
-{
-    struct ListOffsetsRequest *in = client_in(l->client, API_ListOffsets);
-    struct arena *a = client_arena(l->client);
-    struct ListOffsetsRequest_ListOffsetsTopic *t = NULL;
-    struct ListOffsetsRequest_ListOffsetsPartition *p;
-    int32_t n = 0;
-
-    map_each (struct wanted_end, w, &l->wanted)
-        n += w->leader == leader;
-    if (n == 0)
-        return NULL;
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, n);
-    in->topics.n = 0;
-    p = proto_new(&ListOffsetsRequest_ListOffsetsPartition_type, a, n);
-    map_each (struct wanted_end, w, &l->wanted) {
-        if (w->leader != leader)
-            continue;
-        if (!t || !slice_eq(t->name, w->topic->name)) {
-            t = &in->topics.v[in->topics.n++];
-            t->name = w->topic->name;
-            t->partitions.v = p;
-        }
-        t->partitions.n++;
-        p->partition_index = w->partition;
-        p++->timestamp = LATEST;
+    if (r->topic != t || r->in_topic == CLIENT_PORTION) {
+        r->topic = t;
+        r->in_topic = 0;
+        r->n_topics++;
     }
-    return in;
+    r->in_topic++;
+    r->n_partitions++;
+    if (!r->topics)
+        return;
+    r->topics[r->n_topics - 1].name = t->topic->name;
+    r->topics[r->n_topics - 1].partitions.v = &r->partitions[r->n_partitions - r->in_topic];
+    r->topics[r->n_topics - 1].partitions.n = r->in_topic;
+    r->partitions[r->n_partitions - 1].partition_index = partition;
+    r->partitions[r->n_partitions - 1].timestamp = LATEST;
 }
 
-static void ends_ask(void *arg)
+/* Adds each wanted partition to the request for its leader. leaders: broker id → struct ends_request */
+static void ends_distribute(struct group_lag *l, const struct map *leaders)
 {
-    struct group_lag *l = arg;
-    const struct OffsetFetchResponse *offsets = l->offsets->out;
+    map_each (struct topic_ends, t, &l->topics) {
+        struct image_partitions all = image_partitions_from(t->topic, 0);
+        const struct image_partition *p;
+
+        while ((p = image_partitions_next(&all))) {
+            bool wanted = is_partition(t, partition_index(p)) && t->state[partition_index(p)] == END_WANTED;
+            struct ends_request *r =
+                wanted ? map_get(leaders, slice_of(&p->leader, sizeof(p->leader))) : NULL;
+
+            if (r)
+                end_add(r, t, partition_index(p));
+        }
+    }
+}
+
+static void ends_ask(struct group_lag *l)
+{
+    struct arena *a = client_arena(l->client);
     struct image_brokers brokers = image_brokers_all(l->image);
     const struct image_broker *b;
-    int room = 0;
+    struct map leaders;
 
-    if (l->offsets->err) {
-        lag_end(l);
-        return;
-    }
-    for (int32_t i = 0; i < offsets->groups.n; i++)
-        for (int32_t j = 0; j < offsets->groups.v[i].topics.n; j++) {
-            const struct OffsetFetchResponse_OffsetFetchResponseTopics *t = &offsets->groups.v[i].topics.v[j];
-            for (int32_t k = 0; k < t->partitions.n; k++)
-                want(l, topic_of(l, t), t->partitions.v[k].partition_index);
-        }
-    while (image_brokers_next(&brokers))
-        room++;
-    l->ends = arena_alloc(client_arena(l->client), (size_t)room * sizeof(struct client_call *));
+    map_init(&leaders, l->net->node->heap, l->topics.seed);
+    while ((b = image_brokers_next(&brokers)))
+        (void)map_put(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)),
+                      arena_alloc(a, sizeof(struct ends_request)));
+    ends_distribute(l, &leaders);
+    map_each (struct ends_request, r, &leaders)
+        *r = (struct ends_request){
+            .topics = proto_new(&ListOffsetsRequest_ListOffsetsTopic_type, a, r->n_topics),
+            .partitions = proto_new(&ListOffsetsRequest_ListOffsetsPartition_type, a, r->n_partitions)};
+    ends_distribute(l, &leaders);
+    l->calls = arena_alloc(a, leaders.count * sizeof(struct client_call *));
     brokers = image_brokers_all(l->image);
     while ((b = image_brokers_next(&brokers))) {
-        struct ListOffsetsRequest *in = ends_of(l, b->reg.id);
-        if (in)
-            l->ends[l->n_ends++] = client_ask(l->client, client_node(b->reg.id), API_ListOffsets, in);
+        const struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));
+        struct ListOffsetsRequest *in = client_in(l->client, API_ListOffsets);
+
+        in->replica_id = -1;
+        in->topics.v = r->topics;
+        in->topics.n = r->n_topics;
+        if (r->n_topics > 0)
+            l->calls[l->n_calls++] = client_ask(l->client, client_node(b->reg.id), API_ListOffsets, in);
     }
-    client_then(l->client, lags_sum, l);
+    map_drop(&leaders);
+    client_then(l->client, ends_answered, l);
 }
 
-/* ---- the first step: groups and their offsets ---- */
+/* ---- the first step: committed offsets ---- */
 
-/* The response is smaller than the groups that it describes. */
-static struct client_call *coordinator_ask(struct group_lag *l, int16_t api_key, const void *in)
+static struct topic_ends *topic_ends_get(struct group_lag *l, struct uuid id)
 {
-    struct client_call *call = client_ask(l->client, client_node(l->net->node->id), api_key, in);
+    struct topic_ends *t = map_get(&l->topics, slice_of(&id, sizeof(id)));
+    const struct image_topic *topic = t ? NULL : image_topic_by_id(l->image, id);
+    struct arena *a = client_arena(l->client);
 
-    call->response_more = state_memory_max(l->net->node->io, STATE_GROUPS);
-    return call;
+    if (!topic)
+        return t;
+    t = arena_alloc(a, sizeof(*t));
+    t->topic = topic;
+    t->state = arena_alloc(a, topic->partitions.count);
+    t->end = arena_alloc(a, topic->partitions.count * sizeof(*t->end));
+    (void)map_put(&l->topics, slice_of(&topic->id, sizeof(topic->id)), t);
+    return t;
 }
 
-static void offsets_ask(void *arg)
-{
-    struct group_lag *l = arg;
-    struct ListGroupsResponse *list = l->list->out;
-    struct OffsetFetchRequest *in;
-    int32_t n = 0;
+static void copy_step(struct msg *msg);
 
-    for (int32_t i = 0; !l->list->err && i < list->groups.n && n < GROUP_LAG_GROUPS_MAX; i++)
-        if (list->groups.v[i].group_id.len <= GROUP_LAG_ID_MAX)
-            list->groups.v[n++] = list->groups.v[i];
-    if (n == 0) {
-        lag_end(l);
-        return;
+/* On the monitor's loop. */
+static void copy_note(struct msg *msg)
+{
+    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
+    struct group_lag *l = c->lag;
+
+    for (struct piece *p = c->noted ? c->noted->next : c->first; p; p = p->next) {
+        struct topic_ends *t = topic_ends_get(l, p->topic_id);
+
+        p->ends = t;
+        for (int32_t i = 0; i < p->n; i++)
+            if (is_partition(t, p->v[i].partition))
+                t->state[p->v[i].partition] = END_WANTED;
     }
-    in = client_in(l->client, API_OffsetFetch);
-    PROTO_ARRAY_NEW(client_arena(l->client), OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, n);
-    for (int32_t i = 0; i < in->groups.n; i++) {
-        in->groups.v[i].group_id = list->groups.v[i].group_id;
-        in->groups.v[i].topics.n = -1; /* all of them */
+    c->noted = c->last;
+    c->msg.run = copy_step;
+    if (!c->complete)
+        loop_post(c->disk->loop, &c->msg);
+    else if (--l->copying == 0)
+        ends_ask(l);
+}
+
+/* false: the copy has as many series as it may. */
+static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
+{
+    const bool same_group = c->last && slice_eq(c->last->group, from->group);
+    const bool continues = same_group && uuid_eq(c->last->topic_id, from->topic_id);
+    struct piece *p;
+
+    if (!continues && c->series == c->series_max)
+        return false;
+    c->series += !continues;
+    p = arena_alloc(&c->arena, sizeof(*p) + (size_t)from->n * sizeof(*p->v));
+    *p = (struct piece){.group = same_group ? c->last->group : arena_copy(&c->arena, from->group),
+                        .state = SLICE(from->state),
+                        .topic_id = from->topic_id,
+                        .continues = continues,
+                        .n = from->n};
+    memcpy(p->v, from->v, (size_t)from->n * sizeof(*p->v));
+    *(c->last ? &c->last->next : &c->first) = p;
+    c->last = p;
+    return true;
+}
+
+/* On the DISK loop. */
+static void copy_step(struct msg *msg)
+{
+    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
+    const struct groups *gs = group_coordinator_groups(c->disk->groups, c->partition);
+    struct partition_offset room[PIECE_OFFSETS];
+
+    for (int cost = 0; cost < STEP_COST && !c->complete;) {
+        struct walked_offsets got = {.v = room, .room = PIECE_OFFSETS};
+
+        c->complete = !gs || !groups_walk_offsets(gs, &c->walk, &got);
+        if (got.n > 0 && got.group.len <= GROUP_LAG_ID_MAX && !piece_add(c, &got))
+            c->complete = true;
+        cost += PIECE_COST + got.seen;
     }
-    l->offsets = coordinator_ask(l, API_OffsetFetch, in);
-    client_then(l->client, ends_ask, l);
+    c->msg.run = copy_note;
+    loop_post(c->lag->net->loop, &c->msg);
 }
 
 void group_lag_start(struct group_lag *l)
 {
+    struct node *node = l->net->node;
+    const struct image_topic *offsets = image_topic_by_name(l->image, SLICE("__consumer_offsets"));
+    const int32_t n = offsets ? (int32_t)offsets->partitions.count : 0;
+
     l->client = monitor_client(l->net, DIAL_BROKERS, l->image, GROUP_LAG_MS);
-    map_init(&l->wanted, l->net->node->heap, (uint64_t)loop_now(l->net->loop));
-    l->list = coordinator_ask(l, API_ListGroups, client_in(l->client, API_ListGroups));
-    client_then(l->client, offsets_ask, l);
+    map_init(&l->topics, node->heap, (uint64_t)loop_now(l->net->loop));
+    l->copies = arena_alloc(client_arena(l->client), (size_t)n * sizeof(*l->copies));
+    for (int32_t i = 0; i < n; i++) {
+        const struct image_partition *p = image_partition(offsets, i);
+
+        if (p && p->leader == node->id)
+            l->copies[l->n_copies++] =
+                (struct offsets_copy){.msg.run = copy_step,
+                                      .lag = l,
+                                      .disk = disk_of(node, disk_key(offsets->name, i)),
+                                      .partition = i};
+    }
+    l->copying = l->n_copies;
+    for (int i = 0; i < l->n_copies; i++) {
+        l->copies[i].series_max = GROUP_LAG_SERIES_MAX / l->n_copies;
+        arena_init(&l->copies[i].arena, node->heap, SIZE_MAX);
+        loop_post(l->copies[i].disk->loop, &l->copies[i].msg);
+    }
+    if (l->n_copies == 0)
+        ends_ask(l);
 }

@@ -1,21 +1,25 @@
-/* Finds the lag of the consumer groups that this broker coordinates. Any broker may lead the partitions that they read,
- * so it sends the same requests as a client:
+/* Finds the lag of the consumer groups that this broker coordinates:
  *
- *   ListGroups, OffsetFetch ─► this broker      ListOffsets ─► the leaders of the partitions
+ *   1. The DISK loops copy the committed offsets, a few thousand in each step.
+ *   2. ListOffsets asks the leaders, which may be any brokers, where those partitions end.
+ *   3. The differences are added up for each group and topic.
  *
  * Loop:   the monitor's loop.
- * Memory: the result is in the arena. The image is lent until `done`.
- * Always: a broker that doesn't answer within GROUP_LAG_MS costs only the lag of its partitions. */
+ * Memory: the result is in the arena, and has the names of topics from the image.
+ * Always: a broker that doesn't answer a request within GROUP_LAG_MS costs only the lag of its partitions. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/peer/dial.h"
 
-enum { GROUP_LAG_MS = 700, GROUP_LAG_GROUPS_MAX = 10000 };
+enum { GROUP_LAG_MS = 700 };
+/* Pairs of a group and a topic. The broker's partitions of __consumer_offsets have equal shares of them, and each takes its oldest
+ * groups first. So new groups can't push out the others. */
+enum { GROUP_LAG_SERIES_MAX = 500000 };
 /* Groups with a longer id are left out, because the metrics repeat the id for each topic. */
 enum { GROUP_LAG_ID_MAX = 512 };
 
 struct group_lag {
-    struct net_loop *net; /* the monitor's */
+    struct net_loop *net; /* the monitor's; the node's DISK loops must have started */
     const struct image *image;
     struct arena *arena;
     void (*done)(struct group_lag *l); /* never inside group_lag_start() */
@@ -24,10 +28,13 @@ struct group_lag {
     int n;
     /* private */
     struct client *client;
-    struct client_call *list, *offsets;
-    struct client_call **ends; /* one for each leader */
-    int n_ends;
-    struct map wanted; /* topic id, partition → struct wanted_end */
+    struct offsets_copy *copies; /* one for each partition of __consumer_offsets that this broker leads */
+    int n_copies;
+    int copying, summed;        /* how many of them */
+    struct map topics;          /* topic id → struct topic_ends */
+    struct client_call **calls; /* one for each leader */
+    int n_calls;
+    struct msg step;
 };
 void group_lag_start(struct group_lag *l);
 

@@ -202,8 +202,10 @@ static void groups_write(struct json *j, const struct numbers *n)
         json_text(j, "state", n->groups[i].state);
         json_open(j, "topics", '[');
         for (next = i; next < n->n_groups && slice_eq(n->groups[next].group, n->groups[i].group); next++) {
-            json_text(j, NULL, n->groups[next].topic);
-            lag += n->groups[next].lag;
+            if (next - i < STATUS_GROUP_TOPICS_MAX)
+                json_text(j, NULL, n->groups[next].topic);
+            if (__builtin_add_overflow(lag, n->groups[next].lag, &lag))
+                lag = INT64_MAX;
         }
         json_close(j, ']');
         json_int(j, "lag", lag);

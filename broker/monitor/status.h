@@ -15,8 +15,8 @@
 #include "broker/monitor/cluster_health.h"
 #include "broker/monitor/numbers.h"
 
-enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500 };
-enum { STATUS_BYTES_MAX = 16 << 20 }; /* of another node's status; most of it is the topics of its groups */
+enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500, STATUS_GROUP_TOPICS_MAX = 4 };
+enum { STATUS_BYTES_MAX = 16 << 20 }; /* of another node's status */
 
 /* The cluster as its metadata has it; `nodes` is left open for status_of_node(). */
 void status_of_cluster(struct json *j, const struct numbers *n, const struct health *health);

@@ -3,6 +3,7 @@
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/http.h"
 #include "node_world.h"
+#include <proto_gen.h>
 #include <stdlib.h>
 
 enum { PORT = 9404, MS = 1000000, WAIT_MS = 10000 };
@@ -18,6 +19,7 @@ struct getter {
     struct out out;
     struct bytes got;
     uint8_t room[4096];
+    bool reads_nothing;
     bool closed;
 };
 
@@ -41,7 +43,7 @@ static struct slice on_room(struct sock *s)
 {
     struct getter *g = container_of(s, struct getter, sock);
 
-    return slice_of(g->room, sizeof(g->room));
+    return g->reads_nothing ? SLICE_NULL : slice_of(g->room, sizeof(g->room));
 }
 
 static void on_came(struct sock *s, size_t len)
@@ -213,6 +215,83 @@ TEST(monitor, cuts_silent_and_surplus_connections)
         CHECK(v[i]->closed);
         get_end(v[i]);
     }
+    node_world_drop(w);
+}
+
+/* Clients that ask for a long page and don't read it can't keep out a health check. */
+TEST(monitor, cuts_a_slow_reader_for_a_new_connection)
+{
+    struct node_world *w = node_world_new(3, 1, sets, 3);
+    struct getter *v[HTTP_CONNS_MAX];
+    char topic[250] = {0};
+
+    CHECK_EQ(node_topic(w, memset(topic, 't', 240), 1000, NULL, 0), 0);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+        v[i] = get_begin(w, GET("/metrics"));
+        v[i]->reads_nothing = true;
+    }
+    node_run(w, 1000);
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    node_world_drop(w);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+        free(v[i]);
+}
+
+/* Commits offset 2 for n partitions, and waits for the coordinator if necessary. */
+static void commit(struct node_world *w, const char *group, const char *topic, int first, int n,
+                   struct slice metadata)
+{
+    struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+
+    find->key = SLICE(group);
+    (void)node_ask(w, 0, 3, find);
+    for (int tries = 0;; tries++) {
+        struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
+        struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE(topic)};
+        const struct OffsetCommitResponse *out;
+
+        PROTO_ARRAY_NEW(&w->asks[0].arena, OffsetCommitRequest_OffsetCommitRequestPartition, t.partitions, n);
+        for (int i = 0; i < n; i++) {
+            t.partitions.v[i].partition_index = first + i;
+            t.partitions.v[i].committed_offset = 2;
+            t.partitions.v[i].committed_metadata = metadata;
+        }
+        in->group_id = SLICE(group);
+        in->topics.v = &t;
+        in->topics.n = 1;
+        out = node_ask(w, 0, 8, in);
+        if (out->topics.v[0].partitions.v[0].error_code == 0)
+            return;
+        CHECK(tries < 50);
+        node_run(w, 100);
+    }
+}
+
+/* The metrics have the lag of all groups, also if the offsets of one are larger than any response may be. */
+TEST(monitor, a_large_group_hides_no_lag)
+{
+    enum { PARTITIONS = 1100, AT_ONCE = 50 };
+    static const char *const small[] = {"metrics.listener=:9404", "queued.max.request.bytes=9000000",
+                                        "socket.request.max.bytes=1000000", "offsets.topic.num.partitions=2",
+                                        "offsets.topic.replication.factor=1"};
+    static const char metadata[4000];
+    const struct node_batch seven = {.producer_id = -1, .n = 7};
+    struct node_world *w = node_world_new(6, 1, small, 5);
+    struct getter *g;
+
+    CHECK_EQ(node_topic(w, "a", PARTITIONS, NULL, 0), 0);
+    CHECK_EQ(node_topic(w, "b", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 0, &seven)->error_code, 0);
+    CHECK_EQ(node_produce(w, "a", PARTITIONS - 1, &seven)->error_code, 0);
+    for (int i = 0; i < PARTITIONS; i += AT_ONCE)
+        commit(w, "large", "a", i, AT_ONCE, slice_of(metadata, sizeof(metadata)));
+    commit(w, "small", "a", 0, 1, SLICE(""));
+    commit(w, "small", "b", 0, 1, SLICE(""));
+    g = get(w, GET("/metrics"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"a\"} 5\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"b\"} 0\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"large\",topic=\"a\"} 10\n"));
+    get_end(g);
     node_world_drop(w);
 }
 

@@ -359,6 +359,15 @@ enum err http_listen(struct http *h, struct addr *at)
     return err;
 }
 
+bool http_is_busy(const struct http *h)
+{
+    int thinking = 0;
+
+    list_each (it, &h->conns)
+        thinking += container_of(it, struct conn, link)->state == THINKING;
+    return thinking > HTTP_CONNS_MAX * 3 / 4;
+}
+
 void http_stop(struct http *h, void (*closed)(void *arg), void *arg)
 {
     if (h->listens)

@@ -34,6 +34,8 @@ struct http;
 typedef void (*http_handler)(void *arg, struct http_request *r);
 struct http *http_new(struct io *io, struct loop *loop, http_handler handler, void *arg);
 enum err http_listen(struct http *h, struct addr *at); /* port 0 is filled in */
+/* True if most connections wait for http_answer(). They can't be closed for new ones, so slow requests should be refused now. */
+bool http_is_busy(const struct http *h);
 /* type: the media type. */
 void http_answer(struct http_request *r, int status, const char *type, struct http_body *body);
 /* The same for bytes that outlive the server. */

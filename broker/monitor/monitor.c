@@ -44,6 +44,15 @@ struct monitor {
     struct msg *stopped;
 };
 
+/* Answers 503 if many requests wait already, so that connections are left for health checks. */
+static bool refuse_if_busy(struct monitor *m, struct http_request *r)
+{
+    if (!http_is_busy(m->http))
+        return false;
+    http_answer_static(r, 503, TEXT_PLAIN, SLICE("Too many requests are waiting. Try again.\n"));
+    return true;
+}
+
 /* ---- /metrics ---- */
 
 struct metrics_answer {
@@ -80,8 +89,11 @@ static void metrics_collected(struct collect_wait *w, struct collection *c)
 
 static void metrics_get(struct monitor *m, struct http_request *r)
 {
-    struct metrics_answer *a = heap_alloc(m->node->heap, sizeof(*a));
+    struct metrics_answer *a;
 
+    if (refuse_if_busy(m, r))
+        return;
+    a = heap_alloc(m->node->heap, sizeof(*a));
     a->monitor = m;
     a->request = r;
     a->wait.done = metrics_collected;
@@ -278,8 +290,11 @@ static void status_collected(struct collect_wait *w, struct collection *c)
 
 static void status_json_get(struct monitor *m, struct http_request *r)
 {
-    struct status_get *g = heap_alloc(m->node->heap, sizeof(*g));
+    struct status_get *g;
 
+    if (refuse_if_busy(m, r))
+        return;
+    g = heap_alloc(m->node->heap, sizeof(*g));
     g->monitor = m;
     g->request = r;
     g->wait.done = status_collected;

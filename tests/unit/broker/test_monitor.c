@@ -229,12 +229,31 @@ TEST(monitor, cuts_a_slow_reader_for_a_new_connection)
     for (int i = 0; i < HTTP_CONNS_MAX; i++) {
         v[i] = get_begin(w, GET("/metrics"));
         v[i]->reads_nothing = true;
+        node_run(w, 20);
     }
     node_run(w, 1000);
     check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
     for (int i = 0; i < HTTP_CONNS_MAX; i++)
         free(v[i]);
+}
+
+/* Requests that wait for the numbers can't keep out a health check either. */
+TEST(monitor, keeps_connections_for_health_checks)
+{
+    struct node_world *w = node_world_new(3, 1, sets, 3);
+    struct getter *v[HTTP_CONNS_MAX];
+
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)COLLECT_MS * MS);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+        v[i] = get_begin(w, i % 2 ? GET("/metrics") : GET("/status.json"));
+    node_run(w, 100);
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+        (void)get_wait(v[i], WAIT_MS);
+        get_end(v[i]);
+    }
+    node_world_drop(w);
 }
 
 /* Commits offset 2 for n partitions, and waits for the coordinator if necessary. */

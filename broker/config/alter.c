@@ -119,6 +119,9 @@ static enum err check_broker(const struct config *c, struct slice resource, stru
                    fault);
 }
 
+/* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a value longer than this. */
+enum { SHORT_VALUE_MAX = 128 };
+
 static enum err check_other(enum config_resource type, struct slice name, struct slice value, struct arena *a,
                             char *why, size_t room)
 {
@@ -131,6 +134,9 @@ static enum err check_other(enum config_resource type, struct slice name, struct
         return invalid(bad, why, room, "There is no %s setting %s", title(type), arena_str(a, name));
     if (!value.p)
         return E_OK;
+    if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > SHORT_VALUE_MAX)
+        return invalid(bad, why, room, "The value of %s is longer than %d bytes", config_row(id)->name,
+                       SHORT_VALUE_MAX);
     if (!config_parse(config_row(id), value, a, &v, reason, sizeof(reason)))
         return invalid(
             id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &v.i) ? bad

@@ -78,3 +78,16 @@ TEST_EACH(extreme_settings, a_broker_survives_them, EXTREMES)
     produce(w, "own");
     node_world_drop(w);
 }
+
+/* Each partition reads its topic's settings, so a number can't be made long with leading zeros. */
+TEST(extreme_settings, a_padded_number_is_refused)
+{
+    static char padded[1000];
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "own", 1, NULL, 0), 0);
+    memset(padded, '0', sizeof(padded) - 1);
+    CHECK(!set(w, config_row(T_retention_ms), padded));
+    CHECK(set(w, config_row(T_retention_ms), " 0001000 "));
+    node_world_drop(w);
+}

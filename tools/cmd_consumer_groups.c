@@ -74,9 +74,10 @@ static const char *delete_error(struct tool *t, int16_t code)
 static void delete_print(struct tool *t)
 {
     const struct groups *g = t->state;
-    const char *done = "";
+    struct bytes done;
     struct json j = tool_json(t);
 
+    bytes_init(&done, t->arena.heap);
     if (t->json)
         json_open(&j, NULL, '[');
     for (int i = 0; i < g->n_coordinators; i++) {
@@ -91,16 +92,17 @@ static void delete_print(struct tool *t)
             else if (t->json)
                 json_text(&j, NULL, r->group_id);
             else
-                done = arena_printf(&t->arena, "%s%s%.*s", done, *done ? ", " : "", (int)r->group_id.len,
-                                    r->group_id.p);
+                bytes_printf(&done, "%s%.*s", done.len ? ", " : "", (int)r->group_id.len, r->group_id.p);
         }
     }
     if (t->json) {
         json_close(&j, ']');
         bytes_printf(&t->out, "\n");
-    } else if (*done) {
-        bytes_printf(&t->out, "Deletion of requested consumer groups ('%s') was successful.\n", done);
+    } else if (done.len) {
+        bytes_printf(&t->out, "Deletion of requested consumer groups ('%.*s') was successful.\n",
+                     (int)done.len, done.p);
     }
+    bytes_drop(&done);
 }
 
 /* ---- delete-offsets ---- */

@@ -200,6 +200,8 @@ static void commit_ask(struct tool *t, const struct group *group, const struct m
     struct reset *r = ((const struct groups *)t->state)->reset;
     struct OffsetCommitRequest *in = tool_request(t, API_OffsetCommit);
     struct OffsetCommitRequest_OffsetCommitRequestTopic *topic = NULL;
+    struct OffsetCommitRequest_OffsetCommitRequestPartition *partitions =
+        proto_new(&OffsetCommitRequest_OffsetCommitRequestPartition_type, &t->arena, n);
 
     in->group_id = group->id;
     PROTO_ARRAY_NEW(&t->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, n);
@@ -208,8 +210,7 @@ static void commit_ask(struct tool *t, const struct group *group, const struct m
         if (!topic || !slice_eq(topic->name, v[i].to.topic)) {
             topic = &in->topics.v[in->topics.n++];
             topic->name = v[i].to.topic;
-            PROTO_ARRAY_NEW(&t->arena, OffsetCommitRequest_OffsetCommitRequestPartition, topic->partitions,
-                            n - i);
+            topic->partitions.v = &partitions[i];
             topic->partitions.n = 0;
         }
         struct OffsetCommitRequest_OffsetCommitRequestPartition *p =
@@ -226,18 +227,23 @@ static void offsets_choose(struct tool *t)
 {
     const struct groups *g = t->state;
     struct reset *r = g->reset;
+    struct positions *scopes = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(*scopes));
+    size_t room = 0;
 
     positions_read(t, &r->first);
     positions_read(t, &r->last);
     if (r->timed.n_calls)
         positions_read(t, &r->timed);
-    r->v = arena_alloc(&t->arena, ((size_t)g->n * (size_t)r->last.at.n + 1) * sizeof(*r->v));
+    for (int i = 0; i < g->n && !t->ended; i++)
+        if (is_inactive(&g->v[i])) {
+            scopes[i] = scope_of(t, &g->v[i], r->topics->out);
+            room += (size_t)scopes[i].n;
+        }
+    r->v = arena_alloc(&t->arena, (room + 1) * sizeof(*r->v));
     r->commits = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(struct client_call *));
     for (int i = 0; i < g->n && !t->ended; i++) {
-        struct positions scope = {0};
+        const struct positions scope = scopes[i];
 
-        if (is_inactive(&g->v[i]))
-            scope = scope_of(t, &g->v[i], r->topics->out);
         if (r->target == FROM_FILE && is_inactive(&g->v[i]) && scope.n == 0)
             tool_fail(t, "nothing was changed, because %s doesn't mention group %.*s",
                       flag_text(&t->flags, "from-file"), (int)g->v[i].id.len, g->v[i].id.p);

@@ -263,11 +263,12 @@ class World:
         yield dict(topicName="spare", TopicId=self.spare_id)
         if self.metadata_log()["HighWatermark"] != before:
             def remove():
-                names = sorted(self.list_topics() - self.topics | {"spare"})
-                self.admin.ask("DeleteTopics", 3, TopicNames=names[-1000:], TimeoutMs=30000)
-                return len(names) == 1
+                names = sorted(self.list_topics() - self.topics - {"spare"})
+                self.admin.ask("DeleteTopics", 3, TopicNames=["spare", *names[-1000:]], TimeoutMs=30000)
+                # The controller may answer before the broker shows a change. After this change of its own, the broker shows all earlier ones.
+                self.spare_id = self.create_topic("spare", 2)
+                return self.list_topics() <= self.topics | {"spare"}
             until("the topics of a request are deleted", 120, remove)
-            self.spare_id = self.create_topic("spare", 2)
 
     @contextmanager
     def deletion_scene(self):

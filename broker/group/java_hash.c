@@ -1,13 +1,12 @@
 #include "broker/group/java_hash.h"
 #include "broker/group/group.h"
 
-/* The next code point. Where bytes are no UTF-8, Java puts one U+FFFD in the place of as many as could have begun one, and in
+/* Where bytes are no UTF-8, Java puts one U+FFFD in the place of as many as could have begun one, and in
  * the place of a whole surrogate. */
-static uint32_t next_code_point(struct slice *rest)
+static uint32_t next_beyond_ascii(struct slice *rest)
 {
     uint8_t first = rest->p[0];
-    size_t len = first < 0x80                     ? 1
-                 : first >= 0xc2 && first < 0xe0  ? 2
+    size_t len = first >= 0xc2 && first < 0xe0    ? 2
                  : first >= 0xe0 && first < 0xf0  ? 3
                  : first >= 0xf0 && first <= 0xf4 ? 4
                                                   : 0;
@@ -22,6 +21,14 @@ static uint32_t next_code_point(struct slice *rest)
     }
     *rest = slice_of(rest->p + read, rest->len - read);
     return read < len || len == 0 || (c >= 0xd800 && c < 0xe000) ? 0xfffd : c;
+}
+
+static inline uint32_t next_code_point(struct slice *rest)
+{
+    if (*rest->p >= 0x80)
+        return next_beyond_ascii(rest);
+    rest->len--;
+    return *rest->p++;
 }
 
 int32_t java_hash(struct slice utf8)

@@ -48,7 +48,7 @@ struct heap *heap_part(struct heap *h);
 
 /* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
  * the code that allocates needs no checks. It only sets `exceeded`. The owner checks that flag between the steps of the work and
- * before the work changes anything, and discards the result if it is set. */
+ * before the work changes anything. If the flag is set, the owner discards the result. */
 struct allowance {
     bool (*count)(struct allowance *a, size_t bytes); /* always counts; false: over the limit */
     atomic_bool exceeded;

@@ -5,7 +5,8 @@
  * may take a few milliseconds, but the average must stay below about 20 microseconds; otherwise the matcher gives up. So the work is
  * linear in the number of names. A caller with many names divides it into steps with regex_should_pause().
  *
- * Match only names that the client may see. Otherwise the response time, or a matcher that gives up, reveals something about the others.
+ * Check the client's rights first, and match only the names that it may see. Otherwise it could spell out the hidden names from how
+ * long matching takes, or from whether the matcher gives up.
  *
  * Loop: a regex never changes, so any thread may use it. A matcher belongs to one thread at a time. */
 #pragma once

@@ -87,7 +87,7 @@ static char *put_digits(char *to, int number, int digits, char behind)
     return to + digits + 1;
 }
 
-/* Doesn't use snprintf(), which takes five times as long: one request may need thousands of lines in the audit log. */
+/* Doesn't use snprintf(), which is slow: one request may need thousands of lines in the audit log. */
 static size_t put_head(char *line, int64_t wall_ms, const struct row *row)
 {
     int year, month, day, ms = (int)(wall_ms % 86400000);

@@ -383,7 +383,7 @@ static void produce_done(struct scatter *sc)
     struct produce *s = sc->state;
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
-        produce_batch_drop(r, b); /* in case its lane has appended nothing */
+        produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
     for (int i = 0; i < sc->n_lanes; i++)
         for (struct scatter_item *it = sc->lanes[i].first; it; it = it->next)
             if (it->err) {

@@ -173,7 +173,8 @@ static void task_topics(const struct step *s, struct consumer *const *members, s
     map_drop(&index);
 }
 
-/* `it` with the topics that its regular expression matches now. Its record will say the same. like: the last result, or NULL. */
+/* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
+ * applied. `like` is the previous copy, or NULL. If it names the same topics, the two share one list. */
 static struct consumer *with_topics(struct arena *a, struct consumer *it, const struct names *matched,
                                     const struct consumer *like)
 {

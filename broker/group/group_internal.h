@@ -350,7 +350,8 @@ struct names topic_names_union(struct arena *a, const struct names *x, const str
 /* Each name behind its length in 4 bytes. */
 struct slice topic_names_key(struct arena *a, const struct names *names);
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
- * changed. like: a member with the same expression that has just been updated, or NULL. */
+ * changed. `like` is NULL, or a member with the same expression that has just been updated. If both name the same topics, m takes its
+ * list without computing it again. */
 void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m,
                              const struct consumer *like);
 

@@ -53,7 +53,7 @@ struct share {
     uint64_t replicated_bytes;
     bool offline[DIRS_MAX];
 
-    /* of the consumer groups: it comes from several loops and brokers */
+    /* of the consumer groups: their lag is collected from the DISK loops and from other brokers */
     struct group_lag lag;
     struct published *held;
 

@@ -147,7 +147,7 @@ struct net_request {
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
     request_embedded_done inside_done;
-    char *who;            /* its sender, as the audit log names it; NULL: not needed yet */
+    char *who;            /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
     bool details_logged;  /* the audit log has the request's fields */
     uint64_t last_logged; /* a hash of the last change that was written to the audit log */
 };

@@ -168,7 +168,7 @@ struct node {
     struct disk_loops *disks;         /* constant from the first published image on; NULL: not a broker */
     struct throttles *throttles;      /* partition/throttle.h; constant */
     _Atomic int partitions_unscanned; /* partitions that a DISK loop still has to scan after a power cut */
-    atomic_bool fetches_large_batch;  /* partition/fetcher.c: one stream at a time may */
+    atomic_bool fetches_large_batch;  /* a fetch stream holds the extra memory for a large batch: fetcher.h */
     struct loop *reader;       /* a DISK loop that reads ahead for clients that are behind; owns nothing */
     struct unpacker *unpacker; /* constant; NULL: not a broker */
     const struct handler *(*handler_of)(int16_t api_key); /* the row of api/handlers.def; constant */

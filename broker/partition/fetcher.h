@@ -17,8 +17,8 @@
  *
  * Loop:   the partitions' DISK loop; the client is on one NET loop.
  * Memory: one answer for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
- *         may have a larger batch, from before that setting was lowered. So a larger answer is dropped and fetched again
- *         with room for a quarter of the node's memory. Only one stream of the node has that room at a time.
+ *         can have a larger batch if that setting was lowered later. The stream drops such an answer and fetches it again,
+ *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.
  * Always: a partition is in one stream at most. An answer for a partition counts only if the leader epoch and the
  *         end of the log are still those of the request. */
 #pragma once

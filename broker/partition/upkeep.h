@@ -22,6 +22,6 @@ void upkeep_stop(struct upkeep *u);
 bool upkeep_stopped(const struct upkeep *u); /* true: the last step after upkeep_stop() has ended */
 void upkeep_drop(struct upkeep *u);
 void upkeep_appended(struct partitions *ps, struct partition *p);
-/* Deletes the segments that retention or the log's start give up: the first ones now, the others in later steps. */
+/* Deletes the segments that have expired or lie before the log start offset: the first ones now, the others in later steps. */
 enum err upkeep_retain(struct partitions *ps, struct partition *p);
 void upkeep_files(struct partitions *ps); /* files were renamed, to be deleted later */

@@ -1,5 +1,6 @@
 /* Whole nodes in the simulator, and a few clients that send them a sequence of valid requests (valid.h). The clients also act as
- * brokers and as a voter that have logged in, and the active controller writes the records of a broken one (leader.h). Compaction and a restart follow each sequence.
+ * brokers and as a voter that have logged in. Between the requests, the active controller is made to write records that no correct
+ * controller would (leader.h). Compaction and a restart follow each sequence.
  *
  * A finding is a report of a sanitizer, an assertion, an answer that can't be decoded, a stack deeper than a loop's, an allocation
  * above 24 MB, a heap above HEAP_MAX, or a single node that can't start again.

@@ -359,7 +359,7 @@ static bool note_memory(void *arg)
     return false;
 }
 
-/* The request with the markers of a transaction takes a few hundred bytes for each topic, however many topics there are. */
+/* The memory of a WriteTxnMarkers request grows linearly: a few hundred bytes for each topic of the transaction. */
 TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
 {
     enum { TOPICS = 1500 };

@@ -5,7 +5,9 @@ import struct
 import time
 import zlib
 
-PRODUCE, FETCH, METADATA, API_VERSIONS = 0, 1, 3, 18
+from harness.wait import LIMIT
+
+PRODUCE, FETCH, METADATA, API_VERSIONS, CREATE_TOPICS, DESCRIBE_QUORUM = 0, 1, 3, 18, 19, 55
 
 
 def crc32c_table():
@@ -69,18 +71,19 @@ def fetch(topic, offset=0, most=1 << 20, wait=0, partition=0):
                    struct.pack(">iiqi", 1, partition, offset, most))
 
 
-def produce_error(answer):
+def produce_error(response):
     """The error code and the base offset of the only partition in a response to produce()."""
     at = 4 + 4
-    at += 2 + struct.unpack_from(">h", answer, at)[0] + 4 + 4
-    return struct.unpack_from(">hq", answer, at)
+    at += 2 + struct.unpack_from(">h", response, at)[0] + 4 + 4
+    return struct.unpack_from(">hq", response, at)
 
 
-class Raw:
+class Connection:
     """A connection that sends any bytes."""
 
-    def __init__(self, node, timeout=5):
-        self.sock = socket.create_connection(("127.0.0.1", node.port), timeout=timeout)
+    def __init__(self, address, timeout=LIMIT):
+        host, port = address.split(":")
+        self.sock = socket.create_connection((host, int(port)), timeout=timeout)
 
     def send(self, data):
         self.sock.sendall(data)
@@ -94,12 +97,12 @@ class Raw:
             out += got
         return out
 
-    def answer(self):
+    def response(self):
         return self.read(struct.unpack(">i", self.read(4))[0])
 
     def ask(self, data):
         self.send(data)
-        return self.answer()
+        return self.response()
 
     def drain(self, seconds):
         """Reads until the other side closes the connection or sends nothing for this time."""
@@ -123,14 +126,12 @@ class Raw:
         self.close()
 
 
-def well(node, seconds=5):
-    """Checks that the node answers a new client, and returns how long that took."""
-    began = time.monotonic()
-    assert node.process.poll() is None, f"the node has ended: {node.said()[-6000:]}"
-    with Raw(node, seconds) as c:
+def check_serves(node):
+    """Fails unless the node answers a new client."""
+    assert node.alive(), "the node has ended"
+    with Connection(node.bootstrap) as c:
         assert c.ask(request(API_VERSIONS, 0, b""))[4:6] == b"\0\0"
         c.ask(request(METADATA, 1, struct.pack(">i", 0)))
-    return time.monotonic() - began
 
 
 def library(name, function, result=ctypes.c_size_t):
@@ -139,7 +140,7 @@ def library(name, function, result=ctypes.c_size_t):
     return f
 
 
-def squeeze(codec, data):
+def compress(codec, data):
     """Compresses data. codec: 1 gzip, 2 snappy, 3 lz4, 4 zstd."""
     room = ctypes.create_string_buffer(len(data) + len(data) // 4 + 65536)
     n, size = ctypes.c_size_t(len(data)), ctypes.c_size_t(len(room))

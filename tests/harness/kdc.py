@@ -3,7 +3,7 @@ import os
 import subprocess
 import time
 
-from nodes import free_ports
+from harness.ports import free_port
 
 REALM = "EXAMPLE.TEST"
 CONFIG = """\
@@ -47,7 +47,7 @@ class Realm:
                             "KRB5_KDC_PROFILE": os.path.join(directory, "kdc.conf"),
                             "KRB5RCACHEDIR": directory,
                             "PATH": os.environ["PATH"] + ":/usr/sbin"}
-        port = free_ports(1)[0]
+        port = free_port()
         for name, text in (("krb5.conf", CONFIG), ("kdc.conf", KDC_CONFIG)):
             with open(os.path.join(directory, name), "w") as f:
                 f.write(text.format(realm=REALM, dir=directory, port=port))

@@ -1,0 +1,63 @@
+"""Builds the clients of each language. Each function returns the command that runs one. Downloads stay in the caches of the package
+managers; what is built lies in build/cache."""
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness import kafka
+from harness.cache import cached
+from harness.process import run
+
+HERE = Path(__file__).parent
+PYPI = ["confluent-kafka==2.16.2", "kafka-python==3.0.12", "aiokafka==0.14.0", "lz4==4.4.5", "zstandard==0.26.0", "python-snappy==0.7.3"]
+BUILD_S = 800
+
+
+def need(*programs):
+    for program in programs:
+        if not shutil.which(program):
+            pytest.skip(f"needs {program}")
+
+
+def files(language):
+    return sorted(path for path in (HERE / language).rglob("*") if path.is_file())
+
+
+def java(name, version="newest"):
+    need("java", "javac", "mvn")
+    return kafka.java_program(f"clients-{version}", HERE / "java" / f"{name}.java")
+
+
+def debian_python(script):
+    return [sys.executable, HERE / "python" / script]
+
+
+def pypi_python(script):
+    def install(directory):
+        run(sys.executable, "-m", "venv", directory)
+        run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", *PYPI, timeout=BUILD_S)
+    return [cached("venv", PYPI, install) / "bin/python", HERE / "python" / script]
+
+
+def go(name):
+    def build(directory):
+        run("go", "build", "-o", f"{directory}/", "./...", cwd=HERE / "go", timeout=BUILD_S,
+            env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0"})
+    need("go")
+    return [cached("go", files("go"), build) / name]
+
+
+def c(name):
+    source = HERE / "c" / f"{name}.c"
+    return [cached(f"c-{name}", [source], lambda directory: run("gcc", "-O1", "-o", directory / name, source, "-lrdkafka")) / name]
+
+
+def node_js(script):
+    def install(directory):
+        shutil.copytree(HERE / "node", directory, dirs_exist_ok=True)
+        run("npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--silent", cwd=directory, timeout=BUILD_S)
+    need("node", "npm")
+    return ["node", cached("node", files("node"), install) / script]

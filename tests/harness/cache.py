@@ -1,0 +1,25 @@
+"""What tests download or compile once, and keep in build/cache."""
+import fcntl
+import hashlib
+import shutil
+from pathlib import Path
+
+from harness import BUILD
+
+
+def cached(name, sources, make):
+    """The directory that make(directory) has filled. It is made again when a source has changed: a file, or any other value. Tests that
+    run side by side wait for the one that makes it."""
+    directory = BUILD / "cache" / name
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    digest = hashlib.sha256(b"".join(s.read_bytes() if isinstance(s, Path) else repr(s).encode() for s in sources)).hexdigest()
+    with open(f"{directory}.made", "a+") as made:
+        fcntl.flock(made, fcntl.LOCK_EX)
+        made.seek(0)
+        if made.read() != digest or not directory.exists():
+            made.truncate(0)
+            shutil.rmtree(directory, ignore_errors=True)
+            directory.mkdir()
+            make(directory)
+            made.write(digest)
+    return directory

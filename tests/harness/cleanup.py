@@ -1,0 +1,19 @@
+"""Whatever a test or a fixture starts ends with that test or fixture, also if it fails. In a script it ends with the script."""
+import atexit
+import contextlib
+
+_owners = [atexit.register]
+
+
+def at_end(function):
+    """Calls the function when the test or fixture that is running now ends. The function registered last is called first."""
+    _owners[-1](function)
+
+
+@contextlib.contextmanager
+def owner(register):
+    _owners.append(register)
+    try:
+        yield
+    finally:
+        _owners.pop()

@@ -1,0 +1,63 @@
+"""Debian's librdkafka as a client. `brokers` is a node, a cluster, or anything else that has `bootstrap`."""
+from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness.wait import LIMIT, until
+
+# librdkafka waits up to 10 s before it connects again to a node that was down.
+FAST_RECONNECT = {"reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 200}
+
+
+def settings_for(brokers, more=None):
+    return {"bootstrap.servers": brokers.bootstrap, "log_level": 0, "error_cb": lambda error: None, **FAST_RECONNECT, **(more or {})}
+
+
+def admin(brokers, settings=None):
+    return AdminClient(settings_for(brokers, settings))
+
+
+def producer(brokers, settings=None):
+    return Producer(settings_for(brokers, {"retry.backoff.ms": 20, **(settings or {})}))
+
+
+def consumer(brokers, settings=None):
+    """Commits nothing, checks CRCs, and reports the end of a partition."""
+    return Consumer(settings_for(brokers, {"group.id": "test", "enable.auto.commit": False, "auto.offset.reset": "error", "check.crcs": True,
+                                           "enable.partition.eof": True, "fetch.wait.max.ms": 50, **(settings or {})}))
+
+
+def topics(brokers):
+    """Name -> librdkafka's metadata of the topic, from one of the brokers."""
+    return admin(brokers).list_topics(timeout=LIMIT).topics
+
+
+def partitions(brokers, topic):
+    """Index -> librdkafka's metadata of the partition: leader, replicas, isrs. Empty if the broker doesn't know the topic."""
+    found = admin(brokers, {"allow.auto.create.topics": False}).list_topics(topic, timeout=LIMIT).topics[topic]
+    return found.partitions
+
+
+def create_topic(brokers, topic, partitions=1, replicas=1, config=None, assignment=None):
+    """Creates a topic, and waits until all its replicas are in sync. assignment: the ids of the brokers, for each partition."""
+    client = admin(brokers)
+    placement = {"replica_assignment": assignment} if assignment else {"replication_factor": replicas}
+    new = NewTopic(topic, len(assignment) if assignment else partitions, config=config or {}, **placement)
+    client.create_topics([new], operation_timeout=LIMIT, request_timeout=LIMIT)[topic].result()
+    wait_in_sync(brokers, topic)
+
+
+def wait_in_sync(brokers, topic):
+    """Waits until each partition of the topic has a leader, and all its replicas in the ISR."""
+    def in_sync():
+        found = partitions(brokers, topic).values()
+        return found and all(p.leader >= 0 and len(p.isrs) == len(p.replicas) for p in found)
+    until(f"all replicas of {topic} are in sync", in_sync, ignore=KafkaException,
+          state=lambda: [(p.id, p.leader, p.replicas, p.isrs) for p in partitions(brokers, topic).values()])
+
+
+def leader_of(cluster, topic, partition):
+    """The member that leads the partition."""
+    def leader():
+        leader_id = partitions(cluster, topic)[partition].leader
+        return leader_id >= 0 and cluster.node(leader_id)
+    return until(f"{topic}-{partition} has a leader", leader, ignore=(KafkaException, KeyError))

@@ -1,0 +1,87 @@
+"""Apache Kafka itself: its broker, its tools, and programs in Java that use its jars. pom.xml has the versions."""
+import fcntl
+import socket
+import subprocess
+from pathlib import Path
+
+from harness.cache import cached
+from harness.cleanup import at_end
+from harness.node import BROKER, COMBINED, Member
+from harness.ports import free_port
+from harness.process import run
+
+VERSION = "4.3.1"
+SERVER = f"server-{VERSION}"
+POM = Path(__file__).with_name("pom.xml")
+
+# What weir does by itself when it is a single node.
+SINGLE_NODE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+               "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+               "group.initial.rebalance.delay.ms=0"]
+
+
+def class_path(profile):
+    """The jars of a profile of pom.xml. Maven downloads those that it doesn't have."""
+    def resolve(directory):
+        command = ["-B", "-q", "-f", POM, "-P", profile, "dependency:build-classpath", f"-Dmdep.outputFile={directory}/path"]
+        with open(POM) as pom:
+            fcntl.flock(pom, fcntl.LOCK_EX)  # two Mavens must not download into one repository
+            if run("mvn", "-o", *command, code=None).returncode:
+                run("mvn", *command, timeout=800)
+    return (cached(f"jars-{profile}", [POM], resolve) / "path").read_text().strip()
+
+
+def java(path, *words, heap="256m"):
+    """The command for a JVM that starts fast and stays small."""
+    return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, *words]
+
+
+def java_program(profile, source):
+    """Compiles a source file, and returns the command that runs it with the jars of the profile."""
+    path = class_path(profile)
+    classes = cached(f"java-{profile}-{source.stem}", [source, path], lambda directory: run(
+        "javac", "-J-XX:TieredStopAtLevel=1", "-nowarn", "-proc:none", "-Xlint:-options", "-d", directory, "-cp", path, source))
+    return java(f"{classes}:{path}", source.stem)
+
+
+class Tools:
+    """Runs Kafka's command-line tools in one Java process, because starting Java takes as long as twenty commands."""
+
+    def __init__(self):
+        self._java = subprocess.Popen(java_program(SERVER, Path(__file__).with_name("Tools.java")), stdin=subprocess.PIPE,
+                                      stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        at_end(self._java.wait)
+        at_end(self._java.kill)
+        self("kafka.tools.StorageTool", "random-uuid")  # the first tool's output has the messages of the libraries
+
+    def __call__(self, tool, *words):
+        """tool: the name of its class. The result is like that of subprocess.run()."""
+        command = [tool, *map(str, words)]
+        self._java.stdin.write("\t".join(command).encode() + b"\n")
+        self._java.stdin.flush()
+        code, out, err = map(int, self._java.stdout.readline().split())
+        return subprocess.CompletedProcess(command, code, self._java.stdout.read(out).decode(), self._java.stdout.read(err).decode())
+
+
+class KafkaProgram:
+    """The counterpart of node.WeirProgram."""
+
+    name = "kafka"
+    stop_code = 143  # the JVM's exit code after SIGTERM
+    settings = ["listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"]
+
+    def node(self, directory, settings=()):
+        return Member(directory, 1, COMBINED, {1: f"127.0.0.1:{free_port()}"}, [*SINGLE_NODE, *settings], self)
+
+    def format(self, *flags):
+        run(*java(class_path(SERVER), "kafka.tools.StorageTool", "format", *flags))
+
+    def server(self, config):
+        return java(class_path(SERVER), "kafka.Kafka", config, heap="512m")
+
+    def is_ready(self, member):
+        with socket.socket() as probe:
+            return probe.connect_ex((member.host, member.port if BROKER in member.roles else member.controller_port)) == 0
+
+
+program = KafkaProgram()

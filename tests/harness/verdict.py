@@ -1,0 +1,52 @@
+"""What makes a run red, besides a failed test: a sanitizer's report from any process, a skip in CI, and a run in which nothing passed."""
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+import pytest
+
+# The tests that may be skipped when CI=true: id of the test -> reason.
+ALLOWED_SKIPS = {}
+
+REPORTS = pytest.StashKey[Path]()
+
+
+def pytest_configure(config):
+    """Each process that a test starts inherits these settings, so its report is found even if nobody looks at its exit code."""
+    reports = config.stash[REPORTS] = Path(tempfile.mkdtemp(prefix="weir-sanitizer-"))
+    config.add_cleanup(lambda: shutil.rmtree(reports))
+    common = f"log_path={reports}/report:exitcode=99:print_summary=1"
+    os.environ.update(ASAN_OPTIONS=common, TSAN_OPTIONS=common, UBSAN_OPTIONS=f"{common}:print_stacktrace=1")
+
+
+def take_reports(config):
+    texts = []
+    for path in config.stash[REPORTS].iterdir():
+        texts.append(path.read_text(errors="replace"))
+        path.unlink()
+    return "\n".join(texts)
+
+
+@pytest.hookimpl(hookwrapper=True, trylast=True)
+def pytest_runtest_makereport(item, call):
+    report = (yield).get_result()
+    if call.when == "teardown" and (text := take_reports(item.config)):
+        report.outcome, report.longrepr = "failed", f"a sanitizer has reported:\n{text}\n{report.longrepr or ''}"
+    forbid_skip(report)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report():
+    forbid_skip((yield).get_result())
+
+
+def forbid_skip(report):
+    if report.skipped and os.environ.get("CI") == "true" and report.nodeid not in ALLOWED_SKIPS:
+        report.outcome, report.longrepr = "failed", f"skipped in CI, and not listed in ALLOWED_SKIPS: {report.longrepr}"
+
+
+def pytest_sessionfinish(session):
+    is_worker, reporter = hasattr(session.config, "workerinput"), session.config.pluginmanager.get_plugin("terminalreporter")
+    if not is_worker and not session.config.option.collectonly and session.exitstatus == pytest.ExitCode.OK and not reporter.stats.get("passed"):
+        session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED

@@ -1,0 +1,116 @@
+"""The files of fresh Debian systems, and namespaces in which a test can use them without leaving a trace on this computer."""
+import ctypes
+import os
+import platform
+import re
+import shutil
+from pathlib import Path
+
+from harness import ROOT
+from harness.cache import cached
+from harness.cleanup import at_end
+from harness.process import run
+
+SYSTEMD = ["systemd", "systemd-sysv", "dbus"]
+BUILD_S = 1800
+CLONE_FS = 0x200
+NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
+
+
+def call_libc(function, *arguments):
+    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), function)
+
+
+def isolate(own_network=True):
+    """Until the test ends, this thread and all that it starts have their own mounts, host name and network, and an empty /run."""
+    kinds = [kind for kind in NAMESPACES if own_network or kind != "net"]
+    outside, directory = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in kinds], os.getcwd()
+
+    def go_back():
+        call_libc("unshare", CLONE_FS)  # setns() refuses while other threads share the working directory
+        for namespace in outside:
+            call_libc("setns", namespace, 0)
+            os.close(namespace)
+        os.chdir(directory)
+
+    call_libc("unshare", sum(NAMESPACES[kind] for kind in kinds))
+    at_end(go_back)
+    run("mount", "--make-rprivate", "/")
+    if own_network:
+        run("mount", "-t", "tmpfs", "tmpfs", "/run")
+        # systemd-nspawn fails with some hosts' cgroups of version 1. If the host has version 2 there already, this mount is refused.
+        run("mount", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup", code=None)
+        run("ip", "link", "set", "lo", "up")
+
+
+def overlay(system, directory):
+    """Mounts a copy of the system that may be changed, and returns its root. Call isolate() first."""
+    directory.mkdir(parents=True)
+    run("mount", "-t", "tmpfs", "tmpfs", directory)
+    for name in "root", "changes", "work":
+        (directory / name).mkdir()
+    run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={system},upperdir={directory}/changes,workdir={directory}/work", directory / "root")
+    return directory / "root"
+
+
+def bootstrap(directory, release, variant, packages):
+    """Installs a Debian into the directory, from the mirror that this computer uses."""
+    mirror = re.findall(r"'(.*)/pool/", run("apt-get", "download", "--print-uris", "base-files", code=None).stdout)
+    run("unshare", "--mount", "mmdebstrap", "--format=directory", f"--variant={variant}", f"--include={','.join(packages)}",
+        "--dpkgopt=force-unsafe-io", release, directory, *mirror, timeout=BUILD_S)
+    directory.chmod(0o755)
+
+
+def package_in(sources):
+    """The package that `make deb` has built there."""
+    packages = list((sources / "build/package").glob("weir_*.deb"))
+    assert len(packages) == 1, "run `make deb` first"
+    return packages[0]
+
+
+def system_for(package):
+    """This computer's release of Debian, with systemd and with all that the package depends on."""
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    needs = [need.split()[0] for need in run("dpkg-deb", "-f", package, "Depends").stdout.split(",")]
+    return cached("debian-with-systemd", [release, needs], lambda directory: bootstrap(directory, release, "minbase", SYSTEMD + needs))
+
+
+def source_files():
+    listed = run("git", "ls-files", "-coz", "--exclude-standard", cwd=ROOT).stdout.split("\0")
+    return [ROOT / name for name in listed if (ROOT / name).is_file()]
+
+
+def copy_sources(directory):
+    for path in source_files():
+        (directory / path.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, directory / path.relative_to(ROOT))
+
+
+class Newcomer:
+    """A fresh Debian with make and sudo. The account `user` has the sources in /srv/weir."""
+
+    def __init__(self, root):
+        self.root, self.sources = Path(root), Path(root) / "srv/weir"
+
+    def install(self, release):
+        bootstrap(self.root, release, "apt", ["make", "passwd", "sudo", *SYSTEMD])
+        shutil.copy("/etc/hosts", self.root / "etc/hosts")
+        (self.root / "etc/sudoers.d/user").write_text("user ALL=(ALL) NOPASSWD: ALL\n")
+        copy_sources(self.sources)
+        run("chroot", self.root, "sh", "-c", "useradd --create-home user && chown -R user: /srv/weir")
+        return self
+
+    def command(self, account, line):
+        """Runs a line of shell in the sources, as a person who has just logged in."""
+        enter = 'mount -t proc proc "$0/proc" && mount --rbind /dev "$0/dev" && mount --rbind /sys "$0/sys" && exec chroot "$0" "$@"'
+        return ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", enter, self.root,
+                "su", "--login", account, "-c", f"cd /srv/weir && {line}"]
+
+    def run(self, account, line):
+        return run(*self.command(account, line), timeout=BUILD_S).stdout
+
+
+def debian13():
+    """A Debian 13 in which the user has built the package."""
+    return Newcomer(cached("debian13", source_files(), lambda directory: Newcomer(directory).install("trixie").run("user", "make deb")))

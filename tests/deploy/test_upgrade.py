@@ -1,0 +1,147 @@
+"""Three machines with systemd get another package and are restarted one by one, while producers, transactions and a consumer group go on.
+No client may see an error, and no record may be lost."""
+import json
+import os
+import re
+
+import pytest
+
+from deploy import debian
+from deploy.machines import NAMES, SETTINGS
+from harness import ROOT, clients, load
+from harness.cache import cached
+from harness.node import CLUSTER_ID
+from harness.process import run
+from harness.wait import until
+
+pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
+
+# By default the first commit whose metadata log has the present format. Earlier versions can't be upgraded.
+OLD = os.environ.get("OLD", "87e6494")
+
+
+@pytest.fixture
+def old_package():
+    def build(directory):
+        run("bash", "-o", "pipefail", "-c", f"git archive {OLD} | tar -x -C '{directory}'", cwd=ROOT)
+        run("make", "deb", "WERROR=", cwd=directory, timeout=debian.BUILD_S)  # a newer compiler may warn about old sources
+    return debian.package_in(cached("old-package", [run("git", "rev-parse", OLD, cwd=ROOT).stdout], build))
+
+
+@pytest.fixture
+def next_package():
+    """The present sources with a higher level of the feature weir.version."""
+    def build(directory):
+        debian.copy_sources(directory)
+        header = directory / "metadata/features.h"
+        header.write_text(re.sub(r"(?<=\bWEIR_VERSION = )\d+", lambda level: str(int(level[0]) + 1), header.read_text()))
+        run("make", "deb", cwd=directory, timeout=debian.BUILD_S)
+    return debian.package_in(cached("next-package", debian.source_files(), build))
+
+
+class GroupMember(load.Worker):
+    """Adds the positions of the records that it reads to `seen`, and commits them. It polls for one record at a time: in librdkafka 2.0,
+    consume() may lose records when the group rebalances."""
+
+    def __init__(self, brokers, topic, seen):
+        super().__init__("member of the group")
+        self.seen, self.consumer = seen, clients.consumer(brokers, {"enable.auto.commit": True, "auto.offset.reset": "earliest",
+                                                                    "enable.partition.eof": False})
+        self.consumer.subscribe([topic])
+
+    def run(self):
+        while not self.ending.is_set():
+            if (message := self.consumer.poll(0.1)) is not None:
+                assert not message.error()
+                self.seen.add((message.partition(), message.offset()))
+        self.consumer.close()
+
+
+class BusyCluster:
+    def __init__(self, machines, package):
+        self.machines, self.seen = machines, set()
+        machines.install(package)
+        voters = ",".join(f"{i}@{name}:9093" for i, name in enumerate(NAMES, 1))
+        for machine in machines:
+            machine.sh(f": >{SETTINGS}")
+            machine.add_settings("process.roles=broker,controller", f"node.id={machine.id}", "controller.listener.names=CONTROLLER",
+                                 f"listeners=PLAINTEXT://{machine.name}:9092,CONTROLLER://{machine.name}:9093",
+                                 f"controller.quorum.voters={voters}", "log.dirs=/var/lib/weir", "default.replication.factor=3",
+                                 "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0")
+            machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir && runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} &&
+                systemctl enable --now --no-block weir""")
+        machines.wait_serving()
+        for topic in "plain", "transactional":
+            clients.create_topic(machines, topic, load.PARTITIONS, replicas=3)
+        self.load = load.Load(machines, "plain").start()
+        self.writers = [load.Transactions(machines, "transactional", f"writer-{i}").start() for i in range(2)]
+        self.members = [GroupMember(machines, "plain", self.seen).start() for _ in range(2)]
+        self.wait_progress()
+
+    def wait_progress(self):
+        read = len(self.seen)
+        self.load.wait_acked()
+        for writer in self.writers:
+            writer.wait_committed()
+        until("the group reads more", lambda: len(self.seen) > read)
+
+    def roll(self, *words):
+        return self.machines.weir("roll", "--timeout", "100", "--exec", "ssh {host} sudo systemctl restart weir", *words)
+
+    def change_to(self, package):
+        """Installs the package and restarts the nodes one by one. After the first restart, another node is killed."""
+        until("each node knows of the others", lambda: all("in a cluster" in m.service("StatusText") for m in self.machines))
+        for output in self.machines.install(package):
+            assert "systemctl restart weir" in output
+        first, second, third = json.loads(self.roll("--dry-run", "--json"))["order"]
+        self.roll("--nodes", first)
+        self.wait_progress()
+        victim = self.machines[second - 1]
+        killed = victim.service("MainPID")
+        victim.sh(f"kill -9 {killed}")
+        until("systemd has restarted the killed node", lambda: victim.service("MainPID") not in ("0", killed) and victim.serves())
+        self.roll("--nodes", f"{second},{third}")
+        for machine in self.machines:
+            assert machine.sh(f"readlink /proc/{machine.service('MainPID')}/exe") == "/usr/bin/weir", "it still runs the replaced program"
+        self.wait_progress()
+
+    def level(self):
+        return int(re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))[1])
+
+    def end_and_check(self):
+        load.end_and_check_transactions(self.machines, *self.writers)
+        assert not any(writer.failed for writer in self.writers)
+        load.end_and_check(self.machines, self.load)
+        until("the group has read everything", lambda: self.seen >= {place for place in self.load.acked.values() if place[1] >= 0})
+        for member in self.members:
+            member.end()
+
+
+def test_cluster_is_upgraded_to_the_same_version(machines, package):
+    cluster = BusyCluster(machines, package)
+    cluster.change_to(package)
+    cluster.end_and_check()
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(2400)
+def test_old_version_is_upgraded_and_can_be_brought_back(old_package, machines, package):
+    cluster = BusyCluster(machines, old_package)
+    for version in package, old_package, package:
+        cluster.change_to(version)
+    cluster.end_and_check()
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(2400)
+def test_only_the_operator_raises_the_feature_level_and_can_lower_it_to_go_back(next_package, machines, package):
+    cluster = BusyCluster(machines, package)
+    before = cluster.level()
+    cluster.change_to(next_package)
+    assert cluster.level() == before
+    for command, level in ("upgrade", before + 1), ("downgrade", before):
+        machines.weir("features", command, "--feature", f"weir.version={level}")
+        until(f"the level is {level}", lambda: cluster.level() == level)
+        cluster.wait_progress()
+    cluster.change_to(package)
+    cluster.end_and_check()

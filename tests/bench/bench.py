@@ -16,52 +16,22 @@ import subprocess
 import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "clients"), os.path.join(HERE, "..", "interop")]
-import kafka  # noqa: E402
-import members  # noqa: E402
-import probe  # noqa: E402
-from certificates import Authority  # noqa: E402
-from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory  # noqa: E402
-from nodes import ROOT, Weir, free_ports, fresh  # noqa: E402
-from rows import ROWS, table  # noqa: E402
-from three import ThreeNodes  # noqa: E402
+import systems
+import members
+import probe
+from harness import BIN, kafka
+from harness.certificates import Authority
+from harness.ports import free_port
+from harness.process import Process
+from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory
+from rows import ROWS, table
+from three import ThreeNodes
 
-BUILD = os.path.join(ROOT, "build", "opt")
-DATA = os.path.join(ROOT, "build", "bench")
 PARTITIONS = 6
 GB = 1e9
 RESERVE = Reserve()
 RESERVE_MORE = 0.5 * GB # for the client's queue
 BURST = 2 * 1000 ** 3
-
-
-class Apache(kafka.Kafka):
-    """With the heap and the collector of Kafka's own start script."""
-
-    def command(self):
-        return ["java", "-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-                "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
-                "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true", "-cp", self.path, "kafka.Kafka", self.config]
-
-    def topics_tool(self):
-        return ["java", "-Xmx256M", "-server", "-XX:+UseG1GC", "-cp", self.path,
-                "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", self.bootstrap, "--list"]
-
-    def more(self, settings):
-        with open(self.config, "a") as f:
-            f.write("".join(f"{s}\n" for s in settings))
-
-
-class Ours(Weir):
-    def topics_tool(self):
-        return [os.path.join(BUILD, "weir"), "topics", "--bootstrap-server", self.bootstrap, "--list"]
-
-    def more(self, settings):
-        self.settings = settings
-
-
-SYSTEMS = {"kafka": Apache, "weir": Ours}
 
 
 class Bench(ThreeNodes):
@@ -77,32 +47,31 @@ class Bench(ThreeNodes):
 
     def start(self, name, settings=()):
         """Settings may name {port}, the node's own."""
-        self.node = SYSTEMS[self.system](fresh(os.path.join(DATA, f"{self.system}-{name}")))
-        self.node.more([s.format(port=self.node.port) for s in settings])
+        self.node = systems.SYSTEMS[self.system].node(systems.new_directory(f"{self.system}-{name}"))
+        self.node.settings += [s.format(port=self.node.port) for s in settings]
         return self.launch()
 
     def launch(self):
         """Seconds from exec to the first answered Metadata."""
+        self.node.command = self.node.prepare()
         at = time.monotonic()
-        with open(self.node.output, "ab") as out:
-            self.node.process = subprocess.Popen(self.node.command(), stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                                 env=self.node.environment(), cwd=self.node.dir)
-        probe.until(self.answers, limit=120, step=0.0005)
+        Process.start(self.node)
+        probe.seconds_until(self.answers, limit=120, step=0.0005)
         seconds = time.monotonic() - at
-        self.meter = Meter(self.node.process.pid)
+        self.meter = Meter(self.node.pid)
         return seconds
 
     def answers(self):
-        if self.node.process.poll() is not None:
+        if not self.node.alive():
             raise RuntimeError(f"{self.system} ended: {self.node.tail()}")
         return probe.metadata_answers(self.node.port)
 
-    def stop(self, keep=False):
-        if self.node and self.node.process:
+    def stop(self):
+        if self.node and self.node.alive():
             self.node.stop()
         if self.meter:
             self.meter.close()
-        if self.node and not keep:
+        if self.node:
             shutil.rmtree(self.node.dir, ignore_errors=True)
         self.node = self.meter = None
 
@@ -119,7 +88,7 @@ class Bench(ThreeNodes):
 
     def load(self, mode, topic, **settings):
         args = [f"{k.replace('_', '.') if k not in OURS else k}={v}" for k, v in settings.items()]
-        done = subprocess.run([os.path.join(BUILD, "bench_load"), mode, self.node.bootstrap, topic, *args],
+        done = subprocess.run([BIN / "bench_load", mode, self.node.bootstrap, topic, *args],
                               capture_output=True, text=True, timeout=1800)
         if done.returncode:
             raise RuntimeError(f"load {mode} {topic}: {done.stderr[-2000:]}")
@@ -183,8 +152,8 @@ class Bench(ThreeNodes):
 
     def group_tls(self):
         """The same as in group_produce, over TLS. Then many connections with one request each."""
-        authority = Authority(fresh(os.path.join(DATA, "authority")))
-        tls, controller = free_ports(2)
+        authority = Authority(systems.new_directory("authority"))
+        tls, controller = free_port(), free_port()
         ours = f"PLAINTEXT://127.0.0.1:{{port}},SSL://127.0.0.1:{tls}"
         self.start("tls", [f"listeners={ours},CONTROLLER://127.0.0.1:{controller}", f"advertised.listeners={ours}",
                            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
@@ -220,7 +189,7 @@ class Bench(ThreeNodes):
             RESERVE.fill(count * 1024 + RESERVE_MORE)
             with Span(self.meter) as span:
                 RESERVE.release()
-                done = subprocess.run(["java", "-Xmx512M", "-cp", kafka.class_path("server-4.3.1"),
+                done = subprocess.run(["java", "-Xmx512M", "-cp", kafka.class_path(kafka.SERVER),
                                        "org.apache.kafka.tools.ProducerPerformance", "--topic", "java", "--num-records",
                                        str(count), "--record-size", "1024", "--throughput", "-1", "--producer-props",
                                        f"bootstrap.servers={self.node.bootstrap}", "acks=all", "linger.ms=5",
@@ -282,7 +251,7 @@ class Bench(ThreeNodes):
         start = time.monotonic()
         for i in range(0, len(topics), 5): # Kafka decides at most 10,000 records a request
             self.create(topics[i:i + 5], partitions)
-        probe.until(lambda: probe.partitions_led(self.node.port, topics) == len(topics) * partitions, step=0.005)
+        probe.seconds_until(lambda: probe.partitions_led(self.node.port, topics) == len(topics) * partitions, step=0.005)
         led = time.monotonic()
         return led - start, max(self.meter.quiet_since(), led) - start
 
@@ -291,7 +260,7 @@ class Bench(ThreeNodes):
         at = time.monotonic()
         self.launch()
         self.say(row + "_metadata_s", time.monotonic() - at)
-        probe.until(lambda: probe.produced(self.node.port, topic))
+        probe.seconds_until(lambda: probe.produced(self.node.port, topic))
         self.say(row + "_s", time.monotonic() - at)
 
     def group_partitions(self):
@@ -370,10 +339,10 @@ class Bench(ThreeNodes):
     def group_tools(self):
         self.start("tools")
         self.create(["a", "b"], 3)
-        runs = []
+        command, runs = [*systems.SYSTEMS[self.system].topics_tool(), "--bootstrap-server", self.node.bootstrap, "--list"], []
         for _ in range(3 if self.system == "kafka" else 20):
             used, at = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
-            done = subprocess.run(self.node.topics_tool(), capture_output=True, text=True)
+            done = subprocess.run(command, capture_output=True, text=True)
             if done.returncode or set(done.stdout.split()) < {"a", "b"}:
                 raise RuntimeError(f"{done.args}: {done.stdout}{done.stderr}")
             wall, now = time.monotonic() - at, resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -388,7 +357,7 @@ GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__) if 
 
 
 def floor(mode, *args):
-    path = os.path.join(DATA, "floor.dat")
+    path = os.path.join(systems.DATA, "floor.dat")
     out = None
     if mode != "consume" and os.path.exists(path):
         os.unlink(path)
@@ -397,7 +366,7 @@ def floor(mode, *args):
     os.sync()
     before = kernel_threads()
     RESERVE.release()
-    done = subprocess.run([os.path.join(BUILD, "bench_floor"), mode, path, *map(str, args)], check=True,
+    done = subprocess.run([BIN / "bench_floor", mode, path, *map(str, args)], check=True,
                           capture_output=True, text=True)
     if mode != "consume":
         os.sync()
@@ -409,7 +378,7 @@ def floors(scale, only, figures):
     def say(row, value):
         figures.setdefault(row, {})["floor"] = value
 
-    os.makedirs(DATA, exist_ok=True)
+    os.makedirs(systems.DATA, exist_ok=True)
     size = int(scale * GB)
     if "produce" in only:
         for row, frame in (("produce_1k", 1000000), ("produce_100", 1000000), ("produce_16k", 16384),
@@ -431,12 +400,12 @@ def floors(scale, only, figures):
         say("heartbeats_us", cpu * 1e6 / out["frames"])
     if "latency" in only:
         for row, files in (("durable_1", 1), ("durable_300", 300)):
-            done = subprocess.run([os.path.join(BUILD, "bench_floor"), "sync", os.path.join(DATA, "floor.sync"),
+            done = subprocess.run([BIN / "bench_floor", "sync", os.path.join(systems.DATA, "floor.sync"),
                                    str(max(1000, int(5000 * scale))), str(files)], check=True, capture_output=True)
             for what, value in json.loads(done.stdout).items():
                 say(f"{row}_{what}", value)
-    if os.path.exists(os.path.join(DATA, "floor.dat")):
-        os.unlink(os.path.join(DATA, "floor.dat"))
+    if os.path.exists(os.path.join(systems.DATA, "floor.dat")):
+        os.unlink(os.path.join(systems.DATA, "floor.dat"))
 
 
 def main():

@@ -16,6 +16,7 @@ import sys
 
 import bench
 import members
+import systems
 from measure import Span
 from three import Three
 
@@ -26,19 +27,16 @@ REQUEST = {"partitions": 1, "size": 1024, "acks": "all", "linger_ms": 0, "enable
 
 
 def start(name, program):
-    class Build(bench.Ours):
-        def command(self):
-            return [program] + super().command()[1:]
-    bench.SYSTEMS[name] = Build
+    systems.SYSTEMS[name] = systems.Weir(program)
     out = bench.Bench(name, 1, {})
-    out.program, out.group, out.three = program, None, None
+    out.group, out.three = None, None
     out.start("compare")
     return out
 
 
 def free_pages(node):
     """What the turn before wrote leaves memory now, so that this one's pages are there already."""
-    for path in glob.glob(os.path.join(glob.escape(node.node.data), "**", "turn*", "*.log"), recursive=True):
+    for path in glob.glob(os.path.join(glob.escape(str(node.node.data)), "**", "turn*", "*.log"), recursive=True):
         os.truncate(path, 0)
 
 
@@ -89,7 +87,7 @@ def member(node, row, topic):
 
 def three_of(node):
     if not node.three:
-        node.three = Three(node.system, node.program)
+        node.three = Three(node.system)
         node.three.create("transactions", 6)
         node.three.create("acks", 1)
         node.three.many = False
@@ -141,7 +139,7 @@ def compare(rows, turns, programs):
             if node.three:
                 node.three.stop()
             node.stop()
-        shutil.rmtree(bench.DATA, ignore_errors=True)
+        shutil.rmtree(systems.DATA, ignore_errors=True)
     return figures
 
 
@@ -155,5 +153,5 @@ def main():
 
 
 if __name__ == "__main__":
-    bench.DATA = os.path.join(bench.ROOT, "build", f"compare-{os.getpid()}")
+    systems.DATA = systems.DATA.with_name(f"compare-{os.getpid()}")
     main()

@@ -13,15 +13,12 @@ import argparse
 import os
 import re
 import shutil
-import socket
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 
-sys.path[:0] = [os.path.dirname(os.path.abspath(__file__))]
-import voters  # noqa: E402
+import voters
 
 EVENTS = [f"syscalls:sys_{e}" for e in ("enter_fdatasync", "exit_fdatasync", "enter_sendto")]
 LINE = re.compile(r"\s*(?P<comm>\S.*?)\s+(?P<pid>\d+)/\d+\s+(?P<at>[\d.]+):\s+syscalls:sys_(?P<what>\w+):")
@@ -49,15 +46,12 @@ def row(name, values):
 
 def traced(leader, seconds):
     """perf's lines, while topics are made."""
-    with tempfile.TemporaryDirectory() as d, \
-            socket.create_connection(("127.0.0.1", leader.controller), timeout=60) as sock:
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        voters.commit_rate(sock, "warm")
+    with tempfile.TemporaryDirectory() as d, voters.connect(leader) as connection:
         data = os.path.join(d, "perf.data")
         perf = subprocess.Popen(["perf", "record", "-q", "-a", "-m", "16384", "-o", data, "-e", ",".join(EVENTS), "sleep", str(seconds)])
         turn = 0
         while perf.poll() is None:
-            voters.commit_rate(sock, turn)
+            voters.commit_rate(connection, turn)
             turn += 1
         return subprocess.run(["perf", "script", "-i", data, "-F", "comm,pid,tid,time,event,trace"], check=True,
                               capture_output=True, text=True).stdout
@@ -67,16 +61,11 @@ def main():
     parse = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parse.add_argument("--seconds", type=float, default=3)
     args = parse.parse_args()
-    shutil.rmtree(voters.DATA, ignore_errors=True)
-    os.makedirs(voters.DATA)
-    with voters.quorum.Quorum(voters.DATA, settings={i: voters.SETTINGS for i in range(1, voters.VOTERS + 1)}) as q:
-        for v in q.voters:
-            voters.quorum.ready(v)
-        time.sleep(1)
-        leader = q.leader()
-        pid = leader.process.pid
-        text = traced(leader, args.seconds)
-        q.stop()
+    cluster = voters.start()
+    time.sleep(1)
+    leader = cluster.active_controller()
+    pid, text = leader.pid, traced(leader, args.seconds)
+    cluster.stop()
     shutil.rmtree(voters.DATA, ignore_errors=True)
     all_of = list(commits(text, pid, os.getpid()))
     assert all_of, "perf saw no commit"

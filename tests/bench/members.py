@@ -124,7 +124,7 @@ def rebalance(members):
 
 def settled(port, n):
     """Starts a new group, and returns its members."""
-    probe.until(lambda: coordinator_is_there(port, "g"), limit=60, step=0.1)
+    probe.seconds_until(lambda: coordinator_is_there(port, "g"), limit=60, step=0.1)
     group = [Member(port, "g") for _ in range(n)]
     group[0].join()
     finish(group[:1])

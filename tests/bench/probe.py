@@ -103,8 +103,8 @@ def handshakes(port, authority, n):
             s.recv(1 << 16)
 
 
-def until(what, limit=300, step=0.001):
-    """Seconds until what() is true."""
+def seconds_until(what, limit=300, step=0.001):
+    """Measures how long it takes until what() is true, to one step."""
     start = time.monotonic()
     while not what():
         if time.monotonic() - start > limit:

@@ -7,18 +7,15 @@ The loops tell each callback of more than 2 ms themselves (trace row loop_stalle
 least of its longest callbacks counts: what the machine's other work held up shows in some of the tries only. DISK loops
 other than the control loop may wait for a disk, so they are left out."""
 import argparse
-import os
 import re
 import shutil
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "real"))
-from node import ROOT, Node  # noqa: E402
-from wire import METADATA, Raw, request, text, well  # noqa: E402
+import systems
+from harness.node import Node
+from harness.wire import METADATA, Connection, check_serves, request, text
 
 CREATE, DELETE, DESCRIBE, LOG_DIRS, GROW, ALTER, LIST, PAGES = 19, 20, 32, 35, 37, 44, 74, 75
 STALL = re.compile(r"loop (\S+): one callback took (\d+) us \(0x([0-9a-f]+)\)")
@@ -93,7 +90,7 @@ class Stalls:
     def new(self):
         """Returns the new ones since the last call: loop -> (microseconds, request)."""
         time.sleep(0.3)
-        said, longest = self.node.said(), {}
+        said, longest = self.node.output(), {}
         for loop, us, what in STALL.findall(said[self.at:]):
             loop = "net" if loop.startswith("net") else loop
             us, name = int(us), self.names.get(int(what, 16), what)
@@ -116,14 +113,14 @@ def measure(stalls, name, asks, tries):
     longest, size = [], 0
     stalls.new()
     for i in range(tries):
-        with Raw(stalls.node, 60) as c:
+        with Connection(stalls.node.bootstrap) as c:
             size = sum(len(c.ask(a)) for a in asks(i))
         longest.append(stalls.new())
     show(name, longest, size)
 
 
 def begin(node):
-    with Raw(node, 60) as c:
+    with Connection(node.bootstrap) as c:
         assert c.ask(alter(8, "1", "server", "DEBUG"))[8:14] == b"\0\0\0\1\0\0"
 
 
@@ -154,17 +151,14 @@ def main():
     p.add_argument("--partitions", type=int, default=100)
     p.add_argument("--tries", type=int, default=3)
     o = p.parse_args()
-    directory = tempfile.mkdtemp(prefix="weir-stalls-")
-    try:
-        with Node(directory, settings=["auto.create.topics.enable=false"]) as node:
-            begin(node)
-            print(f"{'longest callback':<44} {'NET loops':>31} {'control loop':>31} {'answer':>11}")
-            rows(Stalls(node), o)
-            node.kill()
-            node.start()
-            well(node)
-    finally:
-        shutil.rmtree(directory, ignore_errors=True)
+    node = Node(systems.new_directory("stalls"), ["auto.create.topics.enable=false"]).start()
+    begin(node)
+    print(f"{'longest callback':<44} {'NET loops':>31} {'control loop':>31} {'answer':>11}")
+    rows(Stalls(node), o)
+    node.kill()
+    check_serves(node.start())
+    node.kill()
+    shutil.rmtree(node.dir)
 
 
 if __name__ == "__main__":

@@ -1,35 +1,23 @@
 """The rows for three nodes: topics with three replicas, acks=all and min.insync.replicas=2."""
 import json
-import os
 import shutil
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import kafka
-from cluster import Member
+import systems
+from harness import BIN
+from harness.cluster import Cluster
 from measure import Meter, Span
-from nodes import ROOT, free_ports, fresh
 
 NODES = 3
-DATA = os.path.join(ROOT, "build", "bench")
-HEAP = ["-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC"] # as Kafka's own start script
-
-
-class Node(Member):
-    program = None # another build's weir
-
-    def command(self):
-        if self.ours:
-            return [self.program or self.weir(), *super().command()[1:]]
-        return ["java", *HEAP, "-cp", kafka.class_path("server-4.3.1"), "kafka.Kafka", self.config]
 
 
 class Meters:
     """One meter for several processes."""
 
     def __init__(self, nodes):
-        self.each = [Meter(n.process.pid) for n in nodes]
+        self.each = [Meter(n.pid) for n in nodes]
 
     def cpu(self):
         return tuple(sum(times) for times in zip(*(m.cpu() for m in self.each)))
@@ -50,16 +38,10 @@ class Meters:
 class Three:
     """A cluster of three combined nodes."""
 
-    def __init__(self, system, program=None):
+    def __init__(self, system):
         from confluent_kafka.admin import AdminClient
-        controllers, name = free_ports(NODES), "ours" if system != "kafka" else "Kafka"
-        self.nodes = [Node(fresh(os.path.join(DATA, f"three-{system}-{i}")), name, i, controllers, "broker,controller", kafka.tool)
-                      for i in range(1, NODES + 1)]
-        for node in self.nodes:
-            node.program = program
-        with ThreadPoolExecutor(NODES) as all_at_once: # none is ready before a majority is
-            list(all_at_once.map(lambda n: n.start(), self.nodes))
-        self.bootstrap = ",".join(n.bootstrap for n in self.nodes)
+        cluster = Cluster(systems.new_directory(f"three-{system}"), program=systems.SYSTEMS[system]).start()
+        self.nodes, self.bootstrap = cluster.nodes, cluster.bootstrap
         self.meter = Meters(self.nodes)
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "broker.address.family": "v4", "log_level": "0"})
 
@@ -94,7 +76,7 @@ class Three:
 
     def stop(self):
         for node in self.nodes:
-            if node.process and node.process.poll() is None:
+            if node.alive():
                 node.stop()
             shutil.rmtree(node.dir, ignore_errors=True)
         self.meter.close()
@@ -153,7 +135,7 @@ class ThreeNodes:
     def gap(self, three, seconds, act):
         """The longest time until a record is acknowledged while act(leader) happens. There are three partitions, so the client is
         connected to all brokers. If the stopped one was its only connection, librdkafka 2.0 looks for the leader after 250 ms."""
-        args = [os.path.join(ROOT, "build", "opt", "bench_load"), "latency", three.bootstrap, "gap", "partitions=3", "rate=200",
+        args = [BIN / "bench_load", "latency", three.bootstrap, "gap", "partitions=3", "rate=200",
                 f"records={200 * seconds}", "size=1024", "acks=all", "linger.ms=0", "log_level=0"]
         client = subprocess.Popen(args, stdout=subprocess.PIPE, text=True)
         time.sleep(2)
@@ -162,7 +144,7 @@ class ThreeNodes:
         out = json.loads(client.communicate(timeout=120)[0])
         if out["failed"]:
             raise RuntimeError(f"records were lost: {out}")
-        if node.process.poll() is not None:
+        if not node.alive():
             node.start()
         three.whole("gap")
         return out["max_ms"]

@@ -17,15 +17,13 @@ import shutil
 import socket
 import statistics
 import struct
-import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "real"), os.path.join(HERE, "..", "clients")]
-import quorum  # noqa: E402  (tests/real)
-import wire  # noqa: E402
+import systems
+from harness import wire
+from harness.cluster import Cluster, describe_quorum
 
-DATA = os.path.join(HERE, "..", "..", "build", "bench", "quorum")
+DATA = systems.DATA / "quorum"
 VOTERS, TURN_S, FLIGHT, TOPICS, PARTITIONS = 3, 0.25, 8, 100, 1000
 SETTINGS = ("metadata.log.max.record.bytes.between.snapshots=2000000000",)
 
@@ -55,60 +53,60 @@ def sync_rate():
 
 def creation(topic, partitions, replicas):
     body = struct.pack(">i", 1) + wire.text(topic) + struct.pack(">ihiii?", partitions, replicas, 0, 0, 60000, False)
-    return wire.request(quorum.CREATE_TOPICS, 4, body)
+    return wire.request(wire.CREATE_TOPICS, 4, body)
 
 
-def answered(sock, topic):
-    a = quorum.exactly(sock, struct.unpack(">i", quorum.exactly(sock, 4))[0])
+def answered(connection, topic):
+    a = connection.response()
     error = struct.unpack_from(">h", a, 4 + 8 + 2 + len(topic))[0]
     assert error == 0, f"{topic}: error {error}"
 
 
-def commit_rate(sock, turn):
+def commit_rate(connection, turn):
     n, began = 0, time.monotonic()
     while time.monotonic() < began + TURN_S:
         topic = f"one-{turn}-{n}"
-        sock.sendall(creation(topic, 1, 1))
-        answered(sock, topic)
+        connection.send(creation(topic, 1, 1))
+        answered(connection, topic)
         n += 1
     return n / (time.monotonic() - began)
 
 
-def batched(leader, sock):
+def batched(leader, connection):
     """Records a second, from the first request to the last answer."""
-    first, began = quorum.describe(leader)[2], time.monotonic()
+    first, began = describe_quorum(leader).high_watermark, time.monotonic()
     for i in range(TOPICS + FLIGHT):
         if i >= FLIGHT:
-            answered(sock, f"many-{i - FLIGHT}")
+            answered(connection, f"many-{i - FLIGHT}")
         if i < TOPICS:
-            sock.sendall(creation(f"many-{i}", PARTITIONS, VOTERS))
+            connection.send(creation(f"many-{i}", PARTITIONS, VOTERS))
     seconds = time.monotonic() - began
-    return (quorum.describe(leader)[2] - first) / seconds
+    return (describe_quorum(leader).high_watermark - first) / seconds
 
 
-def resident_mib(voter):
-    with open(f"/proc/{voter.process.pid}/status") as f:
-        return next(int(line.split()[1]) / 1024 for line in f if line.startswith("VmRSS"))
+def start():
+    return Cluster(systems.new_directory(DATA.name), settings=SETTINGS).start()
+
+
+def connect(leader):
+    connection = wire.Connection(leader.controller_address)
+    connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    commit_rate(connection, "warm")
+    return connection
 
 
 def figures(turns):
-    shutil.rmtree(DATA, ignore_errors=True)
-    os.makedirs(DATA)
-    with quorum.Quorum(DATA, settings={i: SETTINGS for i in range(1, VOTERS + 1)}) as q:
-        for v in q.voters:
-            quorum.ready(v)
-        time.sleep(2)
-        out = {"quorum_idle_mib": sum(resident_mib(v) for v in q.voters)}
-        leader = q.leader()
-        with socket.create_connection(("127.0.0.1", leader.controller), timeout=60) as sock:
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            commit_rate(sock, "warm")
-            pairs = [(sync_rate(), commit_rate(sock, n)) for n in range(turns)]
-            out["quorum_sync_per_s"] = statistics.median(s for s, _ in pairs)
-            out["quorum_commits_per_s"] = statistics.median(c for _, c in pairs)
-            out["quorum_commit_share"] = statistics.median(c / s for s, c in pairs)
-            out["quorum_records_per_s"] = batched(leader, sock)
-        q.stop()
+    cluster = start()
+    time.sleep(2)
+    out = {"quorum_idle_mib": sum(node.memory() for node in cluster.nodes) / 2 ** 20}
+    leader = cluster.active_controller()
+    with connect(leader) as connection:
+        pairs = [(sync_rate(), commit_rate(connection, n)) for n in range(turns)]
+        out["quorum_sync_per_s"] = statistics.median(s for s, _ in pairs)
+        out["quorum_commits_per_s"] = statistics.median(c for _, c in pairs)
+        out["quorum_commit_share"] = statistics.median(c / s for s, c in pairs)
+        out["quorum_records_per_s"] = batched(leader, connection)
+    cluster.stop()
     shutil.rmtree(DATA, ignore_errors=True)
     return out
 

@@ -29,6 +29,8 @@ class Brokers:
 class Node(Process, Brokers):
     """`weir server --data`, which needs no file of settings. settings: strings NAME=VALUE."""
 
+    binary = WEIR
+
     def __init__(self, directory, settings=(), flags=()):
         super().__init__(directory, [])
         self.data, self.host, self.port = self.dir / "data", "127.0.0.1", free_port()
@@ -40,7 +42,8 @@ class Node(Process, Brokers):
 
     def prepare(self):
         """Returns the command for the next start."""
-        return [WEIR, "server", "--data", self.data, "--port", self.port, *self.flags, *(w for s in self.settings for w in ("--set", s))]
+        return [self.binary, "server", "--data", self.data, "--port", self.port, *self.flags,
+                *(w for s in self.settings for w in ("--set", s))]
 
     def start(self, wait=True):
         self.command = self.prepare()

@@ -1,0 +1,49 @@
+"""weir and Kafka as the benchmarks run them: with their default settings, and in build/bench. Import it before `harness`."""
+import shutil
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from harness import BUILD, kafka
+from harness.node import WEIR, Node, WeirProgram
+
+DATA = BUILD / "bench"
+
+
+def new_directory(name):
+    shutil.rmtree(DATA / name, ignore_errors=True)
+    (DATA / name).mkdir(parents=True)
+    return DATA / name
+
+
+class Weir(WeirProgram):
+    settings = []
+
+    def __init__(self, binary=WEIR):
+        self.binary = binary
+
+    def node(self, directory, settings=()):
+        node = Node(directory, settings)
+        node.binary = self.binary
+        return node
+
+    def server(self, config):
+        return [self.binary, "server", "--config", config]
+
+    def topics_tool(self):
+        return [self.binary, "topics"]
+
+
+class Kafka(kafka.KafkaProgram):
+    """With the heap and the collector of Kafka's own start scripts."""
+
+    def server(self, config):
+        return ["java", "-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+                "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+                "-cp", kafka.class_path(kafka.SERVER), "kafka.Kafka", config]
+
+    def topics_tool(self):
+        return ["java", "-Xmx256M", "-server", "-XX:+UseG1GC", "-cp", kafka.class_path(kafka.SERVER), "org.apache.kafka.tools.TopicCommand"]
+
+
+SYSTEMS = {"kafka": Kafka(), "weir": Weir()}

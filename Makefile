@@ -6,8 +6,8 @@ MAKEFLAGS += --no-builtin-rules
 
 BUILD_PACKAGES := gcc libc6-dev make python3 pkg-config libuv1-dev libraft-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libpcre2-dev librdkafka-dev libjansson-dev libedit-dev libssl-dev libkrb5-dev
-TEST_PACKAGES := kcat python3-confluent-kafka clang-format clang libclang-rt-dev iproute2 e2fsprogs mount procps \
-	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit
+INSTALL := deploy/packages.sh
+BUILD = $(MAKE) --no-print-directory -j$$(nproc)
 
 V ?= opt
 B := build/$(V)
@@ -51,7 +51,8 @@ LIB := $(B)/libweir.a
 all: $(B)/weir $(B)/weir-console ## build both programs (into build/opt)
 	@ln -sf $(B)/weir weir
 
-include tests/targets.mk
+TARGET_FILES := deploy/targets.mk tests/targets.mk tests/bench/targets.mk
+include $(TARGET_FILES)
 
 $(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg)
 	@mkdir -p $(GEN)
@@ -87,4 +88,6 @@ $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)
 
 clean: ## remove what was built
 	rm -rf $(filter-out $(RAFT),$(wildcard build/*)) weir
-.PHONY: all clean
+help: ## this list
+	@grep -hE '^[a-z0-9-]+:.*##' Makefile $(TARGET_FILES) | sed -E 's/:.*## /\t/' | expand -t 16
+.PHONY: all clean help

@@ -49,9 +49,9 @@ if [ "$(id -u)" != 0 ]; then
     sudo=sudo
     command -v sudo >/dev/null || { echo "these packages are missing, and there is no sudo:$missing" >&2; exit 1; }
 fi
+echo "apt-get will install these packages${sudo:+, with sudo}:$missing"
 $sudo apt-get update -q >/dev/null
 find_missing "$@" # apt knows now which libraft the distribution has
 [ -n "$missing" ] || exit 0
-echo "installing:$missing"
 # shellcheck disable=SC2086 # words on purpose
 $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing >/dev/null

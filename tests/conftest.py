@@ -1,7 +1,9 @@
 """The rules for every test, and the fixtures that all folders use."""
 import os
+import random
 import resource
 import shutil
+import time
 
 import pytest
 
@@ -17,6 +19,7 @@ pytest_plugins = ["harness.verdict"]
 
 def pytest_addoption(parser):
     parser.addoption("--record", action="store_true", help="write what a live Kafka does into the recordings")
+    parser.addoption("--until", type=int, help="for `make soak`: run the tests in a random order, and start none after this Unix time")
 
 
 def pytest_configure(config):
@@ -29,9 +32,13 @@ def pytest_collection_modifyitems(config, items):
     left_out = {item for item in items if VARIANT != "opt" and item.get_closest_marker("no_sanitizer")}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
+    if config.option.until:
+        random.Random(config.option.until).shuffle(items)
 
 
 def pytest_runtest_setup(item):
+    if item.config.option.until and time.time() > item.config.option.until:
+        pytest.skip("not reached")
     if item.get_closest_marker("root") and os.geteuid() != 0:
         pytest.skip("needs root")
     programs = [program for marker in item.iter_markers("needs") for program in marker.args]
@@ -54,7 +61,7 @@ def pytest_runtest_call(item):
         yield
 
 
-@pytest.hookimpl(hookwrapper=True)
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_makereport(item):
     """A failure shows what the processes printed last, and their files stay. Those of other tests are removed."""
     report = (yield).get_result()

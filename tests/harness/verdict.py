@@ -28,7 +28,7 @@ def take_reports(config):
     return "\n".join(texts)
 
 
-@pytest.hookimpl(hookwrapper=True, trylast=True)
+@pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     if call.when == "teardown" and (text := take_reports(item.config)):
@@ -44,6 +44,7 @@ def pytest_make_collect_report():
 def forbid_skip(report):
     if report.skipped and os.environ.get("CI") == "true" and report.nodeid not in ALLOWED_SKIPS:
         report.outcome, report.longrepr = "failed", f"skipped in CI, and not listed in ALLOWED_SKIPS: {report.longrepr}"
+        vars(report).pop("wasxfail", None)  # an expected failure is a skip, too
 
 
 def pytest_sessionfinish(session):

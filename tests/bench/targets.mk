@@ -1,0 +1,32 @@
+# The targets that measure.
+
+$(B)/bench_load: tests/bench/load.c
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CFLAGS) $< -o $@ -lrdkafka
+$(B)/bench_floor: tests/bench/floor.c
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CFLAGS) $< -o $@ -lisal
+SCALE ?= 0.3
+bench: ## weir beside Apache Kafka, figures and ratios (SCALE=gigabytes ONLY=groups SYSTEM=kafka,weir; needs Java and Maven)
+	@$(BUILD) all $(B)/bench_load $(B)/bench_floor
+	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM)) --out build/bench.json
+
+# Rows of the product's trace go through the bench: it notes the pauses of the control loop.
+$(B)/bench_metadata: $(call obj,tests/bench/metadata.c tests/bench/meta_node.c $(UV_SRC)) $(LIB)
+	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) -Wl,--wrap=trace_emit $^ -o $@ $(LIBS)
+$(B)/bench_commits: $(call obj,tests/bench/commits.c tests/bench/meta_node.c $(UV_SRC)) $(LIB)
+	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) -Wl,--wrap=trace_emit $^ -o $@ $(LIBS)
+TOPICS ?= 10000
+PARTITIONS ?= 100
+bench-metadata: ## one image of a million partitions: memory, snapshot, start, diff, pauses; commits (TOPICS=n PARTITIONS=n each)
+	@$(BUILD) V=opt build/opt/bench_metadata build/opt/bench_commits
+	@rm -rf build/bench-metadata build/bench-metadata.json && mkdir -p build/bench-metadata
+	@export WEIR_BENCH_JSON=build/bench-metadata.json; \
+		build/opt/bench_metadata build build/bench-metadata $(TOPICS) $(PARTITIONS) && \
+		build/opt/bench_metadata start build/bench-metadata && build/opt/bench_metadata start build/bench-metadata && \
+		mkdir -p build/bench-metadata/1 build/bench-metadata/3 && \
+		build/opt/bench_commits build/bench-metadata/1 1 && build/opt/bench_commits build/bench-metadata/3 3 crash && \
+		build/opt/bench_commits build/bench-metadata/3 3
+	@rm -rf build/bench-metadata
+
+.PHONY: bench bench-metadata

@@ -6,6 +6,19 @@ _random = random.SystemRandom()
 _reservations = []
 
 
+def _reserve(port):
+    reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0weir-test-port-{port}")
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        reservation.close()
+        return False
+    _reservations.append(reservation)
+    return True
+
+
 def free_port():
     """A port that stays free for the caller, also while its node is down. The kernel gives none of this range to outgoing connections,
     and an abstract Unix socket with the port's number keeps other tests away until this process ends."""
@@ -13,13 +26,13 @@ def free_port():
         first_outgoing = int(f.read().split()[0])
     while True:
         port = _random.randrange(10000, max(first_outgoing, 20000))
-        reservation = socket.socket(socket.AF_UNIX)
-        try:
-            reservation.bind(f"\0weir-test-port-{port}")
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", port))
-        except OSError:
-            reservation.close()
-            continue
-        _reservations.append(reservation)
-        return port
+        if _reserve(port):
+            return port
+
+
+def free_port_range(count):
+    """The first of `count` consecutive ports that stay free for the caller."""
+    while True:
+        first = free_port()
+        if all(map(_reserve, range(first + 1, first + count))):
+            return first

@@ -105,6 +105,11 @@ class Process:
         """A figure of /proc/PID/status, in bytes."""
         return int(re.search(figure + r":\s+(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
 
+    def reset_peak_memory(self):
+        """From now on, memory("VmHWM") is the peak since this call. Returns the resident memory."""
+        Path(f"/proc/{self.pid}/clear_refs").write_text("5")
+        return self.memory()
+
     def open_files(self):
         return len(os.listdir(f"/proc/{self.pid}/fd"))
 

@@ -89,13 +89,13 @@ class Connection:
         self.sock.sendall(data)
 
     def read(self, n):
-        out = b""
+        out = bytearray()
         while len(out) < n:
             got = self.sock.recv(n - len(out))
             if not got:
                 raise ConnectionError("closed")
             out += got
-        return out
+        return bytes(out)
 
     def response(self):
         return self.read(struct.unpack(">i", self.read(4))[0])

@@ -1,0 +1,58 @@
+"""What a clean shutdown saves the next start, and what a start does without one."""
+import signal
+
+import pytest
+
+from harness import clients
+from harness.load import PARTITIONS, Load, end_and_check
+from real.single_records import large_value, produce, read_values
+
+
+def scan_lines(node):
+    """The lines about partitions that this start has scanned. Every start reads the metadata log."""
+    return [line for line in node.output().splitlines() if "scanned" in line and "__cluster_metadata" not in line]
+
+
+@pytest.mark.basic
+@pytest.mark.tsan
+def test_signals_stop_a_node_under_load_cleanly(node):
+    """After SIGTERM or SIGINT there is a clean-shutdown marker, the next start scans nothing, and no record is lost."""
+    assert "power" not in node.output()  # a new directory is no sign of a power cut
+    clients.create_topic(node, "plain", PARTITIONS)
+    clients.create_topic(node, "durable", PARTITIONS, config={"log.durable": "true"})
+    loads = [Load(node, topic, f"{topic}-{idempotent}", idempotent).start()
+             for topic in ("plain", "durable") for idempotent in (True, False)]
+    marker = node.data / ".kafka_cleanshutdown"
+    for how in (signal.SIGTERM, signal.SIGINT, signal.SIGTERM):
+        for load in loads:
+            load.wait_acked()
+        assert not scan_lines(node) and not marker.exists()
+        node.stop(how)
+        assert marker.exists()
+        assert "stopped" in node.output().splitlines()[-1]
+        node.start()
+    end_and_check(node, *loads[:2])
+    end_and_check(node, *loads[2:])
+    assert not scan_lines(node) and not marker.exists()
+
+
+def test_a_reboot_causes_a_scan_unless_the_shutdown_was_clean(node):
+    """After kill -9 and a restart of the machine, the node scans everything, says why, and loses nothing."""
+    clients.create_topic(node, "boot", 3, config={"log.durable": "true"})
+    values = [large_value(offset) for offset in range(60)]
+    for offset, value in enumerate(values):
+        assert produce(node, "boot", value) == (0, offset)
+    assert produce(node, "boot", b"other partition", 1) == (0, 0)
+
+    def start_after_reboot():
+        (node.data / "weir-boot-id").write_text("0" * 32)
+        node.start()
+        assert read_values(node, "boot") == values and read_values(node, "boot", 1) == [b"other partition"]
+
+    node.kill()
+    start_after_reboot()
+    node.wait_for_output("every partition has been scanned")
+    assert "power cut" in node.output()
+    node.stop()
+    start_after_reboot()
+    assert "power cut" not in node.output() and not scan_lines(node)

@@ -1,29 +1,23 @@
 """Any request and response of proto/schema, as dictionaries with the schema's names of fields."""
-import glob
-import os
 import re
+import runpy
 import socket
 import struct
-import sys
 
-from node import ROOT
-
-sys.path.insert(0, os.path.join(ROOT, "proto"))
-import gen  # noqa: E402
+from harness import ROOT, wire
 
 NUMBERS = {kind: struct.Struct(">" + letter) for kind, letter in dict(
     bool="?", int8="b", int16="h", uint16="H", int32="i", uint32="I", int64="q", float64="d").items()}
-SCHEMA = gen.Schema()
-for path in glob.glob(os.path.join(ROOT, "proto", "schema", "*.msg")):
-    SCHEMA.read(path)
+SCHEMA = runpy.run_path(str(ROOT / "proto/gen.py"))["Schema"]()
+for path in sorted(ROOT.glob("proto/schema/*.msg")):
+    SCHEMA.read(str(path))
 MESSAGES = {m.c_name: m for m in SCHEMA.messages}
 KEYS = {a["name"]: int(a["key"]) for a in SCHEMA.apis}
 
 
-def served():
+def served_apis():
     """The rows of handlers.def: API -> its versions, the listeners that serve it, and whether brokers forward it."""
-    with open(os.path.join(ROOT, "broker", "api", "handlers.def")) as f:
-        rows = re.findall(r"^X\((\w+), (\d+), (\d+), ([^,]+), ([^,]+),", f.read(), re.M)
+    rows = re.findall(r"^X\((\w+), (\d+), (\d+), ([^,]+), ([^,]+),", (ROOT / "broker/api/handlers.def").read_text(), re.M)
     return {api: (range(max(int(first), MESSAGES[api + "Request"].versions[0]), int(last) + 1),
                   [name for name in ("broker", "controller") if "ON_BOTH" in on or "ON_" + name.upper() in on], "FORWARDED" in traits)
             for api, first, last, on, traits in rows}
@@ -161,6 +155,11 @@ def request(api, version, values, client_id=b"sweep"):
     return struct.pack(">hhih", KEYS[api], version, 1, len(client_id)) + client_id + b"\0" * codec.flexible + codec.encode(values)
 
 
+def frame(api, version, values):
+    data = request(api, version, values)
+    return struct.pack(">i", len(data)) + data
+
+
 def response(api, version, data):
     codec, source = Codec(api + "Response", version), Source(data)
     source.take(4)
@@ -178,35 +177,14 @@ def errors(value):
     return set()
 
 
-class Client:
+class Client(wire.Connection):
     """A connection of a user who has logged in with PLAIN. The password is the user's name."""
 
-    def __init__(self, port, user):
-        self.sock = socket.create_connection(("127.0.0.1", port), timeout=60)
+    def __init__(self, address, user):
+        super().__init__(address)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.ask("SaslHandshake", 1, Mechanism="PLAIN")
-        answer = self.ask("SaslAuthenticate", 1, AuthBytes=f"\0{user}\0{user}")
-        assert not errors(answer), f"{user} can't log in: {answer}"
+        self.call("SaslHandshake", 1, Mechanism="PLAIN")
+        assert not errors(self.call("SaslAuthenticate", 1, AuthBytes=f"\0{user}\0{user}")), f"{user} can't log in"
 
-    def send(self, data):
-        self.sock.sendall(struct.pack(">i", len(data)) + data)
-
-    def read(self, n):
-        data = memoryview(bytearray(n))
-        at = 0
-        while at < n:
-            got = self.sock.recv_into(data[at:])
-            if not got:
-                raise ConnectionError("the node has closed the connection")
-            at += got
-        return data
-
-    def receive(self):
-        return self.read(struct.unpack(">i", self.read(4))[0])
-
-    def ask(self, api, version, **values):
-        self.send(request(api, version, values))
-        return response(api, version, self.receive())
-
-    def close(self):
-        self.sock.close()
+    def call(self, api, version, **values):
+        return response(api, version, self.ask(frame(api, version, values)))

@@ -2,18 +2,19 @@
 
 A field gets its value from World.values() by its name, else by its entity in the schema, else it keeps its default. So a new API
 needs a line here only if that request would be refused, or if it changes something that must be put back."""
-import os
 import re
 import struct
 import uuid
 from contextlib import contextmanager
 
-import wire
-from messages import Client, Codec, Nested, errors, request
-from node import ROOT, free_port
-from quorum import CLUSTER, until
+from harness import ROOT, wire
+from harness.cluster import Cluster
+from harness.node import CLUSTER_ID, COMBINED
+from harness.ports import free_port
+from harness.wait import LIMIT, until
+from real.messages import Client, Codec, Nested, errors, request
 
-# A super user, as nodes are; a user whose ACLs allow everything but CLUSTER_ACTION; a user without ACLs; the clients of sweep_load.py.
+# A super user, as nodes are; a user whose ACLs allow everything but CLUSTER_ACTION; a user without ACLs; a producer and a consumer.
 USERS = ("admin", "owner", "nobody", "honest")
 PARTITIONS, PRODUCERS, GROUPS, MEMBERS, TRANSACTIONS, ACLS, QUOTAS = 200, 500, 200, 20, 200, 1000, 200
 HOUR_MS = 3600000
@@ -23,10 +24,10 @@ LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
 BROKER_LOGGER = 8
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
 METADATA_LOG = "__cluster_metadata"
-with open(os.path.join(ROOT, "metadata", "features.h")) as header:
-    FEATURES = [dict(Name=name, MaxSupportedVersion=100) for name in re.findall(r'#define \w+ +"([\w.]+\.version)"', header.read())]
+FEATURES = [dict(Name=name, MaxSupportedVersion=100)
+            for name in re.findall(r'#define \w+ +"([\w.]+\.version)"', (ROOT / "metadata/features.h").read_text())]
 SETTINGS = """\
-listeners=SASL_PLAINTEXT://127.0.0.1:{v.port},CONTROLLER://127.0.0.1:{v.controller}
+listeners=SASL_PLAINTEXT://{node.bootstrap},CONTROLLER://{node.controller_address}
 listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
 security.inter.broker.protocol=SASL_PLAINTEXT
 sasl.enabled.mechanisms=PLAIN
@@ -48,11 +49,12 @@ group.consumer.assignment.interval.ms=0
 """
 
 
-def configure(quorum):
-    for v in quorum.voters:
-        with open(v.properties, "a") as f:
-            f.write(SETTINGS.format(v=v, n=len(quorum.voters), hour=HOUR_MS, http=free_port(),
-                                    users=" ".join(f'user_{u}="{u}"' for u in USERS)))
+def new_cluster(directory, size):
+    """A cluster with authentication and ACLs that hasn't started yet."""
+    cluster, users = Cluster(directory, [COMBINED] * size), " ".join(f'user_{user}="{user}"' for user in USERS)
+    for node in cluster.nodes:
+        node.settings += SETTINGS.format(node=node, n=size, hour=HOUR_MS, http=free_port(), users=users).splitlines()
+    return cluster
 
 
 def batch(producer=-1, epoch=-1, sequence=-1):
@@ -88,9 +90,9 @@ class World:
 
     def __init__(self, nodes):
         self.nodes, self.new_groups, self.new_transactions = nodes, [], []
-        self.node = until("an active controller", 60, self.find_controller)
-        self.admin = Client(self.node.port, "admin")
-        self.controller = Client(self.node.controller, "admin")
+        self.node = until("an active controller", self.find_controller)
+        self.admin = Client(self.node.bootstrap, "admin")
+        self.controller = Client(self.node.controller_address, "admin")
         self.do("CreateAcls", 1, Creations=[
             *(acl(kind, "*", "owner") for kind in (TOPIC, GROUP, TRANSACTIONAL_ID)), acl(CLUSTER_RESOURCE, "kafka-cluster", "owner"),
             dict(acl(CLUSTER_RESOURCE, "kafka-cluster", "owner", CLUSTER_ACTION), PermissionType=DENY),
@@ -107,27 +109,25 @@ class World:
             self.produce("swept", [0], batch(1000000 + producer, 0, 0))
         self.make_groups()
         self.make_transactions()
-        self.ghost = dict(BrokerId=GHOST, ClusterId=CLUSTER, IncarnationId=uuid.uuid4().bytes, Features=FEATURES, Rack="rack",
+        self.ghost = dict(BrokerId=GHOST, ClusterId=CLUSTER_ID, IncarnationId=uuid.uuid4().bytes, Features=FEATURES, Rack="rack",
                           Listeners=[dict(Name="SASL_PLAINTEXT", Host="127.0.0.1", Port=1)], LogDirs=[uuid.uuid4().bytes])
         self.topics = self.list_topics()
         self.epoch = self.metadata_log()["LeaderEpoch"]
 
     def find_controller(self):
         for node in self.nodes:
-            client = Client(node.controller, "admin")
-            answer = client.ask("DescribeQuorum", 0, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])
-            client.close()
-            if not errors(answer):
-                return node
+            with Client(node.controller_address, "admin") as client:
+                if not errors(client.call("DescribeQuorum", 0, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])):
+                    return node
         return None
 
     def do(self, api, version, client=None, **values):
-        """Repeats a request until it succeeds: a leader or a coordinator may not be ready yet."""
+        """Repeats a request that prepares the cluster until it succeeds: a leader or a coordinator may not be ready yet."""
         def attempt():
-            answer = (client or self.admin).ask(api, version, **values)
-            assert not errors(answer), f"errors {errors(answer)}"
-            return answer
-        return until(api, 60, attempt)
+            response = (client or self.admin).call(api, version, **values)
+            assert not errors(response), f"errors {errors(response)}"
+            return response
+        return until(f"{api} succeeds", attempt, ignore=AssertionError)
 
     def log_slow_callbacks(self):
         self.do("IncrementalAlterConfigs", 0, Resources=[dict(ResourceType=BROKER_LOGGER, ResourceName=str(self.node.id),
@@ -143,15 +143,14 @@ class World:
 
     def wait_for_topic(self, name, user):
         for node in self.nodes:
-            client = Client(node.port, user)
-            self.do("Metadata", 4, client, Topics=[dict(Name=name)], AllowAutoTopicCreation=False)
-            client.close()
+            with Client(node.bootstrap, user) as client:
+                self.do("Metadata", 4, client, Topics=[dict(Name=name)], AllowAutoTopicCreation=False)
 
     def list_topics(self):
         return {r["ResourceName"] for r in self.do("ListConfigResources", 1, ResourceTypes=[TOPIC])["ConfigResources"]}
 
     def produce(self, topic, partitions, records):
-        self.do("Produce", 7, Acks=1, TimeoutMs=30000,
+        self.do("Produce", 7, Acks=1, TimeoutMs=LIMIT * 1000,
                 TopicData=[dict(Name=topic, PartitionData=[dict(Index=i, Records=records) for i in partitions])])
 
     def coordinated(self, prefix, key_type, n=1):
@@ -164,8 +163,9 @@ class World:
             dict(PartitionIndex=i, CommittedOffset=1, CommittedMetadata=metadata) for i in range(partitions)])])
 
     def join_classic(self, group, user_data=b""):
-        joined = self.do("JoinGroup", 3, GroupId=group, SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=100, ProtocolType="consumer", Protocols=[
-            dict(Name="range", Metadata=Nested("ConsumerProtocolSubscription", 0, Topics=["swept"], UserData=user_data))])
+        subscription = Nested("ConsumerProtocolSubscription", 0, Topics=["swept"], UserData=user_data)
+        joined = self.do("JoinGroup", 3, GroupId=group, SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=HOUR_MS, ProtocolType="consumer",
+                         Protocols=[dict(Name="range", Metadata=subscription)])
         return dict(GroupId=group, MemberId=joined["MemberId"], GenerationId=joined["GenerationId"])
 
     def join_consumer(self, group, member, topics):
@@ -206,17 +206,18 @@ class World:
                      CurrentLeaderEpoch=self.epoch)
         return {
             "topicName": "swept", "TopicId": self.topic_id, "groupId": self.classic, "transactionalId": self.transaction,
-            "ClusterId": CLUSTER, "TimeoutMs": 5000, "timeoutMs": 5000, "BrokerIds": self.replicas(), "Replicas": self.replicas(),
+            "ClusterId": CLUSTER_ID, "TimeoutMs": 5000, "timeoutMs": 5000, "BrokerIds": self.replicas(), "Replicas": self.replicas(),
             "IncludeAuthorizedOperations": True, "IncludeTopicAuthorizedOperations": True, "IncludeSynonyms": True,
             "IncludeDocumentation": True, "IncludeClusterAuthorizedOperations": True,
             **{
                 "Produce": dict(TransactionalId=None, Acks=-1, Records=batch()),
-                "Fetch": dict(MaxWaitMs=10, MinBytes=1, PartitionMaxBytes=1 << 20, ForgottenTopicsData=[dict(Topic="spare", Partitions=[0])],
-                              **(log if listener == "controller" else {})),
+                "Fetch": dict(MaxWaitMs=10, MinBytes=1, PartitionMaxBytes=1 << 20,
+                              ForgottenTopicsData=[dict(Topic="spare", Partitions=[0])], **(log if listener == "controller" else {})),
                 "DescribeCluster": dict(EndpointType=2 if listener == "controller" else 1),
                 "ListOffsets": dict(ReplicaId=-1, Timestamp=1),
                 "FindCoordinator": dict(Key=self.classic),
-                "JoinGroup": dict(SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=100, ProtocolType="consumer", Name="range", Metadata=subscription),
+                "JoinGroup": dict(SessionTimeoutMs=HOUR_MS, RebalanceTimeoutMs=100, ProtocolType="consumer", Name="range",
+                                  Metadata=subscription),
                 "SyncGroup": dict(ProtocolType="consumer", ProtocolName="range", Assignment=Nested(
                     "ConsumerProtocolAssignment", 3, AssignedPartitions=[dict(Topic="swept", Partitions=[0])], UserData=b"")),
                 "ListGroups": dict(StatesFilter="Empty", TypesFilter="classic"),
@@ -228,7 +229,7 @@ class World:
                 **dict.fromkeys(("DescribeAcls", "CreateAcls", "DeleteAcls"), acls),
                 "DescribeConfigs": dict(setting, ConfigurationKeys=None),
                 **dict.fromkeys(("AlterConfigs", "IncrementalAlterConfigs"), setting),
-                "AlterReplicaLogDirs": dict(Path=os.path.realpath(self.node.data)),
+                "AlterReplicaLogDirs": dict(Path=str(self.node.data.resolve())),
                 "CreatePartitions": dict(Count=3),
                 "DescribeClientQuotas": dict(EntityType="user", MatchType=2, Match=None),
                 "AlterClientQuotas": dict(EntityType="user", EntityName="swept", Key="producer_byte_rate", Value=1e9),
@@ -264,11 +265,11 @@ class World:
         if self.metadata_log()["HighWatermark"] != before:
             def remove():
                 names = sorted(self.list_topics() - self.topics - {"spare"})
-                self.admin.ask("DeleteTopics", 3, TopicNames=["spare", *names[-1000:]], TimeoutMs=30000)
-                # The controller may answer before the broker shows a change. After this change of its own, the broker shows all earlier ones.
+                self.admin.call("DeleteTopics", 3, TopicNames=["spare", *names[-1000:]], TimeoutMs=LIMIT * 1000)
+                # The controller may respond before the broker shows a change. After its own change, the broker shows all earlier ones.
                 self.spare_id = self.create_topic("spare", 2)
                 return self.list_topics() <= self.topics | {"spare"}
-            until("the topics of a request are deleted", 120, remove)
+            until("the topics of a request are deleted", remove)
 
     @contextmanager
     def deletion_scene(self):
@@ -279,7 +280,7 @@ class World:
     def offsets_scene(self):
         self.commit(self.own_group, 1)
         yield dict(groupId=self.own_group)
-        self.admin.ask("DeleteGroups", 0, GroupsNames=[self.own_group])
+        self.admin.call("DeleteGroups", 0, GroupsNames=[self.own_group])
 
     @contextmanager
     def classic_scene(self):
@@ -287,14 +288,14 @@ class World:
         self.new_groups = self.new_groups or self.coordinated(uuid.uuid4().hex, 0, 100)
         member = self.join_classic(self.new_groups.pop())
         yield member
-        self.admin.ask("LeaveGroup", 0, **member)
-        self.admin.ask("DeleteGroups", 0, GroupsNames=[member["GroupId"]])
+        self.admin.call("LeaveGroup", 0, **member)
+        self.admin.call("DeleteGroups", 0, GroupsNames=[member["GroupId"]])
 
     @contextmanager
     def consumer_scene(self):
         member = dict(GroupId=self.consumer, MemberId="own")
         yield dict(member, MemberEpoch=self.join_consumer(self.consumer, "own", ["spare"]))
-        self.admin.ask("ConsumerGroupHeartbeat", 1, **member, MemberEpoch=-1)
+        self.admin.call("ConsumerGroupHeartbeat", 1, **member, MemberEpoch=-1)
 
     @contextmanager
     def transaction_scene(self):
@@ -303,7 +304,7 @@ class World:
         values = dict(self.begin_transaction(self.new_transactions.pop(), [1]), groupId=self.own_group)
         self.do("AddOffsetsToTxn", 0, **fill(Codec("AddOffsetsToTxnRequest", 0), values))
         yield values
-        self.admin.ask("EndTxn", 0, **fill(Codec("EndTxnRequest", 0), values))
+        self.admin.call("EndTxn", 0, **fill(Codec("EndTxnRequest", 0), values))
 
     @contextmanager
     def acls_scene(self):
@@ -320,7 +321,7 @@ class World:
     def ghost_scene(self):
         epoch = self.do("BrokerRegistration", 3, self.controller, **self.ghost)["BrokerEpoch"]
         yield dict(BrokerId=GHOST, BrokerEpoch=epoch, NewIsr=[GHOST])
-        self.controller.ask("UnregisterBroker", 0, BrokerId=GHOST)
+        self.controller.call("UnregisterBroker", 0, BrokerId=GHOST)
 
     @contextmanager
     def plain_scene(self):
@@ -353,5 +354,5 @@ REFUSED = {
     "FetchSnapshot": "there is no snapshot yet",
     **dict.fromkeys(("AlterPartition", "AssignReplicasToDirs"), "the broker has no replicas"),
     **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are those of a setting"),
-    **dict.fromkeys(("RaftHello", "Raft"), "the sweep isn't a voter; door.py is"),
+    **dict.fromkeys(("RaftHello", "Raft"), "the sweep isn't a voter"),
 }

@@ -1,0 +1,141 @@
+"""No request crashes a node, takes much of its memory, or blocks one of its loops. sweep.py makes the requests."""
+import re
+import time
+from collections import namedtuple
+
+import pytest
+
+from harness.node import WEIR
+from harness.process import run
+from harness.wait import LIMIT
+from real import messages
+from real.sweep import APIS, HUGE, Sweep, Target, targets
+from real.sweep_world import REFUSED, World, batch, new_cluster
+
+CALLBACK_MS = 20  # processor time
+# These APIs miss CALLBACK_MS with the largest cases, or come near it. They must stay below SLOW_CALLBACK_MS, which work that grows faster
+# than the request would not. The list only gets shorter.
+SLOW_APIS = {
+    # They check rights and write a line of the audit log for each element.
+    "Metadata", "DeleteTopics", "DeleteGroups", "AlterConfigs", "IncrementalAlterConfigs",
+    # They copy, hash or free many megabytes in one step.
+    "OffsetCommit", "TxnOffsetCommit", "OffsetFetch", "DescribeGroups", "ConsumerGroupDescribe", "ConsumerGroupHeartbeat",
+    "DescribeProducers"}
+SLOW_CALLBACK_MS = 100
+REQUEST_BYTES = 140 << 20  # by which a request may raise the node's resident memory: its limit of 128 MiB, and the step that exceeds it
+# The kernel charges a thread for interrupts, and a virtual machine for the first use of a page. That only ever adds time, so the processor
+# time of a case is the least of up to this many measurements. Too much memory or a crash fails the first time.
+MEASUREMENTS = 5
+# The node's own measurement, by CLOCK_THREAD_CPUTIME_ID. The unpacker exists for long work and serves no connection, so it doesn't count.
+SLOW_CALLBACK = re.compile(r"loop (?!unpacker)(\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
+
+Callback = namedtuple("Callback", "ms loop address")
+
+
+def start_sweep(directory):
+    node = new_cluster(directory, 1).nodes[0]
+    node.prefix = ["prlimit", f"--data={2 << 30}"]  # a defect ends the node, not the machine
+    world = World([node.start()])
+    world.log_slow_callbacks()
+    yield Sweep(world)
+    world.do("Metadata", 1, Topics=[dict(Name="swept")])
+    node.stop()
+
+
+@pytest.fixture(scope="module")
+def shared_sweep(tmp_path_factory):
+    """One node for all APIs, because it takes longer to fill a node than to sweep most APIs."""
+    yield from start_sweep(tmp_path_factory.mktemp("sweep"))
+
+
+@pytest.fixture
+def sweep(tmp_path):
+    yield from start_sweep(tmp_path)
+
+
+def wait_idle(sweep):
+    """Polls more often than until(), because there are many thousands of cases."""
+    end = time.monotonic() + LIMIT
+    while not sweep.node_is_idle():
+        assert time.monotonic() < end, "the node doesn't become idle"
+        time.sleep(0.0005)
+
+
+def measure(sweep, target, change):
+    """Sends a case. Returns the callback that took the most processor time, and by how much the node's memory rose."""
+    node = sweep.node
+    with sweep.world.scene(target.api) as scene, node.output_path.open(errors="replace") as output:
+        frame = sweep.frame(target, scene, change)
+        wait_idle(sweep)
+        output.seek(0, 2)
+        before = node.reset_peak_memory()
+        sweep.exchange(target, frame)
+        wait_idle(sweep)
+        assert node.alive(), "the node has ended"
+        callbacks = [Callback(int(us) / 1000, loop, address) for loop, address, us in SLOW_CALLBACK.findall(output.read())]
+        return max(callbacks, default=Callback(0, "", "")), node.memory("VmHWM") - before
+
+
+def check_api(sweep, api, versions, sizes):
+    assert sweep.node.alive(), "an earlier test has ended the node"
+    cases, findings, slowest = {}, [], {}
+    for target in map(sweep.with_rights, targets(api, versions)):
+        if target.user != "nobody" and api not in REFUSED:
+            assert sweep.errors_of_valid_request(target) == set(), f"{target}: sweep_world.py must make a request that succeeds"
+        for name, change in sweep.cases(target, sizes):
+            cases[f"version {target.version} of {target.user} at the {target.listener}, {name}"] = target, change
+
+    for _ in range(MEASUREMENTS):
+        for name, (target, change) in list(cases.items()):
+            try:
+                callback, memory = measure(sweep, target, change)
+            except (AssertionError, OSError) as e:
+                raise AssertionError(f"{name}: {e}") from e
+            if memory > REQUEST_BYTES:
+                findings.append(f"{name}: took {memory >> 20} MB")
+            slowest[name] = min(callback, slowest.get(name, callback))
+            if callback.ms <= (SLOW_CALLBACK_MS if api in SLOW_APIS else CALLBACK_MS):
+                del cases[name]
+
+    for name in cases:
+        function = run("addr2line", "-f", "-e", WEIR, slowest[name].address).stdout.split()[0]
+        findings.append(f"{name}: {function} computed for {slowest[name].ms:.0f} ms on the loop {slowest[name].loop}")
+    print(f"{len(slowest)} cases, at most {max(slowest.values()).ms:.0f} ms in a callback")
+    assert not findings, "\n".join(findings)
+
+
+@pytest.mark.quiet
+@pytest.mark.no_sanitizer
+@pytest.mark.xdist_group("sweep")
+@pytest.mark.parametrize("api", APIS)
+def test_extreme_requests_are_cheap(shared_sweep, api):
+    """Each field is null, empty, huge, repeated, extreme or long in turn, in the API's first and last version."""
+    check_api(shared_sweep, api, None, [HUGE])
+
+
+@pytest.mark.soak
+@pytest.mark.quiet
+@pytest.mark.no_sanitizer
+@pytest.mark.parametrize("api, version", [(api, version) for api, (versions, _, _) in APIS.items() for version in versions])
+def test_extreme_requests_of_all_versions_and_sizes_are_cheap(sweep, api, version):
+    check_api(sweep, api, [version], [1000, HUGE, 1000000])
+
+
+@pytest.mark.no_sanitizer
+def test_the_sweep_sees_the_cost_of_a_request(sweep):
+    """The bounds would hold for any node if the sweep didn't understand the log lines, or looked too early."""
+    target = Target("Metadata", 1, "broker", "nobody")
+    costs = [measure(sweep, target, change) for _, change in sweep.cases(target, [HUGE])]
+    assert max(callback.ms for callback, _ in costs) > 0 and max(memory for _, memory in costs) > 0
+
+
+@pytest.mark.no_sanitizer
+def test_a_long_request_is_not_overtaken(sweep):
+    """A request that a DISK loop handles in steps isn't overtaken by the next one of its connection."""
+    with messages.Client(sweep.node.bootstrap, "owner") as client:
+        for count in (HUGE, 1):
+            topic = dict(Name="spare", PartitionData=[dict(Records=batch())] * count)
+            client.send(messages.frame("Produce", 7, dict(Acks=1, TopicData=[topic])))
+        responses = [messages.response("Produce", 7, client.response()) for _ in range(2)]
+    offsets = [p["BaseOffset"] for response in responses for p in response["Responses"][0]["PartitionResponses"]]
+    assert offsets == list(range(HUGE + 1))

@@ -1,0 +1,82 @@
+"""What all commands have in common, and the help texts."""
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from harness import ROOT
+from harness.node import WEIR, weir
+from harness.process import Process, run
+from harness.wait import LIMIT
+from tools.hostile_broker import HostileBroker
+
+pytestmark = [pytest.mark.basic, pytest.mark.asan]
+
+
+def test_the_server_prints_its_ports_as_json_and_stops_at_ctrl_c(tmp_path):
+    server = Process(tmp_path, [WEIR, "server", "--data", "data", "--port", 0, "--json"]).start()
+    [line] = server.wait_until("it is ready", lambda: [line for line in server.output().split("\n")[:-1] if line.startswith("{")])
+    broker, controller = json.loads(line)["ports"]
+    weir("cluster", "cluster-id", "--bootstrap-server", f"127.0.0.1:{broker}")
+    weir("cluster", "cluster-id", "--bootstrap-controller", f"127.0.0.1:{controller}")
+    server.stop(signal.SIGINT)
+
+
+def test_the_name_of_kafkas_script_chooses_the_command(node, tmp_path):
+    script = tmp_path / "kafka-topics.sh"
+    script.symlink_to(WEIR)
+    assert run(script, "--bootstrap-server", node.bootstrap, "--create", "--topic", "s").stdout == "Created topic s.\n"
+
+
+def test_the_environment_gives_the_default_of_bootstrap_server(node):
+    node.weir("topics --create --topic t")
+    for command in ("cluster cluster-id", "topics --list", "get-offsets"):
+        weir(*command.split(), env={**os.environ, "WEIR_BOOTSTRAP_SERVERS": node.bootstrap})
+
+
+def test_a_closed_pipe_is_reported(node):
+    read, write = os.pipe()
+    os.close(read)
+    with open(write) as pipe:
+        done = subprocess.run([WEIR, "api-versions", "-b", node.bootstrap], stdout=pipe, stderr=subprocess.PIPE, text=True, timeout=LIMIT)
+    assert (done.returncode, done.stderr) == (1, "weir: the output ends here: its reader has gone\n")
+
+
+@pytest.mark.parametrize("command", ["topics --list", "consume --topic x"])
+def test_a_refused_connection_is_reported(command):
+    assert weir(*command.split(), "--bootstrap-server", "127.0.0.1:1", code=1).stderr.startswith("weir: no broker listens at 127.0.0.1:1;")
+
+
+def test_escape_sequences_are_printed_from_records_but_not_from_names(node):
+    group = "g\x1b]0;title\x07\r\x9b"
+    node.weir("topics --create --topic escapes")
+    node.weir("produce --topic escapes", input="\x1b[1m\n")
+    assert node.weir("consume --topic escapes --from-beginning --max-messages 1", "--group", group).stdout == "\x1b[1m\n"
+    for command in ("consumer-groups --list", "consumer-groups --describe --all-groups", "groups --list"):
+        assert r"\u001b]0;title\u0007\u000d\u009b" in node.weir(command).stdout, command
+    assert json.dumps(group) in json.dumps(node.json("consumer-groups --list"))
+    node.weir("consumer-groups --delete", "--group", group)
+
+
+def test_consume_and_produce_distrust_the_broker():
+    """They accept no invalid topic names, and print the broker's error message without its escape sequences."""
+    broker = HostileBroker([b"x" * 600, b"^(", b"t"])
+    assert broker.weir("consume --include .* --timeout-ms 1").stdout == ""
+    error = broker.weir("consume --include .* --group g", code=1).stderr
+    assert r"no \u001b[2J" in error and "\x1b" not in error
+    assert "no valid name" in broker.weir("produce", "--topic", "x" * 600, input="a\n", code=1).stderr
+
+
+def test_settings_explains_the_settings_that_match_a_word():
+    assert "retention.ms" in weir("settings", "retention.ms").stdout
+    assert "  retention.ms" not in weir("settings", "segment.ms").stdout
+    assert "no setting has" in weir("settings", "nobody", code=1).stderr
+
+
+def test_manual_pages_are_made_from_the_help_texts(tmp_path):
+    run(sys.executable, ROOT / "deploy/help_pages.py", WEIR, tmp_path)
+    assert ".SS weir \\&status\n" in (tmp_path / "weir.1").read_text()
+    assert "min.insync.replicas" in (tmp_path / "weir.properties.5").read_text()

@@ -1,0 +1,116 @@
+"""`weir metadata` with a running node, and with its directory."""
+import json
+import struct
+from pathlib import Path
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.node import COMBINED, weir
+
+pytestmark = [pytest.mark.basic, pytest.mark.asan]
+
+FIRST_SEGMENT = f"__cluster_metadata-0/{0:020}.log"
+
+
+@pytest.fixture
+def node(tmp_path):
+    """One node whose controller has a known port. If it runs after the test, it must stop cleanly."""
+    cluster = Cluster(tmp_path, [COMBINED]).start()
+    yield cluster.nodes[0]
+    cluster.stop()
+
+
+def live(node):
+    return ["--bootstrap-controller", node.controller_address]
+
+
+def metadata(*words, **options):
+    return weir("metadata", *words, **options).stdout
+
+
+def test_a_running_cluster_shows_the_same_as_its_directory(node):
+    node.weir("topics --create --topic a --partitions 2 --config retention.ms=1000")
+    node.weir("topics --create --topic b")
+    for command, *words in map(str.split, ("dump", "dump --json --from 4", "at", "at --json", "at 4", "stats", "stats --json", "verify",
+                                           "blame a")):
+        assert metadata(command, *words, *live(node)) == metadata(command, node.data, *words), [command, *words]
+    assert metadata("shell", *live(node), "ls", "/image/topics/byName") == "a\nb\n"
+    assert metadata("shell", *live(node), input="ls image/topics/byName\n") == "a\nb\n"
+    assert "position" not in metadata("verify", *live(node))
+
+
+def test_diff_compares_two_states_in_the_order_of_the_arguments(node):
+    """Each may be of a directory or of a running cluster."""
+    before = json.loads(metadata("at", "--json", *live(node)))["offset"]
+    node.weir("topics --create --topic a")
+    assert "topic a: created" in metadata("diff", *live(node), before)
+    assert "topic a: created" in metadata("diff", node.data, before, *live(node))
+    assert "topic a: deleted" in metadata("diff", "=".join(live(node)), node.data, before)
+    assert "topic a: deleted" in metadata("diff", *live(node), "end", before)
+    assert len(metadata("diff", node.data, *live(node)).splitlines()) == 2
+    assert "cluster: is named" in metadata("diff", Path(__file__).parent / "metadata/kafka", *live(node))
+    assert "needs two states" in weir("metadata", "diff", *live(node), code=2).stderr
+
+
+def test_a_cluster_whose_log_was_cut_is_read_from_its_snapshot(node):
+    node.stop()
+    node.settings += ["metadata.log.max.record.bytes.between.snapshots=3000", "metadata.max.retention.bytes=4000",
+                      "metadata.log.segment.ms=100"]
+    node.start()
+    topics = 0
+    while topics < 20 or (node.data / FIRST_SEGMENT).exists():
+        assert topics < 2000, "the log isn't cut"
+        node.weir(f"topics --create --topic t{topics} --partitions 4")
+        topics += 1
+    node.stop()  # so that no snapshot is being written, and no file deleted, while the commands read
+    node.settings = []
+    node.start()
+    assert metadata("at", *live(node)) == metadata("at", node.data)
+    assert "1 snapshots" in metadata("verify", *live(node))
+    assert json.loads(metadata("stats", "--json", *live(node)))["image"]["topics"] == topics
+    assert "there is no snapshot of the state before it" in weir("metadata", "at", *live(node), 3, code=1).stderr
+
+
+def test_the_port_of_a_broker_is_refused_with_a_hint(node):
+    error = weir("metadata", "at", "--bootstrap-controller", node.bootstrap, code=1).stderr
+    assert "no controller's listener" in error and "controller.quorum.bootstrap.servers" in error
+
+
+def test_a_directory_is_read_while_its_node_runs_and_afterwards(node):
+    node.weir("topics --create --topic a --partitions 2 --config retention.ms=1000")
+    assert "  1: Online  leader 1" in metadata("at", node.data)
+    node.weir("topics --create --topic b")
+    node.weir("topics --delete --topic a")
+    node.stop()
+    assert metadata("verify", node.data).endswith(": well\n")
+    history = metadata("blame", node.data, "a")
+    for event in ("topic a: created", "topic a: deleted, with 2 partitions", "retention.ms back to its default (was 1000)"):
+        assert event in history
+    image = json.loads(metadata("at", node.data, "--json"))
+    assert [topic["name"] for topic in image["topics"]] == ["b"] and image["clusterId"]
+
+
+def test_no_command_shows_a_password(node):
+    setting, log = "listener.name.plaintext.ssl.key.password", node.data / "__cluster_metadata-0"
+    node.weir(f"configs --alter --broker 1 --add-config {setting}=SECRET")
+    node.stop()
+    for command, *words in map(str.split, ("dump", "dump --json", "at", "at --json", "diff 0 1000", f"blame {setting}",
+                                           "shell cat /image/configs/BROKER:1/*")):
+        output = metadata(command, log, *words)
+        assert "SECRET" not in output and "(hidden)" in output, [command, *words]
+
+
+def test_a_log_may_end_inside_a_transaction(node, tmp_path):
+    """Verify accepts each prefix of a log that ends after a batch, and adds a note if a transaction is open there."""
+    node.weir("topics --create --topic many --partitions 2500")
+    node.stop()
+    log, prefix = (node.data / FIRST_SEGMENT).read_bytes(), tmp_path / f"{0:020}.log"
+    end, results = 0, []
+    while end < len(log):
+        end += 12 + struct.unpack_from(">i", log, end + 8)[0]
+        prefix.write_bytes(log[:end])
+        results.append(metadata("verify", prefix))
+        assert results[-1].endswith(": well\n")
+    assert any("ends inside a transaction" in result for result in results)
+    assert "note:" not in results[-1]

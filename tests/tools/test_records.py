@@ -1,0 +1,71 @@
+"""The commands that write, read and delete records: `weir produce`, `consume`, `get-offsets`, `delete-records`, `perf`, `e2e-latency`."""
+import re
+
+import pytest
+
+from harness.node import weir
+from tools.support import write_json
+
+pytestmark = [pytest.mark.basic, pytest.mark.asan]
+
+
+def murmur2(data):
+    """The hash of Java's default partitioner, made positive."""
+    m, mask = 0x5bd1e995, 0xffffffff
+    h = (0x9747b28c ^ len(data)) & mask
+    for i in range(0, len(data) // 4 * 4, 4):
+        k = int.from_bytes(data[i:i + 4], "little") * m & mask
+        h = (h * m & mask) ^ ((k ^ (k >> 24)) * m & mask)
+    rest = data[len(data) // 4 * 4:]
+    if rest:
+        h = (h ^ int.from_bytes(rest, "little")) * m & mask
+    h = (h ^ (h >> 13)) * m & mask
+    return (h ^ (h >> 15)) & 0x7fffffff
+
+
+def test_lines_become_records_and_keys_go_to_the_partitions_that_java_chooses(node):
+    node.weir("topics --create --topic p --partitions 5")
+    keys = [f"key{i}" for i in range(20)]
+    node.weir("produce --topic p --property parse.key=true --property key.separator=: --compression-codec lz4",
+              input="".join(f"{key}:v{key}\n" for key in keys))
+    output = node.weir("consume --topic p --from-beginning --max-messages 20 --property print.key=true "
+                       "--formatter-property print.partition=true --formatter-property print.offset=true").stdout
+    partitions = {}
+    for line in output.splitlines():
+        partition, offset, key, value = line.split("\t")
+        assert value == "v" + key and offset.startswith("Offset:")
+        partitions[key] = int(partition.removeprefix("Partition:"))
+    assert partitions == {key: murmur2(key.encode()) % 5 for key in keys}
+    assert node.weir(f"consume --topic p --partition {partitions['key0']} --offset 0 --max-messages 1").stdout == "vkey0\n"
+    assert "--group or --partition" in node.weir("consume --topic p --group g --partition 0", code=2).stderr
+    assert "no key.separator" in node.weir("produce --topic p --property parse.key=true", input="bad\n", code=1).stderr
+
+
+def test_offsets_are_listed_and_records_are_deleted(node, tmp_path):
+    node.weir("topics --create --topic o --partitions 2")
+    node.weir("produce --topic o --property parse.key=true", input="".join(f"same\t{i}\n" for i in range(10)))
+    full = murmur2(b"same") % 2
+    assert set(node.weir("get-offsets --topic o").stdout.splitlines()) == {f"o:{full}:10", f"o:{1 - full}:0"}
+    assert node.weir(f"get-offsets --topic-partitions o:{full} --time earliest").stdout == f"o:{full}:0\n"
+    file = write_json(tmp_path / "offsets.json", {"partitions": [{"topic": "o", "partition": full, "offset": 4}], "version": 1})
+    assert node.weir("delete-records", "--offset-json-file", file).stdout == \
+        f"Executing records delete operation\nRecords delete operation completed:\npartition: o-{full}\tlow_watermark: 4\n"
+    assert node.json(f"get-offsets --topic o --partitions {full} --time -2")[0]["offset"] == 4
+
+
+def test_perf_prints_kafkas_summary(node):
+    node.weir("topics --create --topic f")
+    output = node.weir("perf produce --topic f --num-records 2000 --record-size 100 --throughput -1").stdout
+    assert re.search(r"^2000 records sent, \d+\.\d{6} records/sec \(\d+\.\d\d MB/sec\), \d+\.\d\d ms avg latency, \d+\.\d\d ms max "
+                     r"latency, \d+ ms 50th, \d+ ms 95th, \d+ ms 99th, \d+ ms 99.9th.$", output, re.M)
+    header, row = node.weir("perf consume --topic f --num-records 2000 --timeout 120000").stdout.splitlines()
+    assert header.startswith("start.time, end.time, data.consumed.in.MB, MB.sec,")
+    assert len(row.split(", ")) == 10 and row.split(", ")[4] == "2000"
+
+
+def test_e2e_latency_prints_kafkas_summary(cluster):
+    """It creates its topic, and also takes the positional arguments of older versions of Kafka."""
+    output = cluster.weir("e2e-latency --topic late --num-records 20 --producer-acks all --record-size 10").stdout
+    assert re.search(r"^Avg latency: \d+\.\d{4} ms\nPercentiles: 50th = \d+, 99th = \d+, 99.9th = \d+$", output, re.M)
+    output = weir("e2e-latency", cluster.bootstrap, "late", 5, 1, 10).stdout
+    assert "does not exist" not in output and "Avg latency" in output

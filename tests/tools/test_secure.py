@@ -1,0 +1,90 @@
+"""`weir server --secure`, and who may use the controller's port."""
+import shutil
+import signal
+
+import pytest
+
+from harness.node import Node, weir
+from harness.ports import free_port
+
+pytestmark = [pytest.mark.basic, pytest.mark.asan]
+
+
+def as_admin(node):
+    return ["--command-config", node.data / "client.properties"]
+
+
+def add_controller_listener(node, protocol):
+    """Gives the controller a known port. Returns the flags that make a command use it."""
+    address = f"127.0.0.1:{free_port()}"
+    node.settings.append(f"listeners={protocol}://{node.bootstrap},CONTROLLER://{address}")
+    return ["--bootstrap-controller", address]
+
+
+@pytest.mark.parametrize("ran_before", [False, True], ids=["new", "ran_before"])
+def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before):
+    """That holds at the first start and at later ones, also for a node that ran without --secure before."""
+    node = Node(tmp_path, ["group.initial.rebalance.delay.ms=0"])
+    if ran_before:
+        node.start().stop()
+    node.flags = ["--secure"]
+    no_login = tmp_path / "no-login.properties"
+    no_login.write_text("default.api.timeout.ms=1000\n")
+    for topic in ("first", "second"):
+        node.start()
+        for name in ("client.properties", "authority.pem"):
+            assert (node.data / name).stat().st_mode & 0o777 == 0o600
+        node.weir(f"topics --create --topic {topic}", *as_admin(node))
+        node.weir(f"produce --topic {topic}", *as_admin(node), input="a record\n")
+        assert node.weir(f"consume --topic {topic} --from-beginning --max-messages 1", *as_admin(node)).stdout == "a record\n"
+        assert node.weir("topics --list", "--command-config", no_login, code=1).stderr
+        node.stop()
+
+
+def test_only_super_users_log_in_on_the_controller_port(tmp_path):
+    """The log line of a failed login names its user and address."""
+    node = Node(tmp_path, flags=["--secure"])
+    controller = add_controller_listener(node, "SASL_SSL")
+    node.start()
+    bob = tmp_path / "bob.properties"
+    bob.write_text((node.data / "client.properties").read_text() + "sasl.mechanism=SCRAM-SHA-512\n"
+                   'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="SECRET";\n')
+    node.weir("configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[password=SECRET]", *as_admin(node))
+    node.weir("cluster cluster-id", "--command-config", bob)
+    weir("cluster", "cluster-id", *controller, *as_admin(node))
+    assert "only nodes and super users" in weir("cluster", "cluster-id", *controller, "--command-config", bob, code=1).stderr
+    node.wait_for_output("127.0.0.1: listener CONTROLLER: user bob could not log in")
+    node.stop()
+
+
+def test_a_controller_describes_the_cluster_only_to_a_user_who_may_alter_it(tmp_path):
+    node = Node(tmp_path, ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                           "allow.everyone.if.no.acl.found=true"])
+    controller = add_controller_listener(node, "PLAINTEXT")
+    node.start()
+    weir("cluster", "cluster-id", *controller)
+    node.weir("acls --add --allow-principal User:ANONYMOUS --cluster --operation ClusterAction --operation Describe")
+    assert "ALTER" in weir("cluster", "cluster-id", *controller, code=1).stderr
+    node.weir("cluster cluster-id")
+    node.stop()
+
+
+def test_the_first_machine_of_a_cluster_creates_the_authority(tmp_path):
+    """The others say that they need a copy. Then the client.properties of each node is good for all nodes."""
+    machines = f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}"
+    flags = ["--secure", "--cluster", machines, "--ready-line", "READY"]
+    first, second = (Node(tmp_path / str(i), flags=[*flags, "--node-id", i]) for i in (1, 2))
+    assert second.start(wait=False).wait() == 75
+    assert "127.0.0.1 creates the file" in second.output()
+
+    first.start(wait=False).wait_for_output("waits for")
+    second.data.mkdir(exist_ok=True)
+    shutil.copy(first.data / "authority.pem", second.data)
+    second.start(wait=False)
+    for node in (first, second):
+        node.wait_for_output("\nREADY\n")
+    for node, other in ((first, second), (second, first)):
+        node.weir(f"topics --create --topic t{node.port} --replication-factor 2", *as_admin(other))
+    for node in (first, second):
+        node.popen.send_signal(signal.SIGINT)
+    assert [first.wait(), second.wait()] == [0, 0]

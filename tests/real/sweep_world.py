@@ -356,3 +356,11 @@ REFUSED = {
     **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are those of a setting"),
     **dict.fromkeys(("RaftHello", "Raft"), "the sweep isn't a voter"),
 }
+
+
+def is_refused(api, version, listener):
+    if api == "Metadata":
+        return version in (10, 11)  # they have the field TopicId, but it must not be used
+    if api == "Fetch":
+        return listener == "controller" and version < 12  # the response can't name the leader, so the node closes the connection
+    return api in REFUSED

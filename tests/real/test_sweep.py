@@ -10,7 +10,7 @@ from harness.process import run
 from harness.wait import LIMIT
 from real import messages
 from real.sweep import APIS, HUGE, Sweep, Target, targets
-from real.sweep_world import REFUSED, World, batch, new_cluster
+from real.sweep_world import World, batch, is_refused, new_cluster
 
 CALLBACK_MS = 20  # processor time
 # These APIs miss CALLBACK_MS with the largest cases, or come near it. They must stay below SLOW_CALLBACK_MS, which work that grows faster
@@ -80,7 +80,7 @@ def check_api(sweep, api, versions, sizes):
     assert sweep.node.alive(), "an earlier test has ended the node"
     cases, findings, slowest = {}, [], {}
     for target in map(sweep.with_rights, targets(api, versions)):
-        if target.user != "nobody" and api not in REFUSED:
+        if target.user != "nobody" and not is_refused(api, target.version, target.listener):
             assert sweep.errors_of_valid_request(target) == set(), f"{target}: sweep_world.py must make a request that succeeds"
         for name, change in sweep.cases(target, sizes):
             cases[f"version {target.version} of {target.user} at the {target.listener}, {name}"] = target, change

@@ -9,7 +9,7 @@ from harness.ports import free_port
 from harness.wait import until
 
 Quorum = namedtuple("Quorum", "leader epoch high_watermark voters")
-Voter = namedtuple("Voter", "end_offset last_fetch last_caught_up")
+Voter = namedtuple("Voter", "directory_id end_offset last_fetch last_caught_up")
 
 
 def ask_controller(member, request):
@@ -19,15 +19,15 @@ def ask_controller(member, request):
 
 
 def describe_quorum(member):
-    """The quorum as its leader sees it, from DescribeQuorum 1. None if the member doesn't lead."""
+    """The quorum as its leader sees it, from DescribeQuorum 2. None if the member doesn't lead."""
     body = b"\2" + b"\x13__cluster_metadata" + b"\2" + struct.pack(">i", 0) + b"\0\0\0"
-    response = ask_controller(member, wire.request(wire.DESCRIBE_QUORUM, 1, body, flexible=True))
-    if struct.unpack_from(">h", response, 1)[0]:
+    response = ask_controller(member, wire.request(wire.DESCRIBE_QUORUM, 2, body, flexible=True))
+    at = 28 + max(response[3], 1)  # the partition's error code. Each error code is followed by a message.
+    if response[1:3] != b"\0\0" or response[at:at + 2] != b"\0\0":
         return None
-    error, leader, epoch, high_watermark, count = struct.unpack_from(">hiiqB", response, 28)
-    if error:
-        return None
-    rows = [struct.unpack_from(">iqqq", response, 47 + 29 * i) for i in range(count - 1)]
+    at += 2 + max(response[at + 2], 1)
+    leader, epoch, high_watermark, count = struct.unpack_from(">iiqB", response, at)
+    rows = [struct.unpack_from(">i16sqqq", response, at + 17 + 45 * i) for i in range(count - 1)]
     return Quorum(leader, epoch, high_watermark, {row[0]: Voter(*row[1:]) for row in rows})
 
 

@@ -1,5 +1,5 @@
 /* Whole nodes as voters, and invalid connections to their controller listener. test_raft_transport_alone.c
- * has a transport without a node, tests/real/quorum.py has real processes. */
+ * has a transport without a node, tests/real/test_quorum.py has real processes. */
 #include "base/trace.h"
 #include "broker/controller/control.h"
 #include "broker/voters/raft_transport.h"

@@ -1,0 +1,57 @@
+"""Voters are added and removed while clients create topics. The requests go to the controllers' listener, as Kafka's tool sends them."""
+import struct
+
+import pytest
+
+from harness.cluster import Cluster, ask_controller
+from harness.wait import until
+from real.controllers import TopicCreator, directory_id, end_creators, others, wait_created, wait_for_topics, wait_for_voters
+from real.voter_requests import add_voter, listeners, remove_voter
+
+
+def change_voters(cluster, request):
+    """A leader refuses the change while it is new, or busy with the change before, or hasn't heard from the new voter."""
+    def error_code():
+        return struct.unpack_from(">h", ask_controller(cluster.active_controller(), request), 5)[0]
+    until("the active controller changes the voters", lambda: error_code() == 0, ignore=OSError, state=error_code)
+
+
+def add(cluster, node):
+    change_voters(cluster, add_voter(node.id, directory_id(node), listeners(("CONTROLLER", node.host, node.controller_port))))
+
+
+@pytest.mark.tsan
+def test_voters_change_while_topics_are_created(tmp_path):
+    """One voter becomes three. The leader is removed and added again without a restart, and the three survive a kill. Clients see no error
+    but closed connections, and every topic exists."""
+    cluster = Cluster(tmp_path)
+    first, *observers = cluster.nodes
+    for node in cluster.nodes:
+        node.settings += ["controller.quorum.voters", f"controller.quorum.bootstrap.servers={','.join(node.voters.values())}"]
+        node.format_flags = ["--standalone" if node is first else "--no-initial-controllers"]
+    cluster.start()
+    creators = {node: TopicCreator(node.bootstrap, pause=0.02).start() for node in observers}
+    for node in observers:
+        add(cluster, node)
+    wait_for_voters(cluster, cluster.nodes)
+
+    removed = cluster.active_controller()
+    change_voters(cluster, remove_voter(removed.id, directory_id(removed)))
+    wait_for_voters(cluster, others(cluster.nodes, removed))
+    assert cluster.active_controller() is not removed
+    wait_created(creators.values())
+    add(cluster, removed)
+    wait_for_voters(cluster, cluster.nodes)
+    assert all(node.alive() for node in cluster.nodes)
+
+    killed = cluster.active_controller()
+    killed.kill()
+    served = [creator for node, creator in creators.items() if node is not killed]
+    wait_created(served)
+    topics = end_creators(creators.values())
+    for creator in served:
+        assert creator.errors() <= {None}
+    wait_for_topics([cluster.active_controller()], topics)
+    killed.start()
+    wait_for_voters(cluster, cluster.nodes)
+    cluster.stop()

@@ -1,0 +1,78 @@
+"""A bit flips in a snapshot or in the metadata log while the node is down."""
+import re
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.node import BROKER, COMBINED, CONTROLLER
+from harness.wait import until
+from real.controllers import (FREQUENT_SNAPSHOTS, create_topics, others, segments, snapshots, topic_names, wait_for_equal_logs,
+                              wait_for_topics)
+
+
+def flip_bit(path, position):
+    data = bytearray(path.read_bytes())
+    data[position] ^= 4
+    path.write_bytes(data)
+
+
+def check_refuses_damage(node, segment, position):
+    """With a flipped bit in the segment, the node ends, names the file and the batch, and cuts nothing off."""
+    flip_bit(segment, position)
+    damaged = segment.read_bytes()
+    assert node.start(wait=False).wait() > 0
+    message = re.search(re.escape(segment.name) + r": the batch at position (\d+), offset \d+, is damaged", node.output())
+    assert message and int(message[1]) <= position
+    assert segment.read_bytes() == damaged
+
+
+@pytest.mark.parametrize("roles", [pytest.param([COMBINED] * 3, id="voter"),
+                                   pytest.param([CONTROLLER, BROKER, BROKER], id="observer", marks=pytest.mark.tsan)])
+def test_damaged_snapshot_is_set_aside(tmp_path, roles):
+    """The node logs the damage, starts from the snapshot before and its log, and has the same topics as the others."""
+    cluster = Cluster(tmp_path, roles, [*FREQUENT_SNAPSHOTS, "metadata.log.segment.ms=200"]).start()
+    victim = others(cluster.brokers, cluster.active_controller())[0]
+    other, topics = others(cluster.brokers, victim)[0], set()
+
+    def create_until_two_snapshots():
+        batch = {f"t{len(topics) + n}" for n in range(5)}
+        create_topics(other, *batch)
+        topics.update(batch)
+        return len(snapshots(victim)) >= 2
+    until("the node has two snapshots", create_until_two_snapshots)
+    cluster.wait_voters_caught_up()
+    victim.stop()
+    newest = snapshots(victim)[-1]
+    flip_bit(newest, 200)
+    assert topic_names(victim.start()) == topics
+    assert f"{newest.name} is damaged and set aside" in victim.output()
+    assert newest.with_name(f"{newest.name}.damaged").exists()
+    create_topics(other, "after")
+    wait_for_topics([victim], ["after"])
+    cluster.stop()
+
+
+def test_damaged_batch_stops_one_voter_of_three(cluster):
+    """The others continue. When the committed batch is restored, the voter takes part again."""
+    create_topics(cluster.nodes[0], *(f"t{n}" for n in range(50)))
+    leader = cluster.wait_voters_caught_up()
+    victim = others(cluster.nodes, leader)[0]
+    victim.stop()
+    segment = max(segments(victim), key=lambda path: path.stat().st_size)
+    position = segment.stat().st_size // 2
+    check_refuses_damage(victim, segment, position)
+    create_topics(leader, "meanwhile")
+    flip_bit(segment, position)
+    create_topics(victim.start(), "after")
+    cluster.wait_voters_caught_up()
+
+
+def test_damaged_batch_stops_a_broker_and_the_only_controller(tmp_path):
+    """Neither the observer nor the single voter starts with a damaged committed batch."""
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER]).start()
+    controller, broker = cluster.nodes
+    create_topics(broker, "before", partitions=4)
+    wait_for_equal_logs(cluster)
+    cluster.stop()
+    for node in (broker, controller):
+        check_refuses_damage(node, segments(node)[0], 700)

@@ -1,97 +1,75 @@
-"""A machine for each process: network namespaces that are joined by a bridge. Packets between two machines can be dropped silently, in
-either direction."""
+"""A machine for each node: network namespaces that are joined by a bridge. Packets between two nodes can be dropped silently, in either
+direction. It needs root."""
 import ctypes
 import os
-import subprocess
-import threading
+import uuid
 
-from room import Skip
+from harness.cleanup import at_end
+from harness.process import run
 
-NOBODY = "02:00:00:00:00:ee"  # a frame to this address reaches nobody, and nobody says so
+NOBODY = "02:00:00:00:00:ee"  # a frame to this address reaches nobody, and causes no error
 CLONE_NEWNET = 0x40000000
 
 
-def ip(*words, check=True):
-    done = subprocess.run(["ip", *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if check and done.returncode:
-        raise Skip(f"needs root and network namespaces: ip {' '.join(words)}: {done.stdout.strip()}")
+def new_namespace():
+    name = f"weir-test-{uuid.uuid4().hex}"
+    run("ip", "netns", "add", name)
+    at_end(lambda: run("ip", "netns", "del", name))
+    ip(name, "link set lo up")
+    return name
 
 
-class Net:
-    """Machines 1 to n, with the addresses 10.213.78.1 to 10.213.78.n."""
+def ip(namespace, *commands):
+    run("ip", "-n", namespace, "-batch", "-", input="".join(f"{command}\n" for command in commands))
 
-    def __init__(self, n):
-        self.ids, self.hub, self.lost = range(1, n + 1), f"weir{os.getpid()}hub", set()
 
-    def space(self, i):
-        return f"weir{os.getpid()}n{i}"
+def enter(namespace_file):
+    """Moves the calling thread into the namespace. The threads and processes that it starts then are there, too."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    with namespace_file:
+        assert libc.setns(namespace_file.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
 
-    @staticmethod
-    def address(i):
-        return f"10.213.78.{i}"
 
-    @staticmethod
-    def mac(i):
-        return f"02:00:00:00:00:{i:02x}"
+def mac(member):
+    return f"02:00:00:00:00:{member.id:02x}"
 
-    def __enter__(self):
-        try:
-            ip("netns", "add", self.hub)
-            ip("-n", self.hub, "link", "add", "br0", "type", "bridge")
-            ip("-n", self.hub, "link", "set", "br0", "up")
-            for i in self.ids:
-                ip("netns", "add", self.space(i))
-                ip("-n", self.space(i), "link", "add", "eth0", "address", self.mac(i), "type", "veth", "peer", "name",
-                   f"p{i}", "netns", self.hub)
-                ip("-n", self.hub, "link", "set", f"p{i}", "master", "br0", "up")
-                for words in (("addr", "add", f"{self.address(i)}/24", "dev", "eth0"), ("link", "set", "lo", "up"),
-                              ("link", "set", "eth0", "up")):
-                    ip("-n", self.space(i), *words)
-                for j in self.ids:
-                    if j != i:
-                        self.send(i, j, True)
-        except Skip:
-            self.__exit__()
-            raise
-        return self
 
-    def __exit__(self, *ended):
-        for space in [self.space(i) for i in self.ids] + [self.hub]:
-            ip("netns", "del", space, check=False)
+class Network:
+    """Moves each member of a cluster that hasn't started yet to a machine of its own. The test itself runs on the bridge until it ends,
+    and reaches every member at all times."""
 
-    def send(self, i, j, arrives):
-        """Sets whether packets from i arrive at j."""
-        ip("-n", self.space(i), "neigh", "replace", self.address(j), "lladdr", self.mac(j) if arrives else NOBODY,
-           "dev", "eth0", "nud", "permanent")
-        (self.lost.discard if arrives else self.lost.add)((i, j))
+    def __init__(self, cluster):
+        self._namespaces, self._dropped = {}, set()
+        bridge = new_namespace()
+        ip(bridge, "link add br0 address 02:00:00:00:00:fe type bridge", "addr add 10.213.78.254/24 dev br0", "link set br0 up")
+        for member in cluster.nodes:
+            namespace = self._namespaces[member] = new_namespace()
+            member.host, member.prefix = f"10.213.78.{member.id}", ["ip", "netns", "exec", namespace]
+            if member.id in member.voters:
+                member.voters[member.id] = member.controller_address  # all members share this dictionary
+            ip(namespace, f"link add eth0 address {mac(member)} type veth peer name port{member.id} netns {bridge}",
+               f"addr add {member.host}/24 dev eth0", "link set eth0 up")
+            ip(bridge, f"link set port{member.id} master br0 up")
+        home = open("/proc/thread-self/ns/net")
+        at_end(lambda: enter(home))
+        enter(open(f"/var/run/netns/{bridge}"))
 
-    def cut(self, some, others):
-        """Drops all packets between the two groups, in both directions."""
-        for i in some:
-            for j in others:
-                self.send(i, j, False)
-                self.send(j, i, False)
+    def _route(self, sender, receiver, address):
+        ip(self._namespaces[sender], f"neigh replace {receiver.host} lladdr {address} dev eth0 nud permanent")
+
+    def drop(self, senders, receivers):
+        """Drops the packets in this one direction."""
+        for sender in senders:
+            for receiver in receivers:
+                self._route(sender, receiver, NOBODY)
+                self._dropped.add((sender, receiver))
+
+    def partition(self, some, others):
+        """Drops the packets between the two groups in both directions."""
+        self.drop(some, others)
+        self.drop(others, some)
 
     def heal(self):
-        for i, j in list(self.lost):
-            self.send(i, j, True)
-
-    def on(self, i, what):
-        """Calls the function on machine i. Its sockets and threads belong to that machine."""
-        out = []
-
-        def run():
-            try:
-                libc = ctypes.CDLL(None, use_errno=True)
-                with open(f"/var/run/netns/{self.space(i)}") as there:
-                    assert libc.setns(there.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
-                out.append((what(), None))
-            except Exception as e:  # of whoever asked for it
-                out.append((None, e))
-
-        t = threading.Thread(target=run)
-        t.start()
-        t.join()
-        if out[0][1]:
-            raise out[0][1]
-        return out[0][0]
+        while self._dropped:
+            sender, receiver = self._dropped.pop()
+            self._route(sender, receiver, mac(receiver))

@@ -1,0 +1,217 @@
+"""Hostile bytes on the controllers' listener are refused with a reason in the log, and don't disturb the cluster."""
+import itertools
+import re
+import struct
+
+import pytest
+
+from harness import wire
+from harness.cluster import Cluster, describe_quorum
+from real.controllers import STEADY_LEADER, TopicCreator, directory_id, others, wait_created
+from real.random_requests import random_requests, seeded_random, send_and_close
+from real.voter_requests import (RAFT, RAFT_HELLO, add_voter, compact, flexible_request, hello, listeners, raft_message, remove_voter,
+                                 update_voter)
+
+pytestmark = pytest.mark.asan
+
+ENVELOPE, FETCH_SNAPSHOT = 58, 59
+APPEND, VOTE, REMOVED, KINDS = 1, 3, 7, range(13)  # of the messages between voters
+UNKNOWN_ID, UNKNOWN_DIRECTORY = 77, b"\7" * 16
+INT32_MAX = 2**31 - 1
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    """Each voter is connected to the two others."""
+    cluster = Cluster(tmp_path, settings=[STEADY_LEADER]).start()
+    for node, peer in itertools.permutations(cluster.nodes, 2):
+        node.wait_for_output(f"connected to controller {peer.id}")
+    yield cluster
+    cluster.stop()
+
+
+def server_id(node):
+    """The id of a voter in the messages between voters."""
+    return node.id + 1
+
+
+def vote_request(epoch, sender, receiver, disrupt=False):
+    """It claims a longer log than all others. disrupt: the leader has asked the candidate to stand for election."""
+    return raft_message(VOTE, struct.pack(">iiiqi", epoch, sender, receiver, 1 << 40, epoch) + b"\0" + (b"\1\5\1\1" if disrupt else b"\0"))
+
+
+def disruptive_messages(epoch, sender, receiver):
+    """Well-formed messages that disturb a node that believes them: vote requests, a leader's heartbeat, and the news of its removal."""
+    header = struct.pack(">iii", epoch, sender, receiver)
+    return [vote_request(epoch, sender, receiver), vote_request(epoch, sender, receiver, disrupt=True),
+            raft_message(APPEND, header + struct.pack(">qixx", 0, 0)), raft_message(REMOVED, header + struct.pack(">qixx", 1 << 40, 0))]
+
+
+def error_code(response):
+    return struct.unpack_from(">h", response, 5)[0]
+
+
+def is_refused(voter, *frames):
+    """True if the last of these frames on one connection gets an error, or closes the connection."""
+    with wire.Connection(voter.controller_address) as connection:
+        for frame in frames[:-1]:
+            connection.ask(frame)
+        try:
+            return error_code(connection.ask(frames[-1])) > 0
+        except ConnectionError:
+            return True
+
+
+def wait_for_line(node, pattern):
+    node.wait_until(f"it logs {pattern!r}", lambda: re.search(pattern, node.output()))
+
+
+# ---- attacks on one voter ----
+
+def send_false_identities(voter, cluster):
+    """Wrong hellos, and Raft messages without a hello, after a wrong one, and from a node that isn't a voter."""
+    peer, third = others(cluster.nodes, voter)
+    epoch = 1 << 20
+    wrong_hellos = {"it belongs to cluster another": hello(peer.id, directory_id(peer), voter.id, "another"),
+                    "it expects node 9": hello(peer.id, directory_id(peer), 9),
+                    "it has this node's id and another directory": hello(voter.id, directory_id(peer), voter.id),
+                    "it has a copy of this node's directory": hello(UNKNOWN_ID, directory_id(voter), voter.id),
+                    f"but node {peer.id} is connected from": hello(peer.id, directory_id(third), voter.id),
+                    "its node id or directory id is missing": hello(peer.id, bytes(16), voter.id)}
+    for reason, wrong in wrong_hellos.items():
+        with wire.Connection(voter.controller_address) as connection:
+            assert error_code(connection.ask(wrong)) > 0, reason
+        wait_for_line(voter, f"refused a connection from controller.*{reason}")
+        assert is_refused(voter, wrong, vote_request(epoch, server_id(peer), server_id(voter))), reason
+    for sender in (peer, third):
+        assert is_refused(voter, vote_request(epoch, server_id(sender), server_id(voter)))
+    assert is_refused(voter, raft_message(APPEND, b"\xff" * 60))
+    for sender in (UNKNOWN_ID, UNKNOWN_ID + 1, server_id(peer)):  # the hello is accepted, but the voter ignores what follows
+        with wire.Connection(voter.controller_address) as connection:
+            connection.ask(hello(UNKNOWN_ID, UNKNOWN_DIRECTORY, voter.id))
+            connection.send(b"".join(disruptive_messages(epoch, sender, server_id(voter))))
+            connection.drain(0.2)
+    assert "dropped a message" not in voter.output(), "the test's messages are malformed, so they prove nothing"
+
+
+def send_noise(voter, cluster):
+    """Frames with wrong lengths, unknown requests, and valid requests with random contents."""
+    address, rng = voter.controller_address, seeded_random()
+    for length in (-1, -2**31, INT32_MAX, (100 << 20) + 1):
+        send_and_close(address, struct.pack(">i", length) + rng.randbytes(40), 1)
+    wait_for_line(voter, f"closed a connection: its request has {INT32_MAX} bytes")
+    for length in (0, 1, 4, 9, 10, 13, 100 << 20):
+        send_and_close(address, struct.pack(">i", length) + rng.randbytes(40), 0.01)
+    for _ in range(100):
+        send_and_close(address, rng.randbytes(rng.randrange(1, 300)), 0.005)
+    for key, version in itertools.product([*range(93), RAFT_HELLO, RAFT, -1, -32768, 32767], [-1, 0, 1, 32767]):
+        send_and_close(address, wire.request(key, version, rng.randbytes(rng.randrange(60)), flexible=rng.random() < 0.5), 0.002)
+    wait_for_line(voter, r"closed a connection: .* \(api key \S+, version \S+\)")
+    for frames in random_requests(rng):
+        send_and_close(address, frames, 0.003)
+
+
+def invalid_voter_changes(voter, epoch, rng):
+    all_endpoints = [listeners(), listeners(("OTHER", "h", 1)), listeners(("CONTROLLER", "", 0)),
+                     listeners(("CONTROLLER", "x" * 5000, 65535)), listeners(*[("CONTROLLER", "127.0.0.1", 1)] * 100)]
+    directories = [bytes(16), b"\xff" * 16, rng.randbytes(16), directory_id(voter)]
+    for node_id, directory in itertools.product([-1, -2**31, INT32_MAX, UNKNOWN_ID, voter.id], directories):
+        yield remove_voter(node_id, directory)
+        for endpoints in all_endpoints:
+            for timeout_ms in (-1, 0, 1):
+                yield add_voter(node_id, directory, endpoints, timeout_ms, version=1)
+            for leader_epoch in (-1, 0, epoch, INT32_MAX):
+                yield update_voter(node_id, directory, endpoints, leader_epoch, kraft_versions=(3, -3))
+
+
+def invalid_reads(epoch):
+    """Requests for offsets, snapshots and partitions of the metadata log that don't exist."""
+    topic, numbers = b"\2" + compact("__cluster_metadata") + b"\2", [-2**63, -1, 0, 1, 50, 2**63 - 1]
+    for offset, position, (leader_epoch, max_bytes) in itertools.product(numbers, numbers, [(epoch, INT32_MAX), (-1, 0), (INT32_MAX, -1)]):
+        partition = struct.pack(">iiqixqx", 0, leader_epoch, offset, min(epoch, 9), position)
+        yield flexible_request(FETCH_SNAPSHOT, 0, struct.pack(">ii", -1, max_bytes) + topic + partition + b"\0")
+        partition = struct.pack(">iiqiqix", 0, leader_epoch, offset, epoch, position, max_bytes)
+        for replica in (-1, 2, UNKNOWN_ID, -2**31):
+            head = struct.pack(">iiiibii", replica, 0, 0, max_bytes, 0, 0, -1)
+            yield flexible_request(wire.FETCH, 12, head + topic + partition + b"\0\1\1")
+    for index in (-1, 1, INT32_MAX):
+        yield flexible_request(wire.DESCRIBE_QUORUM, 2, topic + struct.pack(">ixx", index))
+
+
+def invalid_envelopes(rng):
+    """They contain nothing, a part of a request, random bytes, another envelope, or a request that no broker forwards."""
+    def envelope(contents):
+        return flexible_request(ENVELOPE, 0, compact(contents) + compact(b"") + compact(b"\x7f\0\0\1"))
+    request = wire.request(wire.CREATE_TOPICS, 4, struct.pack(">i", 1) + wire.text("t") + struct.pack(">i", 1))[4:]
+    nested = [envelope(request), hello(2, UNKNOWN_DIRECTORY, 1), raft_message(VOTE, b"")]
+    return map(envelope, [*(request[:n] for n in range(len(request))), *(rng.randbytes(n) for n in (1, 8, 9, 10, 300, 70000)),
+                          *(frame[4:] for frame in nested)])
+
+
+def send_invalid_values(voter, cluster):
+    """Well-formed requests with impossible values, on both listeners."""
+    epoch, rng = describe_quorum(cluster.active_controller()).epoch, seeded_random()
+    frames = [*invalid_voter_changes(voter, epoch, rng), *invalid_reads(epoch), *invalid_envelopes(rng)]
+    for address in (voter.controller_address, voter.bootstrap):
+        for first in range(0, len(frames), 8):
+            send_and_close(address, b"".join(frames[first:first + 8]), 0.004)
+
+
+@pytest.mark.tsan
+@pytest.mark.parametrize("attack", [send_false_identities, send_noise, send_invalid_values])
+def test_attack_does_not_disturb_the_quorum(cluster, attack):
+    """The active controller is attacked, and then a follower. The leader and its epoch stay, and a client creates topics all the time."""
+    leader = cluster.active_controller()
+    epoch = describe_quorum(leader).epoch
+    follower, third = others(cluster.nodes, leader)
+    creator = TopicCreator(third.bootstrap, pause=0.1).start()
+    for voter in (leader, follower):
+        attack(voter, cluster)
+        wait_created([creator], 3)
+    creator.end()
+    assert not creator.errors()
+    assert describe_quorum(leader).epoch == epoch
+    cluster.wait_voters_caught_up()
+
+
+def test_voter_that_sends_an_invalid_message_is_disconnected(cluster):
+    """Without a hello, the message gets an error. After the hello of a real voter, it closes the connection."""
+    receiver = cluster.active_controller()
+    sender = others(cluster.nodes, receiver)[0]
+    sender.kill()
+    junk = flexible_request(RAFT, 0, compact("junk"))
+    with wire.Connection(receiver.controller_address) as connection:
+        assert error_code(connection.ask(junk)) > 0
+    with wire.Connection(receiver.controller_address) as connection:
+        assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+        connection.send(junk)
+        assert connection.sock.recv(1) == b""
+    receiver.wait_for_output(f"dropped a message from node {sender.id}")
+    sender.start()
+    cluster.wait_voters_caught_up()
+
+
+def test_voter_sends_random_messages(cluster):
+    """The two others keep running, and agree with that voter again when it behaves."""
+    rng, leader = seeded_random(), cluster.active_controller()
+    sender = others(cluster.nodes, leader)[0]
+    sender.kill()
+
+    def send_as_voter(receiver, messages, seconds):
+        with wire.Connection(receiver.controller_address) as connection:
+            assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+            connection.send(messages)
+            connection.drain(seconds)
+
+    for receiver in others(cluster.nodes, sender):
+        for n in range(400):
+            epoch, sender_id = rng.choice([-1, 0, 1, 2, 3, 100, INT32_MAX]), rng.choice([server_id(sender), 0, -1, 9])
+            header = struct.pack(">iii", epoch, sender_id, server_id(receiver))
+            fields = header[:rng.randrange(17)] if n % 3 == 0 else header + rng.randbytes(rng.randrange(200))
+            send_as_voter(receiver, raft_message(rng.choice(KINDS), fields), 0.005)
+        # These are valid, and raise the epoch: a voter may do that.
+        send_as_voter(receiver, b"".join(disruptive_messages(100, server_id(sender), server_id(receiver))[:2]), 0.05)
+        assert receiver.alive()
+    leader.wait_for_output(f"dropped a message from node {sender.id}")
+    sender.start()
+    cluster.wait_voters_caught_up()

@@ -1,6 +1,4 @@
-"""The files of fresh Debian systems, and namespaces in which a test can use them without leaving a trace on this computer."""
-import ctypes
-import os
+"""The files of fresh Debian systems."""
 import platform
 import re
 import shutil
@@ -8,44 +6,19 @@ from pathlib import Path
 
 from harness import ROOT
 from harness.cache import cached
-from harness.cleanup import at_end
 from harness.process import run
 
 SYSTEMD = ["systemd", "systemd-sysv", "dbus"]
 BUILD_S = 1800
-CLONE_FS = 0x200
-NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 
 
-def call_libc(function, *arguments):
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
-        raise OSError(ctypes.get_errno(), function)
-
-
-def isolate(own_network=True):
-    """Until the test ends, this thread and all that it starts have their own mounts, host name and network, and an empty /run."""
-    kinds = [kind for kind in NAMESPACES if own_network or kind != "net"]
-    outside, directory = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in kinds], os.getcwd()
-
-    def go_back():
-        call_libc("unshare", CLONE_FS)  # setns() refuses while other threads share the working directory
-        for namespace in outside:
-            call_libc("setns", namespace, 0)
-            os.close(namespace)
-        os.chdir(directory)
-
-    call_libc("unshare", sum(NAMESPACES[kind] for kind in kinds))
-    at_end(go_back)
-    run("mount", "--make-rprivate", "/")
-    if own_network:
-        run("mount", "-t", "tmpfs", "tmpfs", "/run")
-        # systemd-nspawn fails with some hosts' cgroups of version 1. If the host has version 2 there already, this mount is refused.
-        run("mount", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup", code=None)
-        run("ip", "link", "set", "lo", "up")
+def mount_cgroups():
+    """systemd-nspawn fails with some hosts' cgroups of version 1. If the host has version 2 there already, this mount is refused."""
+    run("mount", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup", code=None)
 
 
 def overlay(system, directory):
-    """Mounts a copy of the system that may be changed, and returns its root. Call isolate() first."""
+    """Mounts a copy of the system that may be changed, and returns its root. Call network.isolate() first."""
     directory.mkdir(parents=True)
     run("mount", "-t", "tmpfs", "tmpfs", directory)
     for name in "root", "changes", "work":

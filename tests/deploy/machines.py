@@ -7,12 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from deploy import debian
+from harness import network
 from harness.cleanup import at_end
 from harness.process import Process, run
 from harness.wait import until
 
 RUN = Path("/run/machines")
-SUBNET = "10.77.0"
 NAMES = ("a.example", "b.example", "c.example")
 SETTINGS = "/etc/weir/server.properties"
 
@@ -38,11 +38,7 @@ class Machine:
         self.id, self.name = number, NAMES[number - 1]
         self.root = debian.overlay(system, RUN / self.name)
         self.init = None  # the pid of its first process
-        network = f"m{number}"
-        for line in (f"netns add {network}", f"link add v{number} type veth peer name host0 netns {network}",
-                     f"link set v{number} master br0 up", f"-n {network} addr add {SUBNET}.{number}/24 dev host0",
-                     f"-n {network} link set host0 up", f"-n {network} link set lo up"):
-            run("ip", *line.split())
+        host = network.add_host(number)
         shutil.copy("/etc/hosts", self.root / "etc/hosts")
         (self.root / "etc/hostname").write_text(f"{self.name}\n")
         write_script(self.root / "usr/local/bin/sudo", SUDO)
@@ -51,8 +47,8 @@ class Machine:
         parent = Path("/proc/self/cgroup").read_text().partition("0::")[2].strip()
         self.cgroup = Path(f"/sys/fs/cgroup{parent}/weir-test-{os.getpid()}-{number}")
         self.cgroup.mkdir(exist_ok=True)
-        self.nspawn = Process(RUN / self.name, ["systemd-nspawn", "-q", "-D", self.root, "--boot", f"--machine={network}", "--register=no",
-                                                f"--hostname={self.name}", "--keep-unit", f"--network-namespace-path=/run/netns/{network}"])
+        self.nspawn = Process(RUN / self.name, ["systemd-nspawn", "-q", "-D", self.root, "--boot", f"--machine={host}", "--register=no",
+                                                f"--hostname={self.name}", "--keep-unit", f"--network-namespace-path=/run/netns/{host}"])
         self.nspawn.prefix = ["sh", "-c", f'echo $$ >{self.cgroup}/cgroup.procs && exec setsid setpriv --pdeathsig KILL "$@"', "sh"]
         at_end(self._power_off)
         self.nspawn.start()
@@ -94,14 +90,13 @@ class Machines(list):
     """Boots machines with copies of the system. The desk has the programs of the package; the machines don't have them yet."""
 
     def __init__(self, count, system, package):
-        debian.isolate()
+        network.isolate()
+        debian.mount_cgroups()
         RUN.mkdir()
-        (RUN / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{SUBNET}.{i} {name}\n" for i, name in enumerate(NAMES, 1)))
+        (RUN / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{network.address(i)} {name}\n" for i, name in enumerate(NAMES, 1)))
         run("mount", "--bind", RUN / "hosts", "/etc/hosts")
         run("dpkg-deb", "-x", package, RUN / "desk")
         write_script(RUN / "desk/usr/bin/ssh", SSH)
-        for line in "link add br0 type bridge", f"addr add {SUBNET}.254/24 dev br0", "link set br0 up":
-            run("ip", *line.split())
         super().__init__(Machine(number, system) for number in range(1, count + 1))
         self.bootstrap = ",".join(f"{machine.name}:9092" for machine in self)
         for machine in self:

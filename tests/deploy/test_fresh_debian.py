@@ -4,6 +4,7 @@ import re
 import pytest
 
 from deploy import debian
+from harness import network
 from harness.process import Process
 
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap"), pytest.mark.timeout(2400)]
@@ -12,7 +13,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pyte
 def test_make_run_prints_commands_that_work_on_debian_13(tmp_path):
     """V=deb starts the program that was built for the package, which saves building it again."""
     system = debian.debian13().root
-    debian.isolate(own_network=False)
+    network.isolate(own_network=False)
     newcomer = debian.Newcomer(debian.overlay(system, tmp_path / "debian"))
     node = Process(tmp_path, newcomer.command("user", "make run V=deb PORT=0")).start().wait_for_output("Ctrl-C")
     create, produce, consume = re.findall(r"(?m)^  (.*\./weir .*)$", node.output())

@@ -5,7 +5,7 @@ import tarfile
 import pytest
 
 from deploy import debian
-from harness import BUILD
+from harness import BUILD, network
 from harness.cleanup import at_end
 from harness.process import Process, run
 from harness.wait import until
@@ -29,7 +29,8 @@ KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094 KAFKA_HEAP_OPTS=-Xmx1g""".split(
 def root(tmp_path):
     """The files of the image, unpacked as an engine would."""
     root = tmp_path / "root"
-    debian.isolate()
+    network.isolate()
+    debian.mount_cgroups()
     with tarfile.open(IMAGE) as archive:
         archive.extractall(tmp_path / "archive")
     manifest = json.loads((tmp_path / "archive/manifest.json").read_text())[0]

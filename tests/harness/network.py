@@ -1,61 +1,77 @@
-"""A machine for each node: network namespaces that are joined by a bridge. Packets between two nodes can be dropped silently, in either
-direction. It needs root."""
+"""A network of a test's own: namespaces that are joined by a bridge. It needs root."""
 import ctypes
 import os
-import uuid
 
 from harness.cleanup import at_end
 from harness.process import run
 
+SUBNET = "10.77.0"
 NOBODY = "02:00:00:00:00:ee"  # a frame to this address reaches nobody, and causes no error
-CLONE_NEWNET = 0x40000000
+CLONE_FS = 0x200
+NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 
 
-def new_namespace():
-    name = f"weir-test-{uuid.uuid4().hex}"
-    run("ip", "netns", "add", name)
-    at_end(lambda: run("ip", "netns", "del", name))
-    ip(name, "link set lo up")
+def call_libc(function, *arguments):
+    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), function)
+
+
+def ip(*commands, namespace=None):
+    run("ip", *(["-n", namespace] if namespace else []), "-batch", "-", input="".join(f"{command}\n" for command in commands))
+
+
+def isolate(own_network=True):
+    """Until the test ends, this thread and all that it starts have their own mounts and host name. With their own network, they also have
+    an empty /run, and a bridge for add_host()."""
+    kinds = [kind for kind in NAMESPACES if own_network or kind != "net"]
+    outside, directory = [os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY) for kind in kinds], os.getcwd()
+
+    def go_back():
+        call_libc("unshare", CLONE_FS)  # setns() refuses while other threads share the working directory
+        for namespace in outside:
+            call_libc("setns", namespace, 0)
+            os.close(namespace)
+        os.chdir(directory)
+
+    call_libc("unshare", sum(NAMESPACES[kind] for kind in kinds))
+    at_end(go_back)
+    run("mount", "--make-rprivate", "/")
+    if own_network:
+        run("mount", "-t", "tmpfs", "tmpfs", "/run")
+        ip("link set lo up", f"link add br0 address {mac(254)} type bridge", f"addr add {address(254)}/24 dev br0", "link set br0 up")
+
+
+def address(number):
+    return f"{SUBNET}.{number}"
+
+
+def mac(number):
+    return f"02:00:00:00:00:{number:02x}"
+
+
+def add_host(number):
+    """Connects a new network namespace with address(number) to the bridge, and returns its name."""
+    name = f"host{number}"
+    ip(f"netns add {name}", f"link add port{number} type veth peer name eth0 address {mac(number)} netns {name}",
+       f"link set port{number} master br0 up")
+    ip(f"addr add {address(number)}/24 dev eth0", "link set eth0 up", "link set lo up", namespace=name)
     return name
 
 
-def ip(namespace, *commands):
-    run("ip", "-n", namespace, "-batch", "-", input="".join(f"{command}\n" for command in commands))
-
-
-def enter(namespace_file):
-    """Moves the calling thread into the namespace. The threads and processes that it starts then are there, too."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    with namespace_file:
-        assert libc.setns(namespace_file.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
-
-
-def mac(member):
-    return f"02:00:00:00:00:{member.id:02x}"
-
-
 class Network:
-    """Moves each member of a cluster that hasn't started yet to a machine of its own. The test itself runs on the bridge until it ends,
-    and reaches every member at all times."""
+    """Moves each member of a cluster that hasn't started yet to a host of its own. Packets between two members can be dropped silently, in
+    either direction. The test itself runs on the bridge, and reaches every member at all times."""
 
     def __init__(self, cluster):
-        self._namespaces, self._dropped = {}, set()
-        bridge = new_namespace()
-        ip(bridge, "link add br0 address 02:00:00:00:00:fe type bridge", "addr add 10.213.78.254/24 dev br0", "link set br0 up")
-        for member in cluster.nodes:
-            namespace = self._namespaces[member] = new_namespace()
-            member.host, member.prefix = f"10.213.78.{member.id}", ["ip", "netns", "exec", namespace]
+        isolate()
+        self._namespaces, self._dropped = {member: add_host(member.id) for member in cluster.nodes}, set()
+        for member, namespace in self._namespaces.items():
+            member.host, member.prefix = address(member.id), ["ip", "netns", "exec", namespace]
             if member.id in member.voters:
                 member.voters[member.id] = member.controller_address  # all members share this dictionary
-            ip(namespace, f"link add eth0 address {mac(member)} type veth peer name port{member.id} netns {bridge}",
-               f"addr add {member.host}/24 dev eth0", "link set eth0 up")
-            ip(bridge, f"link set port{member.id} master br0 up")
-        home = open("/proc/thread-self/ns/net")
-        at_end(lambda: enter(home))
-        enter(open(f"/var/run/netns/{bridge}"))
 
-    def _route(self, sender, receiver, address):
-        ip(self._namespaces[sender], f"neigh replace {receiver.host} lladdr {address} dev eth0 nud permanent")
+    def _route(self, sender, receiver, destination):
+        ip(f"neigh replace {receiver.host} lladdr {destination} dev eth0 nud permanent", namespace=self._namespaces[sender])
 
     def drop(self, senders, receivers):
         """Drops the packets in this one direction."""
@@ -72,4 +88,4 @@ class Network:
     def heal(self):
         while self._dropped:
             sender, receiver = self._dropped.pop()
-            self._route(sender, receiver, mac(receiver))
+            self._route(sender, receiver, mac(receiver.id))

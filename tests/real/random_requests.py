@@ -22,13 +22,18 @@ def send_and_close(address, data, seconds):
         connection.drain(seconds)
 
 
+def with_changed_bytes(rng, data, first=0):
+    data = bytearray(data)
+    for _ in range(rng.randrange(1, 4) if data else 0):
+        data[rng.randrange(first, len(data))] = rng.choice((0, 1, 127, 128, 255, rng.randrange(256)))
+    return bytes(data)
+
+
 def random_requests(rng):
     """For every API in every version: a well-formed request with random contents, followed by a copy with a few changed bytes."""
     for line in run(BIN / "wire_gen", "make", rng.randrange(1000000), 2).stdout.splitlines():
         name, version, body, _ = line.split("\t", 3)
         if name.endswith("Request") and name.removesuffix("Request") in KEYS:
             key, version, body = KEYS[name.removesuffix("Request")], int(version), bytes.fromhex(body)
-            changed, flexible = bytearray(body), Codec(name, version).flexible
-            for _ in range(rng.randrange(1, 4) if body else 0):
-                changed[rng.randrange(len(body))] = rng.choice((0, 1, 127, 128, 255, rng.randrange(256)))
-            yield wire.request(key, version, body, 1, flexible) + wire.request(key, version, bytes(changed), 2, flexible)
+            flexible = Codec(name, version).flexible
+            yield wire.request(key, version, body, 1, flexible) + wire.request(key, version, with_changed_bytes(rng, body), 2, flexible)

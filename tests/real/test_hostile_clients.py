@@ -1,6 +1,4 @@
 """Malicious and broken clients. Whatever they send, the node keeps running, uses little memory, and serves other clients."""
-import os
-import random
 import resource
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -8,10 +6,10 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from harness import BIN, VARIANT, clients, wire
+from harness import VARIANT, clients, wire
 from harness.process import run
 from harness.wait import until
-from real.messages import KEYS, Codec
+from real.random_requests import random_requests, seeded_random, send_and_close, with_changed_bytes
 from real.single_records import fetch_without_reading, produce_megabytes
 
 CODECS = {"gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
@@ -20,10 +18,7 @@ MB = 1 << 20
 
 @pytest.fixture
 def rng():
-    """Random numbers. A failure shows their seed, and SEED=n in the environment gives them again."""
-    seed = int(os.environ.get("SEED", random.randrange(1000000)))
-    print(f"SEED={seed}")
-    return random.Random(seed)
+    return seeded_random()
 
 
 @pytest.fixture
@@ -31,13 +26,6 @@ def connect(node):
     """Opens a connection that stays open until the end of the test."""
     with ExitStack() as connections:
         yield lambda: connections.enter_context(wire.Connection(node.bootstrap))
-
-
-def send_and_close(node, data, seconds):
-    """Sends bytes on a new connection. They may never get a response, so it closes the connection after a short silence."""
-    with suppress(ConnectionError), wire.Connection(node.bootstrap) as connection:
-        connection.send(data)
-        connection.drain(seconds)
 
 
 def ask(node, frame):
@@ -59,44 +47,33 @@ def check_peak_memory(node, before, most):
         assert node.memory("VmHWM") - before < most
 
 
-def with_changed_bytes(rng, data, first=0):
-    data = bytearray(data)
-    for _ in range(rng.randrange(1, 4) if data else 0):
-        data[rng.randrange(first, len(data))] = rng.choice((0, 1, 127, 128, 255, rng.randrange(256)))
-    return bytes(data)
-
-
 @pytest.mark.asan
 def test_invalid_frames(node, rng):
     """The node survives random and truncated frames, frames with wrong lengths, and unknown APIs and versions."""
     for length in (0, -1, 1, 4, 9, 10, 13, 2**31 - 1, -2**31, 100 * MB, 100 * MB + 1):
-        send_and_close(node, struct.pack(">i", length), 0.02)
-        send_and_close(node, struct.pack(">i", length) + rng.randbytes(40), 0.02)
+        send_and_close(node.bootstrap, struct.pack(">i", length), 0.02)
+        send_and_close(node.bootstrap, struct.pack(">i", length) + rng.randbytes(40), 0.02)
     for _ in range(150):
         body = rng.randbytes(rng.choice((8, 10, 14, 30, 200, 5000)))
-        send_and_close(node, struct.pack(">i", len(body)) + body, 0.005)
-        send_and_close(node, rng.randbytes(rng.randrange(1, 300)), 0.005)
+        send_and_close(node.bootstrap, struct.pack(">i", len(body)) + body, 0.005)
+        send_and_close(node.bootstrap, rng.randbytes(rng.randrange(1, 300)), 0.005)
     for key in (*range(93), 0x7000, 0x7001, -1, -32768, 32767):
         for version in (-1, 0, 1, 99, 32767):
-            send_and_close(node, wire.request(key, version, rng.randbytes(rng.randrange(60)), flexible=rng.random() < 0.5), 0.002)
+            send_and_close(node.bootstrap, wire.request(key, version, rng.randbytes(rng.randrange(60)), flexible=rng.random() < 0.5), 0.002)
     for valid in (wire.produce("t", wire.batch(wire.record(0, b"x"))), wire.fetch("t"), wire.request(wire.METADATA, 1, bytes(4))):
         for end in range(0, len(valid), 3):
-            send_and_close(node, valid[:end], 0.001)
-            send_and_close(node, struct.pack(">i", max(end - 4, 0)) + valid[4:end], 0.001)
+            send_and_close(node.bootstrap, valid[:end], 0.001)
+            send_and_close(node.bootstrap, struct.pack(">i", max(end - 4, 0)) + valid[4:end], 0.001)
     wire.check_serves(node)
 
 
 @pytest.mark.asan
 def test_random_requests(node, rng):
     """The node survives well-formed requests with random contents, of every API in every version, and copies with a few changed bytes."""
-    messages = [line.split("\t", 3) for line in run(BIN / "wire_gen", "make", rng.randrange(1000000), 2).stdout.splitlines()]
-    requests = [(name, int(version), bytes.fromhex(body)) for name, version, body, _ in messages
-                if name.endswith("Request") and name.removesuffix("Request") in KEYS]
+    requests = list(random_requests(rng))
     assert len(requests) > 250
-    for name, version, body in requests:
-        key, flexible = KEYS[name.removesuffix("Request")], Codec(name, version).flexible
-        frames = wire.request(key, version, body, 1, flexible) + wire.request(key, version, with_changed_bytes(rng, body), 2, flexible)
-        send_and_close(node, frames, 0.004)
+    for frames in requests:
+        send_and_close(node.bootstrap, frames, 0.004)
     wire.check_serves(node)
 
 
@@ -149,7 +126,7 @@ def test_invalid_batches_are_not_stored(node, rng):
 
     valid = wire.produce("checked", wire.batch(two, count=2)), wire.fetch("checked")
     for _ in range(300):
-        send_and_close(node, with_changed_bytes(rng, rng.choice(valid), first=4), 0.003)
+        send_and_close(node.bootstrap, with_changed_bytes(rng, rng.choice(valid), first=4), 0.003)
     wire.check_serves(node)
     stored = run("kcat", "-b", node.bootstrap, "-C", "-t", "checked", "-o", "beginning", "-e", "-q", "-X", "check.crcs=true").stdout
     assert stored.count("value\nanother\n") >= len(CODECS)

@@ -220,16 +220,18 @@ static void acl_print(struct tool *t, const struct AccessControlEntryRecord *a)
                  permission ? permission : "UNKNOWN");
 }
 
-static void resource_print(struct tool *t, const char *what, const struct AccessControlEntryRecord *v, int n)
+/* The blanks are those of kafka-acls.sh. */
+static void resource_print(struct tool *t, bool added, const struct AccessControlEntryRecord *v, int n)
 {
     const char *type = acl_resource_name(v->resource_type), *pattern = acl_pattern_name(v->pattern_type);
 
-    bytes_printf(&t->out, "%s `ResourcePattern(resourceType=%s, name=%.*s, patternType=%s)`: \n ", what,
-                 type ? type : "UNKNOWN", (int)v->resource_name.len, v->resource_name.p,
-                 pattern ? pattern : "UNKNOWN");
+    bytes_printf(&t->out,
+                 "%s ACLs for resource `ResourcePattern(resourceType=%s, name=%.*s, patternType=%s)`:%s",
+                 added ? "Adding" : "Current", type ? type : "UNKNOWN", (int)v->resource_name.len,
+                 v->resource_name.p, pattern ? pattern : "UNKNOWN", added ? " \n " : "\n");
     for (int i = 0; i < n; i++) {
         acl_print(t, &v[i]);
-        bytes_printf(&t->out, "%s", i + 1 < n ? "\n" : " \n\n");
+        bytes_printf(&t->out, "%s", i + 1 < n ? "\n" : "\n\n");
     }
 }
 
@@ -296,7 +298,7 @@ static void add_print(struct tool *t)
         return;
     }
     for (int i = 0; i < s->n; i++)
-        resource_print(t, "Adding ACLs for resource", &s->v[s->resources[i].first], s->resources[i].n);
+        resource_print(t, true, &s->v[s->resources[i].first], s->resources[i].n);
 }
 
 /* ---- --remove ---- */
@@ -408,7 +410,7 @@ static void list_collect(struct tool *t, const struct DescribeAclsResponse *out,
                     a->permission_type);
         }
         if (s->n_acls > first && !t->json)
-            resource_print(t, "Current ACLs for resource", &s->v[first], s->n_acls - first);
+            resource_print(t, false, &s->v[first], s->n_acls - first);
     }
 }
 

@@ -1,9 +1,9 @@
 """A Kerberos realm for tests: MIT's KDC on a free port of 127.0.0.1, with all its files in one directory."""
 import os
-import subprocess
-import time
+from pathlib import Path
 
 from harness.ports import free_port
+from harness.process import Process, run
 
 REALM = "EXAMPLE.TEST"
 CONFIG = """\
@@ -32,7 +32,7 @@ kdc_tcp_listen = 127.0.0.1:{port}
     max_life = 1d
 }}
 [logging]
-kdc = FILE:{dir}/kdc.log
+kdc = STDERR
 """
 
 
@@ -40,50 +40,36 @@ class Realm:
     """`with realm:` runs its KDC. Programs find it by self.environment."""
 
     def __init__(self, directory):
-        self.dir = directory
-        os.makedirs(directory)
-        self.process = None
-        self.environment = {**os.environ, "REALM": REALM, "KRB5_CONFIG": os.path.join(directory, "krb5.conf"),
-                            "KRB5_KDC_PROFILE": os.path.join(directory, "kdc.conf"),
-                            "KRB5RCACHEDIR": directory,
+        self.dir = Path(directory)
+        self.environment = {**os.environ, "REALM": REALM, "KRB5_CONFIG": f"{self.dir}/krb5.conf",
+                            "KRB5_KDC_PROFILE": f"{self.dir}/kdc.conf", "KRB5RCACHEDIR": str(self.dir),
                             "PATH": os.environ["PATH"] + ":/usr/sbin"}
+        self._kdc = Process(self.dir, ["krb5kdc", "-n", "-P", self.dir / "kdc.pid"], self.environment)
         port = free_port()
         for name, text in (("krb5.conf", CONFIG), ("kdc.conf", KDC_CONFIG)):
-            with open(os.path.join(directory, name), "w") as f:
-                f.write(text.format(realm=REALM, dir=directory, port=port))
+            (self.dir / name).write_text(text.format(realm=REALM, dir=self.dir, port=port))
         self.run("kdb5_util", "create", "-s", "-r", REALM, "-P", "master")
 
-    def run(self, *command, stdin="", **more):
-        done = subprocess.run(command, input=stdin, capture_output=True, text=True, env={**self.environment, **more})
-        if done.returncode:
-            raise RuntimeError(f"{' '.join(command)}: {done.stdout}{done.stderr}")
-        return done.stdout
+    def run(self, *command, **options):
+        """Runs a program in this realm. The options and the result are those of process.run()."""
+        return run(*command, env=self.environment, **options)
 
     def keytab(self, principal, name=None):
         """Creates a principal, or gives it a new key, and returns a file with the key."""
-        out = os.path.join(self.dir, f"{name or principal.replace('/', '-')}.keytab")
-        admin = ("kadmin.local", "-r", REALM, "-q")
-        self.run(*admin, f"addprinc -randkey {principal}")
-        self.run(*admin, f"ktadd -k {out} {principal}")
-        return out
+        path = f"{self.dir}/{name or principal.replace('/', '-')}.keytab"
+        for query in (f"addprinc -randkey {principal}", f"ktadd -k {path} {principal}"):
+            self.run("kadmin.local", "-r", REALM, "-q", query)
+        return path
 
     def tickets(self, principal, keytab, *options):
         """Returns a file with new tickets, as kinit writes it."""
-        out = os.path.join(self.dir, f"{principal.replace('/', '-')}.tickets")
-        self.run("kinit", *options, "-c", out, "-k", "-t", keytab, principal)
-        return out
+        path = f"{self.dir}/{principal.replace('/', '-')}.tickets"
+        self.run("kinit", *options, "-c", path, "-k", "-t", keytab, principal)
+        return path
 
     def __enter__(self):
-        ready = os.path.join(self.dir, "kdc.pid")
-        self.process = subprocess.Popen(["krb5kdc", "-n", "-P", ready], env=self.environment, stdin=subprocess.DEVNULL,
-                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        while not os.path.exists(ready): # it writes this when it listens
-            if self.process.poll() is not None:
-                with open(os.path.join(self.dir, "kdc.log")) as f:
-                    raise RuntimeError(f"the KDC has ended: {f.read()[-1000:]}")
-            time.sleep(0.02)
+        self._kdc.start().wait_until("the KDC listens", (self.dir / "kdc.pid").exists)
         return self
 
     def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait()
+        self._kdc.kill()

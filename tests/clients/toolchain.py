@@ -31,15 +31,19 @@ def java(name, version="newest"):
     return kafka.java_program(f"clients-{version}", HERE / "java" / f"{name}.java")
 
 
+def python(interpreter, script):
+    return ["env", f"PYTHONPATH={HERE.parent}", interpreter, HERE / "python" / script]
+
+
 def debian_python(script):
-    return [sys.executable, HERE / "python" / script]
+    return python(sys.executable, script)
 
 
 def pypi_python(script):
     def install(directory):
         run(sys.executable, "-m", "venv", directory)
         run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", *PYPI, timeout=BUILD_S)
-    return [cached("venv", PYPI, install) / "bin/python", HERE / "python" / script]
+    return python(cached("venv", PYPI, install) / "bin/python", script)
 
 
 def go(name):
@@ -51,6 +55,7 @@ def go(name):
 
 
 def c(name):
+    need("gcc")
     source = HERE / "c" / f"{name}.c"
     return [cached(f"c-{name}", [source], lambda directory: run("gcc", "-O1", "-o", directory / name, source, "-lrdkafka")) / name]
 
@@ -61,3 +66,12 @@ def node_js(script):
         run("npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--silent", cwd=directory, timeout=BUILD_S)
     need("node", "npm")
     return ["node", cached("node", files("node"), install) / script]
+
+
+def report(command, *words):
+    """Runs a client that prints lines `NAME<tab>TEXT`. Returns NAME -> its texts, in order."""
+    found = {}
+    for line in run(*command, *words, timeout=600).stdout.splitlines():
+        name, _, text = line.partition("\t")
+        found.setdefault(name, []).append(text)
+    return found

@@ -1,4 +1,4 @@
-module weir/interop
+module weir/clients
 
 go 1.26.0
 

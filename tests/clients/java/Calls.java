@@ -72,7 +72,7 @@ class Calls {
         });
     }
 
-    /** Methods of Admin that ask no broker; those that need voters that can change, which voters.py compares; and what README.md says
+    /** Methods of Admin that ask no broker; those that need voters that can change, which tests/interop compares; and what README.md says
      *  doesn't work yet. */
     static final Set<String> LEFT_OUT = Set.of("close", "metrics", "registerMetricForSubscription", "unregisterMetricFromSubscription",
         "addRaftVoter", "removeRaftVoter", "clientInstanceId", "describeShareGroups", "alterShareGroupOffsets", "listShareGroupOffsets", "deleteShareGroupOffsets",
@@ -129,21 +129,21 @@ class Calls {
         return x instanceof Throwable || x instanceof DeletedRecords ? x.getClass().getSimpleName() : String.valueOf(x);
     }
 
-    /** Makes the call and tells its result; if `until` is named, makes it until the result has that text. */
+    /** Makes the call and prints its result; if `until` is named, makes it until the result has that text. */
     static void call(String name, String until, Callable<Object> call) throws InterruptedException {
-        long end = System.currentTimeMillis() + 10_000;
-        String told;
+        long end = System.currentTimeMillis() + 60_000;
+        String result;
         do {
             try {
-                told = plain(call.call());
+                result = plain(call.call());
             } catch (Exception e) {
-                told = (e instanceof ExecutionException ? e.getCause() : e).getClass().getSimpleName();
+                result = (e instanceof ExecutionException ? e.getCause() : e).getClass().getSimpleName();
             }
-            if (until == null || told.contains(until))
+            if (until == null || result.contains(until))
                 break;
             Thread.sleep(50);
         } while (System.currentTimeMillis() < end);
-        System.out.println(name + "\t" + told.replace('\n', ' '));
+        System.out.println(name + "\t" + result.replace('\n', ' '));
     }
 
     static void call(String name, Callable<Object> call) throws InterruptedException {

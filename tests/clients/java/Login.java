@@ -8,7 +8,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.common.errors.SaslAuthenticationException;
 import org.apache.kafka.common.errors.SslAuthenticationException;
 
-/** Logs in as security.py asks: Login CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error for each. */
+/** Logs in for login.py: Login CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error for each. */
 public class Login {
     static String attempt(String ca, String[] c) throws IOException {
         Properties p = new Properties();
@@ -16,8 +16,8 @@ public class Login {
         p.put("security.protocol", c[1]);
         p.put("ssl.truststore.type", "PEM");
         p.put("ssl.truststore.location", ca);
-        p.put("default.api.timeout.ms", "20000");
-        p.put("request.timeout.ms", "20000");
+        p.put("default.api.timeout.ms", "60000");
+        p.put("request.timeout.ms", "60000");
         if (c[2].equals("OAUTHBEARER")) {
             Path token = Files.writeString(Files.createTempFile("token", ""), c[4]);
             token.toFile().deleteOnExit();

@@ -10,14 +10,18 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
+import sun.misc.Signal;
 
-/** A member of a consumer group, as tests/interop/groups.py wants it: Member BOOTSTRAP GROUP TOPIC [NAME=VALUE...] */
+/** A member of a consumer group, for test_groups.py: Member BOOTSTRAP GROUP TOPIC [NAME=VALUE...] */
 class Member {
+    static volatile boolean stopping;
+
     static void say(String what, Collection<TopicPartition> partitions) {
         System.out.println(what + partitions.stream().map(p -> " " + p.partition()).sorted().collect(Collectors.joining()));
     }
 
     public static void main(String[] args) throws Exception {
+        Signal.handle(new Signal("TERM"), signal -> stopping = true);
         Properties p = new Properties();
         p.put("bootstrap.servers", args[0]);
         p.put("group.id", args[1]);
@@ -36,10 +40,9 @@ class Member {
                 consumer.subscribe(new SubscriptionPattern(args[2]), listener);
             else
                 consumer.subscribe(Pattern.compile(args[2]), listener);
-            while (System.in.available() == 0)
+            while (!stopping)
                 for (ConsumerRecord<String, String> r : consumer.poll(Duration.ofMillis(50)))
                     System.out.println("read " + r.value());
         }
-        System.out.println("left");
     }
 }

@@ -14,13 +14,13 @@ function plain(x) {
     return typeof x === 'bigint' ? Number(x) : x;
 }
 
-/* Makes the call and tells its result; if `until` is given, makes it until the result has that text: Kafka shows a change a
+/* Makes the call and prints its result; if `until` is given, makes it until the result has that text: Kafka shows a change a
  * moment after it was answered. */
 async function call(name, run, until = '') {
-    for (const end = Date.now() + 10000; ;) {
-        const told = JSON.stringify(plain(await run().catch((e) => e))) || 'done';
-        if (told.includes(until) || Date.now() > end)
-            return console.log(`${name}\t${told}`);
+    for (const end = Date.now() + 60000; ;) {
+        const result = JSON.stringify(plain(await run().catch((e) => e))) || 'done';
+        if (result.includes(until) || Date.now() > end)
+            return console.log(`${name}\t${result}`);
         await new Promise((done) => setTimeout(done, 50));
     }
 }

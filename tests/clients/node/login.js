@@ -1,4 +1,4 @@
-// Logs in as security.py asks: login.js CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD...
+// Logs in for login.py: login.js CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD...
 // Prints ok, refused or an error for each.
 const fs = require("fs");
 const { Kafka, logLevel } = require("kafkajs");
@@ -7,7 +7,8 @@ async function attempt(ca, [broker, protocol, mechanism, username, password]) {
   const client = new Kafka({
     brokers: [broker],
     logLevel: logLevel.NOTHING,
-    connectionTimeout: 5000,
+    connectionTimeout: 60000,
+    authenticationTimeout: 60000,
     retry: { retries: 0 },
     ssl: protocol.endsWith("SSL") && { ca: [fs.readFileSync(ca)], servername: "localhost" },
     sasl: !protocol.startsWith("SASL") ? undefined

@@ -1,5 +1,5 @@
 'use strict';
-/* A member of a consumer group on kafkajs, as tests/interop/groups.py wants it: BOOTSTRAP GROUP TOPIC */
+/* A member of a consumer group on kafkajs, for test_groups.py: BOOTSTRAP GROUP TOPIC */
 const { Kafka, logLevel } = require('kafkajs');
 
 const [bootstrap, groupId, topic] = process.argv.slice(2);
@@ -17,9 +17,8 @@ async function main() {
         owned = payload.memberAssignment[topic] || [];
         say('assigned', owned);
     });
-    process.stdin.once('data', async () => {
+    process.once('SIGTERM', async () => {
         await consumer.disconnect();
-        console.log('left');
         process.exit(0);
     });
     await consumer.connect();

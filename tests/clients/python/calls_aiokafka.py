@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What aiokafka offers for what weir has: calls_aiokafka.py BOOTSTRAP PREFIX."""
 import asyncio
 import os
@@ -10,7 +9,7 @@ from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.admin.records_to_delete import RecordsToDelete
 
-import plain
+from clients.python import plain
 
 BOOTSTRAP, PREFIX = sys.argv[1:3]
 A, B, LATE = (f"{PREFIX}-{n}" for n in ("a", "b", "late"))

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What librdkafka offers for what weir has, through confluent-kafka: calls_confluent.py BOOTSTRAP PREFIX."""
 import os
 import sys
@@ -8,7 +7,7 @@ from confluent_kafka import Consumer, ElectionType, KafkaError, KafkaException, 
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic,
                                    OffsetSpec, ResourceType)
 
-import plain
+from clients.python import plain
 
 BOOTSTRAP, PREFIX = sys.argv[1:3]
 BASE = {"bootstrap.servers": BOOTSTRAP, "broker.address.family": "v4"}

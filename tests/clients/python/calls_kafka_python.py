@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What kafka-python offers for what weir has: calls_kafka_python.py BOOTSTRAP PREFIX."""
 import sys
 import time
@@ -6,7 +5,7 @@ import time
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, KafkaAdminClient, OffsetSpec
 
-import plain
+from clients.python import plain
 
 BOOTSTRAP, PREFIX = sys.argv[1:3]
 A, B, LATE = (f"{PREFIX}-{n}" for n in ("a", "b", "late"))

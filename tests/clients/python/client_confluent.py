@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The client (records.py) on librdkafka, through confluent-kafka: Debian's, and the newest."""
 import os
 import sys
@@ -6,7 +5,7 @@ import sys
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-import records
+from clients import records
 
 
 def say(*fields):

@@ -1,14 +1,11 @@
-#!/usr/bin/env python3
 """The client (tests/clients/records.py) on kafka-python, which is Python all through."""
-import os
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
 from kafka.errors import KafkaError
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "clients"))
-import records  # noqa: E402
+from clients import records
 
 
 def say(*fields):

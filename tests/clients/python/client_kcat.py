@@ -1,12 +1,11 @@
-#!/usr/bin/env python3
 """The client (records.py) on kcat. It can't set a record's time, has one set of headers per run and creates topics by
-asking for them, so timestamps are told as `now` (within ten minutes) and times are looked up relative to what was read."""
+asking for them, so timestamps are printed as `now` (within ten minutes) and times are looked up relative to what was read."""
 import json
 import subprocess
 import sys
 import time
 
-import records
+from clients import records
 
 
 def say(*fields):
@@ -36,9 +35,9 @@ class Client:
 
     def create(self, check):
         for topic in sorted(f"{self.prefix}-{idem}{c}" for c in self.codecs for idem in ("", "idem-")):
-            for _ in range(50):
-                told = json.loads(kcat(self.bootstrap, "-L", "-J", "-t", topic, "-X", "allow.auto.create.topics=true"))
-                if len(told["topics"][0]["partitions"]) == 1 and told["topics"][0]["partitions"][0]["leader"] >= 0:
+            for _ in range(600):
+                metadata = json.loads(kcat(self.bootstrap, "-L", "-J", "-t", topic, "-X", "allow.auto.create.topics=true"))
+                if len(metadata["topics"][0]["partitions"]) == 1 and metadata["topics"][0]["partitions"][0]["leader"] >= 0:
                     break
                 time.sleep(0.1)
             else:

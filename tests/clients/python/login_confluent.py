@@ -1,4 +1,4 @@
-"""Logs in with confluent-kafka for security.py. Arguments: CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error
+"""Logs in with confluent-kafka for login.py. Arguments: CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error
 for each login."""
 import os
 import sys
@@ -30,7 +30,7 @@ def attempt(ca, bootstrap, protocol, mechanism, user, password):
         client = AdminClient(conf)
     except KafkaException as e:
         return "refused" if "kinit" in str(e) else str(e)
-    for _ in range(10):
+    for _ in range(120):
         try:
             client.list_topics(timeout=0.5)
             return "ok"

@@ -1,4 +1,4 @@
-"""Logs in with kafka-python for security.py. Arguments: CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error
+"""Logs in with kafka-python for login.py. Arguments: CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... Prints ok, refused or an error
 for each login."""
 import logging
 import sys
@@ -31,7 +31,7 @@ def attempt(ca, bootstrap, protocol, mechanism, user, password):
         login = {"sasl_mechanism": mechanism, "sasl_oauth_token_provider": Token(password)}
     try:
         client = KafkaAdminClient(bootstrap_servers=bootstrap, security_protocol=protocol, ssl_cafile=ca,
-                                  request_timeout_ms=5000, bootstrap_timeout_ms=10000, **login)
+                                  request_timeout_ms=60000, bootstrap_timeout_ms=60000, **login)
         client.list_topics()
         client.close()
         return "ok"

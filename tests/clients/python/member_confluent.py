@@ -1,6 +1,7 @@
-"""A member of a consumer group, as tests/interop/groups.py wants it: BOOTSTRAP GROUP TOPIC [NAME=VALUE...]"""
-import select
+"""A member of a consumer group, for test_groups.py: BOOTSTRAP GROUP TOPIC [NAME=VALUE...]"""
+import signal
 import sys
+import threading
 
 from confluent_kafka import Consumer
 
@@ -10,18 +11,19 @@ def say(what, partitions):
 
 
 def main(bootstrap, group, topic, *settings):
+    stopping = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
                          **dict(s.split("=", 1) for s in settings)})
     consumer.subscribe([topic], on_assign=lambda _, v: say("assigned", v), on_revoke=lambda _, v: say("revoked", v),
                        on_lost=lambda _, v: say("lost", v))
-    while not select.select([sys.stdin], [], [], 0)[0]:
+    while not stopping.is_set():
         m = consumer.poll(0.05)
         if m and m.error():
             print("error", m.error(), flush=True)
         elif m:
             print("read", m.value().decode(), flush=True)
     consumer.close()
-    print("left", flush=True)
 
 
 main(*sys.argv[1:])

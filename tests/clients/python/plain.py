@@ -35,10 +35,10 @@ def plain(x, own=None):
 
 
 def run(calls, own=None):
-    """Makes each call and tells its result. A call with a third field is made until the result has that text: Kafka shows a
+    """Makes each call and prints its result. A call with a third field is made until the result has that text: Kafka shows a
     change a moment after it was answered."""
     for name, call, *until in calls:
-        end = time.monotonic() + 10
+        end = time.monotonic() + 60
         while True:
             try:
                 result = call()

@@ -1,43 +1,34 @@
-"""Writes and reads steadily with default settings, as tests/interop/rolling.py wants it: BOOTSTRAP TOPIC PARTITIONS."""
+"""Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS."""
+import itertools
 import os
-import select
 import sys
 import threading
 import time
 
-from confluent_kafka import OFFSET_END, Consumer, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
 
-def say(what, partition):
-    os.write(1, f"{what} {partition} {time.time_ns() // 1000000}\n".encode())  # two threads share a line otherwise
+def report(what, error, message):
+    line = f"error {error}" if error else f"{what} {message.partition()} {message.value().decode()}"
+    os.write(1, f"{line}\n".encode())  # with print(), two threads would share a line
 
 
 def read(bootstrap, topic, partitions):
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic})
-    consumer.assign([TopicPartition(topic, p, OFFSET_END) for p in range(partitions)])
+    consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING) for p in range(partitions)])
     while True:
-        m = consumer.poll(1)
-        if m and m.error():
-            say("error reading", m.error())
-        elif m:
-            say("read", m.partition())
-
-
-def written(err, m):
-    if err:
-        say("error writing", err)
-    else:
-        say("written", m.partition())
+        if (message := consumer.poll(1)) is not None:
+            report("read", message.error(), message)
 
 
 def main(bootstrap, topic, partitions):
     threading.Thread(target=read, args=(bootstrap, topic, int(partitions)), daemon=True).start()
     producer = Producer({"bootstrap.servers": bootstrap})
-    while not select.select([sys.stdin], [], [], 0)[0]:
+    for number in itertools.count():
         for p in range(int(partitions)):
-            producer.produce(topic, b"x", partition=p, on_delivery=written)
-        producer.poll(0.01)
-    producer.flush()
+            producer.produce(topic, str(number), partition=p, on_delivery=lambda error, message: report("written", error, message))
+        producer.poll(0)
+        time.sleep(0.01)
 
 
 main(*sys.argv[1:])

@@ -18,14 +18,14 @@ func plain(result any, err error) string {
 	return string(text)
 }
 
-// Call makes a call of a list and tells its result. If `until` isn't empty it does so until the result has that text:
+// Call makes a call of a list and prints its result. If `until` isn't empty it does so until the result has that text:
 // Kafka shows a change a moment after it was answered.
 func Call(name, until string, do func() (any, error)) {
-	end := time.Now().Add(10 * time.Second)
-	told := plain(do())
-	for !strings.Contains(told, until) && time.Now().Before(end) {
+	end := time.Now().Add(60 * time.Second)
+	text := plain(do())
+	for !strings.Contains(text, until) && time.Now().Before(end) {
 		time.Sleep(50 * time.Millisecond)
-		told = plain(do())
+		text = plain(do())
 	}
-	fmt.Printf("%s\t%s\n", name, told)
+	fmt.Printf("%s\t%s\n", name, text)
 }

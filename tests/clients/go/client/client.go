@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -144,6 +145,7 @@ func Run(l Library, prefix, codecs, path string) {
 	for _, c := range strings.Split(codecs, ",") {
 		topics = append(topics, prefix+"-"+c, prefix+"-idem-"+c)
 	}
+	slices.Sort(topics)
 	if err := l.Create(topics); err != nil {
 		check("create", err)
 	} else {

@@ -1,31 +1,16 @@
 package client
 
 import (
-	"fmt"
-	"os"
+	"strconv"
 	"time"
 )
 
-// Say tells that a record of a partition was read or written just now.
-func Say(what string, partition int32) {
-	fmt.Println(what, partition, time.Now().UnixMilli())
-}
-
-// Steadily writes to each partition every 10 ms, until there is a line on the standard input.
-func Steadily(partitions int, write func(int32)) {
-	enough := make(chan bool)
-	go func() {
-		_, _ = os.Stdin.Read(make([]byte, 1))
-		close(enough)
-	}()
-	for tick := time.NewTicker(10 * time.Millisecond); ; {
-		select {
-		case <-enough:
-			return
-		case <-tick.C:
-			for p := range partitions {
-				write(int32(p))
-			}
+// Steadily writes the next number to each partition every 10 ms. It never returns.
+func Steadily(partitions int, write func(partition int32, value string)) {
+	for number := 0; ; number++ {
+		for p := range partitions {
+			write(int32(p), strconv.Itoa(number))
 		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }

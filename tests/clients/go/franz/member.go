@@ -3,24 +3,19 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"sort"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"weir/clients/client"
 )
 
 func say(what string, partitions map[string][]int32) {
 	for _, v := range partitions {
-		sort.Slice(v, func(i, j int) bool { return v[i] < v[j] })
-		fmt.Print(what)
-		for _, p := range v {
-			fmt.Print(" ", p)
-		}
-		fmt.Println()
+		client.PrintPartitions(what, v)
 	}
 }
 
-// A member of a consumer group, as tests/interop/groups.py wants it: BOOTSTRAP GROUP TOPIC.
+// A member of a consumer group, for test_groups.py: BOOTSTRAP GROUP TOPIC.
 func member(bootstrap []string, group, topic string) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.BlockRebalanceOnPoll(),
@@ -30,11 +25,7 @@ func member(bootstrap []string, group, topic string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		_, _ = os.Stdin.Read(make([]byte, 1))
-		cancel()
-	}()
+	ctx := client.UntilStopped()
 	for ctx.Err() == nil {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { fmt.Println("read", string(r.Value)) })
 		if err := c.CommitUncommittedOffsets(context.Background()); err != nil {
@@ -43,6 +34,5 @@ func member(bootstrap []string, group, topic string) error {
 		c.AllowRebalance()
 	}
 	c.CloseAllowingRebalance()
-	fmt.Println("left")
 	return nil
 }

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"weir/interop/client"
+	"weir/clients/client"
 )
 
-// Writes and reads steadily with default settings, as tests/interop/rolling.py wants it: BOOTSTRAP TOPIC PARTITIONS.
+// Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS.
 func steady(bootstrap []string, topic, partitions string) error {
 	ctx := context.Background()
 	n, _ := strconv.Atoi(partitions)
-	reader, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	reader, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
 	}
@@ -22,21 +22,21 @@ func steady(bootstrap []string, topic, partitions string) error {
 		for {
 			got := reader.PollFetches(ctx)
 			got.EachError(func(_ string, _ int32, err error) { fmt.Println("error reading", err) })
-			got.EachRecord(func(r *kgo.Record) { client.Say("read", r.Partition) })
+			got.EachRecord(func(r *kgo.Record) { fmt.Println("read", r.Partition, string(r.Value)) })
 		}
 	}()
 	writer, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		return err
 	}
-	client.Steadily(n, func(p int32) {
-		writer.Produce(ctx, &kgo.Record{Topic: topic, Partition: p, Value: []byte("x")}, func(r *kgo.Record, err error) {
+	client.Steadily(n, func(p int32, value string) {
+		writer.Produce(ctx, &kgo.Record{Topic: topic, Partition: p, Value: []byte(value)}, func(r *kgo.Record, err error) {
 			if err != nil {
 				fmt.Println("error writing", err)
 				return
 			}
-			client.Say("written", r.Partition)
+			fmt.Println("written", r.Partition, value)
 		})
 	})
-	return writer.Flush(ctx)
+	return nil
 }

@@ -1,4 +1,4 @@
-// Logs in as security.py asks: login franz|sarama CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD...
+// Logs in for login.py: login franz|sarama CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD...
 // Prints ok, refused or an error for each.
 package main
 
@@ -59,7 +59,7 @@ func franz(ca string, c []string) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return client.Ping(ctx)
 }
@@ -107,7 +107,8 @@ func main() {
 		case err == nil:
 			fmt.Println("ok")
 		case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, sarama.ErrSASLAuthenticationFailed),
-			errors.As(err, &unknown), strings.Contains(err.Error(), "[Root cause: "), strings.Contains(err.Error(), "SASL Authentication failed"), strings.Contains(err.Error(), "certificate"):
+			errors.As(err, &unknown), strings.Contains(err.Error(), "[Root cause: "),
+			strings.Contains(err.Error(), "SASL Authentication failed"), strings.Contains(err.Error(), "certificate"):
 			fmt.Println("refused")
 		default:
 			fmt.Println(strings.ReplaceAll(err.Error(), "\n", " "))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"weir/interop/client"
+	"weir/clients/client"
 )
 
 const records = 600

@@ -9,7 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"weir/interop/client"
+	"weir/clients/client"
 )
 
 type library struct {

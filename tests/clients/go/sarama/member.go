@@ -1,31 +1,23 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"weir/clients/client"
 )
 
 type reader struct{ topic string }
 
-func (r reader) say(what string, s sarama.ConsumerGroupSession) {
-	fmt.Print(what)
-	for _, p := range s.Claims()[r.topic] {
-		fmt.Print(" ", p)
-	}
-	fmt.Println()
-}
-
 func (r reader) Setup(s sarama.ConsumerGroupSession) error {
-	r.say("assigned", s)
+	client.PrintPartitions("assigned", s.Claims()[r.topic])
 	return nil
 }
 
 func (r reader) Cleanup(s sarama.ConsumerGroupSession) error {
-	r.say("revoked", s)
+	client.PrintPartitions("revoked", s.Claims()[r.topic])
 	return nil
 }
 
@@ -37,7 +29,7 @@ func (r reader) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGro
 	return nil
 }
 
-// A member of a consumer group, as tests/interop/groups.py wants it: BOOTSTRAP GROUP TOPIC.
+// A member of a consumer group, for test_groups.py: BOOTSTRAP GROUP TOPIC.
 func member(bootstrap []string, group, topic string) error {
 	how := config()
 	how.Consumer.Offsets.Initial = sarama.OffsetOldest
@@ -47,17 +39,11 @@ func member(bootstrap []string, group, topic string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		_, _ = os.Stdin.Read(make([]byte, 1))
-		cancel()
-	}()
+	ctx := client.UntilStopped()
 	for ctx.Err() == nil {
 		if err := g.Consume(ctx, []string{topic}, reader{topic}); err != nil {
 			fmt.Println("error", err)
 		}
 	}
-	err = g.Close()
-	fmt.Println("left")
-	return err
+	return g.Close()
 }

@@ -6,10 +6,10 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"weir/interop/client"
+	"weir/clients/client"
 )
 
-// Writes and reads steadily with default settings, as tests/interop/rolling.py wants it: BOOTSTRAP TOPIC PARTITIONS.
+// Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS.
 func steady(bootstrap []string, topic, partitions string) error {
 	n, _ := strconv.Atoi(partitions)
 	how := sarama.NewConfig()
@@ -20,13 +20,13 @@ func steady(bootstrap []string, topic, partitions string) error {
 		return err
 	}
 	for i := range n {
-		p, err := reader.ConsumePartition(topic, int32(i), sarama.OffsetNewest)
+		p, err := reader.ConsumePartition(topic, int32(i), sarama.OffsetOldest)
 		if err != nil {
 			return err
 		}
 		go func() {
 			for m := range p.Messages() {
-				client.Say("read", m.Partition)
+				fmt.Println("read", m.Partition, string(m.Value))
 			}
 		}()
 	}
@@ -36,7 +36,7 @@ func steady(bootstrap []string, topic, partitions string) error {
 	}
 	go func() {
 		for m := range writer.Successes() {
-			client.Say("written", m.Partition)
+			fmt.Println("written", m.Partition, m.Value)
 		}
 	}()
 	go func() {
@@ -44,8 +44,8 @@ func steady(bootstrap []string, topic, partitions string) error {
 			fmt.Println("error writing", err)
 		}
 	}()
-	client.Steadily(n, func(p int32) {
-		writer.Input() <- &sarama.ProducerMessage{Topic: topic, Partition: p, Value: sarama.StringEncoder("x")}
+	client.Steadily(n, func(p int32, value string) {
+		writer.Input() <- &sarama.ProducerMessage{Topic: topic, Partition: p, Value: sarama.StringEncoder(value)}
 	})
-	return writer.Close()
+	return nil
 }

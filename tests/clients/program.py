@@ -1,0 +1,9 @@
+"""A client that runs in the background and prints what happens to it."""
+from harness.process import Process
+
+
+class ClientProgram(Process):
+    def events(self, *kinds):
+        """The words of each complete line that begins with one of these words."""
+        lines = (line.split() for line in self.output().split("\n")[:-1] if line.startswith(kinds))
+        return [words for words in lines if words[0] in kinds]

@@ -14,8 +14,8 @@ class Visits {
     static final Logger CHECKPOINTS = Logger.getLogger("org.apache.flink.runtime.checkpoint.CheckpointCoordinator");
 
     static final class Killer extends Handler {
-        public void publish(LogRecord said) { // the checkpoint is stored; the sinks hear of it when this returns
-            if (said.getMessage().startsWith("Completed checkpoint") && Files.exists(Path.of("die")))
+        public void publish(LogRecord line) { // the checkpoint is stored; the sinks hear of it when this returns
+            if (line.getMessage().startsWith("Completed checkpoint") && Files.exists(Path.of("die")))
                 Runtime.getRuntime().halt(137);
         }
 

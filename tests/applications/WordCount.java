@@ -6,15 +6,15 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.KStream;
 
 /** Kafka Streams: counts the words of the topic `text` into the topic `counts`, each new count as a record.
- *      WordCount BOOTSTRAP REPLICAS GUARANTEE */
+ *      WordCount BOOTSTRAP */
 class WordCount {
     public static void main(String[] args) {
         Properties settings = new Properties();
         settings.put("bootstrap.servers", args[0]);
-        settings.put("processing.guarantee", args[2]);
+        settings.put("processing.guarantee", "exactly_once_v2");
         settings.put("application.id", "word-count");
         settings.put("state.dir", "state");
-        settings.put("replication.factor", args[1]);
+        settings.put("replication.factor", "3");
         settings.put("commit.interval.ms", "100");
         settings.put("statestore.cache.max.bytes", "0"); // which would leave counts out
         settings.put("session.timeout.ms", "6000"); // until a killed instance is replaced

@@ -30,7 +30,12 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
     command = [*kafka.java_program("flink-2.2.1", Path(__file__).with_name("Visits.java")), cluster.bootstrap]
     for topic in ("visits", "counted"):
         clients.create_topic(cluster, topic, replicas=3)
-    job, output, visits = Process(tmp_path / "job", command).start(), TopicReader(cluster, "counted", 1), []
+    job, output, visits = Process(tmp_path / "job", command), TopicReader(cluster, "counted", 1), []
+
+    def start_job():
+        job.start()
+        until("the job runs", lambda: "Completed checkpoint" in job.output() or not job.alive(), seconds=600)  # Flink starts slowly
+        assert job.alive()
 
     def write():
         new = [{"page": f"p{i % PAGES}", "ms": i * STEP_MS} for i in range(len(visits), len(visits) + VISITS)]
@@ -52,11 +57,12 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
         committed = TopicReader(cluster, "counted", 1).read_to_end().distinct_values()
         checkpoint = max(job.dir.glob("checkpoints/*/chk-*/_metadata"), key=lambda path: path.stat().st_mtime)
         job.command = [*command, checkpoint.parent]
-        job.start()
+        start_job()
         check_rows()
         return uncommitted - committed
 
+    start_job()
     kill_each_broker(cluster, write, check_rows, rounds)
-    until("the job has died before a commit", kill_job_after_checkpoint, seconds=600)
+    until("the job has died before a commit", kill_job_after_checkpoint, seconds=800)
     write()  # a duplicate would come before the rows of these
     check_rows()

@@ -26,7 +26,8 @@ NEW_PROTOCOL = "group.protocol=consumer"  # KIP-848
 KEEP_METADATA = "metadata.recovery.strategy=none"  # or a Java client whose only broker is away forgets its topics, and joins again
 CLIENTS = {
     "java": (java, [KEEP_METADATA]),
-    "java-cooperative": (java, [KEEP_METADATA, "partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor"]),
+    "java-cooperative": (java, [KEEP_METADATA,
+                                "partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor"]),
     "java-consumer": (java, [NEW_PROTOCOL]),
     "librdkafka": (librdkafka, []),
     "librdkafka-cooperative": (librdkafka, ["partition.assignment.strategy=cooperative-sticky"]),

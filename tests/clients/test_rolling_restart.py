@@ -60,7 +60,8 @@ def test_clients_continue_without_errors(cluster, tmp_path, rounds):
     commands = {name: build() for name, build in CLIENTS.items()}
     for name in commands:
         clients.create_topic(cluster, name, PARTITIONS, replicas=3)
-    programs = {name: Steady(tmp_path / name, [*command, cluster.bootstrap, name, PARTITIONS]).start() for name, command in commands.items()}
+    programs = {name: Steady(tmp_path / name, [*command, cluster.bootstrap, name, PARTITIONS]).start()
+                for name, command in commands.items()}
 
     def wait_for_progress():
         for program in programs.values():

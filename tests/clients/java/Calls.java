@@ -75,7 +75,8 @@ class Calls {
     /** Methods of Admin that ask no broker; those that need voters that can change, which tests/interop compares; and what README.md says
      *  doesn't work yet. */
     static final Set<String> LEFT_OUT = Set.of("close", "metrics", "registerMetricForSubscription", "unregisterMetricFromSubscription",
-        "addRaftVoter", "removeRaftVoter", "clientInstanceId", "describeShareGroups", "alterShareGroupOffsets", "listShareGroupOffsets", "deleteShareGroupOffsets",
+        "addRaftVoter", "removeRaftVoter", "clientInstanceId", "describeShareGroups", "alterShareGroupOffsets",
+        "listShareGroupOffsets", "deleteShareGroupOffsets",
         "deleteShareGroups", "describeStreamsGroups", "alterStreamsGroupOffsets", "listStreamsGroupOffsets", "deleteStreamsGroupOffsets",
         "deleteStreamsGroups", "createDelegationToken", "renewDelegationToken", "expireDelegationToken", "describeDelegationToken");
 
@@ -123,7 +124,8 @@ class Calls {
         if (x instanceof TopicDescription d)
             return d.name() + " " + d.partitions() + " " + plain(d.authorizedOperations());
         if (x instanceof ConsumerGroupDescription d)
-            return d.groupId() + " " + d.type() + " " + d.groupState() + " " + d.coordinator() + " " + d.members() + " " + plain(d.authorizedOperations());
+            return d.groupId() + " " + d.type() + " " + d.groupState() + " " + d.coordinator() + " " + d.members() + " "
+                + plain(d.authorizedOperations());
         if (x instanceof Optional<?> o && o.isPresent())
             return plain(o.get());
         return x instanceof Throwable || x instanceof DeletedRecords ? x.getClass().getSimpleName() : String.valueOf(x);
@@ -303,7 +305,8 @@ class Calls {
         TopicPartition nowhere = new TopicPartition("none", 0);
         call("set offsets", "{", () -> {
             AlterConsumerGroupOffsetsResult r = admin.alterConsumerGroupOffsets(group,
-                Map.of(parts.get(0), new OffsetAndMetadata(5, "five"), parts.get(1), new OffsetAndMetadata(6), nowhere, new OffsetAndMetadata(7)));
+                Map.of(parts.get(0), new OffsetAndMetadata(5, "five"), parts.get(1), new OffsetAndMetadata(6),
+                    nowhere, new OffsetAndMetadata(7)));
             return Map.of("there", r.partitionResult(parts.get(0)), "nowhere", r.partitionResult(nowhere), "all", r.all());
         });
         call("offsets of groups", () -> admin.listConsumerGroupOffsets(Map.of(group, new ListConsumerGroupOffsetsSpec(),
@@ -329,7 +332,8 @@ class Calls {
     void transactions() throws Exception {
         String id = prefix + "-transaction";
         call("transact", () -> {
-            try (KafkaProducer<byte[], byte[]> p = new KafkaProducer<>(settings("transactional.id", id), new ByteArraySerializer(), new ByteArraySerializer())) {
+            try (KafkaProducer<byte[], byte[]> p =
+                     new KafkaProducer<>(settings("transactional.id", id), new ByteArraySerializer(), new ByteArraySerializer())) {
                 p.initTransactions();
                 p.beginTransaction();
                 p.send(new ProducerRecord<>(a, 0, null, new byte[10])).get();

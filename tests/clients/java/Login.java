@@ -34,7 +34,8 @@ public class Login {
             p.put("sasl.mechanism", c[2]);
             p.put("sasl.kerberos.service.name", "kafka");
             p.put("sasl.jaas.config", "com.sun.security.auth.module.Krb5LoginModule required doNotPrompt=true principal=\""
-                + c[3] + "\" " + (c[4].endsWith(".keytab") ? "useKeyTab=true storeKey=true keyTab=\"" : "useTicketCache=true ticketCache=\"")
+                + c[3] + "\" "
+                + (c[4].endsWith(".keytab") ? "useKeyTab=true storeKey=true keyTab=\"" : "useTicketCache=true ticketCache=\"")
                 + c[4] + "\";");
         } else if (c[1].startsWith("SASL")) {
             String module = c[2].equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";

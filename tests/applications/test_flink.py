@@ -58,11 +58,10 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
         checkpoint = max(job.dir.glob("checkpoints/*/chk-*/_metadata"), key=lambda path: path.stat().st_mtime)
         job.command = [*command, checkpoint.parent]
         start_job()
+        write()  # a checkpoint has no watermark, so only new input closes the windows that were open in it
         check_rows()
         return uncommitted - committed
 
     start_job()
     kill_each_broker(cluster, write, check_rows, rounds)
     until("the job has died before a commit", kill_job_after_checkpoint, seconds=800)
-    write()  # a duplicate would come before the rows of these
-    check_rows()

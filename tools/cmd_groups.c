@@ -78,7 +78,6 @@ static bool is_shown(const struct tool *t, const listed_group *l)
 
 static void all_print(struct tool *t)
 {
-    static const int widths[] = {20, 20, 20};
     struct groups *g = t->state;
     struct table table;
     int n = 0;
@@ -102,7 +101,10 @@ static void all_print(struct tool *t)
         table_cell(&table, "%s", known(types, g->listed[i].group_type));
         text_cell(&table, g->listed[i].protocol_type);
     }
-    screen_table_wide(t, &table, widths);
+    if (screen_shown(t))
+        screen_table(t, &table);
+    else
+        table_print_even(&table, 20, &t->out);
     table_drop(&table);
 }
 

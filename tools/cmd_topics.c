@@ -140,6 +140,8 @@ static void list_print(struct tool *t)
     if (t->json) {
         json_close(&j, ']');
         bytes_printf(&t->out, "\n");
+    } else if (s->n == 0 && t->as_script) {
+        bytes_printf(&t->out, "\n");
     }
 }
 

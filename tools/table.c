@@ -62,7 +62,8 @@ static void cell_print(const char *text, int width, const char *after, struct by
 }
 
 /* least[column]: the minimum width; 0: the column isn't padded. */
-static void columns_print(const struct table *t, const int *least, const char *between, struct bytes *out)
+static void columns_print(const struct table *t, const int *least, const char *between, const char *end,
+                          struct bytes *out)
 {
     int *widths = heap_alloc(t->heap, (size_t)t->columns * sizeof(*widths));
 
@@ -73,34 +74,44 @@ static void columns_print(const struct table *t, const int *least, const char *b
         widths[c] = longest > least[c] ? longest : least[c];
     }
     for (int i = 0; i < t->n; i++)
-        cell_print(t->cells[i], widths[i % t->columns], (i + 1) % t->columns ? between : "\n", out);
+        cell_print(t->cells[i], widths[i % t->columns], (i + 1) % t->columns ? between : end, out);
     heap_free(t->heap, widths);
 }
 
-/* No blanks behind the last column. */
-static void print_between(const struct table *t, const char *between, struct bytes *out)
+/* Pads the first `padded` columns. */
+static void print_between(const struct table *t, int padded, const char *between, const char *end,
+                          struct bytes *out)
 {
     int *least = heap_alloc(t->heap, (size_t)t->columns * sizeof(*least));
 
     for (int c = 0; c < t->columns; c++)
-        least[c] = c + 1 < t->columns;
-    columns_print(t, least, between, out);
+        least[c] = c < padded;
+    columns_print(t, least, between, end, out);
     heap_free(t->heap, least);
 }
 
 void table_print(const struct table *t, struct bytes *out)
 {
-    print_between(t, "  ", out);
+    print_between(t, t->columns - 1, "  ", "\n", out);
 }
 
 void table_print_tabs(const struct table *t, struct bytes *out)
 {
-    print_between(t, "\t", out);
+    print_between(t, t->columns, "\t", "\t\n", out);
 }
 
 void table_print_wide(const struct table *t, const int *widths, struct bytes *out)
 {
-    columns_print(t, widths, " ", out);
+    columns_print(t, widths, " ", "\n", out);
+}
+
+void table_print_even(const struct table *t, int width, struct bytes *out)
+{
+    for (int i = 0; i < t->n; i++)
+        if (cell_width(t->cells[i]) > width)
+            width = cell_width(t->cells[i]);
+    for (int i = 0; i < t->n; i++)
+        cell_print(t->cells[i], width, (i + 1) % t->columns ? " " : i < t->columns ? "\n" : " \n", out);
 }
 
 /* ---- tables that are wider than the screen ---- */

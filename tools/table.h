@@ -18,8 +18,11 @@ void table_print(const struct table *t,
                  struct bytes *out); /* two blanks between columns; no blanks at a line's end */
 /* The format of Kafka's newer tools: one blank between columns, each at least as wide as widths[column]. 0: no padding. */
 void table_print_wide(const struct table *t, const int *widths, struct bytes *out);
-void table_print_tabs(const struct table *t,
-                      struct bytes *out); /* tabs between columns, as other tools of Kafka */
+/* The format of other tools of Kafka: each cell is padded and followed by a tab, also the last one. */
+void table_print_tabs(const struct table *t, struct bytes *out);
+/* The format of kafka-groups.sh: each column is as wide as the widest cell of the table, and at least `width`.
+ * Rows end with a blank; the headings don't. */
+void table_print_even(const struct table *t, int width, struct bytes *out);
 /* Fits a table with headings to a screen of that many columns. The last column is wrapped. If too little room is left for it,
  * each row is printed as a block, with one line for each heading and value. */
 void table_print_fitted(const struct table *t, int columns, struct bytes *out);

@@ -18,6 +18,7 @@ class Tools {
     }
 
     static Integer first; // the exit code that counts: a tool may catch what ends it, and try once more
+    static int outAtExit, errAtExit; // a process of its own would have printed nothing after that
 
     static int run(String[] words) {
         String[] args = new String[words.length - 1];
@@ -43,8 +44,11 @@ class Tools {
         System.setOut(new PrintStream(out, true, "UTF-8"));
         System.setErr(new PrintStream(err, true, "UTF-8"));
         Exit.Procedure end = (code, message) -> {
-            if (first == null)
+            if (first == null) {
                 first = code;
+                outAtExit = out.size();
+                errAtExit = err.size();
+            }
             throw new Ended(code);
         };
         Exit.setExitProcedure(end);
@@ -54,10 +58,10 @@ class Tools {
             int code = run(line.split("\t"));
             System.out.flush();
             System.err.flush();
-            answers.printf("%d %d %d%n", code, out.size(), err.size());
-            answers.flush();
-            out.writeTo(answers);
-            err.writeTo(answers);
+            int outSize = first == null ? out.size() : outAtExit, errSize = first == null ? err.size() : errAtExit;
+            answers.printf("%d %d %d%n", code, outSize, errSize);
+            answers.write(out.toByteArray(), 0, outSize);
+            answers.write(err.toByteArray(), 0, errSize);
             answers.flush();
             out.reset();
             err.reset();

@@ -1,5 +1,6 @@
 """Apache Kafka itself: its broker, its tools, and programs in Java that use its jars. pom.xml has the versions."""
 import fcntl
+import os
 import socket
 import subprocess
 from pathlib import Path
@@ -49,7 +50,8 @@ class Tools:
 
     def __init__(self):
         self._java = subprocess.Popen(java_program(SERVER, Path(__file__).with_name("Tools.java")), stdin=subprocess.PIPE,
-                                      stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                                      stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                                      env={**os.environ, "LOG4J_LEVEL": "OFF"})  # or the log would be mixed into standard output
         at_end(self._java.wait)
         at_end(self._java.kill)
         self("kafka.tools.StorageTool", "random-uuid")  # the first tool's output has the messages of the libraries

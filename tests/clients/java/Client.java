@@ -202,6 +202,7 @@ class Client {
                 } catch (Exception e) {
                     OUT.println("ERROR " + topic.name() + ": " + e);
                 }
+                OUT.flush();
                 Thread.sleep(5);
             }
         }

@@ -1,0 +1,31 @@
+"""Kafka's Admin client notices nothing when the active controller crashes."""
+import pytest
+
+from clients import toolchain
+from harness.cluster import Cluster
+from harness.node import BROKER, CONTROLLER
+from harness.process import Process
+
+pytestmark = pytest.mark.java
+
+
+def test_no_creation_of_a_topic_fails(tmp_path):
+    """The client knows only brokers. It creates one topic after another while six active controllers are killed and restarted."""
+    cluster = Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2).start()
+    client = Process(tmp_path / "client", [*toolchain.java("Client"), "steadily", cluster.bootstrap, "topic"]).start()
+
+    def results():
+        return client.output().split("\n")[:-1]
+
+    def wait_for_ten_more():
+        count = len(results()) + 10
+        client.wait_until(f"it has asked for {count} topics", lambda: len(results()) >= count)
+
+    for _ in range(6):
+        wait_for_ten_more()
+        active = cluster.active_controller()
+        active.kill()
+        cluster.active_controller(other_than=active)
+        active.start()
+    wait_for_ten_more()
+    assert [line for line in results() if not line.startswith("created ")] == []

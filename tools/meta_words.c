@@ -114,6 +114,9 @@ static void scram(void *arg, const struct image_scram *before, const struct imag
     const struct UserScramCredentialRecord *r = before ? &before->scram : &after->scram;
     const char *what = r->mechanism == SCRAM_SHA_512 ? "SCRAM-SHA-512" : "SCRAM-SHA-256";
 
+    if (before && after && slice_eq(r->salt, after->scram.salt) &&
+        slice_eq(r->stored_key, after->scram.stored_key))
+        return;
     tell(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
          after ? "a password" : NULL,
          arena_printf(&w->arena, "%s: %s", what,
@@ -390,6 +393,9 @@ const char *meta_quota_entity(const struct record_quota *q, struct arena *a)
 
 static void quota(void *arg, const struct image_quota *before, const struct image_quota *after)
 {
+    if (before && after && before->quota.value == after->quota.value)
+        return;
+
     struct words *w = arg;
     struct arena *a = &w->arena;
     const struct record_quota *q = before ? &before->quota : &after->quota;
@@ -414,7 +420,8 @@ static void request(void *arg, const struct image_request *before, const struct 
     const char *name = api ? api->name : arena_printf(a, "API %d", d->api_key),
                *id = id_text(d->request_id, a);
 
-    if (d->piece > 0)
+    if (d->piece > 0 ||
+        (before && after && before->done.at_ms == d->at_ms && slice_eq(before->done.answer, d->answer)))
         return;
     tell(
         w, "request", id, "answer", after ? NULL : name, after ? name : NULL,

@@ -171,6 +171,13 @@ def test_release_upgrades(program, recording, kafka_tools, tmp_path):
     recording.check(cases)
 
 
+def test_metadata_diff_knows_equal_passwords_and_quotas(cluster):
+    """Passwords and quotas that two copies of the metadata share are no difference."""
+    for setting in ("SCRAM-SHA-256=[password=x]", "producer_byte_rate=1000"):
+        cluster.weir("configs", "--alter", "--entity-type", "users", "--entity-name", "ann", "--add-config", setting)
+    check_metadata_diff(cluster)
+
+
 def test_preferred_leader_is_elected_on_request(kafka_tools, tmp_path):
     """A broker that was down leads again when Kafka's tool asks for it, or weir's, which prints the same."""
     cluster = Cluster(tmp_path, settings=["auto.leader.rebalance.enable=false"]).start()

@@ -149,7 +149,7 @@ def test_hanging_transaction(node, compare):
     assert str(producer_id) in before and str(producer_id) not in after
 
 
-@pytest.mark.parametrize("producer", ["kafka", "weir"])
+@pytest.mark.parametrize("producer", ["java", "weir"])
 def test_console_clients(producer, node, compare):
     """Both console consumers print the same for the records of either console producer, with all options for the format."""
     records = "h:1,g:\tkey0\tvalue 0\nh:x\tk\té€😀\na:b\t\tempty key\na:b\tk\t\n"

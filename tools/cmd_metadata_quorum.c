@@ -291,6 +291,7 @@ static void add_controller(struct tool *t)
     config_drop(c);
     if (!ok)
         return;
+    in->cluster_id = SLICE_NULL;
     uuid_text(in->voter_directory_id, id);
     if (!dry) {
         const struct AddRaftVoterResponse *out = session_ask(t, client_any(), API_AddRaftVoter, in);
@@ -333,6 +334,7 @@ static void remove_controller(struct tool *t)
 
         if (!screen_confirm(t, "Controller %d will be removed from the quorum.", id))
             return;
+        in->cluster_id = SLICE_NULL;
         in->voter_id = id;
         in->voter_directory_id = uuid;
         const struct RemoveRaftVoterResponse *out = session_ask(t, client_any(), API_RemoveRaftVoter, in);

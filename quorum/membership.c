@@ -177,6 +177,13 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     int at = voters_of_directory(&m->core->voters.now, c->node, &c->directory_id);
     enum err err = check_change(m, c, at);
 
+    /* A leader that is to be removed hands over, so the next leader gets the request before it knows who answers. */
+    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_await_first_answer(m->peers)) {
+        c->why[0] = '\0';
+        m->change = c;
+        m->postponed = true;
+        return NULL;
+    }
     if (err) {
         c->done(c, err);
         return NULL;
@@ -202,7 +209,7 @@ void membership_end_change(struct membership *m, enum err err)
 {
     struct quorum_change *c = m->change;
 
-    m->transfers = false;
+    m->transfers = m->postponed = false;
     m->change = NULL;
     if (!c)
         return;
@@ -317,6 +324,13 @@ const struct core_event *membership_continue(struct membership *m)
         return decide(m, CORE_STEP_DOWN, 0);
     if (!is_settled(m))
         return NULL;
+    if (m->postponed) {
+        struct quorum_change *postponed = m->change;
+
+        m->postponed = false;
+        m->change = NULL;
+        return membership_change(m, postponed);
+    }
     if (joining_voter(&next) >= 0)
         return await_voter(m, next, joining_voter(&next));
     if (update_configuration(m, &next))

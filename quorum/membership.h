@@ -24,6 +24,7 @@ struct membership {
     const struct peers *peers;
     const struct delivery *delivery;
     bool transfers; /* this leader hands over, so its epoch ends in any case */
+    bool postponed; /* `change` is checked again when the voters have answered this new leader */
 
     /* ---- membership.c's own ---- */
     struct quorum_change *change; /* asked for by a client; NULL: none */

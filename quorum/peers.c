@@ -44,8 +44,10 @@ bool peers_update(struct peers *p)
         if (at == VOTERS_MAX && was[0].server > 0)
             forget_former_directory(p, &v->v[i]);
     }
-    if (elected)
+    if (elected) {
         p->led = core_epoch(p->core);
+        p->elected_ns = loop_now(p->env->control);
+    }
     return elected;
 }
 
@@ -232,6 +234,15 @@ bool peers_is_responsive(const struct peers *p, int voter)
     return peer->server == p->core->server_id ||
            (!peer->dead && peer->answered_ns > 0 &&
             loop_now(p->env->control) - peer->answered_ns <= peers_patience_ns(p));
+}
+
+bool peers_await_first_answer(const struct peers *p)
+{
+    bool awaited = false;
+
+    for (int i = 0; i < p->core->voters.now.n; i++)
+        awaited |= p->v[i].server != p->core->server_id && !p->v[i].dead && p->v[i].answered_ns == 0;
+    return awaited && loop_now(p->env->control) - p->elected_ns < (int64_t)p->env->settings.election_ms * MS;
 }
 
 /* The library sends all missing entries, and repeats them with each heartbeat. But a voter gets only one entry while the library doesn't

@@ -33,6 +33,7 @@ struct peers {
     /* ---- peers.c's own ---- */
     int64_t leader_ns;    /* when a leader was last known */
     int32_t led;          /* the epoch in which this node has last begun to lead */
+    int64_t elected_ns;   /* and when */
     struct voter unknown; /* the last sender that isn't a voter */
     struct {
         int32_t id;
@@ -51,6 +52,8 @@ int32_t peers_node(const struct peers *p, int32_t server);        /* -1: not kno
 struct uuid peers_directory(const struct peers *p, int32_t node); /* zero: it hasn't named one yet */
 bool peers_directory_differs(const struct peers *p, int voter);   /* from the one that votes */
 bool peers_is_responsive(const struct peers *p, int voter);       /* to this leader; true for this node */
+/* True if this node was elected less than an election timeout ago, and a voter that may be alive hasn't answered it yet. */
+bool peers_await_first_answer(const struct peers *p);
 
 /* A message has arrived. Returns false if that node can't be that server. */
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server);

@@ -34,6 +34,8 @@ CLASSES = {
     "topics": "org.apache.kafka.tools.TopicCommand",
     "transactions": "org.apache.kafka.tools.TransactionsCommand",
 }
+# Kafka's defaults are too short for several JVMs on a busy machine.
+SLOW_JVMS = ["controller.quorum.fetch.timeout.ms=20000", "initial.broker.registration.timeout.ms=600000"]
 DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS, GROUP_RESOURCE = 32, 44, 32
 
 

@@ -7,8 +7,8 @@ from harness import clients
 from harness.cluster import Cluster, responsive
 from harness.node import BROKER, COMBINED, CONTROLLER, weir
 from harness.wait import until
-from interop.command_lines import (KafkaTools, WeirScripts, add_case, lines_of, mask_column, normalize, sort_list, transcript,
-                                   wait_metadata_applied, write_plan)
+from interop.command_lines import (SLOW_JVMS, KafkaTools, WeirScripts, add_case, lines_of, mask_column, normalize, sort_list,
+                                   transcript, wait_metadata_applied, write_plan)
 
 pytestmark = pytest.mark.java
 
@@ -77,8 +77,6 @@ FROM_RELEASE_3_7 = """
 * features upgrade --release-version 3.9
 features upgrade --release-version 4.3
 """
-# Kafka's defaults are too short for several JVMs on a busy machine.
-SETTINGS = ["controller.quorum.fetch.timeout.ms=20000", "initial.broker.registration.timeout.ms=600000"]
 
 
 def without_placement(text):
@@ -144,7 +142,7 @@ def check_metadata_diff(cluster):
 def test_combined_nodes(program, recording, kafka_tools, tmp_path):
     """Three nodes are brokers and controllers."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
-    cluster = start(Cluster(tmp_path, [COMBINED] * 3, SETTINGS, program), tools)
+    cluster = start(Cluster(tmp_path, [COMBINED] * 3, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)
     recording.check(cases)
     check_metadata_diff(cluster)
@@ -153,7 +151,7 @@ def test_combined_nodes(program, recording, kafka_tools, tmp_path):
 def test_separate_controllers(program, recording, kafka_tools, tmp_path):
     """Three controllers have two brokers. At the end one broker is killed and unregistered."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
-    cluster = start(Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2, SETTINGS, program), tools)
+    cluster = start(Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)
     cluster.brokers[-1].kill()
     tools.wait_unfenced(cluster.bootstrap, 1)
@@ -165,7 +163,7 @@ def test_separate_controllers(program, recording, kafka_tools, tmp_path):
 def test_release_upgrades(program, recording, kafka_tools, tmp_path):
     """A node that was formatted for release 3.7 is upgraded with --release-version."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
-    cluster = Cluster(tmp_path, [COMBINED], SETTINGS, program)
+    cluster = Cluster(tmp_path, [COMBINED], SLOW_JVMS, program)
     cluster.nodes[0].format_flags = ["--release-version", "3.7"]
     run_lines(FROM_RELEASE_3_7, tools, start(cluster, tools), cases)
     recording.check(cases)

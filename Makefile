@@ -38,7 +38,7 @@ CONSOLE_LIBS := -lrdkafka -ledit
 LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name '*.c' \
 	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/*'))
 UV_SRC := $(sort $(wildcard base/io_uv*.c))
-SIM_SRC := $(sort $(filter-out tests/sim/main.c,$(wildcard tests/sim/*.c tests/wire/*.c)))
+SIM_SRC := $(sort $(shell find tests/sim tests/wire -name '*.c' ! -path tests/sim/main.c))
 UNIT_SRC := $(sort $(shell find tests/unit -name '*.c'))
 UNIT_UV_SRC := $(sort $(shell find tests/unit_uv -name '*.c'))
 CONSOLE_SRC := $(sort $(wildcard tools/console/*.c))

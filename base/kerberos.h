@@ -1,5 +1,5 @@
 /* Kerberos logins for the SASL mechanism GSSAPI. Kerberos reads files and contacts other machines, so this interface is implemented
- * twice, like io.h: by libkrb5 in io_uv_kerberos.c, and with simulated tickets in tests/sim/kerberos.c.
+ * twice, like io.h: by libkrb5 in io_uv_kerberos.c, and with simulated tickets in tests/sim/io/kerberos.c.
  *
  * Loop:   a DISK loop, because everything may wait. kerberos_end() may run on any.
  * Memory: what the structs point to is lent until kerberos_end(). Results are appended to `out` and `why`.

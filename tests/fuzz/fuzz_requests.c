@@ -14,8 +14,8 @@
 #include "broker/controller/control_internal.h"
 #include "leader.h"
 #include "metadata/image_check.h"
-#include "tests/sim/client_wire.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/clients/connection.h"
+#include "tests/sim/node/weir_node.h"
 #include <stdlib.h>
 
 enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };

@@ -1,7 +1,7 @@
 /* What the clients of the scenario `cluster` never do, since their judges rest on it. */
 #include "tests/check.h"
-#include "tests/sim/cluster_client_internal.h"
-#include "tests/sim/whole.h"
+#include "tests/sim/cluster/admin_client_internal.h"
+#include "tests/sim/node/weir_node.h"
 #include <stdio.h>
 
 enum { CLIENTS = 20, BROKERS = 2, OWNED = 200, HOURS = 1 };

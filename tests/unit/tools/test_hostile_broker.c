@@ -1,5 +1,5 @@
 /* Commands run in the simulator against a broker that answers nonsense (hostile_broker.h). */
-#include "tests/sim/sim_impl.h"
+#include "tests/sim/io/sim_impl.h"
 #include "tests/unit/tools/hostile_broker.h"
 #include "tools/commands.h"
 #include <stdlib.h>

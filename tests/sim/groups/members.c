@@ -1,0 +1,656 @@
+#include "members.h"
+#include "base/check.h"
+#include "tests/sim/clients/clients_internal.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { GROUPS = 2, MEMBERS = 3, EPOCHS_MAX = 4096, ID_MAX = 96, SESSION_MS = 15000, REBALANCE_MS = 6000 };
+enum { CLASSIC, CONSUMER }; /* the groups, by their protocols */
+static const int64_t TICK_NS = 400000000, STALE_NS = 20000000000, QUIET_NS = 25000000000,
+                     JOIN_PATIENCE_NS = 20000000000, SILENT_NS = 5000000000, NEVER_NS = INT64_MAX;
+static const char *const names[GROUPS] = {"classic", "consumer"};
+
+/* What is known of a partition's committed offset. If the connection ends before a commit is answered, the commit may
+ * take effect as long as its member owns the partition, even after later ones. `loose` is the smallest such offset. */
+struct committed {
+    int32_t since; /* the generation or epoch in which its owner got it */
+    int64_t confirmed, loose, tried;
+};
+
+struct member {
+    struct link link;
+    struct members *all;
+    int group;
+    int who; /* another number for each member id */
+    char id[ID_MAX];
+    int32_t epoch; /* or generation */
+    bool found;    /* its connection leads to the coordinator */
+    bool joined;
+    bool leaving;
+    bool has[PARTS_MAX];
+    int32_t since[PARTS_MAX];
+    int64_t at[PARTS_MAX]; /* committed; -1: to be asked for */
+    int64_t loose[PARTS_MAX];
+    int64_t low_since[PARTS_MAX]; /* ns: it was told too little from then on; 0: no */
+    int64_t floor[PARTS_MAX];     /* when the question was asked */
+    int64_t heard;                /* ns: the last answer as a member */
+    int64_t beaten;               /* … to a heartbeat, which would have told it to give up partitions */
+    int64_t settled;              /* … which didn't tell it so */
+    int commits;                  /* since it got its partitions */
+    int32_t noted_epoch;
+    int noted_who;
+    struct wire_ask ask;
+};
+
+struct members {
+    struct clients *c;
+    const char *topic;
+    int partitions;
+    bool rest;
+    int next_who;
+    struct uuid topic_id;
+    struct member v[GROUPS * MEMBERS];
+    struct committed books[GROUPS][PARTS_MAX];
+    int owners[GROUPS][EPOCHS_MAX][PARTS_MAX];
+    int64_t changed[GROUPS]; /* ns: the last change of a member's epoch or partitions */
+    int64_t noted_at;
+    struct members_tally tally;
+    struct msg start;
+};
+
+#define IS(code, err) ((code) == err_wire(err))
+
+static int64_t min64(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void id_copy(char to[ID_MAX], struct slice id)
+{
+    snprintf(to, ID_MAX, "%.*s", (int)id.len, (const char *)id.p);
+}
+
+static void changed(struct member *m)
+{
+    m->all->changed[m->group] = loop_now(m->link.c->loop);
+    m->commits = 0;
+}
+
+/* ---- judges ---- */
+
+/* In the new protocol a member gets a partition only when its owner has given it up, or has been silent for too long, or hasn't given up
+ * another one within the rebalance timeout.
+ * Members whose answers come from different brokers aren't compared: one of these may not know yet that it isn't the
+ * coordinator any more. */
+static void given_up_judge(const struct member *m, int p)
+{
+    for (int i = CONSUMER; i < GROUPS * MEMBERS; i += GROUPS) {
+        const struct member *other = &m->all->v[i];
+        int64_t now = loop_now(m->link.c->loop);
+
+        JUDGE(other == m || !other->has[p] || other->link.server != m->link.server ||
+                  now - other->beaten > SILENT_NS || now - other->settled > (int64_t)REBALANCE_MS * 1000000,
+              "group %s: member %d gets partition %d, which member %d hasn't given up", names[m->group],
+              m->who, p, other->who);
+    }
+}
+
+static void owns(struct member *m, int p, int32_t since)
+{
+    int *owner;
+
+    JUDGE(m->epoch >= 0 && m->epoch < EPOCHS_MAX && p >= 0 && p < m->all->partitions,
+          "epoch %d, partition %d", m->epoch, p);
+    owner = &m->all->owners[m->group][m->epoch][p];
+    JUDGE(!*owner || *owner == m->who, "group %s, epoch %d: members %d and %d both own partition %d",
+          names[m->group], m->epoch, *owner, m->who, p);
+    *owner = m->who;
+    if (m->has[p] && m->since[p] == since)
+        return;
+    if (m->group == CONSUMER && !m->has[p])
+        given_up_judge(m, p);
+    m->has[p] = true;
+    m->since[p] = since;
+    m->at[p] = -1;
+    m->loose[p] = NEVER_NS;
+    m->low_since[p] = 0;
+    changed(m);
+}
+
+static void gives_up(struct member *m, int p)
+{
+    if (m->has[p])
+        changed(m);
+    m->has[p] = false;
+}
+
+static void confirmed(struct member *m, int p, int64_t offset)
+{
+    struct committed *b = &m->all->books[m->group][p];
+
+    m->at[p] = offset;
+    m->commits++;
+    m->all->tally.commits++;
+    if (m->since[p] < b->since) /* an answer that was long under way */
+        return;
+    b->confirmed = m->since[p] > b->since || offset > b->confirmed ? offset : b->confirmed;
+    b->since = m->since[p];
+    b->loose = m->loose[p];
+}
+
+/* A paused coordinator may return old offsets until it learns that it isn't the coordinator any more. If they stay
+ * old, a commit was lost. */
+static void told_offset(struct member *m, int p, int64_t offset)
+{
+    struct committed *b = &m->all->books[m->group][p];
+    int64_t now = loop_now(m->link.c->loop);
+
+    JUDGE(offset <= b->tried, "group %s, partition %d: %lld is committed, nobody committed more than %lld",
+          names[m->group], p, (long long)offset, (long long)b->tried);
+    if (m->since[p] >= b->since && offset < m->floor[p]) {
+        sim_note(m->link.c->s, "group %s, partition %d: node %d tells member %d offset %lld, not %lld",
+                 names[m->group], p, m->link.server, m->who, (long long)offset, (long long)m->floor[p]);
+        m->low_since[p] = m->low_since[p] ? m->low_since[p] : now;
+        JUDGE(now - m->low_since[p] < STALE_NS, "group %s, partition %d: %lld was committed, now it is %lld",
+              names[m->group], p, (long long)m->floor[p], (long long)offset);
+        m->at[p] = -1;
+        return;
+    }
+    m->low_since[p] = 0;
+    m->at[p] = offset;
+}
+
+/* ---- joining, owning partitions, leaving ---- */
+
+static void out(struct member *m)
+{
+    for (int p = 0; p < PARTS_MAX; p++)
+        gives_up(m, p);
+    m->joined = m->leaving = false;
+    if (m->group == CONSUMER)
+        m->epoch = 0;
+}
+
+static void new_id(struct member *m)
+{
+    out(m);
+    m->who = ++m->all->next_who;
+    m->id[0] = 0;
+    if (m->group == CONSUMER)
+        snprintf(m->id, sizeof(m->id), "member-%d", m->who);
+}
+
+/* Returns true if the answer can be used. Otherwise handles the error. */
+static bool went_well(struct member *m, int16_t code)
+{
+    if (code == 0) {
+        m->heard = loop_now(m->link.c->loop);
+        return true;
+    }
+    if (IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE))
+        m->found = false;
+    else if (IS(code, E_UNKNOWN_MEMBER_ID))
+        new_id(m);
+    else if (IS(code, E_ILLEGAL_GENERATION) || IS(code, E_REBALANCE_IN_PROGRESS) ||
+             IS(code, E_FENCED_MEMBER_EPOCH))
+        out(m);
+    else
+        JUDGE(IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_STALE_MEMBER_EPOCH) ||
+                  IS(code, E_UNKNOWN_TOPIC_OR_PARTITION),
+              "group %s: API %d is answered with error %d", names[m->group], m->ask.api->key, code);
+    return false;
+}
+
+/* ---- questions ---- */
+
+static void ask(struct member *m, int version, const void *in)
+{
+    (void)wire_ask(&m->link.wire, &m->ask, version, in);
+}
+
+static void find_ask(struct member *m)
+{
+    struct FindCoordinatorRequest *in = wire_in(&m->ask, API_FindCoordinator);
+
+    in->key = SLICE(names[m->group]);
+    ask(m, 3, in);
+}
+
+static void join_ask(struct member *m)
+{
+    struct JoinGroupRequest *in = wire_in(&m->ask, API_JoinGroup);
+
+    in->group_id = SLICE(names[m->group]);
+    in->member_id = SLICE(m->id);
+    in->session_timeout_ms = SESSION_MS;
+    in->rebalance_timeout_ms = REBALANCE_MS;
+    in->protocol_type = SLICE("sim");
+    PROTO_ARRAY_NEW(&m->ask.arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, 1);
+    in->protocols.v[0].name = SLICE("turns");
+    in->protocols.v[0].metadata = SLICE("");
+    m->ask.patience = JOIN_PATIENCE_NS;
+    ask(m, 9, in);
+}
+
+/* The group's leader assigns each partition to the next member. */
+static void sync_ask(struct member *m, const struct JoinGroupResponse *joined)
+{
+    int32_t n = slice_eq(joined->leader, joined->member_id) ? joined->members.n : 0;
+    uint8_t parts[MEMBERS * 8][PARTS_MAX];
+    char ids[MEMBERS * 8][ID_MAX];
+    struct SyncGroupRequest *in;
+
+    JUDGE(n <= MEMBERS * 8, "%d members", n);
+    for (int32_t i = 0; i < n; i++)
+        id_copy(ids[i], joined->members.v[i].member_id);
+    in = wire_in(&m->ask, API_SyncGroup);
+    in->group_id = SLICE(names[m->group]);
+    in->generation_id = m->epoch;
+    in->member_id = SLICE(m->id);
+    in->protocol_type = SLICE("sim");
+    in->protocol_name = SLICE("turns");
+    PROTO_ARRAY_NEW(&m->ask.arena, SyncGroupRequest_SyncGroupRequestAssignment, in->assignments, n);
+    for (int32_t i = 0; i < n; i++) {
+        size_t len = 0;
+        for (int p = 0; p < m->all->partitions; p++)
+            if (p % n == i)
+                parts[i][len++] = (uint8_t)p;
+        in->assignments.v[i].member_id = arena_copy(&m->ask.arena, SLICE(ids[i]));
+        in->assignments.v[i].assignment = arena_copy(&m->ask.arena, slice_of(parts[i], len));
+    }
+    m->ask.patience = JOIN_PATIENCE_NS;
+    ask(m, 5, in);
+}
+
+static void heartbeat_ask(struct member *m)
+{
+    struct HeartbeatRequest *in = wire_in(&m->ask, API_Heartbeat);
+
+    in->group_id = SLICE(names[m->group]);
+    in->generation_id = m->epoch;
+    in->member_id = SLICE(m->id);
+    ask(m, 4, in);
+}
+
+static void leave_ask(struct member *m)
+{
+    struct LeaveGroupRequest *in = wire_in(&m->ask, API_LeaveGroup);
+
+    in->group_id = SLICE(names[m->group]);
+    PROTO_ARRAY_NEW(&m->ask.arena, LeaveGroupRequest_MemberIdentity, in->members, 1);
+    in->members.v[0].member_id = SLICE(m->id);
+    ask(m, 5, in);
+}
+
+/* Sends all fields each time, as after a lost answer. */
+static void consumer_ask(struct member *m)
+{
+    struct ConsumerGroupHeartbeatRequest *in = wire_in(&m->ask, API_ConsumerGroupHeartbeat);
+    struct arena *a = &m->ask.arena;
+    int n = 0;
+
+    in->group_id = SLICE(names[m->group]);
+    in->member_id = SLICE(m->id);
+    in->member_epoch = m->leaving ? -1 : m->epoch;
+    in->rebalance_timeout_ms = REBALANCE_MS;
+    in->subscribed_topic_names.v = arena_alloc(a, sizeof(struct slice));
+    in->subscribed_topic_names.n = 1;
+    in->subscribed_topic_names.v[0] = SLICE(m->all->topic);
+    PROTO_ARRAY_NEW(a, ConsumerGroupHeartbeatRequest_TopicPartitions, in->topic_partitions, 1);
+    in->topic_partitions.v[0].topic_id = m->all->topic_id;
+    in->topic_partitions.v[0].partitions.v = arena_alloc(a, PARTS_MAX * sizeof(int32_t));
+    for (int p = 0; p < m->all->partitions; p++)
+        if (m->has[p])
+            in->topic_partitions.v[0].partitions.v[n++] = p;
+    in->topic_partitions.v[0].partitions.n = n;
+    in->topic_partitions.n = n > 0;
+    ask(m, 1, in);
+}
+
+static void commit_ask(struct member *m)
+{
+    struct OffsetCommitRequest *in = wire_in(&m->ask, API_OffsetCommit);
+    int n = 0;
+
+    in->group_id = SLICE(names[m->group]);
+    in->member_id = SLICE(m->id);
+    in->generation_id_or_member_epoch = m->epoch;
+    PROTO_ARRAY_NEW(&m->ask.arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE(m->all->topic);
+    PROTO_ARRAY_NEW(&m->ask.arena, OffsetCommitRequest_OffsetCommitRequestPartition,
+                    in->topics.v[0].partitions, m->all->partitions);
+    for (int p = 0; p < m->all->partitions; p++) {
+        struct OffsetCommitRequest_OffsetCommitRequestPartition *to = &in->topics.v[0].partitions.v[n];
+        struct committed *b = &m->all->books[m->group][p];
+        if (!m->has[p])
+            continue;
+        to->partition_index = p;
+        to->committed_offset = m->at[p] + 1;
+        b->tried = m->at[p] + 1 > b->tried ? m->at[p] + 1 : b->tried;
+        n++;
+    }
+    in->topics.v[0].partitions.n = n;
+    ask(m, 9, in);
+}
+
+static void fetch_ask(struct member *m)
+{
+    struct OffsetFetchRequest *in = wire_in(&m->ask, API_OffsetFetch);
+
+    PROTO_ARRAY_NEW(&m->ask.arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
+    in->groups.v[0].group_id = SLICE(names[m->group]);
+    in->groups.v[0].topics.n = -1; /* all */
+    for (int p = 0; p < m->all->partitions; p++) {
+        const struct committed *b = &m->all->books[m->group][p];
+        m->floor[p] = min64(b->confirmed, b->loose);
+    }
+    ask(m, 8, in);
+}
+
+static void ticked(struct link *l)
+{
+    struct member *m = container_of(l, struct member, link);
+    struct sim *s = l->c->s;
+    bool owner = false, unknown = false;
+
+    if (m->ask.wire)
+        return;
+    for (int p = 0; p < m->all->partitions; p++) {
+        owner |= m->has[p];
+        unknown |= m->has[p] && m->at[p] < 0;
+    }
+    if (!topics_ready(l->c)) {
+        link_tick(l, TICK_NS);
+    } else if (!m->found) {
+        find_ask(m);
+    } else if (!m->joined) {
+        m->group == CLASSIC ? join_ask(m) : consumer_ask(m);
+    } else if (m->leaving || (!m->all->rest && sim_below(s, 150) == 0)) {
+        m->leaving = true;
+        for (int p = 0; p < PARTS_MAX; p++)
+            gives_up(m, p);
+        m->group == CLASSIC ? leave_ask(m) : consumer_ask(m);
+    } else if (unknown || (owner && sim_below(s, 6) == 0)) {
+        sim_below(s, 4) ? fetch_ask(m) : m->group == CLASSIC ? heartbeat_ask(m) : consumer_ask(m);
+    } else if (owner && sim_below(s, 2)) {
+        commit_ask(m);
+    } else {
+        m->group == CLASSIC ? heartbeat_ask(m) : consumer_ask(m);
+    }
+}
+
+/* ---- answers ---- */
+
+static void found(struct member *m, const struct FindCoordinatorResponse *r)
+{
+    if (r->error_code) {
+        JUDGE(IS(r->error_code, E_COORDINATOR_NOT_AVAILABLE), "FindCoordinator: error %d", r->error_code);
+        return;
+    }
+    m->found = r->node_id == m->link.server;
+    if (!m->found)
+        link_move(&m->link, r->node_id);
+}
+
+static void joined(struct member *m, const struct JoinGroupResponse *r)
+{
+    bool given = r->error_code == 0 || IS(r->error_code, E_MEMBER_ID_REQUIRED);
+
+    if (given && !slice_eq(r->member_id, SLICE(m->id))) {
+        m->who = ++m->all->next_who;
+        id_copy(m->id, r->member_id);
+    }
+    if (IS(r->error_code, E_MEMBER_ID_REQUIRED) || !went_well(m, r->error_code))
+        return;
+    if (m->epoch != r->generation_id)
+        changed(m);
+    m->epoch = r->generation_id;
+    sync_ask(m, r);
+}
+
+static void synced(struct member *m, const struct SyncGroupResponse *r)
+{
+    if (!went_well(m, r->error_code))
+        return;
+    m->joined = true;
+    m->all->tally.joined++;
+    for (size_t i = 0; i < r->assignment.len; i++)
+        owns(m, r->assignment.p[i], m->epoch);
+}
+
+static void consumer_answered(struct member *m, const struct ConsumerGroupHeartbeatResponse *r)
+{
+    bool now[PARTS_MAX], loses = false;
+
+    if (!went_well(m, r->error_code))
+        return;
+    m->beaten = m->heard;
+    if (m->leaving) {
+        m->all->tally.left++;
+        new_id(m);
+        return;
+    }
+    m->all->tally.joined += !m->joined;
+    m->joined = true;
+    if (m->epoch != r->member_epoch)
+        changed(m);
+    m->epoch = r->member_epoch;
+    memcpy(now, m->has, sizeof(now));
+    if (r->assignment) {
+        memset(now, 0, sizeof(now));
+        for (int32_t t = 0; t < r->assignment->topic_partitions.n; t++) {
+            const struct ConsumerGroupHeartbeatResponse_TopicPartitions *tp =
+                &r->assignment->topic_partitions.v[t];
+            m->all->topic_id = tp->topic_id;
+            for (int32_t i = 0; i < tp->partitions.n; i++)
+                now[tp->partitions.v[i] % PARTS_MAX] = true;
+        }
+    }
+    for (int p = 0; p < m->all->partitions; p++)
+        loses |= m->has[p] && !now[p];
+    m->settled = loses ? m->settled : m->heard;
+    for (int p = 0; p < m->all->partitions; p++)
+        if (now[p])
+            owns(m, p, m->has[p] ? m->since[p] : m->epoch);
+        else
+            gives_up(m, p);
+}
+
+static void committed(struct member *m, const struct OffsetCommitResponse *r)
+{
+    for (int32_t i = 0; r->topics.n == 1 && i < r->topics.v[0].partitions.n; i++) {
+        int p = r->topics.v[0].partitions.v[i].partition_index;
+        int16_t code = r->topics.v[0].partitions.v[i].error_code;
+        if (code) {
+            (void)went_well(m, code);
+            return;
+        }
+        confirmed(m, p, m->at[p] + 1);
+    }
+}
+
+static void fetched(struct member *m, const struct OffsetFetchResponse *r)
+{
+    int64_t told[PARTS_MAX] = {0}; /* none is committed */
+    const struct OffsetFetchResponse_OffsetFetchResponseGroup *g = &r->groups.v[0];
+
+    if (!went_well(m, g->error_code))
+        return;
+    m->all->tally.fetches++;
+    for (int32_t i = 0; g->topics.n == 1 && i < g->topics.v[0].partitions.n; i++)
+        told[g->topics.v[0].partitions.v[i].partition_index] =
+            g->topics.v[0].partitions.v[i].committed_offset;
+    for (int p = 0; p < m->all->partitions; p++)
+        if (m->has[p])
+            told_offset(m, p, told[p]);
+}
+
+static void answered(struct wire_ask *a)
+{
+    struct member *m = a->arg;
+
+    if (a->err) {
+        for (int p = 0; p < PARTS_MAX && a->api->key == API_OffsetCommit; p++) {
+            struct committed *b = &m->all->books[m->group][p];
+            m->loose[p] = min64(m->loose[p], m->at[p] + 1);
+            if (m->has[p] && m->since[p] == b->since)
+                b->loose = m->loose[p];
+        }
+        return;
+    }
+    switch (a->api->key) {
+    case API_FindCoordinator:
+        found(m, a->out);
+        break;
+    case API_JoinGroup:
+        joined(m, a->out);
+        break;
+    case API_SyncGroup:
+        synced(m, a->out);
+        break;
+    case API_Heartbeat:
+        (void)went_well(m, ((const struct HeartbeatResponse *)a->out)->error_code);
+        break;
+    case API_LeaveGroup:
+        if (went_well(m, ((const struct LeaveGroupResponse *)a->out)->error_code)) {
+            m->all->tally.left++;
+            new_id(m);
+        }
+        break;
+    case API_ConsumerGroupHeartbeat:
+        consumer_answered(m, a->out);
+        break;
+    case API_OffsetCommit:
+        committed(m, a->out);
+        break;
+    default:
+        fetched(m, a->out);
+    }
+    link_tick(&m->link, TICK_NS);
+}
+
+static void fresh(struct link *l)
+{
+    container_of(l, struct member, link)->found = false;
+}
+
+/* ---- all of them ---- */
+
+static void start(struct msg *msg)
+{
+    struct members *ms = container_of(msg, struct members, start);
+
+    for (int i = 0; i < GROUPS * MEMBERS; i++) {
+        struct member *m = &ms->v[i];
+        m->all = ms;
+        m->group = i % GROUPS;
+        link_init(&m->link, ms->c);
+        m->link.ticked = ticked;
+        m->link.fresh = fresh;
+        wire_ask_init(&m->ask, ms->c->io);
+        m->ask.done = answered;
+        m->ask.arg = m;
+        new_id(m);
+        link_dial(&m->link);
+    }
+}
+
+struct members *members_new(struct clients *c, const char *topic, int partitions)
+{
+    struct members *ms = calloc(1, sizeof(*ms));
+
+    ms->c = c;
+    ms->topic = topic;
+    ms->partitions = partitions;
+    for (int g = 0; g < GROUPS; g++)
+        for (int p = 0; p < PARTS_MAX; p++)
+            ms->books[g][p].loose = NEVER_NS;
+    ms->start.run = start;
+    loop_post(c->loop, &ms->start);
+    return ms;
+}
+
+void members_rest(struct members *ms, bool rest)
+{
+    ms->rest = rest;
+}
+
+bool members_settled(void *members)
+{
+    const struct members *ms = members;
+    int owned[GROUPS] = {0};
+
+    for (int i = 0; i < GROUPS * MEMBERS; i++) {
+        const struct member *m = &ms->v[i];
+        int n = 0;
+        for (int p = 0; p < ms->partitions; p++)
+            n += m->has[p];
+        owned[m->group] += n;
+        if (!m->joined || (n > 0 && m->commits < 3 * n))
+            return false;
+    }
+    for (int g = 0; g < GROUPS; g++)
+        if (owned[g] != ms->partitions || sim_now(ms->c->s) - ms->changed[g] < QUIET_NS)
+            return false;
+    return true;
+}
+
+void members_say(const struct members *ms)
+{
+    for (int i = 0; i < GROUPS * MEMBERS; i++) {
+        const struct member *m = &ms->v[i];
+        fprintf(stderr, "member %d of %s at node %d%s%s: %s, epoch %d, %d commits, heard %lld s ago, owns",
+                m->who, names[m->group], m->link.server, m->link.wire.open ? "" : ", not connected",
+                m->found ? "" : ", looks for its coordinator", m->joined ? "joined" : "out", m->epoch,
+                m->commits, (long long)((sim_now(ms->c->s) - m->heard) / 1000000000));
+        for (int p = 0; p < ms->partitions; p++)
+            if (m->has[p])
+                fprintf(stderr, " %d", p);
+        fprintf(stderr, "\n");
+    }
+}
+
+int members_coordinator(const struct members *ms, int group)
+{
+    return ms->v[group].link.server;
+}
+
+void members_note_generations(struct members *ms)
+{
+    ms->noted_at = sim_now(ms->c->s);
+    for (int i = 0; i < GROUPS * MEMBERS; i++) {
+        ms->v[i].noted_epoch = ms->v[i].epoch;
+        ms->v[i].noted_who = ms->v[i].who;
+    }
+}
+
+void members_judge_generations(const struct members *ms)
+{
+    for (int i = 0; i < GROUPS * MEMBERS; i++) {
+        const struct member *m = &ms->v[i];
+        JUDGE(
+            m->joined && m->epoch == m->noted_epoch && m->who == m->noted_who,
+            "group %s: member %d was in epoch %d, then its coordinator died, and it is member %d in epoch %d",
+            names[m->group], m->noted_who, m->noted_epoch, m->who, m->epoch);
+    }
+}
+
+bool members_heard_all(void *members)
+{
+    const struct members *ms = members;
+
+    for (int i = 0; i < GROUPS * MEMBERS; i++)
+        if (ms->v[i].heard <= ms->noted_at || !ms->v[i].found)
+            return false;
+    return true;
+}
+
+const struct members_tally *members_tally(const struct members *ms)
+{
+    return &ms->tally;
+}
+
+void members_drop(struct members *ms)
+{
+    free(ms);
+}

@@ -1,0 +1,183 @@
+/* Consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
+ * fill. Judges: members.h. When all is healed, every partition has an owner within a bound, and a group that is stable then outlives its coordinator. */
+#include "members.h"
+#include "tests/sim/node/faults.h"
+#include "tests/sim/node/weir_node.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/tally.h"
+#include <stdio.h>
+
+enum { NODES = 3, CLIENTS = 20, PARTITIONS = 4, ACTS = 2, ROUNDS = 15 };
+static const int64_t SECOND_NS = 1000000000, ROUND_NS = 3000000000, SETTLED_S = 150, HEARD_NS = 12000000000;
+
+struct world {
+    struct sim *s;
+    bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
+    int weak;
+    struct whole *nodes[NODES + 1];
+    struct clients *clients;
+    struct members *members;
+};
+
+static void nodes_make(struct world *w)
+{
+    const char *const sets[] = {"controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
+                                "broker.session.timeout.ms=4000",
+                                "broker.heartbeat.interval.ms=500",
+                                "replica.lag.time.max.ms=3000",
+                                "min.insync.replicas=2",
+                                w->durable ? "log.durable=true" : "log.durable=false",
+                                "offsets.topic.replication.factor=3",
+                                "offsets.topic.num.partitions=3",
+                                "offsets.commit.timeout.ms=2000",
+                                "group.initial.rebalance.delay.ms=300",
+                                "group.consumer.min.session.timeout.ms=15000",
+                                "group.consumer.session.timeout.ms=15000"};
+
+    for (int i = 1; i <= NODES; i++)
+        w->nodes[i] = whole_new_as(w->s, i, WHOLE_BOTH, 1, sets, sizeof(sets) / sizeof(sets[0]));
+}
+
+static bool is_down(struct world *w, int i)
+{
+    return !w->nodes[i]->io || (!sim_paused(w->s, i) && whole_over(w->nodes[i]));
+}
+
+static void start(struct world *w, int i)
+{
+    if (is_down(w, i))
+        whole_start(w->nodes[i]);
+}
+
+static void crash(struct world *w, int i)
+{
+    bool power = (w->durable || i == w->weak) && sim_below(w->s, 2);
+
+    if (is_down(w, i))
+        return;
+    tally_add(power ? TALLY_groups_crashes_of_power : TALLY_groups_crashes_of_process, 1);
+    whole_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
+}
+
+static void chaos(struct world *w)
+{
+    int i = sim_below(w->s, 2) ? members_coordinator(w->members, (int)sim_below(w->s, 2))
+                               : 1 + (int)sim_below(w->s, NODES);
+
+    switch (sim_below(w->s, 9)) {
+    case 0:
+    case 1:
+    case 2:
+        crash(w, i);
+        break;
+    case 3:
+        tally_add(TALLY_groups_cuts, 1);
+        (void)fault_cut(w->s, i, NODES);
+        break;
+    case 4:
+        fault_link_slow(w->s, i, NODES);
+        break;
+    case 5:
+        fault_resets(w->s, i, CLIENTS);
+        break;
+    case 6:
+        if (is_down(w, i) || w->nodes[i]->stopped)
+            break;
+        tally_add(TALLY_groups_pauses, 1);
+        sim_pause(w->s, i, true);
+        break;
+    case 7:
+        tally_add(TALLY_groups_full_disks, 1);
+        fault_disk_fill(w->s, i);
+        break;
+    default:
+        if (!is_down(w, i) && !sim_paused(w->s, i))
+            whole_stop(w->nodes[i]);
+    }
+}
+
+static void heal(struct world *w, bool all)
+{
+    if (all || sim_below(w->s, 2))
+        sim_heal(w->s);
+    for (int i = 1; i <= NODES; i++) {
+        if (all || sim_below(w->s, 2))
+            fault_over(w->s, i);
+        if (all || sim_below(w->s, 3))
+            start(w, i);
+    }
+}
+
+static void settle(struct world *w)
+{
+    int64_t end = sim_now(w->s) + SETTLED_S * SECOND_NS;
+
+    members_rest(w->members, true);
+    do {
+        heal(w, true);
+        if (sim_now(w->s) > end) {
+            members_say(w->members);
+            JUDGE(false, "all is healed, and groups don't become stable");
+        }
+    } while (!sim_run(w->s, members_settled, w->members, 3 * SECOND_NS));
+}
+
+/* Kills a group's coordinator. Another broker must take over without a rebalance. */
+static void outlive(struct world *w, int group)
+{
+    int i;
+
+    (void)sim_run(w->s, NULL, NULL, 20 * SECOND_NS); /* replicas come into sync */
+    settle(w);
+    i = members_coordinator(w->members, group);
+    members_note_generations(w->members);
+    whole_crash(w->nodes[i], SIM_PROCESS);
+    if (!sim_run(w->s, members_heard_all, w->members, HEARD_NS)) {
+        members_say(w->members);
+        JUDGE(false, "the coordinator died, and members hear from no other");
+    }
+    (void)sim_run(w->s, NULL, NULL, 20 * SECOND_NS);
+    members_judge_generations(w->members);
+    start(w, i);
+}
+
+void scenario_groups(struct sim *s)
+{
+    struct world w = {.s = s};
+    const struct members_tally *t;
+
+    w.durable = sim_below(s, 3) == 0;
+    w.weak = 1 + (int)sim_below(s, NODES);
+    sim_disk_errors(s, 0);
+    nodes_make(&w);
+    for (int i = 1; i <= NODES; i++)
+        start(&w, i);
+    w.clients = clients_new(s, CLIENTS, 1);
+    clients_of_cluster(w.clients, NODES, NODES);
+    clients_topic(w.clients, "read", PARTITIONS, "min.insync.replicas=1");
+    clients_admin(w.clients);
+    clients_start(w.clients);
+    w.members = members_new(w.clients, "read", PARTITIONS);
+    settle(&w);
+    for (int act = 1; act <= ACTS; act++) {
+        members_rest(w.members, false);
+        for (int round = 0; round < ROUNDS; round++) {
+            heal(&w, false);
+            (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
+            chaos(&w);
+        }
+        if (act == ACTS)
+            sim_calm(s);
+        settle(&w);
+    }
+    outlive(&w, (int)sim_below(s, 2));
+    t = members_tally(w.members);
+    tally_add(TALLY_groups_commits, t->commits);
+    tally_add(TALLY_groups_offsets_read, t->fetches);
+    tally_add(TALLY_groups_joined, t->joined);
+    tally_add(TALLY_groups_left, t->left);
+    clients_drop(w.clients);
+    members_drop(w.members);
+    for (int i = 1; i <= NODES; i++)
+        whole_drop(w.nodes[i]);
+}

@@ -1,0 +1,86 @@
+#include "three_nodes.h"
+#include "faults.h"
+
+void three_init(struct three *t, struct sim *s, int clients, const char *const *sets, int n_sets)
+{
+    static const char *const common[] = {
+        "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
+        "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=3000"};
+    enum { COMMON = sizeof(common) / sizeof(common[0]), SETS_MAX = 32 };
+    const char *all[SETS_MAX];
+
+    for (int i = 0; i < COMMON; i++)
+        all[i] = common[i];
+    for (int i = 0; i < n_sets; i++)
+        all[COMMON + i] = sets[i];
+    *t = (struct three){.s = s, .clients = clients};
+    for (int i = 1; i <= THREE; i++) {
+        t->nodes[i] = whole_new_as(s, i, WHOLE_BOTH, 1, all, COMMON + n_sets);
+        whole_start(t->nodes[i]);
+    }
+}
+
+void three_drop(struct three *t)
+{
+    for (int i = 1; i <= THREE; i++)
+        whole_drop(t->nodes[i]);
+}
+
+static bool is_down(const struct three *t, int i)
+{
+    return !t->nodes[i]->io || (!sim_paused(t->s, i) && whole_over(t->nodes[i]));
+}
+
+/* One crash in each run is a power cut. After a second one, records may be lost that only these two nodes had, and hadn't synced. */
+void three_crash(struct three *t, int i)
+{
+    bool power = !t->power_cut && sim_below(t->s, 3) == 0;
+
+    if (is_down(t, i))
+        return;
+    t->crashes++;
+    t->power_cut |= power;
+    whole_crash(t->nodes[i], power ? SIM_POWER : SIM_PROCESS);
+}
+
+void three_chaos(struct three *t, int i)
+{
+    switch (sim_below(t->s, 8)) {
+    case 0:
+    case 1:
+    case 2:
+        three_crash(t, i);
+        break;
+    case 3:
+        t->cuts++;
+        (void)fault_cut(t->s, i, THREE);
+        break;
+    case 4:
+        fault_link_slow(t->s, i, THREE);
+        break;
+    case 5:
+        fault_resets(t->s, i, t->clients);
+        break;
+    case 6:
+        if (is_down(t, i) || t->nodes[i]->stopped)
+            break;
+        t->pauses++;
+        sim_pause(t->s, i, true);
+        break;
+    default:
+        if (!is_down(t, i) && !sim_paused(t->s, i))
+            whole_stop(t->nodes[i]);
+    }
+}
+
+void three_heal(struct three *t, bool all)
+{
+    if (all || sim_below(t->s, 2))
+        sim_heal(t->s);
+    for (int i = 1; i <= THREE; i++) {
+        if (all || sim_below(t->s, 2))
+            fault_over(t->s, i);
+        if ((all || sim_below(t->s, 3)) && is_down(t, i))
+            whole_start(t->nodes[i]);
+    }
+}

@@ -1,0 +1,78 @@
+/* Transactional clients while coordinators and leaders are killed, paused, stopped and cut off. Judges: clients.h. When all is
+ * healed, every transaction ends within a bound. */
+#include "clients.h"
+#include "tests/sim/node/three_nodes.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/tally.h"
+
+enum { CLIENTS = 20, ACTS = 2, ROUNDS = 15 };
+static const int64_t SECOND_NS = 1000000000, ROUND_NS = 3000000000, SETTLED_S = 35, JUDGED_S = 120;
+
+struct world {
+    struct sim *s;
+    struct three nodes;
+    struct tclients *clients;
+};
+
+/* Runs until `reached`, and restarts nodes that are down. */
+static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, const char *what)
+{
+    int64_t end = sim_now(w->s) + seconds * SECOND_NS;
+
+    do {
+        three_heal(&w->nodes, true);
+        if (sim_now(w->s) > end) {
+            tclients_say(w->clients);
+            JUDGE(false, "all is healed, and %s", what);
+        }
+    } while (!sim_run(w->s, reached, w->clients, 3 * SECOND_NS));
+}
+
+static void tell(const struct world *w)
+{
+    const struct tclients_tally *t = tclients_tally(w->clients);
+
+    tally_add(TALLY_transactions_crashes, w->nodes.crashes);
+    tally_add(TALLY_transactions_cuts, w->nodes.cuts);
+    tally_add(TALLY_transactions_pauses, w->nodes.pauses);
+    tally_add(TALLY_transactions_committed, t->committed);
+    tally_add(TALLY_transactions_aborted, t->aborted);
+    tally_add(TALLY_transactions_left_open, t->left_open);
+    tally_add(TALLY_transactions_unknown, t->unknown);
+    tally_add(TALLY_transactions_fenced, t->fenced);
+    tally_add(TALLY_transactions_records_copied, t->copied);
+    tally_add(TALLY_transactions_records_read, t->read);
+}
+
+void scenario_transactions(struct sim *s)
+{
+    static const char *const sets[] = {"offsets.topic.replication.factor=3",
+                                       "offsets.topic.num.partitions=2",
+                                       "offsets.commit.timeout.ms=2000",
+                                       "transaction.state.log.replication.factor=3",
+                                       "transaction.state.log.num.partitions=3",
+                                       "transaction.state.log.min.isr=2",
+                                       "min.insync.replicas=2"};
+    struct world w = {.s = s};
+
+    sim_disk_errors(s, 0);
+    three_init(&w.nodes, s, CLIENTS, sets, sizeof(sets) / sizeof(sets[0]));
+    w.clients = tclients_new(s, CLIENTS, THREE);
+    for (int act = 1; act <= ACTS; act++) {
+        tclients_rest(w.clients, false);
+        for (int round = 0; round < ROUNDS; round++) {
+            three_heal(&w.nodes, false);
+            (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
+            three_chaos(&w.nodes, 1 + (int)sim_below(s, THREE));
+        }
+        if (act == ACTS)
+            sim_calm(s);
+        tclients_rest(w.clients, true);
+        reach(&w, tclients_settled, SETTLED_S, "transactions don't end");
+    }
+    tclients_judge(w.clients);
+    reach(&w, tclients_judged, JUDGED_S, "topics can't be read to their end");
+    tell(&w);
+    tclients_drop(w.clients);
+    three_drop(&w.nodes);
+}

@@ -1,0 +1,233 @@
+/* Batches that are much work to unpack or to compress, in a whole node. */
+#include "base/unpacker.h"
+#include "broker/node/node.h"
+#include "tests/unit/broker/support/node_world.h"
+
+enum { MIB = 1 << 20, ANSWER_MS = 5000 };
+
+static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
+
+struct zeros {
+    enum codec codec;
+    size_t len;       /* of the first record's value; the second record is small and 10 ms newer */
+    int32_t sequence; /* -1: no producer */
+    int64_t timestamp;
+    int copies; /* in the request; 0: one */
+};
+
+/* A Produce request for partition 0 of the topic "t". */
+static void *produce_in(struct node_world *w, int wire, struct zeros z)
+{
+    struct ProduceRequest *in = node_in(w, wire, API_Produce);
+    struct arena *a = &w->asks[wire].arena;
+    struct codec_cache *cache = codec_cache_new(a->heap);
+    struct batch_record v[] = {
+        {.timestamp = z.timestamp, .key = SLICE("k"), .value = slice_of(heap_alloc(a->heap, z.len), z.len)},
+        {.timestamp = z.timestamp + 10, .key = SLICE("k"), .value = SLICE("small")}};
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.producer_id = z.sequence < 0 ? -1 : 7;
+    spec.producer_epoch = z.sequence < 0 ? -1 : 0;
+    spec.base_sequence = z.sequence;
+    spec.codec = z.codec;
+    spec.v = v;
+    spec.n = 2;
+    bytes_init(&batch, a->heap);
+    batch_build(cache, &spec, &batch);
+    in->acks = 1;
+    in->timeout_ms = 1000;
+    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
+    in->topic_data.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
+                    z.copies > 0 ? z.copies : 1);
+    for (int i = 0; i < in->topic_data.v[0].partition_data.n; i++)
+        in->topic_data.v[0].partition_data.v[i].records = arena_copy(a, bytes_slice(&batch));
+    bytes_drop(&batch);
+    heap_free(a->heap, v[0].value.p);
+    codec_cache_drop(cache);
+    return in;
+}
+
+static const struct ProduceResponse_PartitionProduceResponse *answers(const struct ProduceResponse *out)
+{
+    return out->responses.v[0].partition_responses.v;
+}
+
+static const struct ProduceResponse_PartitionProduceResponse *produce(struct node_world *w, struct zeros z)
+{
+    return answers(node_ask(w, 0, 9, produce_in(w, 0, z)));
+}
+
+static struct node_world *world_with(const char *name, const char *value)
+{
+    static const char *const sets[] = {"message.max.bytes=8000000", "log.cleaner.backoff.ms=100",
+                                       "log.retention.ms=-1"};
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+
+    CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){name, value}, name ? 1 : 0), 0);
+    return w;
+}
+
+/* No job begins while the unpacker is blocked. */
+static void unpacker_block(struct node_world *w, bool on)
+{
+    unpacker_count_results(w->whole->node->unpacker, on ? INT32_MAX : -INT32_MAX);
+}
+
+/* A long batch waits for the unpacker, and the short batch of another client doesn't wait for either. */
+TEST_EACH(long_batches, delay_no_other_client, codecs)
+{
+    struct node_world *w = world_with(NULL, NULL);
+
+    unpacker_block(w, true);
+    node_send(w, 1, 9, produce_in(w, 1, (struct zeros){.codec = *row, .len = 3 * MIB, .sequence = -1}));
+    node_run(w, 1000);
+    CHECK_EQ(produce(w, (struct zeros){.codec = *row, .len = 1000, .sequence = -1})->base_offset, 0);
+    CHECK(!node_answered(w, 1));
+    unpacker_block(w, false);
+    CHECK_EQ(answers(node_wait(w, 1, ANSWER_MS))->base_offset, 2);
+    node_world_drop(w);
+}
+
+struct pipeline {
+    struct node_world *w;
+    const void *in[3];
+    int answered;
+};
+
+static void count_answer(struct wire_ask *a)
+{
+    ((struct pipeline *)a->arg)->answered++;
+}
+
+static void pipeline_send(struct loop *loop, void *arg)
+{
+    struct pipeline *p = arg;
+
+    (void)loop;
+    for (int i = 0; i < 3; i++) {
+        p->w->asks[i].done = count_answer;
+        p->w->asks[i].arg = p;
+        CHECK(wire_ask(&p->w->wires[0], &p->w->asks[i], 9, p->in[i]));
+    }
+}
+
+static bool pipeline_answered(void *arg)
+{
+    return ((struct pipeline *)arg)->answered == 3;
+}
+
+/* A short batch doesn't overtake a long one of the same connection. */
+TEST(long_batches, keep_the_order_of_their_connection)
+{
+    struct pipeline p = {.w = world_with(NULL, NULL)};
+
+    for (int i = 0; i < 3; i++)
+        p.in[i] = produce_in(
+            p.w, i, (struct zeros){.codec = CODEC_ZSTD, .len = i == 1 ? MIB : 10, .sequence = 2 * i});
+    unpacker_block(p.w, true);
+    CHECK(sim_call(p.w->sim, p.w->client, LOOP_NET, pipeline_send, &p));
+    node_run(p.w, 100);
+    unpacker_block(p.w, false);
+    CHECK(sim_run(p.w->sim, pipeline_answered, &p, (int64_t)ANSWER_MS * 1000000));
+    for (int i = 0; i < 3; i++)
+        CHECK_EQ(answers(p.w->asks[i].out)->base_offset, 2 * i);
+    node_world_drop(p.w);
+}
+
+/* A small batch that unpacks to more than 32 MiB is refused with an error that producers don't retry. */
+TEST(long_batches, have_a_limit)
+{
+    struct node_world *w = world_with(NULL, NULL);
+
+    CHECK_EQ(produce(w, (struct zeros){.codec = CODEC_ZSTD, .len = 33 * MIB, .sequence = -1})->error_code,
+             err_wire(E_MESSAGE_TOO_LARGE));
+    node_world_drop(w);
+}
+
+static const struct request_limit {
+    const char *compression;
+    size_t len;
+    int accepted;
+} request_limits[] = {{"producer", 12 * MIB, 3}, {"uncompressed", 6 * MIB, 3}};
+
+/* Once a request has unpacked too much, or its recompressed batches take too much memory, the rest gets an error that producers
+ * retry. */
+TEST_EACH(long_batches, of_one_request_have_a_limit, request_limits)
+{
+    struct node_world *w = world_with("compression.type", row->compression);
+    const struct ProduceResponse_PartitionProduceResponse *v =
+        produce(w, (struct zeros){.codec = CODEC_ZSTD, .len = row->len, .sequence = 0, .copies = 10});
+
+    for (int i = 0; i < 10; i++)
+        CHECK_EQ(v[i].error_code, i < row->accepted ? 0 : err_wire(E_REQUEST_TIMED_OUT));
+    node_world_drop(w);
+}
+
+/* ListOffsets finds a record inside a long batch, by its time and as the one with the largest timestamp. */
+TEST_EACH(long_batches, are_searched_by_time, codecs)
+{
+    struct node_world *w = world_with(NULL, NULL);
+
+    CHECK_EQ(produce(w, (struct zeros){.codec = *row, .len = 3 * MIB, .sequence = -1, .timestamp = 500})
+                 ->error_code,
+             0);
+    CHECK_EQ(
+        produce(w, (struct zeros){.codec = *row, .len = 10, .sequence = -1, .timestamp = 100})->error_code,
+        0);
+    CHECK_EQ(node_offset(w, "t", 0, 501), 1);
+    CHECK_EQ(node_offset(w, "t", 0, -3), 1);
+    CHECK_EQ(node_offset(w, "t", 0, 511), -1);
+    node_world_drop(w);
+}
+
+/* A compacted topic whose first segment is one long batch. Compaction waits for the unpacker there. */
+static struct node_world *world_compacting(enum codec codec)
+{
+    struct node_world *w = world_with("cleanup.policy", "compact");
+
+    CHECK_EQ(
+        produce(w, (struct zeros){.codec = codec, .len = MIB, .sequence = -1, .timestamp = 1})->error_code,
+        0);
+    unpacker_block(w, true);
+    CHECK_EQ(
+        produce(w, (struct zeros){.len = 1, .sequence = -1, .timestamp = io_wall_ms(w->client)})->error_code,
+        0);
+    node_run(w, 1000);
+    return w;
+}
+
+static int32_t records_in_first_batch(struct node_world *w)
+{
+    struct batch_view v;
+
+    CHECK_OK(batch_head(node_fetched(node_ask(w, 0, 11, node_fetch_in(w, 0, "t", 0, 0, 0, 1)))->records, &v));
+    return v.count;
+}
+
+/* Compaction leaves a long batch to the unpacker, and goes on with the result. */
+TEST_EACH(long_batches, are_compacted_by_the_unpacker, codecs)
+{
+    struct node_world *w = world_compacting(*row);
+
+    CHECK_EQ(records_in_first_batch(w), 2);
+    unpacker_block(w, false);
+    node_run(w, 1000);
+    CHECK_EQ(records_in_first_batch(w), 1);
+    node_world_drop(w);
+}
+
+/* A node that stops while compaction waits for the unpacker leaves nothing behind. */
+TEST(long_batches, outlive_a_compaction_that_is_stopped)
+{
+    struct node_world *w = world_compacting(CODEC_ZSTD);
+
+    whole_stop(w->whole);
+    node_run(w, 3000);
+    unpacker_block(w, false);
+    CHECK(sim_run(w->sim, whole_over, w->whole, (int64_t)ANSWER_MS * 1000000));
+    CHECK_OK(w->whole->why);
+    node_world_drop(w);
+}

@@ -1,0 +1,325 @@
+/* Incremental fetch sessions, as KIP-227 and Kafka's FetchManager have them. */
+#include "base/check.h"
+#include "broker/api/fetch_session.h"
+#include "tests/unit/broker/support/node_world.h"
+#include <stdio.h>
+
+enum { CLIENTS_BYTES = 1 << 20, MANY = 500 };
+
+struct rig {
+    struct fetch_user user; /* who sends the next request */
+    struct heap *heap;
+    struct fetch_sessions *sessions;
+    struct FetchRequest request;
+    struct FetchRequest_FetchTopic topic;
+    struct FetchRequest_FetchPartition parts[MANY];
+    struct FetchRequest_ForgottenTopic forgotten;
+    int32_t forgotten_parts[8];
+};
+
+static void rig_init(struct rig *g, int slots)
+{
+    memset(g, 0, sizeof(*g));
+    g->heap = heap_new(true);
+    g->sessions = fetch_sessions_new(g->heap, 7, slots, CLIENTS_BYTES, 1000);
+    g->user.name = SLICE("alice");
+}
+
+static void rig_end(struct rig *g)
+{
+    fetch_sessions_drop(g->sessions);
+    CHECK_EQ(heap_used(g->heap), 0);
+    heap_drop(g->heap);
+}
+
+/* A request for partitions 0 .. n-1 of topic "t" from `offset`. */
+static struct FetchRequest *ask(struct rig *g, int32_t id, int32_t epoch, int n, int64_t offset)
+{
+    g->topic.topic = SLICE("t");
+    g->topic.partitions.v = g->parts;
+    g->topic.partitions.n = n;
+    for (int i = 0; i < n; i++)
+        g->parts[i] = (struct FetchRequest_FetchPartition){.partition = i,
+                                                           .fetch_offset = offset,
+                                                           .partition_max_bytes = 100,
+                                                           .current_leader_epoch = -1,
+                                                           .last_fetched_epoch = -1};
+    g->request = (struct FetchRequest){.session_id = id, .session_epoch = epoch};
+    g->request.topics.v = &g->topic;
+    g->request.topics.n = n > 0;
+    return &g->request;
+}
+
+static struct fetch_session *begin(struct rig *g, int32_t id, int n)
+{
+    struct fetch_session *s;
+    CHECK_OK(fetch_session_open(g->sessions, g->user, ask(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id, 0, &s));
+    CHECK(s && s->id == id);
+    fetch_session_close(g->sessions, s);
+    return s;
+}
+
+/* The first request of a session names its partitions; the next, empty one fetches the same. */
+TEST(fetch_session, remembers_what_it_was_asked_for)
+{
+    struct rig g;
+    struct fetch_session *s;
+    rig_init(&g, 4);
+    begin(&g, 11, 3);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    CHECK_EQ(s->wishes.count, 3);
+    CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 5);
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* A request out of turn, or for a session that isn't there, is refused and changes nothing. */
+TEST(fetch_session, refuses_wrong_epochs_and_unknown_ids)
+{
+    struct rig g;
+    struct fetch_session *s;
+    rig_init(&g, 4);
+    begin(&g, 11, 1);
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 2, 0, 0), 12, 99, 1, &s) ==
+          E_INVALID_FETCH_SESSION_EPOCH);
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 12, 1, 0, 0), 12, 99, 1, &s) ==
+          E_FETCH_SESSION_ID_NOT_FOUND);
+    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
+          E_FETCH_SESSION_TOPIC_ID_ERROR);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* Partitions can be added, changed and forgotten in any request; a session without any ends. */
+TEST(fetch_session, adds_changes_and_forgets)
+{
+    struct rig g;
+    struct fetch_session *s;
+    struct FetchRequest *in;
+    rig_init(&g, 4);
+    begin(&g, 11, 2);
+    in = ask(&g, 11, 1, 3, 9);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
+    CHECK_EQ(s->wishes.count, 3);
+    CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 9);
+    fetch_session_close(g.sessions, s);
+    in = ask(&g, 11, 2, 0, 0);
+    g.forgotten.topic = SLICE("t");
+    g.forgotten.partitions.v = g.forgotten_parts;
+    for (int i = 0; i < 3; i++)
+        g.forgotten_parts[i] = i;
+    g.forgotten.partitions.n = 3;
+    in->forgotten_topics_data.v = &g.forgotten;
+    in->forgotten_topics_data.n = 1;
+    CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
+    CHECK_EQ(s->wishes.count, 0);
+    fetch_session_close(g.sessions, s);
+    CHECK_EQ(fetch_sessions_count(g.sessions), 0);
+    rig_end(&g);
+}
+
+/* What a client was told already is left out, unless it changed, has records or failed. */
+TEST(fetch_session, tells_only_what_changed)
+{
+    struct rig g;
+    struct fetch_session *s;
+    struct fetch_wish *w;
+    rig_init(&g, 4);
+    s = begin(&g, 11, 2);
+    w = container_of(s->order.next, struct fetch_wish, link);
+    CHECK(fetch_wish_tell(s, w, 0, 5, 0, false, false));
+    CHECK(!fetch_wish_tell(s, w, 0, 5, 0, false, false));
+    CHECK(fetch_wish_tell(s, w, 0, 6, 0, false, false));
+    CHECK(fetch_wish_tell(s, w, 0, 6, 1, false, false));
+    CHECK(fetch_wish_tell(s, w, 3, 6, 1, false, false));
+    CHECK(fetch_wish_tell(s, w, 0, 6, 1, false, false));
+    CHECK(fetch_wish_tell(s, w, 0, 6, 1, true, false));
+    CHECK(container_of(s->order.prev, struct fetch_wish, link) == w);
+    rig_end(&g);
+}
+
+/* A follower's partition without news is left out of its fetches until it changes or the follower asks anew. */
+TEST(fetch_session, leaves_out_what_is_idle)
+{
+    struct rig g;
+    struct fetch_session *s;
+    struct fetch_wish *w;
+    struct uuid topic = {{7}};
+    rig_init(&g, 4);
+    g.topic.topic_id = topic;
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11, 0, &s));
+    w = container_of(s->order.next, struct fetch_wish, link);
+    CHECK(!fetch_session_wake(s, topic, w->partition));
+    fetch_wish_rest(s, w);
+    CHECK(s->order.next != &w->link && s->order.next == s->order.prev);
+    CHECK(fetch_session_wake(s, topic, w->partition) == w);
+    CHECK(s->order.prev == &w->link);
+    fetch_wish_rest(s, w);
+    fetch_session_close(g.sessions, s);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 1, 6), 13, 99, 1, &s));
+    CHECK(s->order.prev == &w->link && w->offset == 6);
+    fetch_wish_rest(s, w);
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* With all places taken a new client is answered without a session, until an old one has been idle long enough. */
+TEST(fetch_session, evicts_only_what_is_idle)
+{
+    struct rig g;
+    struct fetch_session *s;
+    rig_init(&g, 1);
+    begin(&g, 11, 1);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
+    CHECK(s == NULL);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
+    CHECK(s && s->id == 12);
+    CHECK_EQ(fetch_sessions_count(g.sessions), 1);
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* Another user can neither use a session nor end it, and neither can a client that has a follower's name. */
+TEST(fetch_session, belongs_to_its_user)
+{
+    const struct fetch_user owner = {SLICE("alice"), true},
+                            others[] = {{SLICE("eve"), true}, {SLICE("alice"), false}};
+    struct rig g;
+    struct fetch_session *s;
+
+    rig_init(&g, 4);
+    g.user = owner;
+    begin(&g, 11, 1);
+    for (int i = 0; i < 2; i++) {
+        CHECK(fetch_session_open(g.sessions, others[i], ask(&g, 11, 1, 0, 0), 12, 99, 1, &s) ==
+              E_FETCH_SESSION_ID_NOT_FOUND);
+        CHECK_OK(
+            fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_FINAL, 0, 0), 12, 99, 1, &s));
+        CHECK_OK(fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_INITIAL, 0, 0), 12, 99,
+                                    1, &s));
+    }
+    CHECK_OK(fetch_session_open(g.sessions, owner, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* Begins sessions until there is no room, and returns how many. */
+static int fill(struct rig *g, const char *user, int32_t first_id, int64_t now_ms)
+{
+    struct fetch_session *s;
+
+    g->user.name = SLICE(user);
+    for (int n = 0;; n++) {
+        CHECK_OK(
+            fetch_session_open(g->sessions, g->user, ask(g, 0, 0, MANY, 0), 12, first_id + n, now_ms, &s));
+        if (!s)
+            return n;
+        fetch_session_close(g->sessions, s);
+    }
+}
+
+/* One user's sessions take half of the clients' memory at most, and all users stay within that memory. Idle sessions are evicted. */
+TEST(fetch_session, memory_is_limited_for_each_user_and_in_total)
+{
+    struct rig g;
+    int n;
+
+    rig_init(&g, 1000);
+    n = fill(&g, "alice", 1000, 0);
+    CHECK(n > 0 && heap_used(g.heap) <= CLIENTS_BYTES / 2);
+    CHECK_EQ(fill(&g, "bob", 2000, 0), n);
+    CHECK(fill(&g, "carol", 3000, 0) < n);
+    CHECK(heap_used(g.heap) <= CLIENTS_BYTES);
+    CHECK_EQ(fill(&g, "dave", 4000, 1001), n);
+    rig_end(&g);
+}
+
+/* Clients neither take a follower's room nor evict its session, however long it was idle. */
+TEST(fetch_session, clients_leave_followers_alone)
+{
+    const struct fetch_user follower = {SLICE("node"), true};
+    struct rig g;
+    struct fetch_session *s;
+
+    rig_init(&g, 2);
+    CHECK_EQ(fill(&g, "eve", 1000, 0), 2);
+    g.user = follower;
+    begin(&g, 11, 1);
+    g.user.follower = false;
+    CHECK_EQ(fill(&g, "eve", 2000, 5000), 2);
+    CHECK_OK(fetch_session_open(g.sessions, follower, ask(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
+    fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* ---- on a node ---- */
+
+enum { TOPICS = 64 /* an answer with so many is encoded when its turn comes */ };
+
+static void *topics_in(struct node_world *w, int i)
+{
+    struct FetchRequest *in = node_in(w, i, API_Fetch);
+    struct arena *a = &w->asks[i].arena;
+
+    in->session_epoch = FETCH_SESSION_INITIAL;
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, TOPICS);
+    for (int t = 0; t < TOPICS; t++) {
+        in->topics.v[t].topic = SLICE(arena_printf(a, "unknown-%d", t));
+        PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[t].partitions, 1);
+    }
+    return in;
+}
+
+struct pipeline {
+    struct node_world *w;
+    const void *first, *second;
+};
+
+/* Sends asks 1 and 2 over the same connection. */
+static void pipeline_send(struct loop *loop, void *arg)
+{
+    struct pipeline *p = arg;
+
+    (void)loop;
+    CHECK(wire_ask(&p->w->wires[1], &p->w->asks[1], 11, p->first));
+    CHECK(wire_ask(&p->w->wires[1], &p->w->asks[2], 11, p->second));
+}
+
+/* A long answer that waits behind another one still has its topics' names if the session ends meanwhile. */
+TEST(fetch_session, may_end_before_its_answer_is_sent)
+{
+    const char *sets[] = {"num.network.threads=1"};
+    struct pipeline p = {.w = node_world_new(1, 1, sets, 1)};
+    const struct FetchResponse *out;
+    struct FetchRequest *in;
+    int32_t id;
+
+    CHECK_EQ(node_topic(p.w, "t", 1, NULL, 0), 0);
+    out = node_ask(p.w, 0, 11, topics_in(p.w, 0));
+    CHECK_EQ(out->responses.n, TOPICS);
+    id = out->session_id;
+    CHECK(id != 0);
+    in = node_in(p.w, 2, API_Fetch);
+    in->session_id = id;
+    in->session_epoch = 1;
+    p.first = node_fetch_in(p.w, 1, "t", 0, 0, 1000, 1);
+    p.second = in;
+    p.w->answered[1] = p.w->answered[2] = false;
+    CHECK(sim_call(p.w->sim, p.w->client, LOOP_NET, pipeline_send, &p));
+    node_run(p.w, 100);
+    in = node_in(p.w, 0, API_Fetch);
+    in->session_id = id;
+    in->session_epoch = FETCH_SESSION_FINAL;
+    (void)node_ask(p.w, 0, 11, in);
+    CHECK(!node_answered(p.w, 1));
+    out = node_wait(p.w, 2, 2000);
+    CHECK_EQ(out->responses.n, TOPICS);
+    for (int t = 0; t < TOPICS; t++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof(name), "unknown-%d", t);
+        CHECK(slice_eq(out->responses.v[t].topic, SLICE(name)));
+    }
+    node_world_drop(p.w);
+}

@@ -1,0 +1,273 @@
+/* Consumers that read committed records: what they get of a partition, and when. */
+#include "tests/unit/broker/support/node_world.h"
+
+struct bench {
+    struct node_world *w;
+    int64_t producer;
+    int16_t epoch;
+    int32_t sequence;
+};
+
+static void bench_open(struct bench *b, uint64_t seed)
+{
+    static const char *const sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1"};
+    struct FindCoordinatorRequest *find;
+    struct InitProducerIdRequest *init;
+    const struct InitProducerIdResponse *out;
+
+    *b = (struct bench){.w = node_world_new(seed, 1, sets, 2)};
+    CHECK_EQ(node_topic(b->w, "t", 1, NULL, 0), 0);
+    find = node_in(b->w, 0, API_FindCoordinator);
+    find->key = SLICE("x");
+    find->key_type = 1;
+    (void)node_ask(b->w, 0, 3, find);
+    node_run(b->w, 500);
+    init = node_in(b->w, 0, API_InitProducerId);
+    init->transactional_id = SLICE("x");
+    init->transaction_timeout_ms = 60000;
+    out = node_ask(b->w, 0, 4, init);
+    CHECK_EQ(out->error_code, 0);
+    b->producer = out->producer_id;
+    b->epoch = out->producer_epoch;
+}
+
+/* One record outside of transactions, or one of the producer's transaction. */
+static void produce_one(struct bench *b, bool transactional, int value)
+{
+    struct node_batch batch = {.producer_id = -1, .epoch = -1, .sequence = -1, .n = 1, .first = value};
+    const struct ProduceResponse *out;
+    const void *in;
+
+    if (transactional)
+        batch = (struct node_batch){.producer_id = b->producer,
+                                    .epoch = b->epoch,
+                                    .sequence = b->sequence++,
+                                    .n = 1,
+                                    .first = value,
+                                    .transactional_id = "x"};
+    node_produce_make(b->w, 0, "t", 0, -1, &batch, &in);
+    out = node_ask(b->w, 0, 12, in);
+    CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
+}
+
+/* EndTxn is answered before the markers are written. */
+static void end_txn(struct bench *b, bool commit)
+{
+    struct EndTxnRequest *in = node_in(b->w, 0, API_EndTxn);
+    const struct EndTxnResponse *out;
+
+    in->transactional_id = SLICE("x");
+    in->producer_id = b->producer;
+    in->producer_epoch = b->epoch;
+    in->committed = commit;
+    out = node_ask(b->w, 0, 5, in);
+    CHECK_EQ(out->error_code, 0);
+    b->producer = out->producer_id;
+    b->epoch = out->producer_epoch;
+    b->sequence = 0;
+}
+
+static const void *fetch_in(struct bench *b, int wire, int64_t offset, bool committed, int wait_ms)
+{
+    struct FetchRequest *in = node_fetch_in(b->w, wire, "t", 0, offset, wait_ms, 1);
+
+    in->isolation_level = committed;
+    return in;
+}
+
+static const struct FetchResponse_PartitionData *fetched(struct bench *b, int64_t offset, bool committed)
+{
+    return node_fetched(node_ask(b->w, 0, 12, fetch_in(b, 0, offset, committed, 0)));
+}
+
+static int batches(const struct FetchResponse_PartitionData *p)
+{
+    struct slice rest = p->records;
+    struct batch_view v;
+    int n = 0;
+
+    while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
+        n++;
+    return n;
+}
+
+static int64_t listed(struct bench *b, int64_t timestamp, bool committed)
+{
+    struct ListOffsetsRequest *in = node_in(b->w, 0, API_ListOffsets);
+    struct arena *a = &b->w->asks[0].arena;
+    const struct ListOffsetsResponse *out;
+
+    in->isolation_level = committed;
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].timestamp = timestamp;
+    in->topics.v[0].partitions.v[0].current_leader_epoch = -1;
+    out = node_ask(b->w, 0, 7, in);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+    return out->topics.v[0].partitions.v[0].offset;
+}
+
+/* Nothing behind the first record of an open transaction is read or found. When the transaction was aborted, everything is read, and the
+ * answer says whose records to drop. */
+TEST(read_committed, ends_where_a_transaction_is_open)
+{
+    const struct FetchResponse_PartitionData *p;
+    struct bench b;
+    int64_t producer;
+
+    bench_open(&b, 1);
+    producer = b.producer;
+    produce_one(&b, false, 0);
+    node_run(b.w, 10);
+    produce_one(&b, true, 1);
+    produce_one(&b, false, 2);
+    p = fetched(&b, 0, false);
+    CHECK(batches(p) == 3 && p->high_watermark == 3 && p->last_stable_offset == 1);
+    CHECK_EQ(p->aborted_transactions.n, -1);
+    p = fetched(&b, 0, true);
+    CHECK(batches(p) == 1 && p->high_watermark == 3 && p->last_stable_offset == 1);
+    CHECK_EQ(p->aborted_transactions.n, 0);
+    CHECK_EQ(batches(fetched(&b, 1, true)), 0);
+    CHECK(listed(&b, -1, false) == 3 && listed(&b, -1, true) == 1);
+    CHECK(listed(&b, -3, false) == 1 && listed(&b, -3, true) == 0);
+    end_txn(&b, false);
+    node_run(b.w, 100);
+    p = fetched(&b, 0, true);
+    CHECK(batches(p) == 4 && p->last_stable_offset == 4);
+    CHECK_EQ(p->aborted_transactions.n, 1);
+    CHECK(p->aborted_transactions.v[0].producer_id == producer &&
+          p->aborted_transactions.v[0].first_offset == 1);
+    CHECK_EQ(listed(&b, -1, true), 4);
+    CHECK_EQ(fetched(&b, 3, true)->aborted_transactions.n, 1); /* its marker */
+    CHECK_EQ(batches(fetched(&b, 4, true)), 0);
+    node_world_drop(b.w);
+}
+
+/* A fetch that waits for committed records sleeps through the appends behind an open transaction, and is answered when that ends. */
+TEST(read_committed, a_fetch_is_woken_by_the_end_of_a_transaction)
+{
+    struct bench b;
+    int64_t before;
+
+    bench_open(&b, 2);
+    produce_one(&b, true, 0);
+    node_send(b.w, 1, 12, fetch_in(&b, 1, 0, true, 30000));
+    for (int i = 1; i < 20; i++)
+        produce_one(&b, i % 2, i);
+    node_run(b.w, 1000);
+    CHECK(!node_answered(b.w, 1));
+    before = sim_now(b.w->sim);
+    end_txn(&b, true);
+    CHECK_EQ(batches(node_fetched(node_wait(b.w, 1, 100))), 21);
+    CHECK(sim_now(b.w->sim) - before < 100000000);
+    node_world_drop(b.w);
+}
+
+/* Without transactions such a fetch waits for min.bytes, as any other. */
+TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
+{
+    struct bench b;
+    struct FetchRequest *in;
+    int n = 0;
+
+    bench_open(&b, 3);
+    in = node_fetch_in(b.w, 1, "t", 0, 0, 30000, 1000);
+    in->isolation_level = 1;
+    node_send(b.w, 1, 12, in);
+    for (; !node_answered(b.w, 1) && n < 100; n++)
+        produce_one(&b, false, n);
+    CHECK(n >= 12 && n <= 18);
+    node_world_drop(b.w);
+}
+
+static struct DescribeProducersResponse_ProducerState described(struct bench *b)
+{
+    struct DescribeProducersRequest *in = node_in(b->w, 0, API_DescribeProducers);
+    struct arena *a = &b->w->asks[0].arena;
+    const struct DescribeProducersResponse *out;
+    static int32_t zero;
+
+    PROTO_ARRAY_NEW(a, DescribeProducersRequest_TopicRequest, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partition_indexes.v = &zero;
+    in->topics.v[0].partition_indexes.n = 1;
+    out = node_ask(b->w, 0, 0, in);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].active_producers.n, 1);
+    return out->topics.v[0].partitions.v[0].active_producers.v[0];
+}
+
+/* DescribeProducers tells where a producer's transaction began and, after its marker, the epoch of the coordinator that ended it. */
+TEST(read_committed, producers_are_described_with_their_transaction)
+{
+    struct DescribeProducersResponse_ProducerState p;
+    struct bench b;
+
+    bench_open(&b, 4);
+    produce_one(&b, false, 0);
+    produce_one(&b, true, 1);
+    produce_one(&b, true, 2);
+    p = described(&b);
+    CHECK(p.producer_id == b.producer && p.producer_epoch == b.epoch && p.last_sequence == 1);
+    CHECK(p.current_txn_start_offset == 1 && p.coordinator_epoch == -1 && p.last_timestamp > 0);
+    end_txn(&b, true);
+    node_run(b.w, 100);
+    p = described(&b);
+    CHECK(p.producer_id == b.producer && p.producer_epoch == b.epoch && p.last_sequence == -1);
+    CHECK(p.current_txn_start_offset == -1 && p.coordinator_epoch >= 0);
+    node_world_drop(b.w);
+}
+
+static void abort_transactions(struct bench *b, int n)
+{
+    for (int i = 0; i < n; i++) {
+        produce_one(b, true, i);
+        end_txn(b, false);
+        node_run(b->w, 20);
+    }
+}
+
+/* A fetch that names a partition many times doesn't get its list of aborted transactions as many times. */
+TEST(read_committed, an_answer_lists_a_limited_number_of_aborted_transactions)
+{
+    enum { ABORTS = 100, TIMES = 1500 };
+    struct FetchRequest_FetchPartition one;
+    const struct FetchResponse *out;
+    struct FetchRequest *in;
+    struct bench b;
+    int listed_n = 0;
+
+    bench_open(&b, 7);
+    abort_transactions(&b, ABORTS);
+    in = node_fetch_in(b.w, 0, "t", 0, 0, 0, 1);
+    in->isolation_level = 1;
+    one = in->topics.v[0].partitions.v[0];
+    PROTO_ARRAY_NEW(&b.w->asks[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, TIMES);
+    for (int i = 0; i < TIMES; i++)
+        in->topics.v[0].partitions.v[i] = one;
+    out = node_ask(b.w, 0, 12, in);
+    for (int i = 0; i < TIMES; i++) {
+        const struct FetchResponse_PartitionData *p = &out->responses.v[0].partitions.v[i];
+
+        CHECK(p->records.len == 0 || p->aborted_transactions.n == ABORTS);
+        listed_n += p->aborted_transactions.n;
+    }
+    CHECK(listed_n >= ABORTS && listed_n <= 50000 + ABORTS);
+    node_world_drop(b.w);
+}
+
+/* A fetch doesn't wait for min.bytes while it holds a long list of aborted transactions. */
+TEST(read_committed, many_aborted_transactions_end_the_wait)
+{
+    struct FetchRequest *in;
+    struct bench b;
+
+    bench_open(&b, 8);
+    abort_transactions(&b, 40);
+    in = node_fetch_in(b.w, 0, "t", 0, 0, 60000, 1 << 20);
+    in->isolation_level = 1;
+    node_send(b.w, 0, 12, in);
+    CHECK_EQ(node_fetched(node_wait(b.w, 0, 100))->aborted_transactions.n, 40);
+    node_world_drop(b.w);
+}

@@ -1,0 +1,144 @@
+/* WriteTxnMarkers: the end of a transaction reaches each of its partitions, and all replicas of it, before it is confirmed. */
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+
+/* A request with n markers of producer 1, epoch 5 and coordinator epoch 3, each for partitions 0 to partitions - 1 of `topic`. */
+static struct WriteTxnMarkersRequest *markers_in(struct wire_ask *a, const char *topic, int n, int partitions)
+{
+    struct WriteTxnMarkersRequest *in = wire_in(a, API_WriteTxnMarkers);
+
+    PROTO_ARRAY_NEW(&a->arena, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, n);
+    for (int i = 0; i < n; i++) {
+        struct WriteTxnMarkersRequest_WritableTxnMarker *m = &in->markers.v[i];
+        m->producer_id = 1;
+        m->producer_epoch = 5;
+        m->coordinator_epoch = 3;
+        m->transaction_result = true;
+        PROTO_ARRAY_NEW(&a->arena, WriteTxnMarkersRequest_WritableTxnMarkerTopic, m->topics, 1);
+        m->topics.v[0].name = SLICE(topic);
+        m->topics.v[0].partition_indexes.v =
+            arena_alloc(&a->arena, (size_t)partitions * sizeof(*m->topics.v[0].partition_indexes.v));
+        m->topics.v[0].partition_indexes.n = partitions;
+        for (int p = 0; p < partitions; p++)
+            m->topics.v[0].partition_indexes.v[p] = p;
+    }
+    return in;
+}
+
+static int16_t error_of(const void *answer, int marker, int partition)
+{
+    const struct WriteTxnMarkersResponse *out = answer;
+
+    CHECK(marker < out->markers.n && partition < out->markers.v[marker].topics.v[0].partitions.n);
+    CHECK_EQ(out->markers.v[marker].topics.v[0].partitions.v[partition].partition_index, partition);
+    return out->markers.v[marker].topics.v[0].partitions.v[partition].error_code;
+}
+
+/* One request ends many transactions in many partitions. A partition that doesn't exist has an error of its own. */
+TEST(txn_markers, reach_every_partition)
+{
+    enum { MARKERS = 20, PARTITIONS = 5 };
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    struct WriteTxnMarkersRequest *in;
+    const void *out;
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+    in = markers_in(&w->asks[0], "t", MARKERS, PARTITIONS + 1);
+    for (int i = 0; i < MARKERS; i++)
+        in->markers.v[i].producer_id = i;
+    out = node_ask(w, 0, 1, in);
+    for (int i = 0; i < MARKERS; i++)
+        for (int p = 0; p <= PARTITIONS; p++)
+            CHECK_EQ(error_of(out, i, p), p < PARTITIONS ? 0 : err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    for (int p = 0; p < PARTITIONS; p++)
+        CHECK_EQ(node_offset(w, "t", p, -1), MARKERS);
+    node_world_drop(w);
+}
+
+/* A sender that has no answer sends the marker again: both count as written. */
+TEST(txn_markers, may_come_twice)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(error_of(node_ask(w, 0, 1, markers_in(&w->asks[0], "t", 1, 1)), 0, 0), 0);
+    node_world_drop(w);
+}
+
+/* A coordinator that was replaced can't end the transactions of the next one, and a producer's past none of its present. */
+TEST(txn_markers, of_the_past_are_refused)
+{
+    struct node_world *w = node_world_new(3, 1, NULL, 0);
+    struct WriteTxnMarkersRequest *in;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(error_of(node_ask(w, 0, 1, markers_in(&w->asks[0], "t", 1, 1)), 0, 0), 0);
+    in = markers_in(&w->asks[0], "t", 1, 1);
+    in->markers.v[0].coordinator_epoch = 2;
+    CHECK_EQ(error_of(node_ask(w, 0, 1, in), 0, 0), err_wire(E_TRANSACTION_COORDINATOR_FENCED));
+    in = markers_in(&w->asks[0], "t", 1, 1);
+    in->markers.v[0].producer_epoch = 4;
+    CHECK_EQ(error_of(node_ask(w, 0, 1, in), 0, 0), err_wire(E_INVALID_PRODUCER_EPOCH));
+    node_world_drop(w);
+}
+
+/* "r", whose one partition is on all nodes. */
+static void replicated_topic(struct trio *w)
+{
+    struct CreateTopicsRequest *in = wire_in(&w->asks[0], API_CreateTopics);
+    const struct CreateTopicsResponse *out;
+
+    in->timeout_ms = 30000;
+    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("r");
+    in->topics.v[0].num_partitions = 1;
+    in->topics.v[0].replication_factor = N;
+    out = trio_ask(w, 0, in);
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+}
+
+static void marker_send(struct loop *loop, void *arg)
+{
+    struct trio *w = arg;
+
+    for (int i = 0; i < N; i++) {
+        w->answered[i] = false;
+        CHECK(wire_ask(&w->wires[i], &w->asks[i], 1, markers_in(&w->asks[i], "r", 1, 1)));
+    }
+}
+
+/* A marker that only the leader has could be lost with it, so the sender isn't told that it is written. The followers say that they don't
+ * lead. */
+TEST(txn_markers, wait_for_the_replicas_in_sync)
+{
+    static const char *const sets[] = {"request.timeout.ms=1000"};
+    struct trio w;
+    int16_t err[N];
+    int leader = -1;
+
+    trio_init_with(&w, 1, sets, 1);
+    replicated_topic(&w);
+    trio_run(&w, 500);
+    for (int paused = 0; paused < 2; paused++) {
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, marker_send, &w));
+        for (int i = 0; i < N; i++) {
+            if (paused && i != leader)
+                continue;
+            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[i], 20000 * A_MS));
+            err[i] = error_of(w.asks[i].out, 0, 0);
+            if (!paused && !err[i])
+                leader = i;
+            else if (!paused)
+                CHECK_EQ(err[i], err_wire(E_NOT_LEADER_OR_FOLLOWER));
+        }
+        CHECK(leader >= 0);
+        if (paused)
+            CHECK_EQ(err[leader], err_wire(E_REQUEST_TIMED_OUT));
+        for (int i = 0; i < N; i++)
+            if (i != leader)
+                sim_pause(w.sim, i + 1, !paused);
+    }
+    trio_run(&w, 10000);
+    trio_drop(&w);
+}

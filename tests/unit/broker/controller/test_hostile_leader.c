@@ -1,0 +1,229 @@
+/* A leader of the quorum that writes records which no controller decides. Its followers stop with a message, or go on. */
+#include "metadata/batches.h"
+#include "proto_gen.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+struct forged {
+    struct msg msg;
+    struct quorum_entry entry;
+    struct control *control;
+    struct bytes batch;
+};
+
+static void forged_done(struct quorum_entry *e, enum err err)
+{
+}
+
+static void forged_submit(struct msg *msg)
+{
+    struct forged *f = container_of(msg, struct forged, msg);
+
+    quorum_submit(f->control->quorum, &f->entry);
+    ctl_skip(f->control->ctl, f->entry.last_offset + 1);
+}
+
+/* Appends a batch to the log of node i, which leads, behind the back of its controller. Its memory goes when that node crashes. */
+static void forge(struct trio *w, int i, int64_t offset, const struct meta_record *v, int n)
+{
+    struct control *c = (struct control *)whole_control(w->v[i]);
+    struct forged *f = heap_alloc(c->node->heap, sizeof(*f));
+    struct batch_place at = {.base_offset = offset, .epoch = control_quorum(c).epoch};
+    struct bytes values;
+    struct arena a;
+    size_t ends[8];
+
+    arena_init(&a, c->node->heap, SIZE_MAX);
+    bytes_init(&values, c->node->heap);
+    bytes_init(&f->batch, c->node->heap);
+    for (int k = 0; k < n; k++) {
+        record_encode(&v[k], &values);
+        ends[k] = values.len;
+    }
+    batches_data(&at, bytes_slice(&values), ends, n, &a, &f->batch);
+    f->control = c;
+    f->entry = (struct quorum_entry){.bytes = bytes_slice(&f->batch),
+                                     .base_offset = offset,
+                                     .last_offset = offset + n - 1,
+                                     .done = forged_done};
+    f->msg.run = forged_submit;
+    loop_post(control_loop(c), &f->msg);
+}
+
+static bool has_stopped(void *arg)
+{
+    return ((const struct whole *)arg)->stopped;
+}
+
+static void check_stops_with(struct trio *w, int i, const char *text)
+{
+    CHECK(sim_run(w->sim, has_stopped, w->v[i], 20000 * A_MS));
+    if (!strstr(w->v[i]->text, text))
+        test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, w->v[i]->text);
+}
+
+static void trio_crash_all(struct trio *w)
+{
+    for (int i = 0; i < N; i++) {
+        whole_crash(w->v[i], SIM_PROCESS);
+        whole_drop(w->v[i]);
+    }
+    sim_drop(w->sim);
+}
+
+/* A follower stops at an invalid record and names it. It applies no later record, and stops there again after a restart. */
+TEST(hostile_leader, an_invalid_record_stops_a_follower)
+{
+    static uint8_t value[30000]; /* enough of them make a node write a snapshot when it stops */
+    struct meta_record bad = {.type = RECORD_PARTITION, .partition.leader = 1}, later[3];
+    struct trio w;
+    char text[200];
+    int64_t offset;
+    int leader, follower;
+
+    trio_init(&w, 1);
+    bad.partition.topic = trio_topic(&w, 1, 3, "retention.ms", "-1");
+    CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+    leader = trio_leader(&w);
+    follower = (leader + 1) % N;
+    offset = trio_offset(&w, leader) + 1;
+    for (int i = 0; i < 3; i++)
+        later[i] = (struct meta_record){
+            .type = RECORD_CONFIG,
+            .config = {CONFIG_GROUP, SLICE("g"), SLICE("x"), slice_of(value, sizeof(value))}};
+    forge(&w, leader, offset, &bad, 1);
+    forge(&w, leader, offset + 1, later, 3);
+    snprintf(text, sizeof(text), "the PARTITION record at offset %lld is invalid: t-0 breaks rule 1",
+             (long long)offset);
+    check_stops_with(&w, follower, text);
+    check_stops_with(&w, (leader + 2) % N, text);
+    whole_crash(w.v[leader], SIM_PROCESS);
+    for (int i = 0; i < N; i++) {
+        whole_crash(w.v[i], SIM_PROCESS);
+        whole_start(w.v[i]);
+    }
+    check_stops_with(&w, follower, text);
+    trio_crash_all(&w);
+}
+
+struct takeover {
+    struct trio *w;
+    int former;
+};
+
+static bool has_next_leader(void *arg)
+{
+    const struct takeover *t = arg;
+    int leader = trio_leader(t->w);
+
+    return leader >= 0 && leader != t->former && whole_control(t->w->v[leader])->leads;
+}
+
+struct reaching {
+    struct trio *w;
+    int node;
+    int64_t offset;
+};
+
+static bool has_reached(void *arg)
+{
+    const struct reaching *r = arg;
+
+    return trio_offset(r->w, r->node) >= r->offset;
+}
+
+/* The leader writes the records and crashes. Returns the next leader, which must decide on them. */
+static int forge_and_crash(struct trio *w, const struct meta_record *v, int n)
+{
+    struct takeover t = {w, trio_leader(w)};
+    struct reaching r = {w, (t.former + 1) % N, 0};
+
+    CHECK(sim_run(w->sim, trio_all_equal, w, 5000 * A_MS));
+    r.offset = trio_offset(w, t.former) + n;
+    forge(w, t.former, r.offset - n + 1, v, n);
+    CHECK(sim_run(w->sim, has_reached, &r, 5000 * A_MS));
+    whole_crash(w->v[t.former], SIM_PROCESS);
+    CHECK(sim_run(w->sim, has_next_leader, &t, 20000 * A_MS));
+    return trio_leader(w);
+}
+
+/* A topic without partitions has no coordinator and can't grow. */
+TEST(hostile_leader, a_topic_without_partitions_is_served)
+{
+    const struct meta_record empty = {.type = RECORD_TOPIC, .topic = {SLICE("__consumer_offsets"), {{7}}}};
+    struct CreatePartitionsRequest_CreatePartitionsTopic grow = {empty.topic.name, 2, .assignments.n = -1};
+    struct slice group = SLICE("g");
+    struct FindCoordinatorRequest *find;
+    struct CreatePartitionsRequest *create;
+    const struct FindCoordinatorResponse *found;
+    const struct CreatePartitionsResponse *created;
+    struct trio w;
+    int i;
+
+    trio_init(&w, 2);
+    i = forge_and_crash(&w, &empty, 1);
+    find = wire_in(&w.asks[i], API_FindCoordinator);
+    find->coordinator_keys.v = &group;
+    find->coordinator_keys.n = 1;
+    found = trio_ask(&w, i, find);
+    CHECK_EQ(found->coordinators.v[0].error_code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    create = wire_in(&w.asks[i], API_CreatePartitions);
+    create->topics.v = &grow;
+    create->topics.n = 1;
+    create->timeout_ms = 1000;
+    created = trio_ask(&w, i, create);
+    CHECK_EQ(created->results.v[0].error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    trio_crash_all(&w);
+}
+
+/* A topic may return under its id with fewer partitions, while the brokers' settings change. */
+TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
+{
+    struct meta_record v[] = {
+        {.type = RECORD_REMOVE_TOPIC},
+        {.type = RECORD_TOPIC, .topic.name = SLICE("t")},
+        {.type = RECORD_CONFIG, .config = {CONFIG_BROKER, SLICE(""), SLICE("log.retention.ms"), SLICE("9")}}};
+    struct trio w;
+    int i;
+
+    trio_init(&w, 3);
+    v[0].remove_topic.topic_id = v[1].topic.topic_id = trio_topic(&w, 1, 3, "retention.ms", "-1");
+    trio_produce(&w, 0, v[1].topic.topic_id, 0, 1);
+    i = forge_and_crash(&w, v, 3);
+    trio_create_begin(&w, i);
+    trio_created(&w, i, 20000);
+    CHECK_EQ(trio_replica_size(&w, i, 0), -1);
+    trio_crash_all(&w);
+}
+
+/* The next controller can decide on top of the largest numbers that a record may have. */
+TEST(hostile_leader, the_largest_numbers_can_be_continued)
+{
+    static const int32_t brokers[] = {1, 2, 3};
+    static const struct uuid dirs[3];
+    struct meta_record v[] = {
+        {.type = RECORD_TOPIC, .topic = {SLICE("t"), {{7}}}},
+        {.type = RECORD_PARTITION,
+         .partition = {.topic = {{7}},
+                       .leader = 1,
+                       .leader_epoch = PARTITION_EPOCH_MAX,
+                       .partition_epoch = PARTITION_EPOCH_MAX,
+                       .replicas = {brokers, 3},
+                       .isr = {brokers, 3},
+                       .dirs = {dirs, 3}}},
+        {.type = RECORD_REQUEST_DONE, .request_done = {.at_ms = REQUEST_AT_MAX_MS, .keep_ms = INT32_MAX}}};
+    struct trio w;
+    int leader, follower;
+
+    trio_init(&w, 4);
+    leader = forge_and_crash(&w, v, 3);
+    follower = w.v[(leader + 1) % N]->io ? (leader + 1) % N : (leader + 2) % N;
+    for (int n = 0; n < 3; n++) {
+        trio_run(&w, 5000); /* the former leader is fenced, and the clock of kept answers runs */
+        trio_create_begin(&w, follower);
+        trio_created(&w, follower, 20000);
+    }
+    CHECK_EQ(image_partition(image_topic_by_name(control_image(whole_control(w.v[follower])), SLICE("t")), 0)
+                 ->n_isr,
+             2);
+    trio_crash_all(&w);
+}

@@ -1,0 +1,292 @@
+/* A node stops when its metadata directory fails, and says why and what to do. The others go on, and the node
+ * is a voter again after a start with a working disk. */
+#include "base/trace.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+
+#define LOG "/meta/__cluster_metadata-0"
+
+static void creates(struct trio *w, int i)
+{
+    trio_create_begin(w, i);
+    trio_created(w, i, 10000);
+}
+
+static void starts(struct trio *w, int i)
+{
+    whole_start(w->v[i]);
+    CHECK(sim_run(w->sim, trio_is_voter, w->v[i], 20000 * A_MS));
+    sim_reset(w->sim, CLIENT, i + 1);
+    trio_run(w, 10);
+    trio_dial(w);
+}
+
+/* Without the next leader, creating a topic needs this node. */
+static void votes_again(struct trio *w, int i)
+{
+    struct whole *next = w->v[(i + 1) % N];
+
+    whole_crash(next, SIM_PROCESS);
+    creates(w, i);
+    whole_start(next);
+    CHECK(sim_run(w->sim, trio_is_voter, next, 20000 * A_MS));
+    sim_reset(w->sim, CLIENT, next->id);
+    trio_run(w, 10);
+    trio_dial(w);
+}
+
+/* ---- while it runs ---- */
+
+/* On a leader and on a follower: the others go on and nothing is lost. The node comes back with the repaired
+ * disk or with an empty one. */
+TEST(metadata_disk, a_node_stops_and_comes_back)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct trio w;
+
+        trio_init(&w, seed);
+        for (int n = 0; n < 2; n++) {
+            int i = (trio_leader(&w) + n) % N, other = (i + 1) % N;
+
+            sim_disk_break(w.sim, i + 1, "/meta");
+            creates(&w, other);
+            trio_check_stopped(&w, i, LOG);
+            creates(&w, other);
+            CHECK(trio_leader(&w) >= 0 && trio_leader(&w) != i);
+            sim_disk_break(w.sim, i + 1, NULL);
+            if (seed % 2) {
+                whole_new_disk(w.v[i]);
+                whole_dir(w.v[i], "/meta", (uint8_t)(0x20 + i));
+            }
+            starts(&w, i);
+            votes_again(&w, i);
+            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+        }
+        trio_drop(&w);
+    }
+}
+
+struct failing {
+    const struct trio *w;
+    int i;
+};
+
+static bool has_failed(void *arg)
+{
+    const struct failing *f = arg;
+
+    return trio_log_count(f->w, f->i, TR_server_failed) > 0;
+}
+
+static bool led_elsewhere(void *arg)
+{
+    const struct failing *f = arg;
+
+    return trio_leader(f->w) >= 0 && trio_leader(f->w) != f->i;
+}
+
+/* The stopped leader's port closes, so another one leads long before a timeout. */
+TEST(metadata_disk, the_next_leader_is_there_at_once)
+{
+    for (uint64_t seed = 20; seed < 28; seed++) {
+        struct trio w;
+        struct failing f = {.w = &w};
+
+        trio_init(&w, seed);
+        f.i = trio_leader(&w);
+        sim_disk_break(w.sim, f.i + 1, "/meta");
+        trio_create_begin(&w, (f.i + 1) % N);
+        CHECK(sim_run(w.sim, has_failed, &f, 5000 * A_MS));
+        CHECK(sim_run(w.sim, led_elsewhere, &f, 100 * A_MS));
+        trio_created(&w, (f.i + 1) % N, 5000);
+        trio_check_stopped(&w, f.i, LOG);
+        sim_disk_break(w.sim, f.i + 1, NULL);
+        starts(&w, f.i);
+        trio_drop(&w);
+    }
+}
+
+/* Disks fail at random moments, one at a time: every answer stays true. */
+TEST(metadata_disk, disks_break_at_any_moment)
+{
+    int stops = 0;
+
+    for (uint64_t seed = 100; seed < 112; seed++) {
+        struct trio w;
+
+        trio_init(&w, seed);
+        for (int round = 0; round < 12; round++) {
+            int i = (int)sim_below(w.sim, N), at = (i + 1 + round % 2) % N;
+
+            trio_create_begin(&w, at);
+            (void)sim_run(w.sim, NULL, NULL, (int64_t)sim_below(w.sim, 400000));
+            sim_disk_break(w.sim, i + 1, "/meta");
+            (void)sim_run(w.sim, NULL, NULL, (int64_t)sim_below(w.sim, round % 2 ? 1000000 : 4000000000));
+            sim_disk_break(w.sim, i + 1, NULL);
+            trio_created(&w, at, 20000);
+            trio_run(&w, 1000);
+            if (w.v[i]->stopped) {
+                CHECK(sim_run(w.sim, whole_over, w.v[i], 10000 * A_MS));
+                starts(&w, i);
+                stops++;
+            }
+            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+        }
+        trio_drop(&w);
+    }
+    CHECK(stops > 40);
+}
+
+/* The only voter, or a broker outside the quorum: after the next start everything that was answered is there. */
+TEST(metadata_disk, a_single_node_stops_too)
+{
+    static const char *const controller[] = {"process.roles=controller", "listeners=CONTROLLER://:9093",
+                                             "advertised.listeners=CONTROLLER://10.0.0.1:9093",
+                                             "controller.quorum.voters=1@10.0.0.1:9093",
+                                             "metadata.log.dir=/meta"};
+    static const char *const broker[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092",
+                                         "controller.quorum.voters=1@10.0.0.1:9093",
+                                         "metadata.log.dir=/meta"};
+
+    for (int i = 0; i < 2; i++) {
+        struct trio w = {.sim = sim_new(3)};
+
+        w.v[0] = whole_new(w.sim, 1, 1, controller, 5);
+        w.v[1] = whole_new(w.sim, 2, 1, broker, 4);
+        for (int k = 0; k < 2; k++) {
+            whole_dir(w.v[k], "/meta", 0x20);
+            whole_start(w.v[k]);
+            CHECK(sim_run(w.sim, whole_ready, w.v[k], 20000 * A_MS));
+        }
+        sim_disk_break(w.sim, i + 1, "/meta");
+        w.client = sim_node(w.sim, CLIENT);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_begin, &w));
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
+        trio_run(&w, 10);
+        trio_create_begin(&w, 1);
+        trio_check_stopped(&w, i, LOG);
+        sim_disk_break(w.sim, i + 1, NULL);
+        whole_start(w.v[i]);
+        CHECK(sim_run(w.sim, whole_ready, w.v[i], 20000 * A_MS));
+        sim_crash(w.sim, CLIENT, SIM_PROCESS);
+        for (int k = 1; k >= 0; k--) {
+            whole_stop(w.v[k]);
+            CHECK(sim_run(w.sim, whole_over, w.v[k], 30000 * A_MS));
+            CHECK_OK(w.v[k]->why);
+            whole_drop(w.v[k]);
+        }
+        sim_drop(w.sim);
+    }
+}
+
+/* ---- at the start ---- */
+
+/* The node names the file that can't be read, and calls only damaged files damaged. */
+TEST(metadata_disk, a_start_names_the_unreadable_file)
+{
+    static const char *const sets[] = {"metadata.log.dir=/meta", "controller.quorum.voters=",
+                                       "controller.quorum.bootstrap.servers=10.0.0.1:9093"};
+    static const struct {
+        const char *file, *words;
+    } files[] = {
+        {"/meta/meta.properties", "/meta"},
+        {"/meta/bootstrap.checkpoint", "bootstrap.checkpoint can't be read"},
+        {LOG "/00000000000000000000-0000000000.checkpoint", "00000000000000000000-0000000000.checkpoint"},
+        {LOG "/quorum-state", LOG ": reading quorum-state"},
+        {LOG "/00000000000000000000.log", LOG}};
+
+    for (int k = 0; k < 5; k++)
+        for (int rotten = 0; rotten < 2; rotten++) {
+            struct trio w = {.sim = sim_new(17)};
+            struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, 3);
+
+            whole_dir(v, "/meta", 0x20);
+            trio_format(w.sim, v, 1);
+            if (k > 2) { /* these come with the first start */
+                whole_start(v);
+                CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+                whole_crash(v, SIM_PROCESS);
+            }
+            if (rotten)
+                CHECK_OK(sim_file_put(w.sim, 1, files[k].file, "rotten", 6));
+            else
+                sim_disk_break(w.sim, 1, files[k].file);
+            whole_start(v);
+            if (!rotten) {
+                trio_check_stopped(&w, 0, files[k].words);
+                CHECK(!strstr(v->text, "damaged"));
+            } else if (k < 3) {
+                CHECK(sim_run(w.sim, whole_up, v, 10000 * A_MS));
+                CHECK(!v->ready && strstr(v->text, "damaged") && !strstr(v->text, "replace the disk"));
+            }
+            whole_drop(v);
+            sim_drop(w.sim);
+        }
+}
+
+enum { CALLS = 76 }; /* of a start, and some more */
+
+/* One file operation of a start fails: the node starts anyway or says what failed. The next start works, and
+ * what it answers is on disk. */
+static int errors(enum sim_fault fault, bool formatted)
+{
+    static const char *const sets[] = {"metadata.log.dir=/meta", "controller.quorum.voters=",
+                                       "controller.quorum.bootstrap.servers=10.0.0.1:9093"};
+    int stops = 0;
+
+    for (int nth = 1; nth <= CALLS; nth++) {
+        struct trio w = {.sim = sim_new(40)};
+        struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, formatted ? 3 : 1);
+
+        whole_dir(v, "/meta", 0x20);
+        if (formatted)
+            trio_format(w.sim, v, 1);
+        if (nth % 2) { /* else it is its very first start */
+            whole_start(v);
+            CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+            whole_crash(v, nth % 4 == 1 ? SIM_PROCESS : SIM_POWER);
+        }
+        sim_fail_at(w.sim, 1, nth, fault);
+        whole_start(v);
+        CHECK(sim_run(w.sim, whole_up, v, 60000 * A_MS));
+        sim_fail_at(w.sim, 1, 0, SIM_EIO);
+        if (v->stopped) {
+            CHECK(strstr(v->text, "/meta") || strstr(v->text, "could not register"));
+            CHECK(!strstr(v->text, LOG) || strstr(v->text, "replace the disk")); /* it waits for room */
+            CHECK(sim_run(w.sim, whole_over, v, 10000 * A_MS));
+            whole_start(v);
+            CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+            stops++;
+        }
+        w.client = sim_node(w.sim, CLIENT);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_begin, &w));
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
+        trio_run(&w, 10);
+        creates(&w, 0);
+        whole_crash(v, SIM_POWER);
+        whole_start(v);
+        CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+        CHECK(image_topic_by_name(control_image(v->node->control), SLICE("t0")));
+        sim_crash(w.sim, CLIENT, SIM_PROCESS);
+        whole_stop(v);
+        CHECK(sim_run(w.sim, whole_over, v, 10000 * A_MS));
+        whole_drop(v);
+        sim_drop(w.sim);
+    }
+    return stops;
+}
+
+TEST(metadata_disk, an_error_at_any_call)
+{
+    CHECK(errors(SIM_EIO, false) > 15);
+}
+
+TEST(metadata_disk, an_error_at_any_call_formatted)
+{
+    CHECK(errors(SIM_EIO, true) > 15);
+}
+
+/* A full disk alone is no reason to stop. */
+TEST(metadata_disk, no_room_at_any_call)
+{
+    CHECK(errors(SIM_FULL, false) < 20);
+}

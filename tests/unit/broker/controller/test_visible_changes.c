@@ -1,0 +1,141 @@
+/* Once a client has been told that a change succeeded, that broker shows it on every connection. */
+#include "base/trace.h"
+#include "broker/node/node.h"
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+
+enum { SOON_MS = 15, STALL_MS = 400, NEVER_MS = 5000, BUSY = 40 };
+
+/* Does every NET loop of node i have the last topic? */
+static bool shows(const struct trio *w, int i)
+{
+    const struct node *n = w->v[i]->node;
+    char name[16];
+    bool all = true;
+
+    snprintf(name, sizeof(name), "t%d", w->topics - 1);
+    for (int l = 0; l < n->n_net; l++)
+        all &= image_topic_by_name(n->net[l]->image, SLICE(name)) != NULL;
+    return all;
+}
+
+static void stall(struct trio *w, int i, int64_t ms)
+{
+    sim_disk_stall(w->sim, i + 1, sim_now(w->sim) + ms * A_MS);
+}
+
+static int follower(const struct trio *w)
+{
+    return (trio_leader(w) + 1) % N;
+}
+
+/* A broker answers only when it shows the change, even if it is far behind the controller. Commits reach it
+ * at once, not with the next heartbeat. */
+TEST(visible_changes, answered_changes_are_visible)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct trio w;
+
+        trio_init(&w, seed);
+        for (int n = 0; n < 4 * N; n++) {
+            trio_create_begin(&w, n % N);
+            trio_created(&w, n % N, SOON_MS);
+            CHECK(shows(&w, n % N));
+        }
+        stall(&w, follower(&w), STALL_MS);
+        trio_create_begin(&w, follower(&w));
+        trio_run(&w, STALL_MS - 50);
+        CHECK(!w.answered[follower(&w)]);
+        trio_created(&w, follower(&w), 200);
+        CHECK(shows(&w, follower(&w)) && trio_log_count(&w, follower(&w), TR_answer_before_image) == 0);
+        trio_drop(&w);
+    }
+}
+
+/* A broker that gets no new images answers after a second, or when the request's time is over, and logs that
+ * once. */
+TEST(visible_changes, a_broker_without_news_answers_late)
+{
+    struct trio w;
+    int f;
+
+    trio_init(&w, 5);
+    f = follower(&w);
+    stall(&w, f, NEVER_MS);
+    for (int n = 0; n < 2; n++) {
+        trio_create_begin(&w, f);
+        trio_run(&w, 990);
+        CHECK(!w.answered[f]);
+        trio_created(&w, f, 100);
+        CHECK(!shows(&w, f));
+    }
+    CHECK_EQ(trio_log_count(&w, f, TR_answer_before_image), 1);
+    trio_run(&w, NEVER_MS);
+    CHECK(shows(&w, f));
+    stall(&w, f, 0);
+    trio_create_begin(&w, f);
+    trio_created(&w, f, 200);
+    CHECK(shows(&w, f));
+    trio_drop(&w);
+}
+
+/* An error doesn't wait, because nothing changed. */
+TEST(visible_changes, errors_dont_wait)
+{
+    const struct CreateTopicsResponse *out;
+    struct trio w;
+    int f;
+
+    trio_init(&w, 6);
+    f = follower(&w);
+    trio_create_begin(&w, f);
+    trio_created(&w, f, 1000);
+    stall(&w, f, NEVER_MS);
+    trio_create_begin(&w, (f + 1) % N);
+    trio_created(&w, (f + 1) % N, 1000);
+    w.topics -= 2;
+    trio_create_begin(&w, f);
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 50 * A_MS));
+    out = w.asks[f].out;
+    CHECK_EQ(out->topics.v[0].error_code, err_wire(E_TOPIC_ALREADY_EXISTS));
+    trio_run(&w, NEVER_MS);
+    trio_drop(&w);
+}
+
+static void idle(struct msg *msg)
+{
+}
+
+/* The answer waits for a busy NET loop, because the client's next connection may be there. */
+TEST(visible_changes, busy_loops_show_it_too)
+{
+    static const char *const sets[] = {"num.network.threads=3"};
+    struct sim_options o = sim_plain(7);
+    struct node_world *w;
+    const struct node *n;
+    struct msg work[BUSY];
+
+    o.cost = (struct sim_range){A_MS, A_MS};
+    w = node_world_with(&o, 1, sets, 1);
+    n = w->whole->node;
+    for (int l = 0; l < n->n_net; l++) {
+        struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
+        char name[16];
+
+        snprintf(name, sizeof(name), "t%d", l);
+        in->timeout_ms = 1000;
+        PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+        in->topics.v[0].name = SLICE(name);
+        in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = 1;
+        node_send(w, 0, -1, in);
+        for (int i = 0; i < BUSY; i++) {
+            work[i] = (struct msg){.run = idle};
+            loop_post(n->net[l]->loop, &work[i]);
+        }
+        (void)node_wait(w, 0, 1000);
+        for (int i = 0; i < n->n_net; i++)
+            CHECK(image_topic_by_name(n->net[i]->image, SLICE(name)));
+        node_run(w, 1000);
+    }
+    node_world_drop(w);
+}

@@ -1,0 +1,491 @@
+/* The coordinator's ground (broker/coordinator/): groups are answered for by the leader of their partition, from what its log
+ * says, when the replicas in sync have it too. */
+#include "base/trace.h"
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+
+enum { COMMIT = 9, FETCH = 8, JOIN = 5 /* versions that name topics, or need no member id first */ };
+
+/* ---- requests ---- */
+
+/* Offset `offset` of partition 0 of t0, committed without members. */
+static const void *commit_of(struct wire_ask *a, int64_t offset)
+{
+    struct OffsetCommitRequest *in = wire_in(a, API_OffsetCommit);
+
+    in->group_id = SLICE("g");
+    PROTO_ARRAY_NEW(&a->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t0");
+    PROTO_ARRAY_NEW(&a->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
+                    1);
+    in->topics.v[0].partitions.v[0].committed_offset = offset;
+    return in;
+}
+
+static int16_t commit_error(const void *answer)
+{
+    const struct OffsetCommitResponse *out = answer;
+
+    CHECK(out->topics.n == 1 && out->topics.v[0].partitions.n == 1);
+    return out->topics.v[0].partitions.v[0].error_code;
+}
+
+static const void *fetch_of(struct wire_ask *a)
+{
+    struct OffsetFetchRequest *in = wire_in(a, API_OffsetFetch);
+
+    PROTO_ARRAY_NEW(&a->arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
+    in->groups.v[0].group_id = SLICE("g");
+    in->groups.v[0].topics.n = -1;
+    return in;
+}
+
+/* The offset that is committed; or -1 and *err. */
+static int64_t fetched_offset(const void *answer, int16_t *err)
+{
+    const struct OffsetFetchResponse *out = answer;
+
+    CHECK_EQ(out->groups.n, 1);
+    *err = out->groups.v[0].error_code;
+    if (*err || out->groups.v[0].topics.n == 0)
+        return -1;
+    return out->groups.v[0].topics.v[0].partitions.v[0].committed_offset;
+}
+
+static const void *join_of(struct wire_ask *a, const char *member)
+{
+    struct JoinGroupRequest *in = wire_in(a, API_JoinGroup);
+
+    in->group_id = SLICE("g");
+    in->member_id = SLICE(member);
+    in->session_timeout_ms = in->rebalance_timeout_ms = 60000;
+    in->protocol_type = SLICE("consumer");
+    PROTO_ARRAY_NEW(&a->arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, 1);
+    in->protocols.v[0].name = SLICE("range");
+    in->protocols.v[0].metadata = SLICE("");
+    return in;
+}
+
+/* ---- three nodes ---- */
+
+struct asking {
+    struct trio *w;
+    int i, version;
+    const void *in;
+};
+
+static void ask_run(struct loop *loop, void *arg)
+{
+    struct asking *a = arg;
+
+    a->w->answered[a->i] = false;
+    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
+}
+
+static void send(struct trio *w, int i, int version, const void *in)
+{
+    struct asking a = {w, i, version, in};
+
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &a));
+}
+
+static const void *answer(struct trio *w, int i)
+{
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * A_MS));
+    CHECK_OK(w->asks[i].err);
+    return w->asks[i].out;
+}
+
+/* The coordinator of "g" as node i tells it, 0 to 2; waits until it tells one other than `not`. */
+static int coordinator(struct trio *w, int i, int not )
+{
+    for (int tries = 0; tries < 300; tries++) {
+        struct FindCoordinatorRequest *in = wire_in(&w->asks[i], API_FindCoordinator);
+        const struct FindCoordinatorResponse *out;
+
+        in->key = SLICE("g");
+        send(w, i, 3, in);
+        out = answer(w, i);
+        if (out->error_code == 0 && out->node_id - 1 != not )
+            return out->node_id - 1;
+        CHECK(out->error_code == 0 || out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE));
+        trio_run(w, 100);
+    }
+    test_fail(__FILE__, __LINE__, "no coordinator");
+    return -1;
+}
+
+/* The coordinator has just begun, or doesn't know yet that it is one: clients wait that out. */
+static bool not_yet(int16_t err)
+{
+    return err == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || err == err_wire(E_NOT_COORDINATOR);
+}
+
+static int16_t commit_at(struct trio *w, int i, int64_t offset)
+{
+    int16_t err = 0;
+
+    for (int tries = 0; tries < 100; tries++) {
+        send(w, i, COMMIT, commit_of(&w->asks[i], offset));
+        err = commit_error(answer(w, i));
+        if (!not_yet(err) &&
+            err != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION)) /* that broker hasn't heard of it */
+            return err;
+        trio_run(w, 50);
+    }
+    return err;
+}
+
+static int64_t offset_at(struct trio *w, int i)
+{
+    int16_t err = 0;
+
+    for (int tries = 0; tries < 100; tries++) {
+        int64_t offset;
+
+        send(w, i, FETCH, fetch_of(&w->asks[i]));
+        offset = fetched_offset(answer(w, i), &err);
+        if (!err)
+            return offset;
+        CHECK(not_yet(err));
+        trio_run(w, 50);
+    }
+    test_fail(__FILE__, __LINE__, "error %d remains", err);
+    return -1;
+}
+
+static const char *const replicated[] = {"offsets.topic.replication.factor=3",
+                                         "offsets.topic.num.partitions=1", "offsets.commit.timeout.ms=1000",
+                                         "group.initial.rebalance.delay.ms=30000"};
+enum { REPLICATED = 4 };
+
+/* A committed offset outlives the coordinator that confirmed it. */
+TEST(coordinator, committed_offsets_survive_the_death_of_the_coordinator)
+{
+    struct trio w;
+    int at, next, other;
+
+    trio_init_with(&w, 1, replicated, REPLICATED);
+    trio_create_begin(&w, 0);
+    trio_created(&w, 0, 5000);
+    at = coordinator(&w, 0, -1);
+    other = (at + 1) % N;
+    CHECK_EQ(commit_at(&w, at, 42), 0);
+    whole_crash(w.v[at], SIM_PROCESS);
+    next = coordinator(&w, other, at);
+    CHECK_EQ(offset_at(&w, next), 42);
+    whole_start(w.v[at]);
+    CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * A_MS));
+    trio_drop(&w);
+}
+
+/* No commit is confirmed that not all replicas in sync have. The client is told to try again, and it counts then. */
+TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
+{
+    struct trio w;
+    int at;
+
+    trio_init_with(&w, 2, replicated, REPLICATED);
+    trio_create_begin(&w, 0);
+    trio_created(&w, 0, 5000);
+    at = coordinator(&w, 0, -1);
+    CHECK_EQ(commit_at(&w, at, 1), 0);
+    for (int i = 0; i < N; i++)
+        if (i != at)
+            sim_pause(w.sim, i + 1, true);
+    CHECK_EQ(commit_at(&w, at, 2), err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    for (int i = 0; i < N; i++)
+        if (i != at)
+            sim_pause(w.sim, i + 1, false);
+    trio_run(&w, 10000);
+    at = coordinator(&w, at, -1);
+    CHECK_EQ(offset_at(&w, at), 2);
+    trio_drop(&w);
+}
+
+/* Who waits in a group whose coordinator moves is told so, and doesn't wait for somebody who can't answer any more. */
+TEST(coordinator, who_waits_hears_that_leadership_is_lost)
+{
+    struct trio w;
+    const struct JoinGroupResponse *out;
+    int at;
+
+    trio_init_with(&w, 3, replicated, REPLICATED);
+    trio_create_begin(&w, 0);
+    trio_created(&w, 0, 5000);
+    at = coordinator(&w, 0, -1);
+    CHECK_EQ(commit_at(&w, at, 1), 0); /* the group has been loaded */
+    send(&w, at, 3, join_of(&w.asks[at], ""));
+    trio_run(&w, 2000);
+    CHECK(!w.answered[at]);
+    sim_pause(w.sim, at + 1, true);
+    (void)coordinator(&w, (at + 1) % N, at);
+    sim_pause(w.sim, at + 1, false);
+    out = answer(&w, at);
+    CHECK_EQ(out->error_code, err_wire(E_NOT_COORDINATOR));
+    trio_drop(&w);
+}
+
+/* ---- one node ---- */
+
+/* One node, one partition of offsets, a topic to commit for; the coordinator is there. */
+static struct node_world *lone(const struct sim_options *o, const char *one, const char *other)
+{
+    const char *sets[] = {"offsets.topic.num.partitions=1", one, other};
+    struct node_world *w = node_world_with(o, 1, sets, other ? 3 : one ? 2 : 1);
+    struct FindCoordinatorRequest *find;
+
+    CHECK_EQ(node_topic(w, "t0", 1, NULL, 0), 0);
+    find = node_in(w, 0, API_FindCoordinator);
+    find->key = SLICE("g");
+    (void)node_ask(w, 0, 3, find);
+    node_run(w, 500);
+    return w;
+}
+
+/* While the partition is read nobody is answered from half of it. */
+TEST(coordinator, loading_is_told)
+{
+    struct sim_options o = sim_plain(4);
+    struct node_world *w;
+    int16_t err = 0;
+    int loading = 0;
+
+    o.file = (struct sim_range){100000, 100000};
+    w = lone(&o, "offsets.load.buffer.size=1", NULL);
+    for (int i = 1; i <= 1000; i++)
+        CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], i))), 0);
+    node_world_stop(w);
+    node_world_start(w);
+    for (int64_t offset = -1; offset != 1000;) {
+        offset = fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err);
+        CHECK(err == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || offset == 1000);
+        loading += err != 0;
+    }
+    CHECK(loading > 0);
+    node_world_drop(w);
+}
+
+/* A member that waits holds up neither the end of the broker nor that of its connection. */
+TEST(coordinator, a_waiting_member_does_not_hold_up_the_stop)
+{
+    struct sim_options o = sim_plain(5);
+    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=60000", NULL);
+    int64_t began;
+
+    node_send(w, 0, 3, join_of(&w->asks[0], ""));
+    node_run(w, 500);
+    CHECK(!node_answered(w, 0));
+    began = sim_now(w->sim);
+    node_world_stop(w);
+    CHECK(w->whole->stopped_at - began < 1000000000);
+    node_world_drop(w);
+}
+
+/* A full disk is no reason to give up: the client is told to try again, and what was committed is still told. */
+TEST(coordinator, a_full_disk_refuses_commits_until_there_is_room)
+{
+    struct sim_options o = sim_plain(6);
+    struct node_world *w = lone(&o, NULL, NULL);
+    int64_t last = 1;
+    int16_t err;
+
+    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], last))), 0);
+    sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1));
+    while (!(err = commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], last + 1)))))
+        last++;
+    CHECK_EQ(err, err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), last);
+    sim_disk_limit(w->sim, 1, -1);
+    node_run(w, 5000);
+    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1000000))), 0);
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 1000000);
+    node_world_drop(w);
+}
+
+/* Members that wait for each other, however much they sent, leave room for other requests. */
+TEST(coordinator, waiting_members_do_not_fill_the_budget)
+{
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, "queued.max.request.bytes=2700000", "socket.request.max.bytes=1000000");
+    enum { BYTES = 800000 };
+    struct JoinGroupRequest *in;
+
+    for (int i = 0; i < NODE_WIRES; i++) {
+        in = (struct JoinGroupRequest *)join_of(&w->asks[i], "");
+        in->protocols.v[0].metadata = slice_of(arena_alloc(&w->asks[i].arena, BYTES), BYTES);
+        if (i == NODE_WIRES - 1)
+            in->session_timeout_ms = 1; /* refused at once */
+        node_send(w, i, 3, in);         /* needs no member id first */
+        node_run(w, 500);
+    }
+    (void)node_wait(w, NODE_WIRES - 1, 2000);
+    CHECK(!node_answered(w, 0));
+    node_world_drop(w);
+}
+
+/* What is decoded of a request is gone as soon as the group has its copy. */
+TEST(coordinator, a_waiting_member_keeps_what_its_group_needs)
+{
+    enum { PROTOCOLS = 10000, COPY = sizeof(struct slice) * 2 + 5 };
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, NULL, NULL);
+    struct JoinGroupRequest *in = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
+    size_t before = heap_used(io_heap(w->whole->io));
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, PROTOCOLS);
+    for (int i = 0; i < PROTOCOLS; i++) {
+        in->protocols.v[i].name = SLICE("range");
+        in->protocols.v[i].metadata = SLICE("");
+    }
+    node_send(w, 0, 3, in);
+    node_run(w, 500);
+    CHECK(!node_answered(w, 0));
+    CHECK(heap_used(io_heap(w->whole->io)) - before <
+          PROTOCOLS * COPY * 3 / 2); /* the frame is kept for the next */
+    node_world_drop(w);
+}
+
+static bool is_closed_by(struct node_world *w, int i, int version, const void *in)
+{
+    node_send(w, i, version, in);
+    node_run(w, 1000);
+    return node_answered(w, i) && w->asks[i].err != E_OK;
+}
+
+/* A commit whose records would need too much memory closes its connection and commits nothing. */
+TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
+{
+    enum { PARTITIONS = 100, GROUP_BYTES = 30000 };
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct OffsetCommitRequest *in = (struct OffsetCommitRequest *)commit_of(&w->asks[1], 5);
+    struct OffsetFetchRequest *asked = (struct OffsetFetchRequest *)fetch_of(&w->asks[0]);
+    struct slice group = slice_of(arena_alloc(&w->asks[1].arena, GROUP_BYTES), GROUP_BYTES);
+    int16_t err;
+
+    memset(group.p, 'g', group.len);
+    in->group_id = asked->groups.v[0].group_id = group;
+    PROTO_ARRAY_NEW(&w->asks[1].arena, OffsetCommitRequest_OffsetCommitRequestPartition,
+                    in->topics.v[0].partitions, PARTITIONS);
+    CHECK(is_closed_by(w, 1, COMMIT, in));
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, asked), &err), -1);
+    CHECK_EQ(err, 0);
+    node_world_drop(w);
+}
+
+/* A small request can't get a huge answer by naming a large group many times. */
+TEST(coordinator, a_repeated_group_counts_each_time)
+{
+    enum { BYTES = 25000, REPEATS = 500 };
+    struct sim_options o = sim_plain(7);
+    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct JoinGroupRequest *join = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
+    struct DescribeGroupsRequest *in = wire_in(&w->asks[1], API_DescribeGroups);
+
+    join->protocol_type = slice_of(arena_alloc(&w->asks[0].arena, BYTES), BYTES);
+    (void)node_ask(w, 0, 3, join);
+    in->groups.v = arena_alloc(&w->asks[1].arena, REPEATS * sizeof(*in->groups.v));
+    for (int i = 0; i < REPEATS; i++)
+        in->groups.v[i] = SLICE("g");
+    in->groups.n = 3;
+    CHECK_EQ(((const struct DescribeGroupsResponse *)node_ask(w, 1, 5, in))->groups.n, 3);
+    in->groups.n = REPEATS;
+    CHECK(is_closed_by(w, 1, 5, in));
+    node_world_drop(w);
+}
+
+static void grow(struct node_world *w, int partitions)
+{
+    struct CreatePartitionsRequest *in = node_in(w, 3, API_CreatePartitions);
+    const struct CreatePartitionsResponse *out;
+
+    in->timeout_ms = 5000;
+    PROTO_ARRAY_NEW(&w->asks[3].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t0");
+    in->topics.v[0].count = partitions;
+    in->topics.v[0].assignments.n = -1;
+    out = node_ask(w, 3, 3, in);
+    CHECK_EQ(out->results.v[0].error_code, 0);
+}
+
+/* A commit may wait for the disk until the metadata in which its topic was found is gone. It still names the topic then. */
+TEST(coordinator, a_commit_outlives_the_metadata_that_it_came_with)
+{
+    struct sim_options o = sim_plain(8);
+    const struct node_batch b = {.producer_id = -1, .n = 1};
+    struct node_world *w;
+    const void *in;
+    int16_t err;
+
+    o.file = (struct sim_range){5000000, 5000000};
+    w = lone(&o, "num.io.threads=1", NULL);
+    CHECK_EQ(node_topic(w, "busy", 2, NULL, 0), 0);
+    for (int i = 0; i < 2; i++) { /* the first records of a partition take long */
+        node_produce_make(w, 1 + i, "busy", i, 1, &b, &in);
+        node_send(w, 1 + i, 9, in);
+    }
+    grow(w, 2);
+    node_send(w, 0, COMMIT, commit_of(&w->asks[0], 42));
+    for (int partitions = 3; partitions < 7; partitions++)
+        grow(w, partitions);
+    CHECK(!node_answered(w, 1) && !node_answered(w, 2));
+    CHECK_EQ(commit_error(node_wait(w, 0, 5000)), 0);
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 42);
+    node_world_drop(w);
+}
+
+/* Sets max.message.bytes of __consumer_offsets. */
+static void limit_messages(struct node_world *w, const char *bytes)
+{
+    struct IncrementalAlterConfigsRequest_AlterableConfig limit = {.name = SLICE("max.message.bytes"),
+                                                                   .value = SLICE(bytes)};
+    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = 2;
+    in->resources.v[0].resource_name = SLICE("__consumer_offsets");
+    in->resources.v[0].configs.v = &limit;
+    in->resources.v[0].configs.n = 1;
+    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, 1, in))->responses.v[0].error_code, 0);
+}
+
+/* A group is deleted with all its offsets at once, however many there are: max.message.bytes limits each record, not all together. */
+TEST(coordinator, a_large_group_is_deleted)
+{
+    struct sim_options o = sim_plain(10);
+    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=100", NULL);
+    struct DeleteGroupsRequest *in;
+    struct slice name = SLICE("g");
+    int16_t err;
+
+    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1))), 0);
+    limit_messages(w, "50"); /* a record has some 20 bytes, and a batch at least 61 */
+    in = node_in(w, 0, API_DeleteGroups);
+    in->groups_names.v = &name;
+    in->groups_names.n = 1;
+    CHECK_EQ(((struct DeleteGroupsResponse *)node_ask(w, 0, 2, in))->results.v[0].error_code, 0);
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), -1);
+    node_world_drop(w);
+}
+
+/* Members get their answers, also while the offsets of a deleted topic can't be removed from the log. */
+TEST(coordinator, groups_go_on_while_old_offsets_stay)
+{
+    struct sim_options o = sim_plain(9);
+    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=100", NULL);
+    struct DeleteTopicsRequest *remove;
+    struct slice name = SLICE("t0");
+    int16_t err;
+
+    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1))), 0);
+    limit_messages(w, "10");
+    remove = node_in(w, 0, API_DeleteTopics);
+    remove->timeout_ms = 1000;
+    remove->topic_names.v = &name;
+    remove->topic_names.n = 1;
+    CHECK_EQ(((struct DeleteTopicsResponse *)node_ask(w, 0, 5, remove))->responses.v[0].error_code, 0);
+    CHECK_EQ(((struct JoinGroupResponse *)node_ask(w, 0, 3, join_of(&w->asks[0], "")))->error_code, 0);
+    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 1); /* it is still there */
+    node_world_drop(w);
+}

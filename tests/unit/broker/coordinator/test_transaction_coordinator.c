@@ -1,0 +1,394 @@
+/* The transaction coordinator of a whole node: transactional ids are answered for from what __transaction_state says, and transactions
+ * that end get their markers, whatever happens to topics and brokers meanwhile. */
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+#include "tests/unit/broker/support/transaction_requests.h"
+
+enum { END = 4 /* of clients of transaction.version 1 */ };
+
+/* ---- requests ---- */
+
+static const void *end_of(struct wire_ask *a, struct txn_producer p, bool commit)
+{
+    struct EndTxnRequest *in = wire_in(a, API_EndTxn);
+
+    in->transactional_id = SLICE("x");
+    in->producer_id = p.id;
+    in->producer_epoch = p.epoch;
+    in->committed = commit;
+    return in;
+}
+
+static const void *describe_of(struct wire_ask *a)
+{
+    struct DescribeTransactionsRequest *in = wire_in(a, API_DescribeTransactions);
+
+    in->transactional_ids.v = arena_alloc(&a->arena, sizeof(*in->transactional_ids.v));
+    in->transactional_ids.v[0] = SLICE("x");
+    in->transactional_ids.n = 1;
+    return in;
+}
+
+static bool is_in_state(const void *answer, const char *state)
+{
+    const struct DescribeTransactionsResponse *out = answer;
+
+    CHECK_EQ(out->transaction_states.n, 1);
+    return slice_eq(out->transaction_states.v[0].transaction_state, SLICE(state));
+}
+
+/* ---- one node ---- */
+
+static struct node_world *lone(uint64_t seed)
+{
+    const char *sets[] = {"transaction.state.log.num.partitions=1"};
+    struct node_world *w = node_world_new(seed, 1, sets, 1);
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    (void)node_ask(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[0]));
+    node_run(w, 500);
+    return w;
+}
+
+static struct txn_producer init(struct node_world *w, int32_t timeout_ms)
+{
+    const struct InitProducerIdResponse *out =
+        node_ask(w, 0, INIT_VERSION, txn_init_request(&w->asks[0], timeout_ms));
+
+    CHECK_EQ(out->error_code, 0);
+    return (struct txn_producer){out->producer_id, out->producer_epoch};
+}
+
+static int16_t add(struct node_world *w, struct txn_producer p, const char *topic)
+{
+    return txn_add_error(node_ask(w, 0, ADD_VERSION, txn_add_request(&w->asks[0], p, topic)));
+}
+
+static int16_t end(struct node_world *w, struct txn_producer p, bool commit)
+{
+    const struct EndTxnResponse *out = node_ask(w, 0, END, end_of(&w->asks[0], p, commit));
+
+    return out->error_code;
+}
+
+/* Waits for the state; how long that took. */
+static int64_t state_comes(struct node_world *w, const char *state, int64_t within_ms)
+{
+    int64_t began = sim_now(w->sim);
+
+    while (!is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), state)) {
+        CHECK(sim_now(w->sim) - began < within_ms * A_MS);
+        node_run(w, 1);
+    }
+    return (sim_now(w->sim) - began) / A_MS;
+}
+
+/* A transaction that its producer has committed or aborted gets its markers at once, and the next one begins. */
+TEST(transaction_coordinator, a_transaction_ends_as_its_producer_says)
+{
+    struct node_world *w = lone(1);
+    struct txn_producer p = init(w, 60000);
+
+    CHECK_EQ(add(w, p, "t"), 0);
+    CHECK(is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), "Ongoing"));
+    CHECK_EQ(end(w, p, true), 0);
+    (void)state_comes(w, "CompleteCommit", 20);
+    CHECK_EQ(add(w, p, "t"), 0);
+    CHECK_EQ(end(w, p, false), 0);
+    (void)state_comes(w, "CompleteAbort", 20);
+    node_world_drop(w);
+}
+
+/* A partition that doesn't exist can't be added, and then none of the request is. */
+TEST(transaction_coordinator, only_what_exists_is_added)
+{
+    struct node_world *w = lone(2);
+    struct txn_producer p = init(w, 60000);
+
+    CHECK_EQ(add(w, p, "nowhere"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(add(w, p, "__consumer_offsets"), err_wire(E_TOPIC_AUTHORIZATION_FAILED));
+    CHECK(is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), "Empty"));
+    node_world_drop(w);
+}
+
+/* A transaction ends although a topic that it has written to is gone. */
+TEST(transaction_coordinator, a_deleted_topic_does_not_hold_up_the_end)
+{
+    struct node_world *w = lone(3);
+    struct txn_producer p = init(w, 60000);
+    struct DeleteTopicsRequest *in;
+
+    CHECK_EQ(add(w, p, "t"), 0);
+    in = node_in(w, 0, API_DeleteTopics);
+    in->topic_names.v = arena_alloc(&w->asks[0].arena, sizeof(*in->topic_names.v));
+    in->topic_names.v[0] = SLICE("t");
+    in->topic_names.n = 1;
+    in->timeout_ms = 5000;
+    (void)node_ask(w, 0, 5, in);
+    CHECK_EQ(end(w, p, true), 0);
+    (void)state_comes(w, "CompleteCommit", 20);
+    node_world_drop(w);
+}
+
+/* Nobody waits for a producer that is gone: its transaction is aborted when its timeout has passed, and not before. */
+TEST(transaction_coordinator, a_transaction_times_out)
+{
+    struct node_world *w = lone(4);
+    struct txn_producer p = init(w, 3000);
+    int64_t took;
+
+    CHECK_EQ(add(w, p, "t"), 0);
+    took = state_comes(w, "CompleteAbort", 4000);
+    CHECK(took > 2900 && took < 3100);
+    CHECK_EQ(end(w, p, true), err_wire(E_PRODUCER_FENCED));
+    node_world_drop(w);
+}
+
+/* Of two producers with the same transactional id only the later one goes on; what the other had begun is aborted. */
+TEST(transaction_coordinator, a_second_producer_fences_the_first)
+{
+    struct node_world *w = lone(5);
+    struct txn_producer first = init(w, 60000), second;
+
+    CHECK_EQ(add(w, first, "t"), 0);
+    second = init(w, 60000);
+    CHECK(second.id == first.id && second.epoch > first.epoch);
+    CHECK_EQ(end(w, first, true), err_wire(E_PRODUCER_FENCED));
+    CHECK_EQ(add(w, second, "t"), 0);
+    CHECK_EQ(end(w, second, true), 0);
+    (void)state_comes(w, "CompleteCommit", 20);
+    node_world_drop(w);
+}
+
+/* The end of a transaction that has been told is done after a restart, too. */
+TEST(transaction_coordinator, what_has_ended_is_complete_after_a_crash)
+{
+    for (uint64_t seed = 6; seed < 14; seed++) {
+        struct node_world *w = lone(seed);
+        struct txn_producer p = init(w, 60000);
+
+        CHECK_EQ(add(w, p, "t"), 0);
+        CHECK_EQ(end(w, p, true), 0);
+        node_world_crash(w, SIM_PROCESS);
+        node_world_start(w);
+        node_run(w, 1000);
+        (void)state_comes(w, "CompleteCommit", 1000);
+        node_world_drop(w);
+    }
+}
+
+/* A damaged partition of __transaction_state is left out of the list, which has the other partitions' transactions. */
+TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
+{
+    static const char segment[] = "/data/0/__transaction_state-0/00000000000000000000.log";
+    struct node_world *w = lone(14);
+    const struct ListTransactionsResponse *out;
+
+    (void)init(w, 60000);
+    node_world_stop(w);
+    CHECK_OK(sim_file_flip(w->sim, 1, segment, sim_file_size(w->sim, 1, segment) - 1, 1));
+    node_world_start(w);
+    node_run(w, 1000);
+    CHECK_EQ(((struct DescribeTransactionsResponse *)node_ask(w, 0, 0, describe_of(&w->asks[0])))
+                 ->transaction_states.v[0]
+                 .error_code,
+             err_wire(E_NOT_COORDINATOR));
+    out = node_ask(w, 0, 0, node_in(w, 0, API_ListTransactions));
+    CHECK_EQ(out->error_code, 0);
+    CHECK_EQ(out->transaction_states.n, 0);
+    node_world_drop(w);
+}
+
+/* ---- three nodes ---- */
+
+struct asking {
+    struct trio *w;
+    int i, version;
+    const void *in;
+};
+
+static void ask_run(struct loop *loop, void *arg)
+{
+    struct asking *a = arg;
+
+    (void)loop;
+    a->w->answered[a->i] = false;
+    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
+}
+
+static const void *ask(struct trio *w, int i, int version, const void *in)
+{
+    struct asking a = {w, i, version, in};
+
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &a));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * A_MS));
+    CHECK_OK(w->asks[i].err);
+    return w->asks[i].out;
+}
+
+/* The coordinator of "x" as node i tells it, 0 to 2; waits until it tells one other than `not`. */
+static int coordinator(struct trio *w, int i, int not )
+{
+    for (int tries = 0; tries < 300; tries++) {
+        const struct FindCoordinatorResponse *out =
+            ask(w, i, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[i]));
+
+        if (out->error_code == 0 && out->node_id - 1 != not )
+            return out->node_id - 1;
+        trio_run(w, 100);
+    }
+    test_fail(__FILE__, __LINE__, "no coordinator");
+    return -1;
+}
+
+static struct txn_producer trio_producer(struct trio *w, int at)
+{
+    for (int tries = 0; tries < 100; tries++) {
+        const struct InitProducerIdResponse *out =
+            ask(w, at, INIT_VERSION, txn_init_request(&w->asks[at], 60000));
+
+        if (out->error_code == 0)
+            return (struct txn_producer){out->producer_id, out->producer_epoch};
+        trio_run(w, 50);
+    }
+    test_fail(__FILE__, __LINE__, "no producer id");
+    return (struct txn_producer){0};
+}
+
+static void trio_state_comes(struct trio *w, int at, const char *state, int64_t within_ms)
+{
+    int64_t began = sim_now(w->sim);
+
+    while (!is_in_state(ask(w, at, 0, describe_of(&w->asks[at])), state)) {
+        CHECK(sim_now(w->sim) - began < within_ms * A_MS);
+        trio_run(w, 50);
+    }
+}
+
+/* The topic "r", which node `leader` leads and the others follow. */
+static void replicated_topic(struct trio *w, int leader)
+{
+    struct CreateTopicsRequest *in = wire_in(&w->asks[leader], API_CreateTopics);
+    struct arena *a = &w->asks[leader].arena;
+    struct CreateTopicsRequest_CreatableReplicaAssignment *to;
+
+    in->timeout_ms = 10000;
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("r");
+    in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = -1;
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, in->topics.v[0].assignments, 1);
+    to = &in->topics.v[0].assignments.v[0];
+    to->broker_ids.v = arena_alloc(a, N * sizeof(*to->broker_ids.v));
+    to->broker_ids.n = N;
+    for (int i = 0; i < N; i++)
+        to->broker_ids.v[i] = (leader + i) % N + 1;
+    CHECK_EQ(((const struct CreateTopicsResponse *)ask(w, leader, 5, in))->topics.v[0].error_code, 0);
+    trio_run(w, 500);
+}
+
+/* A leader that stands still holds up the end of a transaction only until another one leads. */
+TEST(transaction_coordinator, markers_follow_the_leader)
+{
+    static const char *const sets[] = {"transaction.state.log.replication.factor=1",
+                                       "transaction.state.log.num.partitions=1"};
+    const struct EndTxnResponse *ended;
+    struct txn_producer p;
+    struct trio w;
+    int at, leader;
+
+    trio_init_with(&w, 1, sets, 2);
+    at = coordinator(&w, 0, -1);
+    leader = (at + 1) % N;
+    replicated_topic(&w, leader);
+    p = trio_producer(&w, at);
+    CHECK_EQ(txn_add_error(ask(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "r"))), 0);
+    sim_pause(w.sim, leader + 1, true);
+    ended = ask(&w, at, END, end_of(&w.asks[at], p, true));
+    CHECK_EQ(ended->error_code, 0);
+    CHECK(is_in_state(ask(&w, at, 0, describe_of(&w.asks[at])), "PrepareCommit"));
+    trio_state_comes(&w, at, "CompleteCommit", 10000); /* broker.session.timeout.ms is 6000 */
+    sim_pause(w.sim, leader + 1, false);
+    trio_run(&w, 1000);
+    trio_drop(&w);
+}
+
+/* A transaction that its coordinator was about to end when it was killed is ended by the next one. */
+TEST(transaction_coordinator, the_next_coordinator_goes_on)
+{
+    static const char *const sets[] = {"transaction.state.log.replication.factor=3",
+                                       "transaction.state.log.num.partitions=1",
+                                       "transaction.state.log.min.isr=1"};
+
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        const struct EndTxnResponse *ended;
+        struct txn_producer p;
+        struct trio w;
+        int at, next;
+
+        trio_init_with(&w, seed, sets, 3);
+        trio_create_begin(&w, 0);
+        trio_created(&w, 0, 5000);
+        at = coordinator(&w, 0, -1);
+        p = trio_producer(&w, at);
+        CHECK_EQ(txn_add_error(ask(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "t0"))), 0);
+        ended = ask(&w, at, END, end_of(&w.asks[at], p, true));
+        CHECK_EQ(ended->error_code, 0);
+        whole_crash(w.v[at], SIM_PROCESS);
+        next = coordinator(&w, (at + 1) % N, at);
+        whole_start(w.v[at]); /* it may have the only replica of t0-0 */
+        CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * A_MS));
+        trio_state_comes(&w, next, "CompleteCommit", 5000);
+        trio_drop(&w);
+    }
+}
+
+struct memory_watch {
+    const struct heap *heap;
+    size_t used, largest_rise;
+};
+
+/* The simulator calls it after each event. */
+static bool note_memory(void *arg)
+{
+    struct memory_watch *m = arg;
+    size_t used = heap_used(m->heap);
+
+    if (used > m->used + m->largest_rise)
+        m->largest_rise = used - m->used;
+    m->used = used;
+    return false;
+}
+
+/* The memory of a WriteTxnMarkers request grows linearly: a few hundred bytes for each topic of the transaction. */
+TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
+{
+    enum { TOPICS = 1500 };
+    struct node_world *w = lone(21);
+    struct CreateTopicsRequest *create = node_in(w, 1, API_CreateTopics);
+    struct AddPartitionsToTxnRequest *in;
+    struct memory_watch m = {.heap = w->whole->node->heap};
+    struct txn_producer p;
+    int32_t first = 0;
+
+    PROTO_ARRAY_NEW(&w->asks[1].arena, CreateTopicsRequest_CreatableTopic, create->topics, TOPICS);
+    for (int i = 0; i < TOPICS; i++) {
+        create->topics.v[i].name = SLICE(arena_printf(&w->asks[1].arena, "t%d", i));
+        create->topics.v[i].num_partitions = create->topics.v[i].replication_factor = 1;
+    }
+    (void)node_ask(w, 1, 7, create);
+    p = init(w, 60000);
+    in = (void *)txn_add_request(&w->asks[0], p, "t");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic,
+                    in->v3_and_below_topics, TOPICS);
+    for (int i = 0; i < TOPICS; i++)
+        in->v3_and_below_topics.v[i] = (struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic){
+            .name = create->topics.v[i].name, .partitions = {&first, 1}};
+    (void)node_ask(w, 0, ADD_VERSION, in);
+    m.used = heap_used(m.heap);
+    node_send(w, 0, END, end_of(&w->asks[0], p, true));
+    (void)sim_run(w->sim, note_memory, &m, 5000 * A_MS);
+    CHECK_EQ(node_offset(w, "t1499", 0, -1), 1);
+    if (m.largest_rise > 2000 * TOPICS)
+        test_fail(__FILE__, __LINE__, "one step took %zu bytes", m.largest_rise);
+    node_world_drop(w);
+}

@@ -1,0 +1,394 @@
+/* The HTTP server for metrics, health and the status page, in a whole node. It gives the right answers and never blocks the node. */
+#include "broker/monitor/collect.h"
+#include "broker/monitor/exposition.h"
+#include "broker/monitor/http.h"
+#include "tests/unit/broker/support/node_world.h"
+#include <proto_gen.h>
+#include <stdlib.h>
+
+enum { PORT = 9404, MS = 1000000, WAIT_MS = 10000 };
+
+static const char *const sets[] = {"metrics.listener=:9404", "metrics.partitions=true", "num.io.threads=2"};
+
+/* An HTTP client that sends one text and reads until the connection is closed. */
+struct getter {
+    struct sock sock;
+    struct node_world *w;
+    const char *text;
+    struct part part;
+    struct out out;
+    struct bytes got;
+    uint8_t room[4096];
+    bool reads_nothing;
+    bool closed;
+};
+
+static void sent(struct out *out, enum err err)
+{
+    (void)out;
+    (void)err;
+}
+
+static void on_open(struct sock *s)
+{
+    struct getter *g = container_of(s, struct getter, sock);
+
+    g->part = (struct part){.mem = SLICE(g->text), .len = strlen(g->text)};
+    g->out = (struct out){.v = &g->part, .n = 1, .done = sent};
+    if (g->part.len)
+        sock_send(s, &g->out);
+}
+
+static struct slice on_room(struct sock *s)
+{
+    struct getter *g = container_of(s, struct getter, sock);
+
+    return g->reads_nothing ? SLICE_NULL : slice_of(g->room, sizeof(g->room));
+}
+
+static void on_came(struct sock *s, size_t len)
+{
+    struct getter *g = container_of(s, struct getter, sock);
+
+    bytes_add(&g->got, g->room, len);
+}
+
+static void on_closed(struct sock *s, enum err why)
+{
+    (void)why;
+    container_of(s, struct getter, sock)->closed = true;
+}
+
+static const struct sock_ops getter_ops = {
+    .open = on_open, .room = on_room, .came = on_came, .closed = on_closed};
+
+static void dial(struct loop *loop, void *arg)
+{
+    struct getter *g = arg;
+    struct addr to = sim_addr(1, PORT);
+
+    sock_dial(loop, &g->sock, &getter_ops, &to);
+}
+
+static bool is_closed(void *arg)
+{
+    return ((struct getter *)arg)->closed;
+}
+
+static struct getter *get_begin(struct node_world *w, const char *text)
+{
+    struct getter *g = calloc(1, sizeof(*g));
+
+    g->w = w;
+    g->text = text;
+    bytes_init(&g->got, io_heap(w->client));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, dial, g));
+    return g;
+}
+
+static void get_end(struct getter *g)
+{
+    bytes_drop(&g->got);
+    free(g);
+}
+
+/* Waits until the node has closed the connection, and returns the whole response as text. It lives until get_end(). */
+static const char *get_wait(struct getter *g, int64_t ms)
+{
+    CHECK(sim_run(g->w->sim, is_closed, g, ms * MS));
+    bytes_add(&g->got, "", 1);
+    return (const char *)g->got.p;
+}
+
+static struct getter *get(struct node_world *w, const char *text)
+{
+    struct getter *g = get_begin(w, text);
+
+    (void)get_wait(g, WAIT_MS);
+    return g;
+}
+
+static void check_answer(struct node_world *w, const char *text, const char *status, const char *part)
+{
+    struct getter *g = get(w, text);
+    const char *answer = (const char *)g->got.p;
+
+    if (strncmp(answer, status, strlen(status)) != 0 || !strstr(answer, part))
+        test_fail(__FILE__, __LINE__, "%.30s was answered: %.300s", text, answer);
+    get_end(g);
+}
+
+#define GET(path) "GET " path " HTTP/1.0\r\nHost: localhost\r\n\r\n"
+
+/* The records of a producer are counted by topic, by partition and by API, and every metric without labels exists. */
+TEST(monitor, metrics_count_what_clients_did)
+{
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+    struct getter *g;
+    const char *text;
+
+    CHECK_EQ(node_topic(w, "a", 2, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 1, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    g = get(w, GET("/metrics"));
+    text = (const char *)g->got.p;
+    CHECK(strstr(text, "\nweir_topic_received_records_total{topic=\"a\"} 7\n"));
+    CHECK(strstr(text, "\nweir_partition_end_offset{topic=\"a\",partition=\"1\"} 7\n"));
+    CHECK(strstr(text, "\nweir_partition_end_offset{topic=\"a\",partition=\"0\"} 0\n"));
+    CHECK(strstr(text, "\nweir_requests_total{api=\"Produce\"} 1\n"));
+    CHECK(strstr(text, "\nweir_request_duration_seconds_bucket{api=\"Produce\",le=\"+Inf\"} 1\n"));
+    CHECK(strstr(text, "\nweir_partitions_led 2\n"));
+    CHECK(strstr(text, "\nweir_controller_active 1\n"));
+#define NODE      1
+#define BUILD     0
+#define API       0
+#define ERROR     0
+#define LOOP      0
+#define DIR       0
+#define EVENT     0
+#define VOTER     0
+#define FOLLOWER  0
+#define TOPIC     0
+#define GROUP     0
+#define PARTITION 0
+#define METRIC(name, type, scope, ...)                                                                       \
+    if (scope && !strstr(text, "\n" #name " "))                                                              \
+        test_fail(__FILE__, __LINE__, "%s is missing", #name);
+#include "broker/monitor/metrics.def"
+#undef METRIC
+    get_end(g);
+    node_world_drop(w);
+}
+
+#define GET_AS(path, host, more) "GET " path " HTTP/1.1\r\n" more "hOST: " host "\r\n\r\n"
+
+/* A web page can't read the status port by DNS rebinding, but Prometheus and health checks may use any name. */
+TEST(monitor, refuses_web_pages_under_other_names)
+{
+    struct node_world *w = node_world_new(2, 1, sets, 3);
+
+    check_answer(w, GET_AS("/status.json", "evil.example:9404", ""), "HTTP/1.1 403 ", "host name");
+    check_answer(w, GET_AS("/status.json", "localhost.evil.example", ""), "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Prometheus\r\nAccept-Language:\r\n"),
+                 "HTTP/1.1 403 ", "");
+    check_answer(w, GET_AS("/metrics", "any.example", "User-Agent: Prometheus/3.0\r\n"), "HTTP/1.1 200 ",
+                 "weir_");
+    check_answer(w, GET_AS("/health/ready", "any.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
+                 "");
+    check_answer(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+    check_answer(w, GET_AS("/", "192.0.2.1:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+    node_world_drop(w);
+}
+
+/* /health answers with a status and a reason. An unknown path and a request that isn't HTTP get an error. */
+TEST(monitor, answers_each_path)
+{
+    static char too_long[HTTP_REQUEST_MAX + 100];
+    struct node_world *w = node_world_new(2, 1, sets, 3);
+
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "works");
+    check_answer(w, GET("/health/ready?x=1"), "HTTP/1.1 200 ", "ready");
+    check_answer(w, GET("/none"), "HTTP/1.1 404 ", "/metrics");
+    check_answer(w, "POST / HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ", "Allow: GET");
+    check_answer(w, "\r\n\r\n", "HTTP/1.1 400 ", "");
+    memset(too_long, 'x', sizeof(too_long) - 1);
+    check_answer(w, too_long, "", "");
+    node_world_drop(w);
+}
+
+/* The connection of a client that sends nothing is closed after HTTP_REQUEST_MS, or as soon as HTTP_CONNS_MAX younger ones exist. */
+TEST(monitor, cuts_silent_and_surplus_connections)
+{
+    struct node_world *w = node_world_new(3, 1, sets, 3);
+    struct getter *v[HTTP_CONNS_MAX + 1];
+
+    for (int i = 0; i <= HTTP_CONNS_MAX; i++) {
+        v[i] = get_begin(w, "");
+        node_run(w, 10);
+    }
+    node_run(w, 100);
+    for (int i = 0; i <= HTTP_CONNS_MAX; i++)
+        CHECK_EQ(v[i]->closed, i == 0);
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    node_run(w, HTTP_REQUEST_MS);
+    for (int i = 0; i <= HTTP_CONNS_MAX; i++) {
+        CHECK(v[i]->closed);
+        get_end(v[i]);
+    }
+    node_world_drop(w);
+}
+
+/* Clients that ask for a long page and don't read it can't keep out a health check. */
+TEST(monitor, cuts_a_slow_reader_for_a_new_connection)
+{
+    struct node_world *w = node_world_new(3, 1, sets, 3);
+    struct getter *v[HTTP_CONNS_MAX];
+    char topic[250] = {0};
+
+    CHECK_EQ(node_topic(w, memset(topic, 't', 240), 1000, NULL, 0), 0);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+        v[i] = get_begin(w, GET("/metrics"));
+        v[i]->reads_nothing = true;
+        node_run(w, 20);
+    }
+    node_run(w, 1000);
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    node_world_drop(w);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+        free(v[i]);
+}
+
+/* Requests that wait for the numbers can't keep out a health check either. */
+TEST(monitor, keeps_connections_for_health_checks)
+{
+    struct node_world *w = node_world_new(3, 1, sets, 3);
+    struct getter *v[HTTP_CONNS_MAX];
+
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)COLLECT_MS * MS);
+    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+        v[i] = get_begin(w, i % 2 ? GET("/metrics") : GET("/status.json"));
+    node_run(w, 100);
+    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+        (void)get_wait(v[i], WAIT_MS);
+        get_end(v[i]);
+    }
+    node_world_drop(w);
+}
+
+/* Commits offset 2 for n partitions, and waits for the coordinator if necessary. */
+static void commit(struct node_world *w, const char *group, const char *topic, int first, int n,
+                   struct slice metadata)
+{
+    struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+
+    find->key = SLICE(group);
+    (void)node_ask(w, 0, 3, find);
+    for (int tries = 0;; tries++) {
+        struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
+        struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE(topic)};
+        const struct OffsetCommitResponse *out;
+
+        PROTO_ARRAY_NEW(&w->asks[0].arena, OffsetCommitRequest_OffsetCommitRequestPartition, t.partitions, n);
+        for (int i = 0; i < n; i++) {
+            t.partitions.v[i].partition_index = first + i;
+            t.partitions.v[i].committed_offset = 2;
+            t.partitions.v[i].committed_metadata = metadata;
+        }
+        in->group_id = SLICE(group);
+        in->topics.v = &t;
+        in->topics.n = 1;
+        out = node_ask(w, 0, 8, in);
+        if (out->topics.v[0].partitions.v[0].error_code == 0)
+            return;
+        CHECK(tries < 50);
+        node_run(w, 100);
+    }
+}
+
+/* The metrics have the lag of all groups, also if the offsets of one are larger than any response may be. */
+TEST(monitor, a_large_group_hides_no_lag)
+{
+    enum { PARTITIONS = 1100, AT_ONCE = 50 };
+    static const char *const small[] = {"metrics.listener=:9404", "queued.max.request.bytes=9000000",
+                                        "socket.request.max.bytes=1000000", "offsets.topic.num.partitions=2",
+                                        "offsets.topic.replication.factor=1"};
+    static const char metadata[4000];
+    const struct node_batch seven = {.producer_id = -1, .n = 7};
+    struct node_world *w = node_world_new(6, 1, small, 5);
+    struct getter *g;
+
+    CHECK_EQ(node_topic(w, "a", PARTITIONS, NULL, 0), 0);
+    CHECK_EQ(node_topic(w, "b", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 0, &seven)->error_code, 0);
+    CHECK_EQ(node_produce(w, "a", PARTITIONS - 1, &seven)->error_code, 0);
+    for (int i = 0; i < PARTITIONS; i += AT_ONCE)
+        commit(w, "large", "a", i, AT_ONCE, slice_of(metadata, sizeof(metadata)));
+    commit(w, "small", "a", 0, 1, SLICE(""));
+    commit(w, "small", "b", 0, 1, SLICE(""));
+    g = get(w, GET("/metrics"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"a\"} 5\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"b\"} 0\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"large\",topic=\"a\"} 10\n"));
+    get_end(g);
+    node_world_drop(w);
+}
+
+/* If a thread hangs, the metrics name it and come without its numbers. Its late answer does no harm. */
+TEST(monitor, does_not_wait_for_a_loop_that_hangs)
+{
+    struct node_world *w = node_world_new(4, 1, sets, 3);
+    struct getter *g, *live;
+    const char *text;
+
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)(COLLECT_MS + 2000) * MS);
+    g = get_begin(w, GET("/metrics"));
+    live = get_begin(w, GET("/health/live"));
+    text = get_wait(g, COLLECT_MS + 500);
+    CHECK(strstr(text, "\nweir_loop_late{loop=\"reader\"} 1\n"));
+    CHECK(strstr(text, "\nweir_loop_late{loop=\"net-0\"} 0\n"));
+    CHECK(strstr(get_wait(live, 1), "HTTP/1.1 200 ")); /* a restart wouldn't help against a slow disk */
+    node_run(w, 3000);
+    get_end(g);
+    g = get(w, GET("/metrics"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_loop_late{loop=\"reader\"} 0\n"));
+    get_end(g);
+    get_end(live);
+    node_world_drop(w);
+}
+
+/* A node can shut down while it answers a request, also if a slow disk delays the numbers. */
+TEST(monitor, stops_while_it_is_asked)
+{
+    for (int ms = 0; ms < 2; ms++) {
+        struct node_world *w = node_world_new(5, 1, sets, 3);
+        struct getter *g = get_begin(w, GET("/metrics"));
+
+        sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)ms * 100 * MS);
+        node_run(w, ms * 10);
+        node_world_drop(w);
+        g->got.p = NULL; /* it was freed with the heap of the world */
+        free(g);
+    }
+}
+
+/* The bytes read from deleted topics are forgotten, even if nobody asks for metrics. */
+TEST(monitor, forgets_deleted_topics)
+{
+    struct heap *heap = heap_new(true);
+    struct meta_record kept = {.type = RECORD_TOPIC, .topic = {.name = SLICE("kept"), .topic_id = {{255}}}};
+    struct uuid id = kept.topic.topic_id;
+    struct net_counts counts;
+    struct grave grave;
+    struct image *image;
+
+    grave_init(&grave, heap);
+    image = image_new(&grave);
+    image_replay(image, &grave, &kept);
+    net_counts_init(&counts, heap, 1);
+    for (int i = 0; i < 200; i++) {
+        net_counts_read(&counts, image, &id, 10, false);
+        id = (struct uuid){{(uint8_t)i, 1}};
+    }
+    CHECK(counts.topics.count < 5);
+    CHECK(map_get(&counts.topics, slice_of(&kept.topic.topic_id, sizeof(kept.topic.topic_id))) != NULL);
+    net_counts_drop(&counts);
+    heap_drop(heap);
+}
+
+/* Labels are escaped, so that the name of a topic or group can't add lines to the metrics. */
+TEST(monitor, escapes_labels)
+{
+    struct topic_numbers t = {.name = SLICE("a\"b\\c\nd"), .led = 3};
+    struct numbers n = {.topics = &t, .n_topics = 1, .quorum.leader = -1};
+    struct exposition e = exposition_of(&n, false);
+    struct heap *heap = heap_new(true);
+    struct bytes text;
+
+    bytes_init(&text, heap);
+    while (exposition_more(&e, &text, 100))
+        ;
+    bytes_add(&text, "", 1);
+    CHECK(strstr((const char *)text.p, "\nweir_topic_partitions_led{topic=\"a\\\"b\\\\c\\nd\"} 3\n"));
+    heap_drop(heap);
+}

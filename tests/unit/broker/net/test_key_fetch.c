@@ -1,0 +1,158 @@
+/* A listener whose tokens are checked by keys from a URL, and the server with these keys. */
+#include "broker/net/key_fetch.h"
+#include "tests/unit/broker/support/net_world.h"
+
+enum { KEY_SERVER = 2, PORT = 80 };
+#define KEYS                                                                                                 \
+    "{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY\","    \
+    "\"y\":\"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU\"}]}"
+
+struct key_server {
+    const char *answer; /* NULL: it never answers */
+    bool endless;       /* it repeats the answer */
+    struct io *io;
+    struct listener listener;
+    struct sock sock;
+    struct part part;
+    struct out out;
+    uint8_t room[1000];
+    int asked;
+};
+
+static void answered(struct out *out, enum err err)
+{
+    struct key_server *k = container_of(out, struct key_server, out);
+
+    if (!err && k->endless)
+        sock_send(&k->sock, out);
+}
+
+static void opened(struct sock *s)
+{
+    (void)s;
+}
+
+static struct slice room(struct sock *s)
+{
+    struct key_server *k = container_of(s, struct key_server, sock);
+
+    return slice_of(k->room, sizeof(k->room));
+}
+
+static void came(struct sock *s, size_t len)
+{
+    struct key_server *k = container_of(s, struct key_server, sock);
+
+    CHECK(memmem(k->room, len, "Host: node2:80\r\n", 16) != NULL);
+    k->asked++;
+    if (!k->answer)
+        return;
+    k->part = (struct part){.mem = SLICE(k->answer), .len = strlen(k->answer)};
+    k->out = (struct out){.v = &k->part, .n = 1, .done = answered};
+    sock_send(s, &k->out);
+}
+
+static void closed(struct sock *s, enum err why)
+{
+    (void)s;
+    (void)why;
+}
+
+static void arrived(struct listener *l, int ticket, const struct addr *peer)
+{
+    static const struct sock_ops ops = {.open = opened, .room = room, .came = came, .closed = closed};
+    struct key_server *k = container_of(l, struct key_server, listener);
+
+    (void)peer;
+    sock_adopt(k->sock.loop, &k->sock, &ops, ticket);
+}
+
+static void serve(struct loop *loop, void *arg)
+{
+    struct key_server *k = arg;
+    struct addr at = sim_addr(KEY_SERVER, PORT);
+
+    k->sock.loop = loop;
+    k->listener.arrived = arrived;
+    CHECK_OK(sock_listen(loop, &k->listener, &at));
+}
+
+static const struct served {
+    const char *answer;
+    bool endless, works;
+} served[] = {
+    {"HTTP/1.1 200 OK\r\nContent-Length: 137\r\n\r\n" KEYS, false, true},
+    {"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", false, false},
+    {"HTTP/1.1 200 OK\r\n\r\n                                                                     ", true,
+     false},
+    {NULL, false, false},
+};
+
+/* A listener opens before its keys are there. A server that never answers, or never ends, neither holds up the node's stop nor
+ * takes memory without limit. */
+TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
+{
+    struct key_server k = {.answer = row->answer, .endless = row->endless};
+    struct net_world *w = nw_make(1);
+    const struct listener_security *s;
+
+    w->properties = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
+                    "sasl.enabled.mechanisms=OAUTHBEARER\n"
+                    "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"
+                    "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/keys\n";
+    k.io = sim_node(w->sim, KEY_SERVER);
+    CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
+    nw_start(w);
+    s = w->shared->net_listeners[0].security;
+    CHECK(!token_keys_newest(s->keys));
+    nw_run(w, 800);
+    CHECK(k.asked > 0);
+    CHECK_EQ(token_keys_newest(s->keys) != NULL, row->works);
+    CHECK(heap_used(io_heap(w->io)) < w->heap_before + (1 << 20));
+    nw_drop(w);
+}
+
+#define SETTINGS                                                                                             \
+    "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\nsasl.enabled.mechanisms=OAUTHBEARER\n"     \
+    "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"                        \
+    "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/"
+
+/* The settings change, as after kafka-configs.sh. */
+static void settings_change(struct loop *loop, void *arg)
+{
+    struct net_world *w = arg;
+    const struct config_listener *l = w->shared->net_listeners[0].config;
+    struct listener_security *changed;
+    struct small_world settings;
+    char why[300];
+
+    (void)loop;
+    CHECK_OK(
+        listener_security_new(w->io, small_config(&settings, w->properties), l, why, sizeof(why), &changed));
+    listener_security_set(w->shared, l, changed);
+    heap_drop(settings.heap);
+}
+
+/* Keys from another URL replace the old ones at once. They stay if something else changes. */
+TEST(key_fetch, a_changed_url_takes_effect)
+{
+    struct key_server k = {.answer = served[0].answer};
+    struct net_world *w = nw_make(1);
+    const struct token_keys *first, *second;
+
+    w->properties = SETTINGS "first\n";
+    k.io = sim_node(w->sim, KEY_SERVER);
+    CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
+    nw_start(w);
+    nw_run(w, 800);
+    first = w->shared->net_listeners[0].security->keys;
+    CHECK(token_keys_newest(first) && k.asked == 1);
+    CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
+    CHECK(w->shared->net_listeners[0].security->keys == first);
+    w->properties = SETTINGS "second\n";
+    CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
+    nw_run(w, 800);
+    second = w->shared->net_listeners[0].security->keys;
+    CHECK(token_keys_newest(second) && k.asked == 2);
+    nw_drop(w);
+}

@@ -1,0 +1,213 @@
+/* Clients can't delay or lock out other nodes: the cluster's loop, and connections beyond the limits. */
+#include "broker/security/authorize.h"
+#include "tests/unit/broker/support/net_world.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+static struct net_world *controller_listener(uint64_t seed, const struct authorizer *authorizer)
+{
+    struct net_world *w = nw_make(seed);
+
+    w->for_nodes = true;
+    w->node.authorizer = authorizer;
+    w->run = request_reply;
+    nw_start(w);
+    return w;
+}
+
+static struct raw *heartbeat_send(struct net_world *w, int node)
+{
+    struct raw *r = raw_dial(w, node);
+    struct bytes b;
+
+    bytes_init(&b, r->heap);
+    frame_heartbeat(&b, 1);
+    raw_send(r, b.p, b.len);
+    bytes_drop(&b);
+    return r;
+}
+
+/* A connection moves to the cluster's loop with a node's first request, and no request is lost or answered out of order. */
+TEST(nodes, a_connection_moves_between_two_requests)
+{
+    struct net_world *w = controller_listener(1, NULL);
+    struct raw *r = raw_dial(w, 2);
+    struct bytes b;
+
+    w->run = nw_hold;
+    bytes_init(&b, r->heap);
+    frame_metadata(&b, 0, 3);
+    for (int i = 1; i <= 1000; i++)
+        frame_heartbeat(&b, i);
+    raw_send(r, b.p, b.len);
+    nw_run(w, 50);
+    CHECK_EQ(net_connections(w->loops[1].net), 0);
+    nw_reply(w, 0);
+    nw_run(w, 500);
+    CHECK_EQ(w->n_heartbeats[1], 1000);
+    CHECK_EQ(net_connections(w->loops[0].net), 0);
+    for (int i = 0; i <= 1000; i += 10)
+        CHECK_EQ(raw_correlation(r, i), i);
+    bytes_drop(&b);
+    raw_free(r);
+    nw_drop(w);
+}
+
+/* Nothing is left of a connection that closes, or whose node stops, at any moment of its move. */
+TEST(nodes, a_move_may_be_cut_short)
+{
+    for (int us = 0; us < 400; us += 4) {
+        struct net_world *w = controller_listener((uint64_t)us, NULL);
+        struct raw *r = heartbeat_send(w, 2);
+
+        (void)sim_run(w->sim, NULL, NULL, us * 1000);
+        if (us % 8 == 0)
+            nw_stop(w);
+        raw_free(r);
+        nw_run(w, 10);
+        nw_drop(w);
+    }
+}
+
+/* Without the permission CLUSTER_ACTION, a request that looks like a node's doesn't reach the cluster's loop. */
+TEST(nodes, only_the_right_opens_the_clusters_loop)
+{
+    static const struct authorizer strict = {.super_users = "User:node"};
+    struct net_world *w = controller_listener(2, &strict);
+    struct raw *r = heartbeat_send(w, 2);
+
+    nw_run(w, 50);
+    CHECK_EQ(w->n_heartbeats[0], 1);
+    CHECK_EQ(net_connections(w->loops[1].net), 0);
+    raw_free(r);
+    nw_drop(w);
+}
+
+/* The controller listener limits the connections of clients, and a node can still connect when it is full. */
+TEST(nodes, a_node_gets_into_a_full_controller_listener)
+{
+    struct net_world *w = controller_listener(3, NULL);
+    struct raw *node = NULL, *strangers[60];
+
+    w->shared->net_listeners[0].connections_max = 4;
+    for (int i = 0; i < 60; i++) {
+        if (i == 30)
+            node = heartbeat_send(w, 2);
+        strangers[i] = raw_dial(w, 3);
+        nw_run(w, 1);
+    }
+    nw_run(w, 50);
+    CHECK(raw_answers(node) == 1 && !node->closed);
+    CHECK_EQ(net_connections(w->loops[0].net), 4 + TRIAL_PLACES);
+    raw_free(node);
+    for (int i = 0; i < 60; i++)
+        raw_free(strangers[i]);
+    nw_drop(w);
+}
+
+static uint64_t served(const struct trio *w, int node, int loop, int16_t key)
+{
+    const struct net_counts *c = net_counts(w->v[node]->node->net[loop]->net);
+
+    for (int i = 0; i < c->n_apis; i++)
+        if (c->apis[i].key == key)
+            return c->apis[i].requests;
+    return 0;
+}
+
+/* The loop that carries Raft and heartbeats serves no request of a client, not even a forwarded one. */
+TEST(nodes, no_client_is_served_on_the_clusters_loop)
+{
+    static const int16_t of_clients[] = {API_Envelope, API_CreateTopics, API_ApiVersions};
+    struct trio w;
+    int leader;
+
+    trio_init(&w, 4);
+    for (int i = 0; i < N; i++) {
+        trio_create_begin(&w, i);
+        trio_created(&w, i, 5000);
+    }
+    leader = trio_leader(&w);
+    CHECK(served(&w, leader, ACCEPTOR_LOOP, API_Envelope) >= 2);
+    for (int i = 0; i < N; i++) {
+        for (size_t k = 0; k < sizeof(of_clients) / sizeof(of_clients[0]); k++)
+            CHECK_EQ(served(&w, i, CLUSTER_LOOP, of_clients[k]), 0);
+        CHECK(served(&w, i, CLUSTER_LOOP, API_Raft) > 0 &&
+              served(&w, i, CLUSTER_LOOP, API_BrokerHeartbeat) > 0);
+        CHECK(served(&w, i, ACCEPTOR_LOOP, API_Raft) + served(&w, i, ACCEPTOR_LOOP, API_BrokerHeartbeat) ==
+              0);
+    }
+    trio_drop(&w);
+}
+
+/* A forwarded change is audited by the client's broker and by the controller, and by neither twice. */
+TEST(nodes, a_forwarded_change_is_audited_once_on_each_node)
+{
+    static const struct authorizer allows = {.super_users = "User:ANONYMOUS"};
+    struct trio w;
+
+    trio_init(&w, 4);
+    for (int i = 0; i < N; i++)
+        w.v[i]->node->authorizer = &allows;
+    for (int i = 0; i < N; i++) {
+        trio_create_begin(&w, i);
+        trio_created(&w, i, 5000);
+    }
+    for (int i = 0; i < N; i++) { /* the controller also has a line for each Envelope */
+        CHECK_EQ(trace_count(io_trace(w.v[i]->io), TR_audit_allowed),
+                 i == trio_leader(&w) ? 1 + 2 * (N - 1) : 1);
+        w.v[i]->node->authorizer = NULL;
+    }
+    trio_drop(&w);
+}
+
+struct latecomer {
+    struct trio *w;
+    struct wire wire;
+    struct wire_ask ask;
+    bool done;
+};
+
+static void latecomer_done(struct wire_ask *a)
+{
+    container_of(a, struct latecomer, ask)->done = true;
+}
+
+static void latecomer_ask(struct wire *wire)
+{
+    struct latecomer *l = container_of(wire, struct latecomer, wire);
+
+    CHECK(wire_ask(wire, &l->ask, -1, wire_in(&l->ask, API_Metadata)));
+}
+
+static void latecomer_dial(struct loop *loop, void *arg)
+{
+    struct latecomer *l = arg;
+    struct addr to = sim_addr(1, WHOLE_PORT);
+
+    wire_init(&l->wire, l->w->client, loop);
+    wire_ask_init(&l->ask, l->w->client);
+    l->wire.opened = latecomer_ask;
+    l->ask.done = latecomer_done;
+    wire_dial(&l->wire, &to);
+}
+
+/* If clients have used up max.connections, followers still connect to their leader, and other clients don't. */
+TEST(nodes, followers_get_past_max_connections)
+{
+    static const char *const sets[] = {"max.connections=1"};
+    struct trio w;
+    struct latecomer l = {.w = &w};
+    struct uuid topic;
+
+    trio_init_with(&w, 5, sets, 1);
+    topic = trio_topic(&w, 1, N, "min.insync.replicas", "3");
+    trio_produce(&w, 0, topic, 0, 1);
+    trio_run(&w, 1000);
+    for (int i = 1; i < N; i++)
+        CHECK(trio_replica_size(&w, i, 0) > 0);
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, latecomer_dial, &l));
+    CHECK(sim_run(w.sim, trio_is_answered, &l.done, 1000 * A_MS));
+    CHECK(l.ask.err != E_OK);
+    wire_ask_drop(&l.ask);
+    trio_drop(&w);
+}

@@ -1,0 +1,694 @@
+/* TLS between a client and the listener of net_world, in the simulator. */
+#include "broker/net/tls_internal.h"
+#include "broker/peer/client.h"
+#include "broker/peer/client_security.h"
+#include "proto/bigend.h"
+#include "tests/unit/broker/support/certificates.h"
+#include "tests/unit/broker/support/net_world.h"
+#include <openssl/ssl.h>
+
+enum { CALLS = 40, TOPIC_BYTES = 10000 };
+
+struct secure {
+    struct net_world *w;
+    struct certificate authority, server, client, foreign;
+    char listener[8192]; /* the listener's settings, in the format of server.properties */
+    const char *own[16]; /* the client's settings */
+    const char *protocol, *mechanism;
+    struct io *io;
+    struct host_lookups names;
+    struct client *client_;
+    struct client_call *calls[CALLS];
+    char name[100];
+    int n_topics, n_calls, done;
+    char why[300];
+};
+
+static void answer_topics(struct request *r)
+{
+    const struct MetadataRequest *in = r->in;
+    struct MetadataResponse *out = r->out;
+    struct secure *s = nw_of(r)->test;
+
+    snprintf(s->name, sizeof(s->name), "%.*s", (int)r->principal->name.len, r->principal->name.p);
+    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, in->topics.n);
+    for (int i = 0; i < in->topics.n; i++)
+        out->topics.v[i].name = in->topics.v[i].name;
+    request_reply(r);
+}
+
+static void setting_add(struct secure *s, const char *name, const char *value)
+{
+    size_t at = strlen(s->listener);
+
+    at += (size_t)snprintf(s->listener + at, sizeof(s->listener) - at, "%s=", name);
+    for (; *value; value++)
+        at += (size_t)snprintf(s->listener + at, sizeof(s->listener) - at, *value == '\n' ? "\\n" : "%c",
+                               *value);
+    snprintf(s->listener + at, sizeof(s->listener) - at, "\n");
+}
+
+static struct secure *secure_new(uint64_t seed, const char *protocol, int64_t server_to,
+                                 const char *server_host)
+{
+    struct secure *s = calloc(1, sizeof(*s));
+    char listeners[100];
+
+    s->authority = certificate_make("O=Example,CN=authority", NULL, NULL, -DAY_S, DAY_S);
+    s->foreign = certificate_make("O=Example,CN=authority", NULL, NULL, -DAY_S, DAY_S);
+    s->server = certificate_make("O=Example,CN=broker", server_host, &s->authority, -DAY_S, server_to);
+    s->client = certificate_make("O=Example,OU=dev,CN=client", NULL, &s->authority, -DAY_S, DAY_S);
+    snprintf(listeners, sizeof(listeners), "%s://10.0.0.1:9092,CONTROLLER://:9093", protocol);
+    setting_add(s, "listeners", listeners);
+    setting_add(s, "ssl.keystore.key", s->server.key);
+    setting_add(s, "ssl.keystore.certificate.chain", s->server.certificate);
+    setting_add(s, "ssl.truststore.certificates", s->authority.certificate);
+    memcpy(s->own,
+           (const char *[]){"ssl.truststore.certificates", s->authority.certificate, "ssl.keystore.key",
+                            s->client.key, "ssl.keystore.certificate.chain", s->client.certificate, NULL},
+           7 * sizeof(char *));
+    s->protocol = protocol;
+    s->w = nw_make(seed);
+    s->w->test = s;
+    s->w->properties = s->listener;
+    s->w->run = answer_topics;
+    s->n_topics = s->n_calls = 1;
+    return s;
+}
+
+static void call_done(struct client_call *call)
+{
+    ((struct secure *)call->arg)->done++;
+}
+
+static void client_run(struct loop *loop, void *arg)
+{
+    struct secure *s = arg;
+    struct client_options o = {.io = s->io,
+                               .net = loop,
+                               .names = &s->names,
+                               .bootstrap = "10.0.0.1:9092",
+                               .client_id = "tool",
+                               .software_version = "1.0",
+                               .timeout_ns = INT64_C(20) * 1000000000};
+    const struct security_settings own = settings_list(s->own);
+
+    s->names = (struct host_lookups){.io = s->io, .net = loop};
+    CHECK_OK(
+        client_security_new(s->io, &own, s->protocol, s->mechanism, s->why, sizeof(s->why), &o.security));
+    CHECK_OK(client_new(&o, &s->client_));
+    client_security_unref(o.security);
+    for (int i = 0; i < s->n_calls; i++) {
+        struct MetadataRequest *in = client_in(s->client_, API_Metadata);
+        struct arena *a = client_arena(s->client_);
+
+        PROTO_ARRAY_NEW(a, MetadataRequest_MetadataRequestTopic, in->topics, s->n_topics);
+        for (int n = 0; n < s->n_topics; n++) {
+            in->topics.v[n].name = slice_of(arena_alloc(a, TOPIC_BYTES), TOPIC_BYTES);
+            memset(in->topics.v[n].name.p, 'a' + i % 26, TOPIC_BYTES);
+        }
+        s->calls[i] = arena_alloc(a, sizeof(*s->calls[i]));
+        client_call_init(s->calls[i], API_Metadata, client_any(), in, a);
+        s->calls[i]->version_max = 8; /* names of any length */
+        s->calls[i]->done = call_done;
+        s->calls[i]->arg = s;
+        client_send(s->client_, s->calls[i]);
+    }
+}
+
+static void secure_run(struct secure *s, int64_t ms)
+{
+    nw_start(s->w);
+    s->io = sim_node(s->w->sim, 2);
+    CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
+    nw_run(s->w, ms);
+    CHECK_EQ(s->done, s->n_calls);
+}
+
+static void closed(void *arg)
+{
+    ((struct secure *)arg)->client_ = NULL;
+}
+
+static void client_end(struct loop *loop, void *arg)
+{
+    (void)loop;
+    client_close(((struct secure *)arg)->client_, closed, arg);
+}
+
+static void secure_drop(struct secure *s)
+{
+    if (s->io)
+        CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
+    nw_run(s->w, 100);
+    CHECK(!s->client_);
+    nw_drop(s->w);
+    certificate_drop(&s->authority);
+    certificate_drop(&s->foreign);
+    certificate_drop(&s->server);
+    certificate_drop(&s->client);
+    free(s);
+}
+
+/* The principal of a client is the subject of its certificate, written as Java writes it. */
+TEST(tls, a_certificate_names_the_principal)
+{
+    struct secure *s = secure_new(1, "SSL", DAY_S, "10.0.0.1");
+
+    setting_add(s, "ssl.client.auth", "requested");
+    secure_run(s, 200);
+    CHECK_OK(s->calls[0]->err);
+    CHECK(strcmp(s->name, "CN=client,OU=dev,O=Example") == 0);
+    secure_drop(s);
+}
+
+/* Requests and responses of any size arrive complete and in order, however the network splits them. */
+TEST(tls, large_requests_and_answers_arrive_whole)
+{
+    struct secure *s = secure_new(2, "SSL", DAY_S, "10.0.0.1");
+
+    s->n_calls = CALLS;
+    s->n_topics = 30;
+    s->w->limits.queued_bytes_max = 4 << 20; /* most requests have to wait for memory */
+    secure_run(s, 15000);
+    for (int i = 0; i < CALLS; i++) {
+        const struct MetadataResponse *out = s->calls[i]->out;
+
+        CHECK_OK(s->calls[i]->err);
+        CHECK_EQ(out->topics.n, s->n_topics);
+        for (int n = 0; n < s->n_topics; n++)
+            for (size_t at = 0; at < TOPIC_BYTES; at++)
+                CHECK(out->topics.v[n].name.p[at] == 'a' + i % 26);
+    }
+    secure_drop(s);
+}
+
+static void renew_often(struct loop *loop, void *arg)
+{
+    struct secure *s = arg;
+    const struct security_settings own = settings_list(s->own);
+    struct client_security *c;
+
+    (void)loop;
+    CHECK_OK(client_security_new(s->io, &own, "SSL", NULL, s->why, sizeof(s->why), &c));
+    for (int i = 0; i < 200; i++) {
+        const struct tls_context *old = client_security_tls(c);
+
+        CHECK_OK(client_security_renew(s->io, &own, c, s->why, sizeof(s->why)));
+        CHECK(client_security_tls(c) != old);
+    }
+    client_security_unref(c);
+}
+
+/* However often the certificates of a node change, its next connection to another node uses the newest ones. */
+TEST(tls, certificates_change_any_number_of_times)
+{
+    struct secure *s = secure_new(5, "SSL", DAY_S, "10.0.0.1");
+
+    secure_run(s, 200);
+    CHECK(sim_call(s->w->sim, s->io, LOOP_DISK, renew_often, s));
+    secure_drop(s);
+}
+
+static const struct refusal {
+    const char *what;
+    int server_to; /* s */
+    const char *server_host, *client_auth;
+    int n_own; /* settings of the client that are used */
+    bool foreign_authority;
+    const char *why;
+} refusals[] = {
+    {"expired", -10, "10.0.0.1", "none", 6, false, "certificate has expired"},
+    {"another host", DAY_S, "10.0.0.9", "none", 6, false, "IP address mismatch"},
+    {"foreign authority", DAY_S, "10.0.0.1", "none", 6, true, "certificate signature failure"},
+    {"no client certificate", DAY_S, "10.0.0.1", "required", 2, false, "certificate required"},
+};
+
+/* If a certificate is missing or can't be trusted, the connection is closed, and the client reports why. */
+TEST_EACH(tls, an_untrusted_peer_is_refused, refusals)
+{
+    struct secure *s = secure_new(3, "SSL", row->server_to, row->server_host);
+
+    setting_add(s, "ssl.client.auth", row->client_auth);
+    s->own[row->n_own] = NULL;
+    if (row->foreign_authority)
+        s->own[1] = s->foreign.certificate;
+    secure_run(s, 500);
+    CHECK_EQ(s->calls[0]->err, E_TLS);
+    if (!strstr(client_why(s->client_), row->why))
+        printf("%s: %s\n", row->what, client_why(s->client_));
+    CHECK(strstr(client_why(s->client_), row->why) != NULL);
+    secure_drop(s);
+}
+
+#define PLAIN "org.apache.kafka.common.security.plain.PlainLoginModule required "
+
+static const struct login {
+    const char *protocol, *password;
+    enum err err;
+} logins[] = {
+    {"SASL_PLAINTEXT", "secret", E_OK},
+    {"SASL_SSL", "secret", E_OK},
+    {"SASL_PLAINTEXT", "wrong", E_SASL_AUTHENTICATION_FAILED},
+    {"SASL_SSL", "", E_SASL_AUTHENTICATION_FAILED},
+};
+
+/* A client can log in by PLAIN as one of the users in the listener's settings. */
+TEST_EACH(tls, plain_checks_users_and_passwords, logins)
+{
+    struct secure *s = secure_new(4, row->protocol, DAY_S, "10.0.0.1");
+    char jaas[200];
+
+    setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
+    snprintf(jaas, sizeof(jaas), "listener.name.%s.plain.sasl.jaas.config", row->protocol);
+    setting_add(s, jaas, PLAIN "user_alice=\"secret\";");
+    snprintf(jaas, sizeof(jaas), PLAIN "username=\"alice\" password=\"%s\";", row->password);
+    s->own[2] = "sasl.jaas.config";
+    s->own[3] = jaas;
+    s->own[4] = NULL;
+    s->mechanism = "PLAIN";
+    secure_run(s, 500);
+    CHECK_EQ(s->calls[0]->err, row->err);
+    CHECK(strcmp(s->name, row->err ? "" : "alice") == 0);
+    CHECK(!row->err || strstr(client_why(s->client_), "Invalid username or password"));
+    secure_drop(s);
+}
+
+static void token_add(struct bytes *to, const char *token, size_t len)
+{
+    put_be32(bytes_more(to, 4), (uint32_t)len);
+    bytes_add(to, token, len);
+}
+
+static const struct {
+    const char *token;
+    size_t len;
+    int answers;
+} bare_tokens[] = {{"\0alice\0secret", 13, 3}, {"\0alice\0wrong", 12, 1}, {"", 0, 1}};
+
+/* After SaslHandshake version 0, a client sends its tokens without a request around them. A wrong one ends the connection. */
+TEST_EACH(tls, old_clients_send_bare_tokens, bare_tokens)
+{
+    struct secure *s = secure_new(5, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
+    struct SaslHandshakeRequest in = {.mechanism = SLICE("PLAIN")};
+    struct raw *r;
+    struct bytes b;
+
+    setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
+    setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
+    nw_start(s->w);
+    r = raw_dial(s->w, 2);
+    bytes_init(&b, r->heap);
+    frame_add(&b, API_SaslHandshake, 0, 1, &in);
+    token_add(&b, row->token, row->len);
+    frame_metadata(&b, 2, 3);
+    raw_send(r, b.p, b.len);
+    nw_run(s->w, 1000);
+    CHECK_EQ(raw_answers(r), row->answers);
+    CHECK_EQ(r->closed, row->answers == 1);
+    CHECK(strcmp(s->name, row->answers == 1 ? "" : "alice") == 0);
+    bytes_drop(&b);
+    raw_free(r);
+    secure_drop(s);
+}
+
+/* Clients that haven't logged in take no memory from the requests of others, whatever they send. */
+TEST(tls, clients_that_have_not_logged_in_use_no_request_memory)
+{
+    struct secure *s = secure_new(9, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
+    struct ApiVersionsRequest in;
+    struct raw *r;
+    struct bytes b;
+
+    setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
+    setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
+    nw_start(s->w);
+    r = raw_dial(s->w, 2);
+    r->deaf = true;
+    bytes_init(&b, r->heap);
+    proto_defaults(&ApiVersionsRequest_type, &in);
+    for (int i = 0; i < 2000; i++)
+        frame_add(&b, API_ApiVersions, 0, i, &in);
+    raw_send(r, b.p, b.len);
+    nw_run(s->w, 500);
+    CHECK(!r->closed);
+    CHECK_EQ(net_budget_used(s->w->shared), 0);
+    raw_hear(r);
+    nw_run(s->w, 5000);
+    CHECK_EQ(raw_answers(r), 2000);
+    bytes_drop(&b);
+    raw_free(r);
+    secure_drop(s);
+}
+
+/* ---- GSSAPI, with the made-up tickets of tests/sim/io/kerberos.c ---- */
+
+#define KERBEROS "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+
+static struct secure *kerberos_new(uint64_t seed, const char *protocol, const char *keytab)
+{
+    struct secure *s = secure_new(seed, protocol, DAY_S, "10.0.0.1");
+    char jaas[300];
+
+    setting_add(s, "sasl.enabled.mechanisms", "GSSAPI");
+    setting_add(s, "sasl.kerberos.service.name", "kafka");
+    snprintf(jaas, sizeof(jaas), KERBEROS "keyTab=\"%s\" principal=\"kafka/10.0.0.1@SIM\";", keytab);
+    setting_add(s, "sasl.jaas.config", jaas);
+    s->own[2] = "sasl.jaas.config";
+    s->own[3] = KERBEROS "keyTab=\"alice.keytab\" principal=\"alice@SIM\";";
+    s->own[4] = "sasl.kerberos.service.name";
+    s->own[5] = "kafka";
+    s->mechanism = "GSSAPI";
+    return s;
+}
+
+static const struct kerberos_case {
+    const char *protocol, *keytab, *principal, *service;
+    enum err err;
+} kerberos_cases[] = {
+    {"SASL_PLAINTEXT", "kafka.keytab", "alice@SIM", "kafka", E_OK},
+    {"SASL_SSL", "kafka.keytab", "alice/admin@SIM", "kafka", E_OK},
+    {"SASL_PLAINTEXT", "kafka.keytab", "alice@ELSEWHERE", "kafka", E_SASL_AUTHENTICATION_FAILED},
+    {"SASL_PLAINTEXT", "kafka.keytab", "alice@SIM", "http", E_SASL_AUTHENTICATION_FAILED},
+    {"SASL_PLAINTEXT", "missing/kafka.keytab", "alice@SIM", "kafka", E_SASL_AUTHENTICATION_FAILED},
+};
+
+/* A client logs in by GSSAPI with a ticket for this service, as the user whom the rules make of its principal. */
+TEST_EACH(tls, kerberos_names_the_user, kerberos_cases)
+{
+    struct secure *s = kerberos_new(9, row->protocol, row->keytab);
+    char jaas[300];
+
+    snprintf(jaas, sizeof(jaas), KERBEROS "keyTab=\"alice.keytab\" principal=\"%s\";", row->principal);
+    s->own[3] = jaas;
+    s->own[5] = row->service;
+    secure_run(s, 1000);
+    CHECK_EQ(s->calls[0]->err, row->err);
+    CHECK(strcmp(s->name, row->err ? "" : "alice") == 0);
+    secure_drop(s);
+}
+
+/* While Kerberos works on a token, nothing more is read, so the next tokens may have arrived already. */
+TEST(tls, kerberos_tokens_wait_for_their_turn)
+{
+    struct SaslHandshakeRequest in = {.mechanism = SLICE("GSSAPI")};
+
+    for (int ms = 0; ms < 1000; ms = ms * 2 + 1) { /* the last client stays long enough */
+        struct secure *s = kerberos_new(10, "SASL_PLAINTEXT", "kafka.keytab");
+        struct raw *r;
+        struct bytes b;
+
+        nw_start(s->w);
+        r = raw_dial(s->w, 2);
+        bytes_init(&b, r->heap);
+        frame_add(&b, API_SaslHandshake, 0, 1, &in);
+        token_add(&b, "alice@SIM kafka@10.0.0.1", 24);
+        token_add(&b, "S\1\0\0\0", 5);
+        frame_metadata(&b, 2, 3);
+        raw_send(r, b.p, b.len);
+        nw_run(s->w, ms);
+        if (ms > 500) {
+            CHECK_EQ(raw_answers(r), 4);
+            CHECK(strcmp(s->name, "alice") == 0);
+        }
+        raw_close(r);
+        nw_run(s->w, 1000);
+        bytes_drop(&b);
+        raw_free(r);
+        secure_drop(s);
+    }
+}
+
+/* A client may be closed while Kerberos works on its login. */
+TEST(tls, a_client_ends_during_a_kerberos_login)
+{
+    for (int ms = 0; ms < 100; ms = ms + 1 + ms / 8) {
+        struct secure *s = kerberos_new(11, "SASL_PLAINTEXT", "kafka.keytab");
+
+        nw_start(s->w);
+        s->io = sim_node(s->w->sim, 2);
+        CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
+        nw_run(s->w, ms);
+        CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
+        nw_run(s->w, 1000);
+        CHECK_EQ(s->done, 1);
+        CHECK(!s->client_);
+        s->io = NULL;
+        secure_drop(s);
+    }
+}
+
+/* What a client has sent behind a wrong password takes no memory from the requests of others. */
+TEST(tls, bytes_behind_a_failed_login_are_dropped)
+{
+    struct secure *s = secure_new(8, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
+    struct SaslHandshakeRequest in = {.mechanism = SLICE("PLAIN")};
+    struct raw *r;
+    struct bytes b;
+
+    setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
+    setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
+    setting_add(s, "connection.failed.authentication.delay.ms", "1000");
+    nw_start(s->w);
+    r = raw_dial(s->w, 2);
+    bytes_init(&b, r->heap);
+    frame_add(&b, API_SaslHandshake, 0, 1, &in);
+    token_add(&b, "\0alice\0wrong", 12);
+    frame_metadata(&b, 2, 10000);
+    raw_send(r, b.p, b.len);
+    nw_run(s->w, 500);
+    CHECK_EQ(raw_answers(r), 1);
+    CHECK(!r->closed);
+    CHECK_EQ(net_budget_used(s->w->shared), 0);
+    nw_run(s->w, 1000);
+    CHECK(r->closed);
+    bytes_drop(&b);
+    raw_free(r);
+    secure_drop(s);
+}
+
+/* A client can't make the listener allocate memory by announcing a long hello. */
+TEST(tls, an_announced_long_hello_is_refused)
+{
+    static const uint8_t record[] = {22, 3, 1, 0, 6, /* a hello of 128 KB */ 1, 2, 0, 0, 3, 3};
+    struct secure *s = secure_new(9, "SSL", DAY_S, "10.0.0.1");
+    struct raw *r;
+
+    nw_start(s->w);
+    r = raw_dial(s->w, 2);
+    raw_send(r, record, sizeof(record));
+    nw_run(s->w, 100);
+    CHECK(r->closed);
+    raw_free(r);
+    secure_drop(s);
+}
+
+/* ---- A client that misbehaves inside TLS ---- */
+
+struct rude {
+    struct raw *raw;
+    SSL_CTX *ctx;
+    SSL *ssl;
+    size_t read; /* of raw->got */
+};
+
+/* Carries bytes between OpenSSL and the connection. */
+static void rude_carry(struct rude *c)
+{
+    char *out;
+    long len;
+
+    (void)BIO_write(SSL_get_rbio(c->ssl), c->raw->got.p + c->read, (int)(c->raw->got.len - c->read));
+    c->read = c->raw->got.len;
+    (void)SSL_do_handshake(c->ssl);
+    len = BIO_get_mem_data(SSL_get_wbio(c->ssl), &out);
+    if (len > 0)
+        raw_send(c->raw, out, (size_t)len);
+    (void)BIO_reset(SSL_get_wbio(c->ssl));
+}
+
+static struct rude rude_dial(struct secure *s)
+{
+    struct rude c = {.raw = raw_dial(s->w, 2), .ctx = SSL_CTX_new(TLS_method())};
+
+    c.ssl = SSL_new(c.ctx);
+    SSL_set_bio(c.ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_set_connect_state(c.ssl);
+    for (int i = 0; i < 5; i++) {
+        nw_run(s->w, 20);
+        rude_carry(&c);
+    }
+    CHECK(SSL_is_init_finished(c.ssl));
+    c.raw->deaf = true;
+    return c;
+}
+
+static void rude_drop(struct rude *c)
+{
+    SSL_free(c->ssl);
+    SSL_CTX_free(c->ctx);
+    raw_free(c->raw);
+}
+
+static void answer_names(struct request *r, int n)
+{
+    struct MetadataResponse *out = r->out;
+
+    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, n);
+    for (int i = 0; i < out->topics.n; i++)
+        out->topics.v[i].name = slice_of(arena_alloc(&r->arena, TOPIC_BYTES), TOPIC_BYTES);
+    request_reply(r);
+}
+
+static void answer_some(struct request *r)
+{
+    answer_names(r, 5);
+}
+
+static void answer_much(struct request *r)
+{
+    answer_names(r, 50);
+}
+
+/* A client may leave in the middle of an answer, with a malformed request behind it. */
+TEST(tls, a_client_leaves_during_an_answer)
+{
+    struct secure *s = secure_new(6, "SSL", DAY_S, "10.0.0.1");
+    struct rude c;
+    struct bytes b;
+
+    s->w->run = answer_much;
+    nw_start(s->w);
+    c = rude_dial(s);
+    bytes_init(&b, c.raw->heap);
+    frame_metadata(&b, 1, 3);
+    token_add(&b, "x", 1);
+    CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
+    rude_carry(&c);
+    nw_run(s->w, 100);
+    CHECK_EQ(s->w->n_ran, 1);
+    CHECK(!c.raw->closed);
+    raw_close(c.raw);
+    raw_close(c.raw); /* at once */
+    nw_run(s->w, 100);
+    bytes_drop(&b);
+    rude_drop(&c);
+    secure_drop(s);
+}
+
+/* A connection keeps its TLS state, and the records that have arrived, when it moves to the cluster's loop. */
+TEST(tls, a_connection_moves_to_another_loop)
+{
+    struct secure *s = secure_new(10, "SSL", DAY_S, "10.0.0.1");
+    struct rude c;
+    struct bytes b;
+
+    s->w->for_nodes = true;
+    nw_start(s->w);
+    c = rude_dial(s);
+    c.raw->deaf = false;
+    bytes_init(&b, c.raw->heap);
+    frame_heartbeat(&b, 1);
+    frame_heartbeat(&b, 2);
+    for (int round = 1; round <= 2; round++) {
+        for (int i = 0; i < 3; i++)
+            CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
+        rude_carry(&c);
+        nw_run(s->w, 100);
+        CHECK_EQ(s->w->n_heartbeats[1], 6 * round);
+    }
+    rude_carry(&c);
+    CHECK(SSL_read(c.ssl, b.p, 8) == 8 && get_be32(b.p + 4) == 1);
+    bytes_drop(&b);
+    rude_drop(&c);
+    secure_drop(s);
+}
+
+/* TLS 1.3 answers each request for new keys. A client that sends many and reads nothing is disconnected. */
+TEST(tls, requests_for_new_keys_cost_no_memory)
+{
+    struct secure *s = secure_new(7, "SSL", DAY_S, "10.0.0.1");
+    const struct conn *served;
+    struct rude c;
+    struct bytes b;
+
+    s->w->run = answer_some;
+    nw_start(s->w);
+    c = rude_dial(s);
+    served = container_of(s->w->loops[0].net->conns.next, struct conn, link);
+    bytes_init(&b, c.raw->heap);
+    frame_metadata(&b, 1, 3);
+    while (served->unsent == 0) { /* until the network takes no more */
+        CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
+        rude_carry(&c);
+        nw_run(s->w, 50);
+    }
+    CHECK(!c.raw->closed);
+    for (int i = 0; i < 500; i++) {
+        CHECK(SSL_key_update(c.ssl, SSL_KEY_UPDATE_REQUESTED));
+        (void)SSL_do_handshake(c.ssl);
+    }
+    rude_carry(&c);
+    nw_run(s->w, 500);
+    CHECK(c.raw->closed);
+    bytes_drop(&b);
+    rude_drop(&c);
+    secure_drop(s);
+}
+
+static const struct {
+    const char *subject, *printed;
+} names[] = {
+    {"C=DE,O=Example\\ Ltd; Berlin,CN=a+b", "CN=a\\+b,O=Example\\\\ Ltd\\, Berlin,C=DE"},
+    {"DC=org,DC=example,UID=7,CN= x ", "CN=\\ x\\ ,UID=7,DC=example,DC=org"},
+    {"OU=CN=admin,CN=mallory#1", "CN=mallory\\#1,OU=CN\\=admin"},
+    {"CN=  a  b \r", "CN=\\ \\ a  b\\ \\\r"},
+    {"CN=müller", "CN=müller"},
+    {"CN=a,emailAddress=a@b", "1.2.840.113549.1.9.1=#1603614062,CN=a"},
+};
+
+/* Distinguished names are written as Java's X500Principal.getName() writes them. */
+TEST_EACH(tls, names_are_written_as_java_does, names)
+{
+    struct certificate c = certificate_make(row->subject, NULL, NULL, 0, 1);
+    struct heap *h = heap_new(false);
+    struct bytes to;
+
+    bytes_init(&to, h);
+    tls_name_print(X509_get_subject_name(c.x509), &to);
+    if (!slice_eq(bytes_slice(&to), SLICE(row->printed)))
+        printf("%.*s\n", (int)to.len, to.p);
+    CHECK(slice_eq(bytes_slice(&to), SLICE(row->printed)));
+    bytes_drop(&to);
+    certificate_drop(&c);
+    heap_drop(h);
+}
+
+/* Java keeps the order of the values within one part, and writes neither a NUL nor an unusual kind of string as plain text. */
+TEST(tls, unusual_names_are_written_as_java_does)
+{
+    X509_NAME *name = X509_NAME_new();
+    struct heap *h = heap_new(true);
+    struct bytes to;
+
+    CHECK(X509_NAME_add_entry_by_txt(name, "O", V_ASN1_NUMERICSTRING, (const uint8_t *)"7", 1, -1, 0));
+    CHECK(X509_NAME_add_entry_by_txt(name, "CN", V_ASN1_UTF8STRING, (const uint8_t *)"a\0b", 3, -1, 0));
+    CHECK(X509_NAME_add_entry_by_txt(name, "OU", V_ASN1_UTF8STRING, (const uint8_t *)"c", 1, -1, -1));
+    bytes_init(&to, h);
+    tls_name_print(name, &to);
+    bytes_add(&to, "", 1);
+    CHECK_STR((char *)to.p, "CN=a\\00b+OU=c,O=#120137");
+    X509_NAME_free(name);
+    heap_drop(h);
+}
+
+/* If a key store has Java's own format (JKS), the error message has the command that converts it. */
+TEST(tls, a_jks_file_says_how_to_convert_it)
+{
+    struct tls_keys k;
+    char why[300];
+
+    CHECK(!tls_keys_parse(slice_of("\xfe\xed\xfe\xed\0\0\0\2", 8), "x", NULL, &k, why, sizeof(why)));
+    CHECK(strstr(why, "keytool -importkeystore") != NULL);
+    CHECK(!tls_keys_parse(SLICE("nonsense"), "x", NULL, &k, why, sizeof(why)));
+}

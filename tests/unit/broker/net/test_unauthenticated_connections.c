@@ -1,0 +1,153 @@
+/* The limits on connections that haven't logged in yet. */
+#include "proto/bigend.h"
+#include "tests/unit/broker/support/net_world.h"
+
+enum { HONEST = 2, HOSTILE = 3, FLOOD_MAX = 64, FRAME_MAX = 512 * 1024 };
+
+struct flood {
+    struct net_world *w;
+    struct raw *user;
+    struct raw *v[FLOOD_MAX];
+    int n;
+};
+
+static void handshake_send(struct raw *r, const char *mechanism)
+{
+    struct SaslHandshakeRequest in = {.mechanism = SLICE(mechanism)};
+    struct bytes b;
+
+    bytes_init(&b, r->heap);
+    frame_add(&b, API_SaslHandshake, 1, 1, &in);
+    raw_send(r, b.p, b.len);
+    bytes_drop(&b);
+}
+
+/* Returns the error code of the answer. */
+static int16_t token_ask(struct raw *r, struct slice token)
+{
+    struct SaslAuthenticateRequest in = {.auth_bytes = token};
+    struct bytes b;
+
+    bytes_init(&b, r->heap);
+    frame_add(&b, API_SaslAuthenticate, 1, 2, &in);
+    raw_send(r, b.p, b.len);
+    bytes_drop(&b);
+    nw_run(r->w, 200);
+    return (int16_t)get_be16(raw_answer(r, 1).p + 4);
+}
+
+/* A listener with SASL, and a user in the middle of the login. */
+static void flood_begin(struct flood *f)
+{
+    *f = (struct flood){.w = nw_make(1)};
+    f->w->properties =
+        "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
+        "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n"
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config="
+        "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";\n";
+    nw_start(f->w);
+    f->user = raw_dial(f->w, HONEST);
+    handshake_send(f->user, "PLAIN");
+    nw_run(f->w, 10);
+}
+
+/* A connection that announces the largest frame and sends so many bytes of it. */
+static void flood_add(struct flood *f, int node, bool begins, size_t bytes)
+{
+    struct raw *r = f->v[f->n++] = raw_dial(f->w, node);
+    uint8_t *frame = calloc(1, 4 + bytes);
+
+    if (begins)
+        handshake_send(r, "PLAIN");
+    put_be32(frame, FRAME_MAX);
+    raw_send(r, frame, 4 + bytes);
+    free(frame);
+    nw_run(f->w, 20);
+}
+
+static int flood_open(const struct flood *f)
+{
+    int n = 0;
+
+    for (int i = 0; i < f->n; i++)
+        n += !f->v[i]->closed;
+    return n;
+}
+
+/* Checks that the user can finish the login. */
+static void flood_end(struct flood *f)
+{
+    CHECK(!f->user->closed);
+    CHECK_EQ(token_ask(f->user, slice_of("\0alice\0secret", 13)), 0);
+    raw_free(f->user);
+    for (int i = 0; i < f->n; i++)
+        raw_free(f->v[i]);
+    nw_drop(f->w);
+}
+
+/* A length that is only announced takes no memory and closes no connection. */
+TEST(guests, an_announced_length_costs_nothing)
+{
+    struct flood f;
+    size_t before;
+
+    flood_begin(&f);
+    before = heap_used(io_heap(f.w->io));
+    while (f.n < FLOOD_MAX)
+        flood_add(&f, HONEST, false, 0);
+    CHECK(heap_used(io_heap(f.w->io)) < before + FLOOD_MAX * 4096);
+    CHECK_EQ(flood_open(&f), FLOOD_MAX);
+    flood_end(&f);
+}
+
+/* An address that sends too many bytes before the login loses its own connections, and no others. */
+TEST(guests, bytes_are_limited_at_the_cost_of_their_address)
+{
+    struct flood f;
+
+    flood_begin(&f);
+    while (f.n < 24)
+        flood_add(&f, HOSTILE, true, FRAME_MAX - 1);
+    nw_run(f.w, 3000);
+    CHECK(flood_open(&f) > 0 && flood_open(&f) <= 16);
+    flood_end(&f);
+}
+
+static const struct {
+    int node;
+    bool begins;
+} floods[] = {{HOSTILE, true}, {HOSTILE, false}, {HONEST, false}};
+
+/* A flood of connections doesn't close a login from another address, or one that has progressed further than the flood's. */
+TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
+{
+    struct flood f;
+
+    flood_begin(&f);
+    f.w->loops[0].net->guests.places_max = 10;
+    while (f.n < 30)
+        flood_add(&f, row->node, row->begins, 0);
+    CHECK_EQ(flood_open(&f), 9);
+    flood_end(&f);
+}
+
+/* The memory that SCRAM keeps after the first message counts against the limit, and an oversized message is refused. */
+TEST(guests, what_a_login_keeps_is_counted_and_limited)
+{
+    static const size_t lengths[] = {4000, 100000};
+    struct flood f;
+
+    flood_begin(&f);
+    for (int i = 0; i < 2; i++) {
+        struct raw *r = f.v[f.n++] = raw_dial(f.w, HOSTILE);
+        char *first = malloc(lengths[i]);
+
+        memset(first, 'a', lengths[i]);
+        memcpy(first, "n,,n=x,r=", 9);
+        handshake_send(r, "SCRAM-SHA-256");
+        CHECK_EQ(token_ask(r, slice_of(first, lengths[i])), i ? err_wire(E_SASL_AUTHENTICATION_FAILED) : 0);
+        CHECK(f.w->loops[0].net->guests.bytes > 4 * lengths[0]);
+        free(first);
+    }
+    flood_end(&f);
+}

@@ -1,0 +1,401 @@
+/* Groups, transactional ids and metadata stay within their memory limits (base/growth.h), and existing ones keep working. */
+#include "base/trace.h"
+#include "tests/unit/broker/group/group_client.h"
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/metadata/meta_world.h"
+
+enum { LIMIT = 1 << 20, TRIES_MAX = 20000 };
+
+/* A name of that length, another one for each i. */
+static char *long_name(struct arena *a, int i, int len)
+{
+    return arena_printf(a, "%0*d", len, i);
+}
+
+/* ---- groups ---- */
+
+static void limited_init(struct group_world *w, size_t limit)
+{
+    group_world_init(w);
+    w->config.memory_max = limit;
+    groups_configure(w->groups, &w->config);
+    group_world_topic(w, "a", 8);
+}
+
+static int16_t join_error(const struct group_ask *a)
+{
+    int16_t code = GROUP_OUT(a, JoinGroup)->error_code;
+
+    return code == err_wire(E_MEMBER_ID_REQUIRED) ? 0 : code;
+}
+
+static int16_t add_member(struct group_world *w, const char *group, int i)
+{
+    return join_error(JOIN(w, .group = group, .version = 3, .topic = long_name(&w->arena, i, 10000)));
+}
+
+static int16_t add_member_id(struct group_world *w, const char *group, int i)
+{
+    return join_error(JOIN(w, .group = group));
+}
+
+static int16_t add_consumer(struct group_world *w, const char *group, int i)
+{
+    struct group_client c = {.id = long_name(&w->arena, i, 2000), .group = group, .topics = 1};
+
+    return group_client_beat(w, &c);
+}
+
+static int16_t add_offset(struct group_world *w, const char *group, int i)
+{
+    return group_world_commit(w, group, "a", i, 1);
+}
+
+static int16_t add_pending_offset(struct group_world *w, const char *group, int i)
+{
+    struct group_producer producer = {.id = i};
+    int16_t code;
+
+    w->producer = &producer;
+    code = group_world_commit(w, group, "a", 0, 1);
+    w->producer = NULL;
+    return code;
+}
+
+static const struct {
+    int16_t (*add)(struct group_world *w, const char *group, int i);
+} additions[] = {{add_member}, {add_member_id}, {add_consumer}, {add_offset}, {add_pending_offset}};
+
+/* However one group grows, it gets only a part of the memory, and other groups can do the same. */
+TEST_EACH(state_memory, one_group_leaves_room_for_others, additions)
+{
+    struct group_world w;
+    int16_t code = 0;
+
+    limited_init(&w, LIMIT);
+    for (int i = 0; i < TRIES_MAX && !code; i++)
+        code = row->add(&w, "g", i);
+    CHECK_EQ(code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK(heap_used(w.state) > LIMIT / 16 && heap_used(w.state) < LIMIT / 2);
+    CHECK_EQ(row->add(&w, "other", 0), 0);
+    group_world_drop(&w);
+}
+
+/* When no new group fits, the groups that exist commit, take members and rebalance, also after they were loaded again. */
+TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
+{
+    struct group_client c[2] = {{.id = "one", .group = "new", .topics = 1},
+                                {.id = "two", .group = "new", .topics = 1}};
+    struct group_ask *joined[2];
+    struct group_world w;
+    int16_t code = 0;
+
+    limited_init(&w, LIMIT);
+    CHECK_EQ(add_offset(&w, "classic", 0), 0);
+    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    for (int i = 0; i < TRIES_MAX && !code; i++)
+        code = row->add(&w, long_name(&w.arena, i, 1000), 0);
+    CHECK_EQ(code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK(heap_used(w.state) > LIMIT / 2 && heap_used(w.state) < LIMIT);
+    CHECK_EQ(add_offset(&w, "classic", 1), 0);
+    group_world_stable(&w, "classic", joined, 2);
+    group_world_failover(&w);
+    group_clients_run(&w, c, 2, 4);
+    CHECK_EQ(group_client_owned(&c[1]), 4);
+    group_world_drop(&w);
+}
+
+/* A broker that has loaded more than its limit answers heartbeats, takes commits to existing keys, and lets members leave. */
+TEST(state_memory, what_adds_nothing_works_beyond_the_limit)
+{
+    struct group_client c = {.id = "one", .group = "new", .topics = 1};
+    struct group_ask *joined;
+    struct group_world w;
+
+    limited_init(&w, LIMIT);
+    CHECK_EQ(add_offset(&w, "simple", 0), 0);
+    group_clients_run(&w, &c, 1, 2);
+    group_world_stable(&w, "classic", &joined, 1);
+    w.config.memory_max = 1;
+    group_world_failover(&w);
+    CHECK_EQ(add_offset(&w, "simple", 1), err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK_EQ(add_offset(&w, "simple", 0), 0);
+    CHECK_EQ(add_pending_offset(&w, "simple", 7), 0);
+    joined = JOIN(&w, .group = "classic", .id = ask_member(joined));
+    CHECK_EQ(join_error(joined), 0);
+    CHECK_EQ(
+        GROUP_OUT(group_world_sync(&w, "classic", joined, "more than it had before"), SyncGroup)->error_code,
+        err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    CHECK_EQ(GROUP_OUT(group_world_sync(&w, "classic", joined, "some partitions"), SyncGroup)->error_code, 0);
+    CHECK_EQ(group_client_beat(&w, &c), 0);
+    c.epoch = -1;
+    CHECK_EQ(group_client_beat(&w, &c), 0);
+    group_world_drop(&w);
+}
+
+/* On a broker that has loaded somewhat more than its limit, a member still gets the partitions of one that has left. */
+TEST(state_memory, partitions_move_beyond_the_limit)
+{
+    struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
+    struct group_world w;
+
+    limited_init(&w, LIMIT);
+    for (int i = 0; i < 500; i++)
+        CHECK_EQ(add_offset(&w, "simple", i), 0);
+    group_clients_run(&w, c, 2, 4);
+    w.config.memory_max = heap_used(w.state) / 10 * 9;
+    group_world_failover(&w);
+    c[1].epoch = -1;
+    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    for (int i = 0; i < 3; i++) {
+        group_world_run(&w, 5000);
+        CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    }
+    CHECK_EQ(group_client_owned(&c[0]), 8);
+    group_world_drop(&w);
+}
+
+/* Whatever the memory, a classic group doesn't grow far beyond what its record can store. */
+TEST(state_memory, classic_group_is_limited_by_its_record)
+{
+    struct group_world w;
+    int16_t code = 0;
+
+    limited_init(&w, 0);
+    for (int i = 0; i < 1000 && !code; i++)
+        code = add_member(&w, "g", i);
+    CHECK_EQ(code, err_wire(E_GROUP_MAX_SIZE_REACHED));
+    group_world_drop(&w);
+}
+
+/* A node with 512 MB has room for a group of 1,000 members. */
+TEST(state_memory, large_group_fits_on_a_small_node)
+{
+    struct group_ask *joined[1000];
+    struct group_world w;
+
+    limited_init(&w, 32 << 20);
+    group_world_stable(&w, "g", joined, 1000);
+    group_world_drop(&w);
+}
+
+/* Matches as many topics as `arg` says. */
+static enum err many_topics(void *arg, const struct image *image, struct slice regex,
+                            const struct group_request *by, struct arena *a, struct slice **topics,
+                            int32_t *n)
+{
+    if (!image)
+        return E_OK;
+    *n = *(int *)arg;
+    *topics = arena_alloc(a, (size_t)*n * sizeof(**topics));
+    for (int i = 0; i < *n; i++)
+        (*topics)[i] = SLICE(long_name(a, i, 200));
+    return E_OK;
+}
+
+/* A subscription by pattern keeps its old topics if there is no memory for each member's copy of the new ones. */
+TEST(state_memory, pattern_does_not_multiply_beyond_the_limit)
+{
+    struct group_client c;
+    struct group_world w;
+    int topics = 0;
+
+    limited_init(&w, LIMIT);
+    w.config.topics_matching = many_topics;
+    w.config.arg = &topics;
+    groups_configure(w.groups, &w.config);
+    for (int i = 0; i < 100; i++) {
+        c = (struct group_client){.id = long_name(&w.arena, i, 3), .regex = ".*"};
+        CHECK_EQ(group_client_beat(&w, &c), 0);
+    }
+    topics = 100;
+    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK(heap_used(w.state) < LIMIT / 4);
+    group_world_drop(&w);
+}
+
+/* ---- a whole node ---- */
+
+static int16_t node_add_group(struct node_world *w, int i)
+{
+    struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
+    struct arena *a = &w->asks[0].arena;
+
+    in->group_id = SLICE(long_name(a, i, 30000));
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
+    return ((struct OffsetCommitResponse *)node_ask(w, 0, 9, in))->topics.v[0].partitions.v[0].error_code;
+}
+
+static int16_t node_add_transactional_id(struct node_world *w, int i)
+{
+    struct InitProducerIdRequest *in = node_in(w, 0, API_InitProducerId);
+
+    in->transactional_id = SLICE(long_name(&w->asks[0].arena, i, 30000));
+    in->transaction_timeout_ms = 1000;
+    return ((struct InitProducerIdResponse *)node_ask(w, 0, 4, in))->error_code;
+}
+
+static int16_t node_add_topic(struct node_world *w, int i)
+{
+    char name[16];
+
+    snprintf(name, sizeof(name), "t%d", i);
+    return node_topic(w, name, 200, NULL, 0);
+}
+
+static const struct {
+    int16_t (*add)(struct node_world *w, int i);
+    enum err err;
+} kinds[] = {{node_add_group, E_COORDINATOR_NOT_AVAILABLE},
+             {node_add_transactional_id, E_COORDINATOR_NOT_AVAILABLE},
+             {node_add_topic, E_POLICY_VIOLATION}};
+
+/* A node's limits follow from its memory and hold after a restart. It counts each refusal. */
+TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
+{
+    const char *sets[] = {"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"};
+    struct sim_options o = sim_plain(1);
+    struct node_world *w;
+    int n = 0;
+
+    o.memory_max = 32 << 20;
+    w = node_world_with(&o, 1, sets, 2);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    for (int8_t type = 0; type < 2; type++) {
+        struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+        find->key = SLICE("g");
+        find->key_type = type;
+        (void)node_ask(w, 0, 3, find);
+    }
+    node_run(w, 500);
+    while (n < 100 && row->add(w, n) == 0)
+        n++;
+    CHECK(n > 5 && n < 100);
+    node_world_stop(w);
+    node_world_start(w);
+    node_run(w, 500);
+    for (int i = 0; i < 100 && row->add(w, n) == 0; i++) /* loading may leave a little more room */
+        n++;
+    CHECK_EQ(row->add(w, n), err_wire(row->err));
+    CHECK(n < 100);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_state_memory_full), 2);
+    node_world_drop(w);
+}
+
+/* ---- metadata ---- */
+
+#define ASK(w, Api, decide, in, version)                                                                     \
+    ((struct Api##Response *)ask(w, decide, in, &Api##Response_type, version))
+
+static void *ask(struct ctl_world *w, ctl_decide_fn decide, const void *in, const struct proto_type *response,
+                 int16_t version)
+{
+    void *out = proto_new(response, &w->arena, 1);
+
+    ctl_world_call(w, decide, in, out, version);
+    return out;
+}
+
+static int16_t add_partitions(struct ctl_world *w, int i)
+{
+    struct CreatePartitionsRequest *in = proto_new(&CreatePartitionsRequest_type, &w->arena, 1);
+
+    PROTO_ARRAY_NEW(&w->arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].count = 2 + 3 * i;
+    in->topics.v[0].assignments.n = -1;
+    return ASK(w, CreatePartitions, decide_create_partitions, in, 3)->results.v[0].error_code;
+}
+
+static int16_t add_setting(struct ctl_world *w, int i)
+{
+    struct AlterConfigsRequest *in = proto_new(&AlterConfigsRequest_type, &w->arena, 1);
+
+    PROTO_ARRAY_NEW(&w->arena, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_GROUP;
+    in->resources.v[0].resource_name = SLICE(long_name(&w->arena, i, 10000));
+    PROTO_ARRAY_NEW(&w->arena, AlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = in->resources.v[0].configs.v[0].value = SLICE("x");
+    return ASK(w, AlterConfigs, decide_alter_configs, in, 2)->responses.v[0].error_code;
+}
+
+static int16_t add_acl(struct ctl_world *w, int i)
+{
+    struct CreateAclsRequest *in = proto_new(&CreateAclsRequest_type, &w->arena, 1);
+
+    PROTO_ARRAY_NEW(&w->arena, CreateAclsRequest_AclCreation, in->creations, 1);
+    in->creations.v[0] =
+        (struct CreateAclsRequest_AclCreation){.resource_type = RES_GROUP,
+                                               .resource_name = SLICE(long_name(&w->arena, i, 10000)),
+                                               .resource_pattern_type = ACL_LITERAL,
+                                               .principal = SLICE("User:a"),
+                                               .host = SLICE("*"),
+                                               .operation = OP_READ,
+                                               .permission_type = ACL_ALLOW};
+    return ASK(w, CreateAcls, decide_create_acls, in, 3)->results.v[0].error_code;
+}
+
+static int16_t add_quota(struct ctl_world *w, int i)
+{
+    struct AlterClientQuotasRequest *in = proto_new(&AlterClientQuotasRequest_type, &w->arena, 1);
+    struct AlterClientQuotasRequest_EntryData *e;
+
+    PROTO_ARRAY_NEW(&w->arena, AlterClientQuotasRequest_EntryData, in->entries, 1);
+    e = &in->entries.v[0];
+    PROTO_ARRAY_NEW(&w->arena, AlterClientQuotasRequest_EntityData, e->entity, 1);
+    e->entity.v[0].entity_type = SLICE("user");
+    e->entity.v[0].entity_name = SLICE(long_name(&w->arena, i, 1000));
+    PROTO_ARRAY_NEW(&w->arena, AlterClientQuotasRequest_OpData, e->ops, 1);
+    e->ops.v[0].key = SLICE("producer_byte_rate");
+    e->ops.v[0].value = 1000;
+    return ASK(w, AlterClientQuotas, decide_alter_client_quotas, in, 1)->entries.v[0].error_code;
+}
+
+static int16_t add_user(struct ctl_world *w, int i)
+{
+    struct AlterUserScramCredentialsRequest *in =
+        proto_new(&AlterUserScramCredentialsRequest_type, &w->arena, 1);
+
+    PROTO_ARRAY_NEW(&w->arena, AlterUserScramCredentialsRequest_ScramCredentialUpsertion, in->upsertions, 1);
+    in->upsertions.v[0] = (struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion){
+        .name = SLICE(long_name(&w->arena, i, 10)),
+        .mechanism = 1,
+        .iterations = 4096,
+        .salt = SLICE(long_name(&w->arena, i, 1000)),
+        .salted_password = SLICE(long_name(&w->arena, i, 32))};
+    return ASK(w, AlterUserScramCredentials, decide_alter_scram, in, 0)->results.v[0].error_code;
+}
+
+static const struct {
+    int16_t (*add)(struct ctl_world *w, int i);
+} changes[] = {{add_partitions}, {add_setting}, {add_acl}, {add_quota}, {add_user}};
+
+/* Every kind of metadata that clients create counts, and a deletion makes room again. */
+TEST_EACH(state_memory, metadata_is_limited, changes)
+{
+    struct DeleteTopicsRequest removal;
+    struct CreateTopicsRequest topic;
+    struct ctl_world w;
+    int16_t code;
+    int n = 0;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    w.rules.memory_max = LIMIT / 4;
+    topic = create_one(&w, "t", 1, 1);
+    CHECK_EQ(created(&w, &topic)->error_code, 0);
+    topic = create_one(&w, "large", 10, 1);
+    CHECK_EQ(created(&w, &topic)->error_code, 0);
+    while (!(code = row->add(&w, n)) && n < 1000)
+        n++;
+    CHECK_EQ(code, err_wire(E_POLICY_VIOLATION));
+    CHECK(n > 5);
+    proto_defaults(&DeleteTopicsRequest_type, &removal);
+    removal.topic_names.v = &topic.topics.v[0].name;
+    removal.topic_names.n = 1;
+    CHECK_EQ(ASK(&w, DeleteTopics, decide_delete_topics, &removal, 5)->responses.v[0].error_code, 0);
+    CHECK_EQ(row->add(&w, n), 0);
+    ctl_world_stop(&w);
+}

@@ -1,0 +1,425 @@
+/* Moves of replicas between the log directories of a broker, and directories that get no new replicas. */
+#include "broker/node/node.h"
+#include "tests/unit/broker/support/node_world.h"
+#include <stdio.h>
+
+enum { BATCHES = 40, RECORDS = 50, FILL = 1000, WRITES = 27 };
+
+static struct node_world *world(uint64_t seed, const char *set)
+{
+    const char *sets[] = {set};
+    return node_world_new(seed, 2, sets, 1);
+}
+
+static int64_t size_in(struct node_world *w, int dir)
+{
+    char path[64];
+
+    snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", dir);
+    return sim_file_size(w->sim, 1, path);
+}
+
+static uint8_t dir_id(struct node_world *w)
+{
+    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+
+    return partition_dir_of(image_partition(image_topic_by_name(image, SLICE("t")), 0), 1).b[0];
+}
+
+/* The directory of t-0, as soon as the metadata names it. Directory i has the id 0x11 + i (weir_node.c). */
+static int dir_named(struct node_world *w)
+{
+    for (int i = 0; i < 100 && dir_id(w) == 0; i++)
+        node_run(w, 10);
+    return dir_id(w) - 0x11;
+}
+
+static void append(struct node_world *w, int batches)
+{
+    const struct node_batch b = {.producer_id = -1, .n = RECORDS, .fill = FILL};
+
+    for (int i = 0; i < batches; i++)
+        CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, 0);
+}
+
+static const void *move_in(struct node_world *w, const char *dir, const char *topic)
+{
+    struct AlterReplicaLogDirsRequest *in = node_in(w, 0, API_AlterReplicaLogDirs);
+    struct arena *a = &w->asks[0].arena;
+
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDir, in->dirs, 1);
+    in->dirs.v[0].path = SLICE(dir);
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic, in->dirs.v[0].topics, 1);
+    in->dirs.v[0].topics.v[0].name = SLICE(topic);
+    in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
+    in->dirs.v[0].topics.v[0].partitions.n = 1;
+    return in;
+}
+
+static int16_t move_to(struct node_world *w, const char *dir, const char *topic)
+{
+    const struct AlterReplicaLogDirsResponse *out = node_ask(w, 0, -1, move_in(w, dir, topic));
+
+    return out->results.v[0].partitions.v[0].error_code;
+}
+
+/* The number of copies in progress, and their lag, as DescribeLogDirs reports them. */
+static int copies(struct node_world *w, int64_t *lag)
+{
+    struct DescribeLogDirsRequest *in = node_in(w, 0, API_DescribeLogDirs);
+    const struct DescribeLogDirsResponse *out;
+    int n = 0;
+
+    in->topics.n = -1;
+    out = node_ask(w, 0, -1, in);
+    for (int d = 0; d < out->results.n; d++)
+        for (int t = 0; t < out->results.v[d].topics.n; t++)
+            if (out->results.v[d].topics.v[t].partitions.v[0].is_future_key) {
+                n++;
+                *lag = out->results.v[d].topics.v[t].partitions.v[0].offset_lag;
+            }
+    return n;
+}
+
+static const char *other_dir(int dir)
+{
+    return dir ? "/data/0" : "/data/1";
+}
+
+/* A replica moves to another directory and back with all its records while clients use it, and the metadata has its directory. */
+TEST(directory_moves, a_replica_moves_there_and_back)
+{
+    struct node_world *w = world(1, "log.durable=false");
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, BATCHES);
+    for (int i = 1; i <= 2; i++) {
+        from = dir_named(w);
+        CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+        append(w, 2);
+        node_run(w, 2000);
+        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK(size_in(w, 1 - from) > 0 && size_in(w, from) == -1);
+        CHECK_EQ(node_offset(w, "t", 0, -1), (BATCHES + 2 * i) * RECORDS);
+    }
+    node_world_drop(w);
+}
+
+/* A replica without records can be moved, even if it was never used. */
+TEST(directory_moves, an_empty_replica_moves)
+{
+    struct node_world *w = world(2, "log.durable=false");
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    node_run(w, 100);
+    from = dir_named(w);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    append(w, 1);
+    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK(size_in(w, 1 - from) > 0);
+    node_world_drop(w);
+}
+
+/* A move keeps to its rate, reports its lag, and continues after a restart or a crash. */
+TEST(directory_moves, a_throttled_move_survives_restarts)
+{
+    struct node_world *w = world(3, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    int64_t lag = 0, before;
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, BATCHES); /* 2 MB, which take ten seconds at this rate */
+    from = dir_named(w);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    CHECK_EQ(copies(w, &lag), 1);
+    CHECK(lag > 0 && lag < BATCHES * RECORDS);
+    before = lag;
+    node_world_stop(w);
+    node_world_start(w);
+    CHECK_EQ(copies(w, &lag), 1);
+    CHECK(lag <= before);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(copies(w, &lag), 1);
+    node_run(w, 3000);
+    CHECK(size_in(w, from) > 0);
+    node_run(w, 12000);
+    CHECK_EQ(copies(w, &lag), 0);
+    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(node_offset(w, "t", 0, -1), BATCHES * RECORDS);
+    node_world_drop(w);
+}
+
+/* A move that was accepted goes on after a crash, even if it had to wait for its turn and has copied nothing. */
+TEST(directory_moves, a_waiting_move_survives_a_crash)
+{
+    struct node_world *w = world(12, "replica.alter.log.dirs.io.max.bytes.per.second=20000");
+    const struct node_batch b = {.producer_id = -1, .n = RECORDS, .fill = FILL};
+    static const char *const topics[] = {"t", "u", "v"};
+    int64_t lag;
+
+    for (int i = 0; i < 3; i++) {
+        CHECK_EQ(node_topic(w, topics[i], 1, NULL, 0), 0);
+        for (int k = 0; k < 3; k++) /* a move copies at least one batch at once */
+            CHECK_EQ(node_produce(w, topics[i], 0, &b)->error_code, 0);
+    }
+    for (int i = 0; i < 3; i++) { /* one of both directories is another one */
+        CHECK_EQ(move_to(w, "/data/0", topics[i]), 0);
+        if (copies(w, &lag) <= i)
+            CHECK_EQ(move_to(w, "/data/1", topics[i]), 0);
+    }
+    CHECK_EQ(copies(w, &lag), 3);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(copies(w, &lag), 3);
+    node_world_drop(w);
+}
+
+static const enum sim_fault CRASHES[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER};
+
+/* Whichever disk operation a crash interrupts, the replica is in one directory afterwards, with all its records. */
+TEST_EACH(directory_moves, survive_any_crash, CRASHES)
+{
+    struct node_world *w = world(4, "log.durable=true");
+    int batches = 3;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, batches);
+    for (int nth = 1; nth < 60; nth += 2) {
+        int from = dir_named(w);
+
+        sim_fail_at(w->sim, 1, nth, *row);
+        node_send(w, 0, -1, move_in(w, other_dir(from), "t"));
+        node_run(w, 500);
+        node_world_crash(w, *row == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS);
+        node_world_start(w);
+        node_run(w, 1000);
+        CHECK((size_in(w, 0) > 0) + (size_in(w, 1) > 0) == 1);
+        CHECK_EQ(node_offset(w, "t", 0, -1), batches * RECORDS);
+        append(w, 1);
+        batches++;
+    }
+    node_world_drop(w);
+}
+
+/* A move goes on when there is room again, whichever write found the disk full. */
+TEST(directory_moves, wait_for_room)
+{
+    struct node_world *w = world(7, "log.durable=true");
+    const struct node_batch b = {.producer_id = 5, .n = RECORDS, .fill = FILL};
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, 0);
+    for (int nth = 1; nth <= WRITES; nth++) {
+        int from = dir_named(w);
+
+        sim_fail_at(w->sim, 1, nth, SIM_FULL);
+        if (move_to(w, other_dir(from), "t")) /* it could not even begin */
+            CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+        node_run(w, 3000);
+        CHECK_EQ(node_offset(w, "t", 0, -1), RECORDS);
+        if (dir_named(w) == from) { /* a sync failed, which takes the directory offline until a restart */
+            node_world_stop(w);
+            node_world_start(w);
+        }
+    }
+    node_world_drop(w);
+}
+
+static void delete_before(struct node_world *w, int64_t offset)
+{
+    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
+    struct arena *a = &w->asks[0].arena;
+    const struct DeleteRecordsResponse *out;
+
+    in->timeout_ms = 1000;
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].offset = offset;
+    out = node_ask(w, 0, -1, in);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+}
+
+/* A replica moves too if DeleteRecords has left a part of a batch. */
+TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
+{
+    struct node_world *w = world(8, "log.durable=true");
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    delete_before(w, RECORDS + 20);
+    from = dir_named(w);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
+    node_world_drop(w);
+}
+
+/* What DeleteRecords has deleted stays deleted if the broker crashes right after a move. */
+TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
+{
+    struct node_world *w = world(10, "log.durable=true");
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    delete_before(w, RECORDS + 20);
+    node_world_stop(w); /* this writes the checkpoints */
+    node_world_start(w);
+    for (int i = 0; i < 2; i++) {
+        from = dir_named(w);
+        CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+        node_run(w, 1000);
+        node_world_crash(w, i ? SIM_POWER : SIM_PROCESS);
+        node_world_start(w);
+        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
+    }
+    node_world_drop(w);
+}
+
+/* The same if the crash interrupts the next round of checkpoints, at whichever disk operation. */
+TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_checkpoints)
+{
+    struct node_world *w = world(13, "log.flush.offset.checkpoint.interval.ms=2000");
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    delete_before(w, RECORDS + 20);
+    for (int nth = 1; nth < 80; nth++) {
+        int from = dir_named(w);
+
+        append(w, 1);
+        node_run(w, 3000); /* a whole round, because there is something new */
+        CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+        node_run(w, 500);
+        sim_fail_at(w->sim, 1, nth, SIM_CRASH_PROCESS);
+        node_run(w, 3000);
+        node_world_crash(w, SIM_PROCESS);
+        node_world_start(w);
+        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
+    }
+    node_world_drop(w);
+}
+
+/* A replica moves, and keeps its end offset, if its last records are gone: compacted, or lost by the disk. */
+TEST(directory_moves, a_log_without_its_last_records_moves)
+{
+    struct node_world *w = world(11, "log.durable=true");
+    static uint8_t bytes[3 * RECORDS * (FILL + 100)];
+    char path[64];
+    size_t len;
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 2);
+    node_run(w, 100);
+    from = dir_named(w);
+    snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", from);
+    CHECK_OK(sim_file_read(w->sim, 1, path, 0, bytes, sizeof(bytes), &len));
+    append(w, 1);
+    node_world_stop(w);
+    CHECK_OK(sim_file_put(w->sim, 1, path, bytes, len));
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
+    append(w, 1);
+    node_world_drop(w);
+}
+
+static void cordon(struct node_world *w, const char *value, int16_t error)
+{
+    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
+    struct arena *a = &w->asks[0].arena;
+    const struct IncrementalAlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_BROKER;
+    in->resources.v[0].resource_name = SLICE("1");
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE("cordoned.log.dirs");
+    in->resources.v[0].configs.v[0].value = SLICE(value);
+    out = node_ask(w, 0, -1, in);
+    CHECK_EQ(out->responses.v[0].error_code, error);
+    node_run(w, 200);
+}
+
+static int cordoned(struct node_world *w)
+{
+    struct DescribeLogDirsRequest *in = node_in(w, 0, API_DescribeLogDirs);
+    const struct DescribeLogDirsResponse *out;
+    int bits = 0;
+
+    in->topics.n = -1;
+    out = node_ask(w, 0, -1, in);
+    for (int d = 0; d < out->results.n; d++)
+        bits |= out->results.v[d].is_cordoned << d;
+    return bits;
+}
+
+/* cordoned.log.dirs keeps new replicas out of a directory or of the whole broker. Existing replicas stay. */
+TEST(directory_moves, cordoned_directories_get_nothing_new)
+{
+    struct node_world *w = world(5, "log.durable=false");
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    cordon(w, "/nowhere", err_wire(E_INVALID_REQUEST));
+    cordon(w, "/data/1", 0);
+    CHECK_EQ(cordoned(w), 2);
+    CHECK_EQ(move_to(w, "/data/1", "t"), err_wire(E_INVALID_REPLICA_ASSIGNMENT));
+    CHECK_EQ(node_topic(w, "more", 8, NULL, 0), 0);
+    node_run(w, 200);
+    for (int p = 0; p < 8; p++) {
+        const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+        CHECK_EQ(partition_dir_of(image_partition(image_topic_by_name(image, SLICE("more")), p), 1).b[0],
+                 0x11);
+    }
+    cordon(w, "*", 0);
+    CHECK_EQ(cordoned(w), 3);
+    CHECK_EQ(node_topic(w, "none", 1, NULL, 0), err_wire(E_INVALID_REPLICATION_FACTOR));
+    append(w, 1);
+    cordon(w, "", 0);
+    CHECK_EQ(node_topic(w, "none", 1, NULL, 0), 0);
+    node_world_drop(w);
+}
+
+/* A move out of a cordoned directory can be cancelled. */
+TEST(directory_moves, a_move_out_of_a_cordoned_directory_ends)
+{
+    struct node_world *w = world(9, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    int64_t lag;
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, BATCHES);
+    from = dir_named(w);
+    cordon(w, other_dir(1 - from), 0);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    CHECK_EQ(copies(w, &lag), 1);
+    CHECK_EQ(move_to(w, other_dir(1 - from), "t"), 0);
+    CHECK_EQ(copies(w, &lag), 0);
+    node_world_drop(w);
+}
+
+/* An impossible move is refused with the same error as in Kafka. */
+TEST(directory_moves, refused_as_kafka_does)
+{
+    struct node_world *w = world(6, "log.durable=false");
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(move_to(w, "/nowhere", "t"), err_wire(E_LOG_DIR_NOT_FOUND));
+    CHECK_EQ(move_to(w, "/data/1", "x"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    node_world_drop(w);
+}

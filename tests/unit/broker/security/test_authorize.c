@@ -1,0 +1,634 @@
+/* Refusals on the wire: a node whose authorizer refuses everything, and each API that there is. */
+#include "broker/api/handlers.h"
+#include "broker/net/net.h"
+#include "broker/node/node.h"
+#include "tests/unit/broker/support/node_world.h"
+
+static const struct authorizer refuses = {.super_users = NULL};
+
+#define TOPICS(type, field)                                                                                  \
+    PROTO_ARRAY_NEW(a, type, in->topics, 1);                                                                 \
+    in->topics.v[0].field = SLICE("t")
+
+#define REQUEST(api) struct api##Request *in = node_in(w, 0, API_##api)
+
+static const void *of_produce(struct node_world *w, struct arena *a)
+{
+    const struct node_batch b = {.producer_id = -1, .n = 1};
+    const void *in;
+
+    node_produce_make(w, 0, "t", 0, -1, &b, &in);
+    return in;
+}
+
+static const void *of_fetch(struct node_world *w, struct arena *a)
+{
+    return node_fetch_in(w, 0, "t", 0, 0, 0, 1);
+}
+
+static const void *of_list_offsets(struct node_world *w, struct arena *a)
+{
+    REQUEST(ListOffsets);
+    TOPICS(ListOffsetsRequest_ListOffsetsTopic, name);
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    return in;
+}
+
+static const void *of_metadata(struct node_world *w, struct arena *a)
+{
+    REQUEST(Metadata);
+    TOPICS(MetadataRequest_MetadataRequestTopic, name);
+    return in;
+}
+
+static const void *of_coordinator(struct node_world *w, struct arena *a)
+{
+    REQUEST(FindCoordinator);
+    in->key = SLICE("group");
+    return in;
+}
+
+static const void *of_create(struct node_world *w, struct arena *a)
+{
+    REQUEST(CreateTopics);
+    TOPICS(CreateTopicsRequest_CreatableTopic, name);
+    in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = 1;
+    return in;
+}
+
+static const void *of_delete(struct node_world *w, struct arena *a)
+{
+    static struct slice name;
+    REQUEST(DeleteTopics);
+    name = SLICE("t");
+    in->topic_names.v = &name;
+    in->topic_names.n = 1;
+    return in;
+}
+
+static const void *of_delete_records(struct node_world *w, struct arena *a)
+{
+    REQUEST(DeleteRecords);
+    TOPICS(DeleteRecordsRequest_DeleteRecordsTopic, name);
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    return in;
+}
+
+static const void *of_producer_id(struct node_world *w, struct arena *a)
+{
+    REQUEST(InitProducerId);
+    in->transactional_id = SLICE_NULL;
+    return in;
+}
+
+static const void *of_epoch_end(struct node_world *w, struct arena *a)
+{
+    REQUEST(OffsetForLeaderEpoch);
+    TOPICS(OffsetForLeaderEpochRequest_OffsetForLeaderTopic, topic);
+    PROTO_ARRAY_NEW(a, OffsetForLeaderEpochRequest_OffsetForLeaderPartition, in->topics.v[0].partitions, 1);
+    return in;
+}
+
+static const void *of_describe(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeConfigs);
+    PROTO_ARRAY_NEW(a, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = 2;
+    in->resources.v[0].resource_name = SLICE("t");
+    return in;
+}
+
+static const void *of_alter(struct node_world *w, struct arena *a)
+{
+    REQUEST(AlterConfigs);
+    PROTO_ARRAY_NEW(a, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = 2;
+    in->resources.v[0].resource_name = SLICE("t");
+    return in;
+}
+
+static const void *of_alter_some(struct node_world *w, struct arena *a)
+{
+    REQUEST(IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = 2;
+    in->resources.v[0].resource_name = SLICE("t");
+    return in;
+}
+
+static const void *of_dir_moves(struct node_world *w, struct arena *a)
+{
+    REQUEST(AlterReplicaLogDirs);
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDir, in->dirs, 1);
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic, in->dirs.v[0].topics, 1);
+    in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
+    in->dirs.v[0].topics.v[0].partitions.n = 1;
+    return in;
+}
+
+static const void *of_log_dirs(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeLogDirs);
+    return in;
+}
+
+static const void *of_grow(struct node_world *w, struct arena *a)
+{
+    REQUEST(CreatePartitions);
+    TOPICS(CreatePartitionsRequest_CreatePartitionsTopic, name);
+    in->topics.v[0].count = 2;
+    in->topics.v[0].assignments.n = -1;
+    return in;
+}
+
+static const void *of_cluster(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeCluster);
+    in->include_cluster_authorized_operations = true;
+    return in;
+}
+
+static const void *of_new_acl(struct node_world *w, struct arena *a)
+{
+    REQUEST(CreateAcls);
+    PROTO_ARRAY_NEW(a, CreateAclsRequest_AclCreation, in->creations, 1);
+    return in;
+}
+
+static const void *of_old_acl(struct node_world *w, struct arena *a)
+{
+    REQUEST(DeleteAcls);
+    PROTO_ARRAY_NEW(a, DeleteAclsRequest_DeleteAclsFilter, in->filters, 1);
+    return in;
+}
+
+static const void *of_new_quota(struct node_world *w, struct arena *a)
+{
+    REQUEST(AlterClientQuotas);
+    PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntryData, in->entries, 1);
+    return in;
+}
+
+static const void *of_producers(struct node_world *w, struct arena *a)
+{
+    static int32_t zero;
+    REQUEST(DescribeProducers);
+    TOPICS(DescribeProducersRequest_TopicRequest, name);
+    in->topics.v[0].partition_indexes.v = &zero;
+    in->topics.v[0].partition_indexes.n = 1;
+    return in;
+}
+
+static const void *of_list_configs(struct node_world *w, struct arena *a)
+{
+    REQUEST(ListConfigResources);
+    return in;
+}
+
+static const void *of_pages(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeTopicPartitions);
+    TOPICS(DescribeTopicPartitionsRequest_TopicRequest, name);
+    return in;
+}
+
+static const void *of_commit(struct node_world *w, struct arena *a)
+{
+    REQUEST(OffsetCommit);
+    TOPICS(OffsetCommitRequest_OffsetCommitRequestTopic, name);
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
+    return in;
+}
+
+static struct slice group = {(uint8_t *)"g", 1};
+
+static const void *of_offsets(struct node_world *w, struct arena *a)
+{
+    REQUEST(OffsetFetch);
+    PROTO_ARRAY_NEW(a, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
+    in->groups.v[0].group_id = group;
+    return in;
+}
+
+static const void *of_groups(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeGroups);
+    in->groups.v = &group;
+    in->groups.n = 1;
+    return in;
+}
+
+static const void *of_members(struct node_world *w, struct arena *a)
+{
+    REQUEST(ConsumerGroupDescribe);
+    in->group_ids.v = &group;
+    in->group_ids.n = 1;
+    return in;
+}
+
+static const void *of_deletion(struct node_world *w, struct arena *a)
+{
+    REQUEST(DeleteGroups);
+    in->groups_names.v = &group;
+    in->groups_names.n = 1;
+    return in;
+}
+
+static struct slice id = {(uint8_t *)"x", 1};
+
+static const void *of_partitions(struct node_world *w, struct arena *a)
+{
+    REQUEST(AddPartitionsToTxn);
+    PROTO_ARRAY_NEW(a, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic, in->v3_and_below_topics, 1);
+    in->v3_and_below_topics.v[0].name = SLICE("t");
+    in->v3_and_below_topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
+    in->v3_and_below_topics.v[0].partitions.n = 1;
+    return in;
+}
+
+static const void *of_markers(struct node_world *w, struct arena *a)
+{
+    REQUEST(WriteTxnMarkers);
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, 1);
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarkerTopic, in->markers.v[0].topics, 1);
+    in->markers.v[0].topics.v[0].name = SLICE("t");
+    in->markers.v[0].topics.v[0].partition_indexes.v = arena_alloc(a, sizeof(int32_t));
+    in->markers.v[0].topics.v[0].partition_indexes.n = 1;
+    return in;
+}
+
+static const void *of_txn_commit(struct node_world *w, struct arena *a)
+{
+    REQUEST(TxnOffsetCommit);
+    TOPICS(TxnOffsetCommitRequest_TxnOffsetCommitRequestTopic, name);
+    PROTO_ARRAY_NEW(a, TxnOffsetCommitRequest_TxnOffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
+    return in;
+}
+
+static const void *of_transactions(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeTransactions);
+    in->transactional_ids.v = &id;
+    in->transactional_ids.n = 1;
+    return in;
+}
+
+/* Those that need the cluster, or one group, and nothing of the request. */
+#define PLAIN(name, api)                                                                                     \
+    static const void *name(struct node_world *w, struct arena *a)                                           \
+    {                                                                                                        \
+        REQUEST(api);                                                                                        \
+        return in;                                                                                           \
+    }
+PLAIN(of_acls, DescribeAcls)
+PLAIN(of_quotas, DescribeClientQuotas)
+PLAIN(of_elect, ElectLeaders)
+PLAIN(of_move, AlterPartitionReassignments)
+PLAIN(of_moves, ListPartitionReassignments)
+PLAIN(of_quorum, DescribeQuorum)
+PLAIN(of_features, UpdateFeatures)
+PLAIN(of_unregister, UnregisterBroker)
+PLAIN(of_passwords, DescribeUserScramCredentials)
+PLAIN(of_handshake, SaslHandshake) /* on a listener without SASL */
+PLAIN(of_token, SaslAuthenticate)
+PLAIN(of_voter, AddRaftVoter)
+PLAIN(of_status, NodeStatus)
+PLAIN(of_log, NodeLog)
+PLAIN(of_no_voter, RemoveRaftVoter)
+PLAIN(of_join, JoinGroup)
+PLAIN(of_sync, SyncGroup)
+PLAIN(of_heartbeat, Heartbeat)
+PLAIN(of_leave, LeaveGroup)
+PLAIN(of_list, ListGroups)
+PLAIN(of_member, ConsumerGroupHeartbeat)
+PLAIN(of_offset_deletion, OffsetDelete)
+PLAIN(of_more_partitions, AddPartitionsToTxn)
+PLAIN(of_txn_offsets, AddOffsetsToTxn)
+PLAIN(of_end, EndTxn)
+PLAIN(of_all_transactions, ListTransactions)
+
+#define TOPIC_REFUSED   "rrorCode\":29"
+#define GROUP_REFUSED   "rrorCode\":30"
+#define CLUSTER_REFUSED "rrorCode\":31"
+#define ID_REFUSED      "rrorCode\":53"
+
+struct refused {
+    int16_t key, version;
+    const void *(*in)(struct node_world *w, struct arena *a);
+    const char *told;
+};
+static const void *of_password(struct node_world *w, struct arena *a)
+{
+    struct AlterUserScramCredentialsRequest *in = node_in(w, 0, API_AlterUserScramCredentials);
+
+    PROTO_ARRAY_NEW(a, AlterUserScramCredentialsRequest_ScramCredentialDeletion, in->deletions, 1);
+    in->deletions.v[0].name = SLICE("alice");
+    return in;
+}
+
+static const struct refused REFUSED[] = {
+    {API_SaslHandshake, -1, of_handshake, "\"errorCode\":34"},
+    {API_SaslAuthenticate, -1, of_token, "\"errorCode\":34"},
+    {API_DescribeUserScramCredentials, -1, of_passwords, CLUSTER_REFUSED},
+    {API_AlterUserScramCredentials, -1, of_password, CLUSTER_REFUSED},
+    {API_Produce, 9, of_produce, TOPIC_REFUSED},
+    {API_Fetch, 12, of_fetch, TOPIC_REFUSED},
+    {API_ListOffsets, -1, of_list_offsets, TOPIC_REFUSED},
+    {API_Metadata, -1, of_metadata, TOPIC_REFUSED},
+    {API_OffsetCommit, -1, of_commit, GROUP_REFUSED},
+    {API_OffsetFetch, -1, of_offsets, GROUP_REFUSED},
+    {API_JoinGroup, -1, of_join, GROUP_REFUSED},
+    {API_SyncGroup, 4, of_sync, GROUP_REFUSED},
+    {API_Heartbeat, -1, of_heartbeat, GROUP_REFUSED},
+    {API_LeaveGroup, -1, of_leave, GROUP_REFUSED},
+    {API_DescribeGroups, -1, of_groups, GROUP_REFUSED},
+    {API_ConsumerGroupHeartbeat, -1, of_member, GROUP_REFUSED},
+    {API_ConsumerGroupDescribe, -1, of_members, GROUP_REFUSED},
+    {API_ListGroups, -1, of_list, "\"groups\":[]"},
+    {API_DeleteGroups, -1, of_deletion, GROUP_REFUSED},
+    {API_OffsetDelete, -1, of_offset_deletion, GROUP_REFUSED},
+    {API_FindCoordinator, 3, of_coordinator, GROUP_REFUSED},
+    {API_CreateTopics, -1, of_create, TOPIC_REFUSED},
+    {API_DeleteTopics, 5, of_delete, TOPIC_REFUSED},
+    {API_DeleteRecords, -1, of_delete_records, TOPIC_REFUSED},
+    {API_InitProducerId, 4, of_producer_id, CLUSTER_REFUSED},
+    {API_OffsetForLeaderEpoch, -1, of_epoch_end, TOPIC_REFUSED},
+    {API_AddPartitionsToTxn, 3, of_partitions, ID_REFUSED},
+    {API_AddOffsetsToTxn, -1, of_txn_offsets, ID_REFUSED},
+    {API_EndTxn, -1, of_end, ID_REFUSED},
+    {API_WriteTxnMarkers, -1, of_markers, CLUSTER_REFUSED},
+    {API_TxnOffsetCommit, -1, of_txn_commit, ID_REFUSED},
+    {API_DescribeTransactions, -1, of_transactions, ID_REFUSED},
+    {API_ListTransactions, -1, of_all_transactions, "\"transactionStates\":[]"},
+    {API_DescribeConfigs, -1, of_describe, TOPIC_REFUSED},
+    {API_AlterConfigs, -1, of_alter, TOPIC_REFUSED},
+    {API_AlterReplicaLogDirs, -1, of_dir_moves, CLUSTER_REFUSED},
+    {API_DescribeLogDirs, -1, of_log_dirs, CLUSTER_REFUSED},
+    {API_CreatePartitions, -1, of_grow, TOPIC_REFUSED},
+    {API_ElectLeaders, -1, of_elect, CLUSTER_REFUSED},
+    {API_IncrementalAlterConfigs, -1, of_alter_some, TOPIC_REFUSED},
+    {API_AlterPartitionReassignments, -1, of_move, CLUSTER_REFUSED},
+    {API_ListPartitionReassignments, -1, of_moves, CLUSTER_REFUSED},
+    {API_DescribeQuorum, -1, of_quorum, CLUSTER_REFUSED},
+    {API_UpdateFeatures, -1, of_features, CLUSTER_REFUSED},
+    {API_UnregisterBroker, -1, of_unregister, CLUSTER_REFUSED},
+    {API_DescribeAcls, -1, of_acls, CLUSTER_REFUSED},
+    {API_CreateAcls, -1, of_new_acl, CLUSTER_REFUSED},
+    {API_DeleteAcls, -1, of_old_acl, CLUSTER_REFUSED},
+    {API_DescribeClientQuotas, -1, of_quotas, CLUSTER_REFUSED},
+    {API_AlterClientQuotas, -1, of_new_quota, CLUSTER_REFUSED},
+    {API_DescribeCluster, 1, of_cluster, "\"clusterAuthorizedOperations\":0"},
+    {API_DescribeProducers, -1, of_producers, TOPIC_REFUSED},
+    {API_ListConfigResources, -1, of_list_configs, CLUSTER_REFUSED},
+    {API_DescribeTopicPartitions, -1, of_pages, TOPIC_REFUSED},
+    {API_AddRaftVoter, -1, of_voter, CLUSTER_REFUSED},
+    {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
+    {API_NodeStatus, -1, of_status, CLUSTER_REFUSED},
+    {API_NodeLog, -1, of_log, "\"errorCode\":31,\"lines\":\"\""},
+};
+enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };
+
+/* From this version on brokers ask. */
+static const struct refused more_partitions = {API_AddPartitionsToTxn, 5, of_more_partitions,
+                                               CLUSTER_REFUSED};
+
+/* There is a transactional id to be listed. */
+static void transaction_begin(struct node_world *w)
+{
+    struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+    struct InitProducerIdRequest *init;
+
+    find->key = id;
+    find->key_type = 1;
+    (void)node_ask(w, 0, 3, find);
+    node_run(w, 500);
+    init = node_in(w, 0, API_InitProducerId);
+    init->transactional_id = id;
+    init->transaction_timeout_ms = 1000;
+    CHECK_EQ(((const struct InitProducerIdResponse *)node_ask(w, 0, 4, init))->error_code, 0);
+}
+
+static void check_refused(struct node_world *w, const struct refused *row)
+{
+    const struct proto_api *api = proto_api(row->key);
+    const void *in = row->in(w, &w->asks[0].arena);
+    int version = row->version < 0 ? api->stable_max : row->version;
+    struct bytes text;
+    const void *out;
+
+    out = node_ask(w, 0, row->version, in);
+    bytes_init(&text, w->asks[0].arena.heap);
+    proto_json(api->response, version, out, &text);
+    bytes_add(&text, ",", 2);
+    if (!strstr((const char *)text.p, row->told))
+        fprintf(stderr, "%s answers %s\n", api->name, (const char *)text.p);
+    CHECK(strstr((const char *)text.p, row->told) != NULL);
+    bytes_drop(&text);
+}
+
+/* What the authorizer refuses is refused on the wire, by each API with the error that Kafka has for it, and who asks is
+ * named to it: no API that is announced does without, but ApiVersions, which tells nothing of anybody. */
+TEST(authorize, refusals_reach_the_wire_for_every_api)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    int n = 0;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    transaction_begin(w);
+    w->whole->node->authorizer = &refuses;
+    for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
+        int i = 0;
+        if (!(h->on & ON_BROKER))
+            continue;
+        while (i < N_REFUSED && REFUSED[i].key != h->key)
+            i++;
+        CHECK(i < N_REFUSED || h->key == API_ApiVersions);
+        if (i == N_REFUSED)
+            continue;
+        check_refused(w, &REFUSED[i]);
+        n++;
+    }
+    CHECK_EQ(n, N_REFUSED);
+    check_refused(w, &more_partitions);
+    w->whole->node->authorizer = NULL;
+    CHECK_EQ(node_offset(w, "t", 0, -1), 0);
+    node_world_drop(w);
+}
+
+static void allow(struct node_world *w, const char *who, enum acl_operation op, enum acl_resource type,
+                  const char *name)
+{
+    struct CreateAclsRequest *in = node_in(w, 0, API_CreateAcls);
+    const struct CreateAclsResponse *out;
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
+    in->creations.v[0].resource_type = (int8_t)type;
+    in->creations.v[0].resource_name = SLICE(name);
+    in->creations.v[0].resource_pattern_type = ACL_LITERAL;
+    in->creations.v[0].principal = SLICE(who);
+    in->creations.v[0].host = SLICE("*");
+    in->creations.v[0].operation = (int8_t)op;
+    in->creations.v[0].permission_type = ACL_ALLOW;
+    out = node_ask(w, 0, -1, in);
+    CHECK_EQ(out->results.v[0].error_code, 0);
+}
+
+/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the resource. */
+static void reserve(struct node_world *w, enum acl_resource type, const char *name)
+{
+    allow(w, "User:owner", OP_ALL, type, name);
+}
+
+static const struct authorizer everyone = {.allow_everyone = true};
+
+/* Takes too long for a name that begins with "reserved", and no time for others. */
+#define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
+
+/* A consumer's pattern is matched only with topics that it may describe, even if the search takes several steps. */
+TEST(authorize, a_pattern_sees_only_permitted_topics)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct ConsumerGroupHeartbeatResponse *out;
+    struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+    char name[250];
+
+    find->key = SLICE("g");
+    (void)node_ask(w, 0, 3, find); /* creates the topic in which groups are stored */
+    for (int i = 0; i < 3; i++) {  /* each takes most of a step */
+        snprintf(name, sizeof(name), "a%0240d", i);
+        CHECK_EQ(node_topic(w, name, 1, NULL, 0), 0);
+    }
+    CHECK_EQ(node_topic(w, "free", 1, NULL, 0), 0);
+    CHECK_EQ(node_topic(w, "reserved", 1, NULL, 0), 0);
+    w->whole->node->authorizer = &everyone;
+    reserve(w, RES_TOPIC, "reserved");
+    do {
+        struct ConsumerGroupHeartbeatRequest *in = node_in(w, 0, API_ConsumerGroupHeartbeat);
+
+        node_run(w, 100); /* the coordinator may not have begun yet */
+        in->group_id = SLICE("g");
+        in->member_id = SLICE("m");
+        in->rebalance_timeout_ms = 30000;
+        in->subscribed_topic_regex = SLICE("a.*.*[!?]|free|" SLOW_IF_RESERVED "|reserved");
+        in->topic_partitions.n = 0;
+        out = node_ask(w, 0, -1, in);
+    } while (out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE) ||
+             out->error_code == err_wire(E_NOT_COORDINATOR) ||
+             out->error_code == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS));
+    CHECK_EQ(out->error_code, 0);
+    CHECK(out->assignment && out->assignment->topic_partitions.n == 1);
+    CHECK(uuid_eq(out->assignment->topic_partitions.v[0].topic_id,
+                  image_topic_by_name(w->whole->node->net[FIRST_CLIENT_LOOP]->image, SLICE("free"))->id));
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+static void transactional_id_add(struct node_world *w, const char *name)
+{
+    const struct InitProducerIdResponse *out;
+
+    do {
+        struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
+        struct InitProducerIdRequest *in;
+
+        find->key = SLICE(name);
+        find->key_type = 1;
+        (void)node_ask(w, 0, 3, find);
+        node_run(w, 100); /* the coordinator may not have begun yet */
+        in = node_in(w, 0, API_InitProducerId);
+        in->transactional_id = SLICE(name);
+        in->transaction_timeout_ms = 60000;
+        out = node_ask(w, 0, 1, in);
+    } while (out->error_code);
+}
+
+static const struct ListTransactionsResponse *transactions_matching(struct node_world *w, const char *pattern)
+{
+    struct ListTransactionsRequest *in = node_in(w, 0, API_ListTransactions);
+
+    in->transactional_id_pattern = SLICE(pattern);
+    return node_ask(w, 0, 2, in);
+}
+
+/* The pattern of ListTransactions is matched only with ids that the client may describe, so no error reveals the others. */
+TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct ListTransactionsResponse *out;
+    char name[250];
+
+    for (int i = 0; i < 3; i++) { /* each takes most of a step */
+        snprintf(name, sizeof(name), "a%0240d", i);
+        transactional_id_add(w, name);
+    }
+    transactional_id_add(w, "free");
+    transactional_id_add(w, "reserved");
+    CHECK_EQ(transactions_matching(w, "(")->error_code, err_wire(E_INVALID_REGULAR_EXPRESSION));
+    CHECK_EQ(transactions_matching(w, SLOW_IF_RESERVED)->error_code, err_wire(E_INVALID_REGULAR_EXPRESSION));
+    w->whole->node->authorizer = &everyone;
+    reserve(w, RES_TRANSACTIONAL_ID, "reserved");
+    out = transactions_matching(w, "a.*.*[!?]|free|" SLOW_IF_RESERVED "|reserved");
+    CHECK_EQ(out->error_code, 0);
+    CHECK(out->transaction_states.n == 1 &&
+          slice_eq(out->transaction_states.v[0].transactional_id, SLICE("free")));
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+/* value NULL: deletes the setting. */
+static int16_t broker_setting_change(struct node_world *w, const char *name, const char *value)
+{
+    REQUEST(IncrementalAlterConfigs);
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource *to;
+    const struct IncrementalAlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    to = in->resources.v;
+    to->resource_type = CONFIG_BROKER;
+    to->resource_name = SLICE("1");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig, to->configs, 1);
+    to->configs.v[0].name = SLICE(name);
+    to->configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
+    to->configs.v[0].config_operation = value == NULL;
+    out = node_ask(w, 0, -1, in);
+    return out->responses.v[0].error_code;
+}
+
+static int16_t broker_settings_clear(struct node_world *w)
+{
+    REQUEST(AlterConfigs);
+    const struct AlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(&w->asks[0].arena, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_BROKER;
+    in->resources.v[0].resource_name = SLICE("1");
+    out = node_ask(w, 0, -1, in);
+    return out->responses.v[0].error_code;
+}
+
+/* ALTER_CONFIGS alone neither sets nor deletes a setting of TLS or SASL, not even by leaving it out of AlterConfigs. */
+TEST(authorize, security_settings_need_alter_on_the_cluster)
+{
+    const int16_t refused = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    static const struct authorizer anonymous_is_super = {.super_users = "User:ANONYMOUS"};
+
+    w->whole->node->authorizer = &anonymous_is_super;
+    allow(w, "User:ANONYMOUS", OP_ALTER_CONFIGS, RES_CLUSTER, "kafka-cluster");
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_setting_change(w, "listener.name.plaintext.max.connections", "100"), 0);
+    CHECK_EQ(broker_settings_clear(w), 0);
+    CHECK_EQ(broker_setting_change(w, "sasl.jaas.config", "x required;"), refused);
+    CHECK_EQ(broker_setting_change(w, "listener.name.plaintext.ssl.client.auth", "none"), refused);
+    w->whole->node->authorizer = &anonymous_is_super;
+    CHECK_EQ(broker_setting_change(w, "ssl.client.auth", "required"), 0);
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_setting_change(w, "ssl.client.auth", NULL), refused);
+    CHECK_EQ(broker_settings_clear(w), refused);
+    w->whole->node->authorizer = &anonymous_is_super;
+    allow(w, "User:ANONYMOUS", OP_ALTER, RES_CLUSTER, "kafka-cluster");
+    w->whole->node->authorizer = &refuses;
+    CHECK_EQ(broker_settings_clear(w), 0);
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}

@@ -1,0 +1,254 @@
+/* Client quotas in a whole node: each client keeps to its rate, and the others aren't slowed down. */
+#include "metadata/quota.h"
+#include "tests/unit/broker/support/node_world.h"
+#include <stdlib.h>
+
+/* A client may use the quota of ten windows at once, and again when these windows are over. The rate is the average over eleven. */
+enum { QUOTA = 100000, FILL = 9000, WARM_S = 22, MEASURED_S = 66 };
+
+static void quota_set_for(struct node_world *w, const char *type, const char *entity, const char *name,
+                          double value)
+{
+    struct AlterClientQuotasRequest *in = node_in(w, 0, API_AlterClientQuotas);
+    struct arena *a = &w->asks[0].arena;
+    const struct AlterClientQuotasResponse *out;
+
+    PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntryData, in->entries, 1);
+    PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntityData, in->entries.v[0].entity, 1);
+    in->entries.v[0].entity.v[0].entity_type = SLICE(type);
+    in->entries.v[0].entity.v[0].entity_name = SLICE(entity);
+    PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_OpData, in->entries.v[0].ops, 1);
+    in->entries.v[0].ops.v[0].key = SLICE(name);
+    in->entries.v[0].ops.v[0].value = value;
+    out = node_ask(w, 0, 1, in);
+    CHECK_EQ(out->entries.v[0].error_code, 0);
+}
+
+static void quota_set(struct node_world *w, const char *client, const char *name, double value)
+{
+    quota_set_for(w, "client-id", client, name, value);
+}
+
+/* The bytes of requests or responses that a connection has transferred. */
+struct load {
+    int wire;
+    bool fetches;
+    int64_t bytes, answers;
+};
+
+static void load_send(struct node_world *w, const struct load *l)
+{
+    const struct node_batch b = {.producer_id = -1, .n = 1, .fill = FILL};
+    const void *in;
+
+    if (l->fetches) {
+        node_send(w, l->wire, 12, node_fetch_in(w, l->wire, "t", 0, 0, 0, 1));
+        return;
+    }
+    node_produce_make(w, l->wire, "t", l->wire, 1, &b, &in);
+    node_send(w, l->wire, 9, in);
+}
+
+/* Each connection sends its next request as soon as it has a response. */
+static void loads_run(struct node_world *w, struct load *v, int n, int64_t seconds)
+{
+    for (int64_t ms = 0; ms < seconds * 1000; ms += 5) {
+        node_run(w, 5);
+        for (int i = 0; i < n; i++) {
+            if (!node_answered(w, v[i].wire))
+                continue;
+            v[i].bytes += v[i].fetches ? (int64_t)node_fetched(w->asks[v[i].wire].out)->records.len
+                                       : (int64_t)w->asks[v[i].wire].frame.len - 4;
+            v[i].answers++;
+            load_send(w, &v[i]);
+        }
+    }
+}
+
+static void check_rate(int64_t bytes)
+{
+    int64_t rate = bytes / MEASURED_S;
+
+    if (rate < QUOTA * 95 / 100 || rate > QUOTA * 105 / 100)
+        test_fail(__FILE__, __LINE__, "%lld bytes a second, the quota is %d", (long long)rate, QUOTA);
+}
+
+/* Three connections of one client, on different NET loops, share its quota and keep to it within 5 %. Another client is as fast
+ * as without them. */
+TEST(quotas, produce_rate_holds_over_all_loops)
+{
+    const char *const sets[] = {"num.network.threads=3"};
+    struct node_world *w = node_world_new(1, 1, sets, 1);
+    struct load v[] = {{.wire = 1}, {.wire = 2}, {.wire = 3}}, free = {.wire = 0};
+
+    CHECK_EQ(node_topic(w, "t", 4, NULL, 0), 0);
+    quota_set(w, "greedy", QUOTA_PRODUCE, QUOTA);
+    for (int i = 0; i < 3; i++) {
+        w->wires[v[i].wire].client_id = "greedy";
+        load_send(w, &v[i]);
+    }
+    loads_run(w, v, 3, WARM_S);
+    v[0].bytes = v[1].bytes = v[2].bytes = 0;
+    loads_run(w, v, 3, MEASURED_S);
+    check_rate(v[0].bytes + v[1].bytes + v[2].bytes);
+    load_send(w, &free);
+    loads_run(w, &free, 1, 1);
+    CHECK(free.answers >= 150); /* nearly one in each turn */
+    node_world_drop(w);
+}
+
+/* Consumers keep to their quota within 5 %. A consumer that asks too early gets no records, and the time to wait. */
+TEST(quotas, fetch_rate_holds)
+{
+    const struct node_batch b = {.producer_id = -1, .n = 1, .fill = FILL};
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    struct load v[] = {{.wire = 1, .fetches = true}, {.wire = 2, .fetches = true}};
+    const struct FetchResponse *out;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, 0);
+    quota_set(w, "greedy", QUOTA_FETCH, QUOTA);
+    for (int i = 0; i < 2; i++) {
+        w->wires[v[i].wire].client_id = "greedy";
+        load_send(w, &v[i]);
+    }
+    loads_run(w, v, 2, WARM_S);
+    v[0].bytes = v[1].bytes = 0;
+    loads_run(w, v, 2, MEASURED_S);
+    check_rate(v[0].bytes + v[1].bytes);
+    while ((out = node_wait(w, 1, 20000))->throttle_time_ms == 0)
+        load_send(w, &v[0]);
+    CHECK_EQ(node_fetched(out)->records.len, 0);
+    node_world_drop(w);
+}
+
+static const struct CreateTopicsResponse *create(struct node_world *w, int wire, const char *name)
+{
+    struct CreateTopicsRequest *in = node_in(w, wire, API_CreateTopics);
+
+    PROTO_ARRAY_NEW(&w->asks[wire].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE(name);
+    in->topics.v[0].num_partitions = 5;
+    in->topics.v[0].replication_factor = 1;
+    in->timeout_ms = 60000;
+    node_send(w, wire, 7, in);
+    return node_wait(w, wire, 60000);
+}
+
+/* A client that has created more partitions than its quota allows is refused, and succeeds after the time that the response
+ * tells it to wait. */
+TEST(quotas, controller_mutations_are_refused_for_a_while)
+{
+    const char *const sets[] = {"controller.quota.window.num=2"};
+    struct node_world *w = node_world_new(1, 1, sets, 1);
+    const struct CreateTopicsResponse *out;
+
+    quota_set(w, "greedy", QUOTA_MUTATIONS, 1);
+    w->wires[1].client_id = w->wires[2].client_id = "greedy";
+    out = create(w, 1, "a");
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+    CHECK(out->throttle_time_ms > 2000 && out->throttle_time_ms <= 3000);
+    out = create(w, 2, "b");
+    CHECK_EQ(out->topics.v[0].error_code, err_wire(E_THROTTLING_QUOTA_EXCEEDED));
+    CHECK(out->throttle_time_ms > 0);
+    out = create(w, 2, "b"); /* handled when that time is over */
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+    node_world_drop(w);
+}
+
+/* Each request takes 50 us in the simulator. So a client with one percent of a loop's time can send 200 requests per second. */
+TEST(quotas, request_time_holds)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    struct load v[] = {{.wire = 1, .fetches = true}};
+    const int64_t expected = 200 * MEASURED_S;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    quota_set(w, "greedy", QUOTA_REQUESTS, 0.5);
+    w->wires[1].client_id = "greedy";
+    load_send(w, &v[0]);
+    loads_run(w, v, 1, WARM_S);
+    v[0].answers = 0;
+    loads_run(w, v, 1, MEASURED_S);
+    CHECK(v[0].answers > expected / 2 * 90 / 100 && v[0].answers < expected / 2 * 110 / 100);
+    node_world_drop(w);
+}
+
+static void markers_send(struct node_world *w, int wire)
+{
+    struct WriteTxnMarkersRequest *in = node_in(w, wire, API_WriteTxnMarkers);
+    struct arena *a = &w->asks[wire].arena;
+
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, 1);
+    in->markers.v[0].producer_id = 1;
+    node_send(w, wire, 1, in);
+}
+
+/* Brokers and clients may share an account, such as that of ANONYMOUS. Requests between brokers don't wait because clients have
+ * used up the quota, and aren't counted. */
+TEST(quotas, requests_between_brokers_are_exempt)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    struct load client = {.wire = 1, .fetches = true};
+    struct FetchRequest *in;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    quota_set(w, "shared", QUOTA_REQUESTS, 0.5);
+    w->wires[1].client_id = w->wires[2].client_id = "shared";
+    for (int i = 0; i < 5000; i++) { /* much more than clients may send */
+        in = node_fetch_in(w, 2, "t", 0, 0, 0, 1);
+        in->replica_id = 2;
+        node_send(w, 2, 12, in);
+        (void)node_wait(w, 2, 100);
+    }
+    load_send(w, &client);
+    loads_run(w, &client, 1, 1);
+    CHECK(client.answers >= 150); /* the account is unused */
+    loads_run(w, &client, 1, 30);
+    CHECK(client.answers < 150 * 30);
+    for (int i = 0; i < 20; i++) {
+        markers_send(w, 2);
+        (void)node_wait(w, 2, 100);
+    }
+    node_world_drop(w);
+}
+
+static void connect_again(struct loop *loop, void *arg)
+{
+    struct wire *wire = &((struct node_world *)arg)->wires[1];
+    const struct addr to = sim_addr(1, WHOLE_PORT);
+
+    (void)loop;
+    if (wire->dialled)
+        wire_cut(wire);
+    else
+        wire_dial(wire, &to);
+}
+
+/* Connects as often as it can. Returns the number of connections that the node accepted. */
+static int connections_make(struct node_world *w, int64_t seconds)
+{
+    int n = 0;
+
+    for (int64_t ms = 0; ms < seconds * 1000; ms += 20) {
+        CHECK(sim_call(w->sim, w->client, LOOP_NET, connect_again, w));
+        node_run(w, 20);
+        n += w->wires[1].dialled && w->wires[1].open;
+    }
+    return n;
+}
+
+/* An address may open as many connections as its quota allows, within 5 %. Those above it are closed at once. */
+TEST(quotas, connection_rate_of_an_address_holds)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    int n;
+
+    CHECK(connections_make(w, 2) >= 40);
+    quota_set_for(w, "ip", "10.0.0.9", QUOTA_CONNECTS, 5);
+    (void)connections_make(w, WARM_S);
+    n = connections_make(w, MEASURED_S);
+    if (n < 5 * MEASURED_S * 95 / 100 || n > 5 * MEASURED_S * 105 / 100)
+        test_fail(__FILE__, __LINE__, "%d connections in %d s, the quota is 5 a second", n, MEASURED_S);
+    node_world_drop(w);
+}

@@ -1,0 +1,159 @@
+#include "broker/server/forming.h"
+#include "tests/sim/sim.h"
+#include "tests/unit/broker/config/config_world.h"
+#include <string.h>
+
+#define SILENT(n)                                                                                            \
+    {                                                                                                        \
+        .name = n                                                                                            \
+    }
+#define EMPTY(n)                                                                                             \
+    {                                                                                                        \
+        .name = n, .state = MACHINE_EMPTY                                                                    \
+    }
+#define MEMBER(n, c)                                                                                         \
+    {                                                                                                        \
+        .name = n, .state = MACHINE_MEMBER, .cluster_id = c, .loaded = true                                  \
+    }
+
+static struct forming_decision decide(const struct machine *v, int n, int self)
+{
+    struct forming_decision d;
+
+    forming_decide(v, n, self, &d);
+    return d;
+}
+
+/* A new cluster is formed when all machines have answered and have no data. Only the first one in the list forms it. */
+TEST(forming, first_machine_begins_when_all_are_empty)
+{
+    const struct machine all[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
+    const struct machine silent[] = {EMPTY("a"), EMPTY("b"), SILENT("c")};
+
+    CHECK_EQ(decide(all, 3, 0).action, FORMING_BEGIN);
+    CHECK_EQ(decide(all, 3, 1).action, FORMING_WAIT);
+    CHECK_EQ(decide(all, 3, 2).action, FORMING_WAIT);
+    CHECK_EQ(decide(silent, 3, 0).action, FORMING_WAIT);
+    CHECK(strcmp(decide(all, 3, 1).why, "waits for a to begin the cluster") == 0);
+    CHECK(strcmp(decide(silent, 3, 0).why, "waits for c") == 0);
+}
+
+/* A machine whose disk was emptied takes the id of the existing cluster, even if it is the first one in the list and other machines
+ * don't answer or are empty, too. */
+TEST(forming, empty_machine_joins_the_cluster_that_is_there)
+{
+    const struct machine v[] = {EMPTY("a"), SILENT("b"), MEMBER("c", "X")};
+    const struct machine both[] = {EMPTY("a"), EMPTY("b"), MEMBER("c", "X")};
+    const struct forming_decision d = decide(v, 3, 0);
+
+    CHECK_EQ(d.action, FORMING_JOIN);
+    CHECK(strcmp(d.cluster_id, "X") == 0);
+    CHECK_EQ(decide(both, 3, 0).action, FORMING_JOIN);
+    CHECK_EQ(decide(both, 3, 1).action, FORMING_JOIN);
+}
+
+/* A machine ignores its own answer: only those of the others count. */
+TEST(forming, own_answer_is_ignored)
+{
+    const struct machine v[] = {MEMBER("a", "X"), EMPTY("b")};
+
+    CHECK_EQ(decide(v, 2, 0).action, FORMING_BEGIN);
+}
+
+/* If the machines belong to two clusters, that is reported, because only the operator can decide which one is right. */
+TEST(forming, two_clusters_are_reported)
+{
+    const struct machine v[] = {EMPTY("a"), MEMBER("b", "X"), MEMBER("c", "Y")};
+    const struct forming_decision d = decide(v, 3, 0);
+
+    CHECK_EQ(d.action, FORMING_WAIT);
+    CHECK(strstr(d.why, "b belongs to cluster X, and c to cluster Y") != NULL);
+}
+
+/* No cluster is formed while a machine has another list, because that machine might be the first one in its own list. */
+TEST(forming, unfit_machine_delays_the_beginning)
+{
+    struct machine v[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
+
+    v[1].state = MACHINE_UNFIT;
+    v[1].problem = "was started with another list of machines: b,a,c";
+    CHECK_EQ(decide(v, 3, 0).action, FORMING_WAIT);
+    CHECK(strcmp(decide(v, 3, 0).why, "waits: b was started with another list of machines: b,a,c") == 0);
+}
+
+/* A broker outside the list joins when a controller has said that its id is free. It never forms a cluster. */
+TEST(forming, further_broker_needs_a_free_id)
+{
+    struct machine v[] = {SILENT("a"), MEMBER("b", "X")};
+    const struct machine none[] = {EMPTY("a"), EMPTY("b")};
+    struct forming_decision d;
+
+    CHECK_EQ(decide(none, 2, -1).action, FORMING_WAIT);
+    CHECK_EQ(decide(v, 2, -1).action, FORMING_JOIN);
+    v[1].loaded = false;
+    CHECK_EQ(decide(v, 2, -1).action, FORMING_WAIT);
+    v[1].loaded = true;
+    v[1].holder = "d:9092";
+    d = decide(v, 2, -1);
+    CHECK_EQ(d.action, FORMING_REFUSE);
+    CHECK(strstr(d.why, "d:9092") != NULL);
+}
+
+struct end {
+    int n;
+    enum err err;
+};
+
+static void forming_ended(void *arg, enum err err, const char *cluster_id)
+{
+    struct end *end = arg;
+
+    (void)cluster_id;
+    end->n++;
+    end->err = err;
+}
+
+static bool has_ended(void *arg)
+{
+    return ((struct end *)arg)->n > 0;
+}
+
+static bool events_passed(void *arg)
+{
+    return --*(int *)arg == 0;
+}
+
+/* A stop signal counts at any moment, also if the cluster is formed just then. Only the last event before the end is too late. */
+TEST(forming, ends_with_a_signal_at_any_moment)
+{
+    static const char text[] =
+        "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n"
+        "controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@10.0.0.1:9093\n"
+        "listeners=PLAINTEXT://10.0.0.1:9092,CONTROLLER://10.0.0.1:9093\n";
+    struct small_world settings;
+    struct config *config;
+    int missed = 0;
+
+    small_world_init(&settings);
+    config = small_load_bare(&settings, text, NULL, 0);
+    for (int i = 1; i < 60; i++) {
+        struct sim *sim = sim_new(1);
+        struct end end = {0};
+        int left = i;
+        bool early;
+
+        forming_start(sim_node(sim, 1),
+                      &(struct forming_options){.config = config, .done = forming_ended, .arg = &end});
+        (void)sim_run(sim, events_passed, &left, 1000000000);
+        early = end.n == 0;
+        sim_signal(sim, 1);
+        CHECK(sim_run(sim, has_ended, &end, 10000000000));
+        missed += early && end.err == E_OK;
+        (void)sim_run(sim, NULL, NULL, 1000000);
+        CHECK_EQ(end.n, 1);
+        sim_exit(sim, 1);
+        sim_drop(sim);
+    }
+    CHECK(missed <= 1);
+    heap_drop(settings.heap);
+}

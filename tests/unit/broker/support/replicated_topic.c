@@ -1,0 +1,140 @@
+#include "tests/unit/broker/support/replicated_topic.h"
+#include "proto/batch.h"
+#include <stdio.h>
+
+enum { VALUE = 100 };
+
+struct uuid trio_topic(struct trio *w, int partitions, int n, const char *setting, const char *value)
+{
+    const struct CreateTopicsResponse *out;
+    struct CreateTopicsRequest *in = wire_in(&w->asks[0], API_CreateTopics);
+    struct arena *a = &w->asks[0].arena;
+    struct CreateTopicsRequest_CreatableTopic *t;
+
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    t = &in->topics.v[0];
+    t->name = SLICE("t");
+    t->num_partitions = t->replication_factor = -1;
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, t->assignments, partitions);
+    for (int p = 0; p < partitions; p++) {
+        t->assignments.v[p].partition_index = p;
+        t->assignments.v[p].broker_ids.v = arena_alloc(a, (size_t)n * sizeof(int32_t));
+        t->assignments.v[p].broker_ids.n = n;
+        for (int i = 0; i < n; i++)
+            t->assignments.v[p].broker_ids.v[i] = i + 1;
+    }
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopicConfig, t->configs, 1);
+    t->configs.v[0].name = SLICE(setting);
+    t->configs.v[0].value = SLICE(value);
+    out = trio_ask(w, 0, in);
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+    return out->topics.v[0].topic_id;
+}
+
+void trio_set(struct trio *w, const char *name, const char *value)
+{
+    struct IncrementalAlterConfigsRequest *in = wire_in(&w->asks[0], API_IncrementalAlterConfigs);
+    struct arena *a = &w->asks[0].arena;
+    const struct IncrementalAlterConfigsResponse *out;
+
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_TOPIC;
+    in->resources.v[0].resource_name = SLICE("t");
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE(name);
+    in->resources.v[0].configs.v[0].value = SLICE(value);
+    out = trio_ask(w, 0, in);
+    CHECK_EQ(out->responses.v[0].error_code, 0);
+}
+
+struct ProduceRequest *trio_produce_in(struct trio *w, int i, struct uuid topic, int32_t partition,
+                                       int16_t acks, int n)
+{
+    struct ProduceRequest *in = wire_in(&w->asks[i], API_Produce);
+    struct arena *a = &w->asks[i].arena;
+    struct batch_record *records = arena_alloc(a, (size_t)n * sizeof(*records));
+    uint8_t *value = arena_alloc(a, VALUE);
+    struct batch_spec spec;
+    struct bytes batch;
+
+    memset(value, 'v', VALUE);
+    for (int k = 0; k < n; k++)
+        records[k] = (struct batch_record){.key = SLICE("k"), .value = slice_of(value, VALUE)};
+    batch_spec_init(&spec);
+    spec.v = records;
+    spec.n = n;
+    bytes_init(&batch, io_heap(w->client));
+    batch_build(NULL, &spec, &batch);
+    in->acks = acks;
+    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
+    in->topic_data.v[0].topic_id = topic;
+    PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
+    in->topic_data.v[0].partition_data.v[0].index = partition;
+    in->topic_data.v[0].partition_data.v[0].records = arena_copy(a, bytes_slice(&batch));
+    bytes_drop(&batch);
+    return in;
+}
+
+void trio_produce(struct trio *w, int i, struct uuid topic, int32_t partition, int n)
+{
+    const struct ProduceResponse *out = trio_ask(w, i, trio_produce_in(w, i, topic, partition, 1, n));
+
+    CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
+}
+
+int16_t trio_reassign(struct trio *w, int32_t partition, struct ids brokers)
+{
+    struct AlterPartitionReassignmentsRequest *in = wire_in(&w->asks[0], API_AlterPartitionReassignments);
+    struct arena *a = &w->asks[0].arena;
+    const struct AlterPartitionReassignmentsResponse *out;
+    struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
+
+    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignablePartition, in->topics.v[0].partitions,
+                    1);
+    p = &in->topics.v[0].partitions.v[0];
+    p->partition_index = partition;
+    p->replicas.v = (int32_t *)brokers.v;
+    p->replicas.n = brokers.n ? brokers.n : -1;
+    out = trio_ask(w, 0, in);
+    CHECK_EQ(out->error_code, 0);
+    return out->responses.v[0].partitions.v[0].error_code;
+}
+
+int64_t trio_replica_size(const struct trio *w, int i, int32_t partition)
+{
+    char path[64];
+
+    snprintf(path, sizeof(path), "/data/0/t-%d/00000000000000000000.log", partition);
+    return sim_file_size(w->sim, i + 1, path);
+}
+
+struct reassigning {
+    const struct trio *w;
+    int32_t partition;
+};
+
+/* True if every running node knows the topic. */
+static bool is_reassigned(void *arg)
+{
+    const struct reassigning *r = arg;
+
+    for (int i = 0; i < N; i++) {
+        const struct control *c = whole_control(r->w->v[i]);
+        const struct image_topic *t = c ? image_topic_by_name(control_image(c), SLICE("t")) : NULL;
+        const struct image_partition *p = t ? image_partition(t, r->partition) : NULL;
+
+        if (p && p->n_adding + p->n_removing > 0)
+            return false;
+    }
+    return true;
+}
+
+void trio_reassigned(struct trio *w, int32_t partition)
+{
+    struct reassigning r = {w, partition};
+
+    CHECK(sim_run(w->sim, is_reassigned, &r, 30000 * A_MS));
+    trio_run(w, 100); /* the loops of the partitions get the new metadata a little later */
+}

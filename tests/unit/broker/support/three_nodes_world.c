@@ -1,0 +1,302 @@
+#include "tests/unit/broker/support/three_nodes_world.h"
+#include "base/trace.h"
+#include "broker/voters/formatted.h"
+#include <stdio.h>
+
+enum { OURS = 3, MORE_MAX = 8 }; /* settings */
+
+static void ask_done(struct wire_ask *a)
+{
+    ((bool *)a->arg)[0] = true;
+}
+
+void trio_client_begin(struct loop *loop, void *arg)
+{
+    struct trio *w = arg;
+
+    for (int i = 0; i < N; i++) {
+        wire_init(&w->wires[i], w->client, loop);
+        wire_ask_init(&w->asks[i], w->client);
+        w->wires[i].patience = w->asks[i].patience = 60000 * A_MS;
+        w->asks[i].done = ask_done;
+        w->asks[i].arg = &w->answered[i];
+    }
+}
+
+static void client_end(struct loop *loop, void *arg)
+{
+    struct trio *w = arg;
+
+    for (int i = 0; i < N; i++) {
+        wire_cut(&w->wires[i]);
+        wire_ask_drop(&w->asks[i]);
+    }
+}
+
+void trio_client_dial(struct loop *loop, void *arg)
+{
+    struct trio *w = arg;
+
+    for (int i = 0; i < N; i++) {
+        struct addr to = sim_addr(i + 1, WHOLE_PORT);
+
+        if (!w->wires[i].dialled)
+            wire_dial(&w->wires[i], &to);
+    }
+}
+
+static bool client_open(void *arg)
+{
+    const struct trio *w = arg;
+
+    return w->wires[0].open && w->wires[1].open && w->wires[2].open;
+}
+
+void trio_dial(struct trio *w)
+{
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, trio_client_dial, w));
+    CHECK(sim_run(w->sim, client_open, w, 5000 * A_MS));
+}
+
+void trio_run(struct trio *w, int64_t ms)
+{
+    (void)sim_run(w->sim, NULL, NULL, ms * A_MS);
+}
+
+int64_t trio_log_count(const struct trio *w, int i, enum trace_id id)
+{
+    return (int64_t)trace_count(io_trace(w->v[i]->io), id);
+}
+
+int trio_leader(const struct trio *w)
+{
+    int best = -1, epoch = -1;
+
+    for (int i = 0; i < N; i++) {
+        const struct control *c = whole_control(w->v[i]);
+        struct quorum_view v = {.leader = -1};
+
+        if (c)
+            v = control_quorum(c);
+        if (v.leader == i + 1 && v.epoch > epoch) {
+            best = i;
+            epoch = v.epoch;
+        }
+    }
+    return best;
+}
+
+void trio_init(struct trio *w, uint64_t seed)
+{
+    trio_init_with(w, seed, NULL, 0);
+}
+
+struct formatting {
+    struct io *io;
+    int n;
+};
+
+static void format_run(struct loop *loop, void *arg)
+{
+    struct formatting *x = arg;
+    struct formatted f = {.n = x->n};
+
+    for (int i = 0; i < x->n; i++) {
+        f.v[i] = (struct formatted_voter){.node = i + 1, .port = WHOLE_CONTROL_PORT};
+        memset(f.v[i].directory_id.b, 0x20 + i, sizeof(f.v[i].directory_id.b));
+        f.v[i].directory_id.b[0] = (uint8_t)(f.v[i].directory_id.b[0] + i);
+        snprintf(f.v[i].host, sizeof(f.v[i].host), "node%d", i + 1);
+    }
+    CHECK_OK(formatted_write(x->io, "/meta", "CONTROLLER", &f));
+}
+
+void trio_format(struct sim *sim, struct whole *v, int n)
+{
+    struct formatting x = {sim_node(sim, v->id), n};
+
+    CHECK(sim_call(sim, x.io, LOOP_DISK, format_run, &x));
+    sim_exit(sim, v->id);
+}
+
+static void begin(struct trio *w, uint64_t seed, const char *const *more, int n, bool formatted)
+{
+    const char *sets[OURS + MORE_MAX] = {
+        "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093", "metadata.log.dir=/meta",
+        "broker.session.timeout.ms=6000"};
+    char listeners[80], advertised[100];
+
+    CHECK(n < MORE_MAX);
+    for (int i = 0; i < n; i++)
+        sets[OURS + i] = more[i];
+
+    *w = (struct trio){.sim = sim_new(seed)};
+    if (formatted) {
+        sets[OURS + n++] = listeners;
+        sets[OURS + n++] = advertised;
+    }
+    for (int i = 0; i < N; i++) {
+        snprintf(listeners, sizeof(listeners), "listeners=PLAINTEXT://:9092,CONTROLLER://10.0.0.%d:9093",
+                 i + 1);
+        snprintf(advertised, sizeof(advertised),
+                 "advertised.listeners=PLAINTEXT://10.0.0.%d:9092,CONTROLLER://node%d:9093", i + 1, i + 1);
+        w->v[i] = whole_new(w->sim, i + 1, 1, sets, OURS + n);
+        whole_dir(w->v[i], "/meta", (uint8_t)(0x20 + i));
+        if (formatted)
+            trio_format(w->sim, w->v[i], N);
+        whole_start(w->v[i]);
+    }
+    for (int i = 0; i < N; i++) {
+        CHECK(sim_run(w->sim, whole_up, w->v[i], 20000 * A_MS));
+        if (!w->v[i]->ready)
+            test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, w->v[i]->text);
+    }
+    w->client = sim_node(w->sim, CLIENT);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, trio_client_begin, w));
+    trio_dial(w);
+}
+
+void trio_init_formatted(struct trio *w, uint64_t seed)
+{
+    static const char *const sets[] = {
+        "controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093"};
+
+    begin(w, seed, sets, 2, true);
+}
+
+void trio_init_with(struct trio *w, uint64_t seed, const char *const *more, int n)
+{
+    begin(w, seed, more, n, false);
+}
+
+void trio_drop(struct trio *w)
+{
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, client_end, w));
+    trio_run(w, 100);
+    for (int i = N - 1; i >= 0; i--) {
+        whole_stop(w->v[i]);
+        CHECK(sim_run(w->sim, whole_over, w->v[i], 30000 * A_MS));
+        if (w->v[i]->why)
+            test_fail(__FILE__, __LINE__, "node %d stops: %s", i + 1, w->v[i]->text);
+        whole_drop(w->v[i]);
+    }
+    sim_drop(w->sim);
+}
+
+/* ---- a client at node i ---- */
+
+struct asking {
+    struct trio *w;
+    int i;
+    const void *in;
+};
+
+static void ask_run(struct loop *loop, void *arg)
+{
+    struct asking *a = arg;
+
+    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], -1, a->in));
+}
+
+bool trio_is_answered(void *arg)
+{
+    return *(bool *)arg;
+}
+
+void trio_ask_begin(struct trio *w, int i, const void *in)
+{
+    struct asking asking = {w, i, in};
+
+    w->answered[i] = false;
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &asking));
+}
+
+const void *trio_ask(struct trio *w, int i, const void *in)
+{
+    trio_ask_begin(w, i, in);
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 5000 * A_MS));
+    CHECK_OK(w->asks[i].err);
+    return w->asks[i].out;
+}
+
+void trio_create_begin(struct trio *w, int i)
+{
+    struct CreateTopicsRequest *in = wire_in(&w->asks[i], API_CreateTopics);
+    struct arena *a = &w->asks[i].arena;
+    const char *name;
+
+    in->timeout_ms = 30000;
+    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    name = arena_printf(a, "t%d", w->topics++);
+    in->topics.v[0].name = SLICE(name);
+    in->topics.v[0].num_partitions = 1;
+    in->topics.v[0].replication_factor = 1;
+    trio_ask_begin(w, i, in);
+}
+
+/* It was trio_created, within that time. */
+void trio_created(struct trio *w, int i, int64_t ms)
+{
+    const struct CreateTopicsResponse *out;
+
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], ms * A_MS));
+    CHECK_OK(w->asks[i].err);
+    out = w->asks[i].out;
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+}
+
+int64_t trio_offset(const struct trio *w, int i)
+{
+    return control_image(w->v[i]->node->control)->offset;
+}
+
+bool trio_all_equal(void *arg)
+{
+    const struct trio *w = arg;
+
+    return trio_offset(w, 0) == trio_offset(w, 1) && trio_offset(w, 1) == trio_offset(w, 2);
+}
+
+bool trio_is_voter(void *arg)
+{
+    const struct whole *v = arg;
+    struct quorum_view q = {.leader = -1};
+
+    if (whole_control(v))
+        q = control_quorum(whole_control(v));
+    return v->ready && !q.observes && q.leader >= 0 && q.committed > 0;
+}
+
+static bool has_stopped(void *arg)
+{
+    return ((const struct whole *)arg)->stopped;
+}
+
+void trio_check_stopped(const struct trio *w, int i, const char *file)
+{
+    struct whole *v = w->v[i];
+
+    CHECK(sim_run(w->sim, has_stopped, v, 10000 * A_MS));
+    if (v->why != E_IO || !strstr(v->text, file) || !strstr(v->text, "(input or output error)") ||
+        !strstr(v->text, "replace the disk, or set metadata.log.dir to another one"))
+        test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, v->text);
+    CHECK(sim_run(w->sim, whole_over, v, 1000 * A_MS));
+}
+
+void trio_deleted(struct trio *w, int i, int topic)
+{
+    const struct DeleteTopicsResponse *out;
+    struct DeleteTopicsRequest *in = wire_in(&w->asks[i], API_DeleteTopics);
+    struct arena *a = &w->asks[i].arena;
+    struct asking asking = {w, i, in};
+
+    in->timeout_ms = 30000;
+    PROTO_ARRAY_NEW(a, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = SLICE(arena_printf(a, "t%d", topic));
+    w->answered[i] = false;
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &asking));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * A_MS));
+    CHECK_OK(w->asks[i].err);
+    out = w->asks[i].out;
+    if (out->responses.v[0].error_code != 3) /* it had committed before it was asked of the next leader */
+        CHECK_EQ(out->responses.v[0].error_code, 0);
+}

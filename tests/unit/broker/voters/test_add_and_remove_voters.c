@@ -1,0 +1,627 @@
+/* Adding and removing voters by request: whole nodes, of which the first started the quorum alone. */
+#include "base/trace.h"
+#include "broker/controller/control.h"
+#include "broker/voters/formatted.h"
+#include "broker/voters/raft_transport.h"
+#include "tests/check.h"
+#include "tests/sim/clients/connection.h"
+#include "tests/sim/node/weir_node.h"
+#include <stdio.h>
+
+enum { N = 3, CLIENT = 9 };
+static const int64_t A_MS = 1000000;
+
+struct voting {
+    struct sim *sim;
+    struct whole *v[N];
+    const char *extra; /* a setting of all; voters of the first alone */
+    struct io *client;
+    struct wire wire;
+    struct wire_ask ask;
+    struct addr to;
+    const void *in;
+    bool answered;
+};
+
+static struct uuid directory_of(int id)
+{
+    struct uuid u;
+
+    memset(u.b, 0x11, sizeof(u.b)); /* whole_dir() */
+    u.b[0] = (uint8_t)(u.b[0] + id - 1);
+    return u;
+}
+
+static void standalone(struct loop *loop, void *arg)
+{
+    struct voting *w = arg;
+    struct formatted f = {.n = 1};
+
+    f.v[0].node = 1;
+    f.v[0].directory_id = directory_of(1);
+    snprintf(f.v[0].host, sizeof(f.v[0].host), "10.0.0.1");
+    f.v[0].port = WHOLE_CONTROL_PORT;
+    CHECK_OK(formatted_write(w->client, "/data/0", "CONTROLLER", &f));
+}
+
+static void voting_init_at(struct voting *w, uint64_t seed, const char *servers, const char *extra)
+{
+    *w = (struct voting){.sim = sim_new(seed), .extra = extra};
+    for (int i = 0; i < N; i++) {
+        char listeners[100];
+        const char *sets[] = {"controller.quorum.voters=", servers, listeners,
+                              extra && (i == 0 || !strstr(extra, "voters=")) ? extra : "num.io.threads=2"};
+
+        snprintf(listeners, sizeof(listeners), "listeners=PLAINTEXT://:9092,CONTROLLER://10.0.0.%d:9093",
+                 i + 1);
+        w->v[i] = whole_new(w->sim, i + 1, 1, sets, 4);
+    }
+    w->client = sim_node(w->sim, 1);
+    CHECK(sim_call(w->sim, w->client, LOOP_DISK, standalone, w));
+    sim_exit(w->sim, 1);
+    w->client = sim_node(w->sim, CLIENT);
+}
+
+static void voting_init(struct voting *w, uint64_t seed, const char *extra)
+{
+    voting_init_at(w, seed, "controller.quorum.bootstrap.servers=10.0.0.1:9093", extra);
+}
+
+static void start(struct voting *w, int id)
+{
+    whole_start(w->v[id - 1]);
+    CHECK(sim_run(w->sim, whole_ready, w->v[id - 1], 20000 * A_MS));
+}
+
+static void voting_drop(struct voting *w)
+{
+    for (int i = 0; i < N; i++)
+        whole_crash(w->v[i], SIM_PROCESS);
+    for (int i = 0; i < N; i++)
+        whole_drop(w->v[i]);
+    sim_crash(w->sim, CLIENT, SIM_PROCESS);
+    sim_drop(w->sim);
+}
+
+static int64_t told(const struct whole *w, enum trace_id id)
+{
+    return (int64_t)trace_count(io_trace(w->io), id);
+}
+
+/* ---- requests to a node ---- */
+
+static void ask_done(struct wire_ask *a)
+{
+    ((struct voting *)a->arg)->answered = true;
+}
+
+static void ask_begin(struct loop *loop, void *arg)
+{
+    struct voting *w = arg;
+
+    wire_init(&w->wire, w->client, loop);
+    wire_ask_init(&w->ask, w->client);
+    w->wire.patience = w->ask.patience = 60000 * A_MS;
+    w->ask.done = ask_done;
+    w->ask.arg = w;
+    wire_dial(&w->wire, &w->to);
+}
+
+static bool ask_open(void *arg)
+{
+    return ((struct voting *)arg)->wire.open;
+}
+
+static void dial(struct voting *w, int id, uint16_t port)
+{
+    if (sim_up(w->sim, CLIENT))
+        sim_crash(w->sim, CLIENT, SIM_PROCESS);
+    w->client = sim_node(w->sim, CLIENT);
+    w->to = sim_addr(id, port);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_begin, w));
+    CHECK(sim_run(w->sim, ask_open, w, 1000 * A_MS));
+}
+
+static void ask_run(struct loop *loop, void *arg)
+{
+    struct voting *w = arg;
+
+    CHECK(wire_ask(&w->wire, &w->ask, -1, w->in));
+}
+
+static bool ask_over(void *arg)
+{
+    return ((struct voting *)arg)->answered;
+}
+
+static const void *asks(struct voting *w, const void *in)
+{
+    w->answered = false;
+    w->in = in;
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, w));
+    CHECK(sim_run(w->sim, ask_over, w, 60000 * A_MS));
+    CHECK_OK(w->ask.err);
+    return w->ask.out;
+}
+
+static struct AddRaftVoterRequest *add_in(struct voting *w, int id)
+{
+    struct AddRaftVoterRequest *in = wire_in(&w->ask, API_AddRaftVoter);
+
+    in->cluster_id = SLICE("sim-cluster");
+    in->voter_id = id;
+    in->voter_directory_id = directory_of(id);
+    PROTO_ARRAY_NEW(&w->ask.arena, AddRaftVoterRequest_Listener, in->listeners, 1);
+    in->listeners.v[0].name = SLICE("CONTROLLER");
+    in->listeners.v[0].host = SLICE(arena_printf(&w->ask.arena, "10.0.0.%d", id));
+    in->listeners.v[0].port = WHOLE_CONTROL_PORT;
+    return in;
+}
+
+static int added(struct voting *w, const struct AddRaftVoterRequest *in)
+{
+    const struct AddRaftVoterResponse *out = asks(w, in);
+
+    CHECK((out->error_code != 0) == (out->error_message.len > 0));
+    return out->error_code;
+}
+
+static int removed(struct voting *w, int id, struct uuid directory_id)
+{
+    struct RemoveRaftVoterRequest *in = wire_in(&w->ask, API_RemoveRaftVoter);
+    const struct RemoveRaftVoterResponse *out;
+
+    in->cluster_id = SLICE("sim-cluster");
+    in->voter_id = id;
+    in->voter_directory_id = directory_id;
+    out = asks(w, in);
+    CHECK((out->error_code != 0) == (out->error_message.len > 0));
+    return out->error_code;
+}
+
+/* ---- the voters as a node sees them ---- */
+
+struct expects {
+    struct voting *w;
+    int at, n_voters;
+    bool observes;
+};
+
+static bool as_expected(void *arg)
+{
+    const struct expects *e = arg;
+    const struct control *c = whole_control(e->w->v[e->at - 1]);
+    struct quorum_view v;
+
+    if (!c)
+        return false;
+    v = control_quorum(c);
+    for (int i = 0; i < v.n_voters; i++)
+        if (!v.progress[i].votes) /* it is being added */
+            return false;
+    return v.committed == v.end && v.n_voters == e->n_voters && v.observes == e->observes && v.leader > 0;
+}
+
+static bool becomes(struct voting *w, int at, int n_voters, bool observes)
+{
+    struct expects e = {w, at, n_voters, observes};
+
+    return sim_run(w->sim, as_expected, &e, 20000 * A_MS);
+}
+
+/* The quorum grows from one controller to three, by requests to any broker. A node whose role changes
+ * restarts by itself. The active controller is removed, answers its client, and stays removed after a
+ * restart. */
+TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct voting w;
+
+        voting_init(&w, seed, NULL);
+        start(&w, 1);
+        start(&w, 2);
+        start(&w, 3);
+        CHECK(becomes(&w, 2, 1, true));
+        dial(&w, 1, WHOLE_PORT);
+        CHECK_EQ(added(&w, add_in(&w, 2)), 0);
+        CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_DUPLICATE_VOTER));
+        CHECK(becomes(&w, 2, 2, false));
+        dial(&w, 2, WHOLE_PORT);
+        CHECK_EQ(added(&w, add_in(&w, 3)), 0);
+        for (int id = 1; id <= N; id++)
+            CHECK(becomes(&w, id, 3, false));
+        CHECK_EQ(removed(&w, 1, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
+        CHECK_EQ(removed(&w, 1, directory_of(1)), 0);
+        CHECK(becomes(&w, 1, 2, true) && becomes(&w, 3, 2, false));
+        CHECK_EQ(told(w.v[0], TR_quorum_removed), 1);
+        CHECK(sim_run(w.sim, whole_ready, w.v[0], 5000 * A_MS));
+        whole_crash(w.v[0], SIM_POWER);
+        start(&w, 1);
+        CHECK(becomes(&w, 1, 2, true));
+        voting_drop(&w);
+    }
+}
+
+/* A voter that was removed while it was down learns it when it is back, observes, and can be added again. */
+TEST(raft_voters, a_voter_that_is_down_is_removed)
+{
+    for (uint64_t seed = 21; seed <= 24; seed++) {
+        struct voting w;
+        int id = seed % 2 ? 3 : 1;
+
+        voting_init(&w, seed, NULL);
+        for (int i = 1; i <= N; i++)
+            start(&w, i);
+        dial(&w, 1, WHOLE_PORT);
+        CHECK_EQ(added(&w, add_in(&w, 2)), 0);
+        CHECK_EQ(added(&w, add_in(&w, 3)), 0);
+        CHECK(becomes(&w, 3, 3, false));
+        whole_crash(w.v[id - 1], SIM_PROCESS);
+        dial(&w, 2, WHOLE_PORT);
+        CHECK_EQ(removed(&w, id, directory_of(id)), 0);
+        CHECK(becomes(&w, 2, 2, false));
+        start(&w, id);
+        CHECK(becomes(&w, id, 2, true));
+        CHECK_EQ(added(&w, add_in(&w, id)), 0);
+        CHECK(becomes(&w, id, 3, false));
+        voting_drop(&w);
+    }
+}
+
+/* Each invalid request has its error code. A controller that doesn't lead refuses. */
+TEST(raft_voters, invalid_requests_have_error_codes)
+{
+    struct voting w;
+    struct AddRaftVoterRequest *in;
+
+    voting_init(&w, 5, NULL);
+    start(&w, 1);
+    dial(&w, 1, WHOLE_CONTROL_PORT);
+    in = add_in(&w, 2);
+    in->cluster_id = SLICE("another");
+    CHECK_EQ(added(&w, in), err_wire(E_INCONSISTENT_CLUSTER_ID));
+    in = add_in(&w, 2);
+    in->voter_directory_id = (struct uuid){{0}};
+    CHECK_EQ(added(&w, in), err_wire(E_INVALID_REQUEST));
+    in = add_in(&w, 2);
+    in->listeners.v[0].name = SLICE("OTHER");
+    CHECK_EQ(added(&w, in), err_wire(E_INVALID_REQUEST));
+    CHECK_EQ(removed(&w, 1, directory_of(1)), err_wire(E_INVALID_REQUEST)); /* nobody would be left */
+    CHECK_EQ(removed(&w, 2, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
+    in = add_in(&w, 2); /* nobody runs there: it can't catch up */
+    CHECK_EQ(added(&w, in), err_wire(E_REQUEST_TIMED_OUT));
+    CHECK(becomes(&w, 1, 1, false));
+    start(&w, 2);
+    dial(&w, 2, WHOLE_CONTROL_PORT);
+    CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    dial(&w, 2, WHOLE_PORT);
+    in = add_in(&w, 2);
+    in->ack_when_committed = false; /* it has begun: the rest is seen */
+    CHECK_EQ(added(&w, in), 0);
+    CHECK(becomes(&w, 2, 2, false));
+    voting_drop(&w);
+}
+
+/* controller.quorum.auto.join.enable: a controller joins the voters, also in place of its lost directory, but
+ * not after it was removed. */
+TEST(raft_voters, auto_join)
+{
+    struct voting w;
+
+    voting_init(&w, 7, "controller.quorum.auto.join.enable=true");
+    start(&w, 1);
+    start(&w, 2);
+    CHECK(becomes(&w, 2, 2, false));
+    start(&w, 3);
+    CHECK(becomes(&w, 3, 3, false));
+    whole_crash(w.v[2], SIM_POWER);
+    whole_new_disk(w.v[2]);
+    start(&w, 3);
+    CHECK(becomes(&w, 3, 3, false));
+    CHECK(told(w.v[2], TR_quorum_joins) >= 2);
+    dial(&w, 1, WHOLE_PORT);
+    CHECK_EQ(removed(&w, 2, directory_of(2)), 0);
+    CHECK(becomes(&w, 2, 2, true));
+    whole_crash(w.v[1], SIM_PROCESS);
+    start(&w, 2);
+    (void)sim_run(w.sim, NULL, NULL, 10000 * A_MS);
+    CHECK(becomes(&w, 2, 2, true) && told(w.v[1], TR_quorum_joins) == 0);
+    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
+    CHECK(becomes(&w, 2, 3, false));
+    voting_drop(&w);
+}
+
+/* With controller.quorum.voters, kraft.version is 0 and voters can't be added or removed. */
+TEST(raft_voters, fixed_voters_stay)
+{
+    struct voting w;
+
+    voting_init(&w, 9, "controller.quorum.voters=1@10.0.0.1:9093");
+    start(&w, 1);
+    dial(&w, 1, WHOLE_PORT);
+    CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_UNSUPPORTED_VERSION));
+    CHECK_EQ(removed(&w, 1, directory_of(1)), err_wire(E_UNSUPPORTED_VERSION));
+    CHECK(becomes(&w, 1, 1, false));
+    voting_drop(&w);
+}
+
+/* ---- kraft.version, with other features in one request ---- */
+
+static struct UpdateFeaturesRequest *levels_in(struct voting *w)
+{
+    struct UpdateFeaturesRequest *in = wire_in(&w->ask, API_UpdateFeatures);
+
+    in->timeout_ms = 10000;
+    PROTO_ARRAY_NEW(&w->ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 2);
+    in->feature_updates.v[0].feature = SLICE(FEATURE_KRAFT);
+    in->feature_updates.v[1].feature = SLICE(FEATURE_ELR);
+    in->feature_updates.v[0].max_version_level = 1;
+    in->feature_updates.v[0].upgrade_type = 1;
+    in->feature_updates.v[1].max_version_level = 0; /* new clusters have it */
+    in->feature_updates.v[1].upgrade_type = 2;
+    return in;
+}
+
+static bool kraft_raised(const struct voting *w)
+{
+    return control_quorum(w->v[0]->node->control).kraft_version > 0;
+}
+
+static bool elr_removed(const struct voting *w)
+{
+    return image_feature(control_image(w->v[0]->node->control), FEATURE_ELR) == 0;
+}
+
+static bool both_or_none(void *arg)
+{
+    return kraft_raised(arg) == elr_removed(arg);
+}
+
+/* If the controller dies during the request, both changes are in force soon after its restart, or neither is. */
+TEST(raft_voters, levels_change_together)
+{
+    int none = 0, both = 0;
+
+    for (int at = 0; at < 200 && !both; at++) {
+        struct voting w;
+
+        voting_init(&w, 40, "controller.quorum.voters=1@10.0.0.1:9093");
+        start(&w, 1);
+        dial(&w, 1, WHOLE_PORT);
+        w.answered = false;
+        w.in = levels_in(&w);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
+        (void)sim_run(w.sim, NULL, NULL, at * A_MS / 10);
+        CHECK(!w.answered || (kraft_raised(&w) && elr_removed(&w)));
+        both += w.answered;
+        none += !elr_removed(&w) && !kraft_raised(&w);
+        whole_crash(w.v[0], SIM_POWER);
+        start(&w, 1);
+        CHECK(sim_run(w.sim, both_or_none, &w, 1000 * A_MS));
+        (void)sim_run(w.sim, NULL, NULL, 1000 * A_MS);
+        CHECK(both_or_none(&w) && (!both || kraft_raised(&w)));
+        voting_drop(&w);
+    }
+    CHECK(none > 0 && both > 0);
+}
+
+static bool image_raised(void *arg)
+{
+    const struct voting *w = arg;
+
+    return image_feature(control_image(w->v[1]->node->control), FEATURE_KRAFT) > 0;
+}
+
+/* A broker that reports the new kraft.version as done also announces it, even if it is outside the quorum and
+ * the leader's disk hangs. */
+TEST(raft_voters, a_raised_level_is_visible)
+{
+    for (uint64_t seed = 41; seed <= 44; seed++) {
+        struct UpdateFeaturesRequest *in;
+        struct voting w;
+
+        voting_init(&w, seed, "controller.quorum.voters=1@10.0.0.1:9093");
+        start(&w, 1);
+        start(&w, 2);
+        CHECK(becomes(&w, 2, 1, true));
+        dial(&w, 2, WHOLE_PORT);
+        in = levels_in(&w);
+        in->feature_updates.n = 1;
+        w.answered = false;
+        w.in = in;
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
+        CHECK(sim_run(w.sim, image_raised, &w, 1000 * A_MS));
+        CHECK(!w.answered && atomic_load(&w.v[1]->node->kraft_version) == 0);
+        sim_disk_stall(w.sim, 2, sim_now(w.sim) + 400 * A_MS);
+        (void)sim_run(w.sim, NULL, NULL, 390 * A_MS);
+        CHECK(!w.answered && kraft_raised(&w));
+        CHECK(sim_run(w.sim, ask_over, &w, 100 * A_MS));
+        CHECK_EQ(((const struct UpdateFeaturesResponse *)w.ask.out)->error_code, 0);
+        CHECK_EQ(atomic_load(&w.v[1]->node->kraft_version), 1);
+        CHECK(told(w.v[1], TR_answer_before_image) == 0);
+        voting_drop(&w);
+    }
+}
+
+/* ---- invalid voters ---- */
+
+/* The end of the quorum's log, to see that no change has begun. */
+static int64_t quorum_end(const struct voting *w)
+{
+    return control_quorum(w->v[0]->node->control).end;
+}
+
+static enum err refused(struct voting *w, const struct AddRaftVoterRequest *in, const char *words)
+{
+    int64_t end = quorum_end(w);
+    const struct AddRaftVoterResponse *out = asks(w, in);
+
+    CHECK_EQ(quorum_end(w), end);
+    if (!strstr(arena_str(&w->ask.arena, out->error_message), words))
+        CHECK_STR(arena_str(&w->ask.arena, out->error_message), words);
+    return err_of_wire(out->error_code);
+}
+
+/* A new voter that doesn't answer is waited for until the request's timeout; one whose port refuses isn't.
+ * The quorum doesn't change. */
+TEST(raft_voters, an_unreachable_voter_is_refused)
+{
+    struct voting w;
+    struct AddRaftVoterRequest *in;
+    int64_t began;
+
+    voting_init(&w, 11, NULL);
+    start(&w, 1);
+    for (int by = 0; by < 2; by++) {
+        sim_partition(w.sim, 2, 1, by == 1); /* nobody runs there; what says so doesn't come through */
+        dial(&w, 1, by ? WHOLE_PORT : WHOLE_CONTROL_PORT);
+        in = add_in(&w, 2);
+        in->timeout_ms = 1000;
+        began = sim_now(w.sim);
+        CHECK_EQ(refused(&w, in, "node 2 can't be reached at 10.0.0.2:9093"), E_REQUEST_TIMED_OUT);
+        CHECK((by == 0 || sim_now(w.sim) - began >= 990 * A_MS) &&
+              sim_now(w.sim) - began < (by ? 1500 : 500) * A_MS);
+        CHECK(becomes(&w, 1, 1, false));
+    }
+    sim_partition(w.sim, 2, 1, false);
+    in = add_in(&w, 2);
+    in->listeners.v[0].host = SLICE("nowhere.invalid");
+    CHECK_EQ(refused(&w, in, "nowhere.invalid"), E_REQUEST_TIMED_OUT);
+    in = add_in(&w, 2);
+    in->listeners.v[0].host = SLICE("");
+    CHECK_EQ(refused(&w, in, "invalid address"), E_INVALID_REQUEST);
+    voting_drop(&w);
+}
+
+/* If another node, another directory or no controller is at the given address, the error says which. The
+ * quorum doesn't change, and the right voter can be added then. */
+TEST(raft_voters, another_node_is_refused)
+{
+    struct voting w;
+    struct AddRaftVoterRequest *in;
+
+    voting_init(&w, 12, NULL);
+    start(&w, 1);
+    start(&w, 2);
+    dial(&w, 1, WHOLE_PORT);
+    in = add_in(&w, 2);
+    in->listeners.v[0].host = SLICE("10.0.0.1");
+    CHECK_EQ(refused(&w, in, "is node 1"), E_INVALID_REQUEST);
+    in = add_in(&w, 3);
+    in->listeners.v[0].host = SLICE("10.0.0.2");
+    CHECK_EQ(refused(&w, in, "is node 2"), E_INVALID_REQUEST);
+    in = add_in(&w, 2);
+    in->voter_directory_id = directory_of(3);
+    CHECK_EQ(refused(&w, in, "has directory"), E_INVALID_REQUEST);
+    in = add_in(&w, 2);
+    in->listeners.v[0].port = WHOLE_PORT;
+    CHECK_EQ(refused(&w, in, "no weir controller"), E_INVALID_REQUEST);
+    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
+    CHECK(becomes(&w, 2, 2, false));
+    voting_drop(&w);
+}
+
+static bool is_known(const struct voting *w, int id)
+{
+    struct slice host;
+    uint16_t port;
+
+    return raft_transport_find_address(w->v[0]->node->raft_transport, id, &host, &port);
+}
+
+/* The address of a new voter is noted only after the quorum has accepted the change. */
+TEST(raft_voters, a_refused_voter_is_forgotten)
+{
+    struct voting w;
+    struct AddRaftVoterRequest *in;
+    const struct AddRaftVoterResponse *out;
+
+    voting_init_at(&w, 14, "controller.quorum.bootstrap.servers=10.0.0.1:9999",
+                   "advertised.listeners=PLAINTEXT://10.0.0.1:9092,CONTROLLER://10.0.0.1:9999");
+    start(&w, 1);
+    whole_start(w.v[1]);
+    whole_start(w.v[2]);
+    (void)sim_run(w.sim, NULL, NULL, 1000 * A_MS);
+    CHECK(!is_known(&w, 2) && !is_known(&w, 3));
+    dial(&w, 1, WHOLE_PORT);
+    in = add_in(&w, 2);
+    in->ack_when_committed = false;
+    CHECK_EQ(added(&w, in), 0);
+    out = asks(&w, add_in(&w, 3));
+    CHECK_EQ(out->error_code, err_wire(E_REQUEST_TIMED_OUT));
+    CHECK(slice_eq(out->error_message, SLICE("another change of the voters is under way")));
+    (void)sim_run(w.sim, NULL, NULL, 100 * A_MS);
+    CHECK(is_known(&w, 2) && !is_known(&w, 3));
+    voting_drop(&w);
+}
+
+static struct UpdateRaftVoterRequest *update_in(struct voting *w, int id, int32_t epoch)
+{
+    struct UpdateRaftVoterRequest *in = wire_in(&w->ask, API_UpdateRaftVoter);
+
+    in->cluster_id = SLICE("sim-cluster");
+    in->current_leader_epoch = epoch;
+    in->voter_id = id;
+    in->voter_directory_id = directory_of(id);
+    PROTO_ARRAY_NEW(&w->ask.arena, UpdateRaftVoterRequest_Listener, in->listeners, 1);
+    in->listeners.v[0].name = SLICE("CONTROLLER");
+    in->listeners.v[0].host = SLICE("10.0.0.2");
+    in->listeners.v[0].port = WHOLE_CONTROL_PORT;
+    in->kraft_version_feature.max_supported_version = 1;
+    return in;
+}
+
+/* The error code. Every answer names the leader and its address, except when no answer comes. */
+static enum err updated(struct voting *w, const struct UpdateRaftVoterRequest *in)
+{
+    const struct UpdateRaftVoterResponse *out = asks(w, in);
+    enum err err = err_of_wire(out->error_code);
+
+    if (err == E_INCONSISTENT_CLUSTER_ID)
+        return err;
+    CHECK_EQ(out->current_leader.leader_id, 1);
+    CHECK(slice_eq(out->current_leader.host, SLICE("10.0.0.1")));
+    CHECK_EQ(out->current_leader.port, WHOLE_CONTROL_PORT);
+    return err;
+}
+
+/* UpdateRaftVoter: each invalid request has its error code, and every answer names the leader. */
+TEST(raft_voters, a_voter_updates_its_address)
+{
+    struct voting w;
+    struct UpdateRaftVoterRequest *in;
+    int32_t epoch;
+
+    voting_init(&w, 13, NULL);
+    start(&w, 1);
+    start(&w, 2);
+    dial(&w, 1, WHOLE_PORT);
+    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
+    CHECK(becomes(&w, 2, 2, false));
+    epoch = control_quorum(w.v[0]->node->control).epoch;
+    dial(&w, 2, WHOLE_CONTROL_PORT);
+    CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
+    dial(&w, 1, WHOLE_CONTROL_PORT);
+    CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_OK);
+    CHECK_EQ(updated(&w, update_in(&w, 1, epoch)), E_OK);
+    CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
+    CHECK_EQ(updated(&w, update_in(&w, 2, epoch + 1)), E_UNKNOWN_LEADER_EPOCH);
+    CHECK_EQ(updated(&w, update_in(&w, 3, epoch)), E_VOTER_NOT_FOUND);
+    in = update_in(&w, 2, epoch);
+    in->cluster_id = SLICE("another");
+    CHECK_EQ(updated(&w, in), E_INCONSISTENT_CLUSTER_ID);
+    in = update_in(&w, 2, epoch);
+    in->voter_directory_id = directory_of(3);
+    CHECK_EQ(updated(&w, in), E_VOTER_NOT_FOUND);
+    in = update_in(&w, 2, epoch);
+    in->voter_directory_id = (struct uuid){{0}};
+    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    in = update_in(&w, 3, epoch);
+    in->listeners.v[0].name = SLICE("OTHER");
+    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    in = update_in(&w, 2, epoch);
+    in->kraft_version_feature.max_supported_version = 0;
+    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    voting_drop(&w);
+}

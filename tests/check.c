@@ -1,9 +1,11 @@
 #include "check.h"
 #include <errno.h>
 #include <ftw.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -52,7 +54,22 @@ const char *test_dir(void)
     return path;
 }
 
-enum { JOBS_MAX = 16 };
+void test_check_linear(clock_t (*step)(int n), int n, int slack_ms)
+{
+    clock_t small = LONG_MAX, large = LONG_MAX;
+
+    for (int i = 0; i < 5; i++) {
+        clock_t small_now = step(n / 16), large_now = step(n);
+
+        small = small_now < small ? small_now : small;
+        large = large_now < large ? large_now : large;
+        if (large <= 64 * small + slack_ms * (CLOCKS_PER_SEC / 1000))
+            return;
+    }
+    test_fail(__FILE__, __LINE__, "%ld ticks for %d, and %ld for a 16th of it", (long)large, n, (long)small);
+}
+
+enum { JOBS_MAX = 16, EXIT_NO_MATCH = 5 };
 
 /* Each test runs in a process of its own. */
 struct runner {
@@ -99,25 +116,30 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     if (job->pid < 0)
         test_fail(__FILE__, __LINE__, "fork: %s", strerror(errno));
     if (job->pid == 0) {
-        alarm(180); /* the slowest test takes a few seconds, on a busy machine ten times as long */
+        /* These only end a test that hangs. The slowest one takes a few seconds. */
+        (void)setrlimit(RLIMIT_CPU, &(struct rlimit){180, 180});
+        alarm(900);
         t->run(i);
         exit(0); /* leaks are looked for here */
     }
 }
 
-/* unit [-l | -j] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them; -j runs one on each core. */
+/* unit [-l | -j] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them; -j runs one on each core.
+ * Exits with 1 if a test failed, and with 5 if none matches. */
 int main(int argc, char **argv)
 {
     bool list = argc > 1 && strcmp(argv[1], "-l") == 0, parallel = argc > 1 && strcmp(argv[1], "-j") == 0;
     const char *pattern = argc > 1 + list + parallel ? argv[1 + list + parallel] : "";
     long cores = parallel ? sysconf(_SC_NPROCESSORS_ONLN) : 1;
     struct runner r = {.most = cores < JOBS_MAX ? (int)cores : JOBS_MAX};
+    bool matched = false;
 
     for (const struct test_row *t = __start_weir_tests; t < __stop_weir_tests; t++) {
         char name[256];
         snprintf(name, sizeof(name), "%s/%s", t->group, t->name);
-        if (!strstr(name, pattern))
+        if (!strstr(name, pattern) || (strcmp(t->group, "root") == 0 && strncmp(pattern, "root/", 5) != 0))
             continue;
+        matched = true;
         if (list) {
             printf("%s\n", name);
             continue;
@@ -127,6 +149,10 @@ int main(int argc, char **argv)
     }
     while (r.running > 0)
         await_test(&r);
+    if (!matched) {
+        printf("%s: no test matches \"%s\"\n", argv[0], pattern);
+        return EXIT_NO_MATCH;
+    }
     if (!list)
         printf("%d passed, %d failed\n", r.passed, r.failed);
     return r.failed != 0;

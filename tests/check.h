@@ -1,12 +1,14 @@
 /* Tests are promises: one sentence above, one promise inside, and it can fail.
- * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang (60 s)
+ * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang
  * fails that test and no other. CHECK() says what it saw and ends the test.
- * TEST_EACH(group, name, rows) runs the body once a row of a static array; `row` points to it. */
+ * TEST_EACH(group, name, rows) runs the body once a row of a static array; `row` points to it.
+ * No test skips itself. The group `root` needs root, and runs only with a pattern that begins with "root/". */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 struct test_row {
     const char *group;
@@ -58,6 +60,10 @@ struct test_row {
 
 _Noreturn void test_fail(const char *file, int line, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Fails if a step takes quadratic time: for n it may take 64 times as long as for n / 16, and slack_ms more. step() returns the
+ * processor time that it took. A busy machine only adds time, so the least of up to five measurements counts. */
+void test_check_linear(clock_t (*step)(int n), int n, int slack_ms);
 
 /* A repeatable stream of numbers for tests; the seed is printed when the test fails. */
 struct test_random {

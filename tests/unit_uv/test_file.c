@@ -1,11 +1,16 @@
 #include "world.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -79,6 +84,24 @@ TEST(file, reads_what_was_written)
     io_uv_drop(io);
 }
 
+/* From now on the kernel answers every read that must not wait as it does when the data isn't in memory. No call makes every file
+ * system drop its data from memory. */
+static void make_reads_cold(void)
+{
+    struct sock_filter rules[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_preadv2, 0, 3),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[5])),
+        BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, RWF_NOWAIT, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EAGAIN),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog filter = {sizeof(rules) / sizeof(rules[0]), rules};
+
+    CHECK(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
+    CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
+}
+
 /* A peek gives what is in memory, short only at the end, and says so when it would wait. */
 TEST(file, peek_never_waits)
 {
@@ -97,11 +120,11 @@ TEST(file, peek_never_waits)
     int fd = open(at("a"), O_RDONLY);
     CHECK(fd >= 0 && posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED) == 0);
     close(fd);
-    if (file_peek(f, 0, back, sizeof(back), &got) == E_OK)
-        printf("file/peek_never_waits: this file system drops nothing from memory\n");
     CHECK_OK(file_warm(f, 0, sizeof(big)));
     CHECK_OK(file_peek(f, 0, back, sizeof(back), &got));
     CHECK_EQ(got, sizeof(back));
+    make_reads_cold();
+    CHECK_EQ(file_peek(f, 0, back, sizeof(back), &got), E_COLD);
     file_unref(f);
     io_uv_drop(io);
 }
@@ -171,20 +194,16 @@ TEST(file, lock_is_exclusive)
     io_uv_drop(io);
 }
 
-/* A file system of 4 MiB of our own, seen by this process alone; NULL, and says why, where we may not mount.
- */
-static const char *small_disk(void)
+/* Mounts a file system of 4 MiB on test_dir(). Only this process sees it. */
+static void mount_small_disk(void)
 {
-    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-        mount("tmpfs", test_dir(), "tmpfs", 0, "size=4m") != 0) {
-        printf("skipped: mounting a small file system: %s\n", strerror(errno));
-        return NULL;
-    }
-    return test_dir();
+    CHECK(unshare(CLONE_NEWNS) == 0);
+    CHECK(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    CHECK(mount("tmpfs", test_dir(), "tmpfs", 0, "size=4m") == 0);
 }
 
 /* A full disk is E_FULL, keeps what was written before, and takes more as soon as there is room. */
-TEST(file, full_disk_recovers)
+TEST(root, full_disk_recovers)
 {
     static uint8_t block[64 * 1024], back[16];
     struct slice v = slice_of(block, sizeof(block));
@@ -193,8 +212,7 @@ TEST(file, full_disk_recovers)
     enum err err;
     size_t got;
 
-    if (!small_disk())
-        return;
+    mount_small_disk();
     io = io_uv_new();
     file_unref(make(at("other"), "x"));
     CHECK_OK(file_open(io, at("other"), FILE_WRITE, &f));
@@ -226,7 +244,7 @@ TEST(file, many_sync_at_once)
     io = io_uv_new();
     for (int k = 0; k < 64; k++) {
         char name[32];
-        snprintf(name, sizeof(name), "f%d", k);
+        snprintf(name, sizeof(name), "weir-%d-%d", getpid(), k);
         v[k] = make(k % 5 ? at(name) : in_dir("/dev/shm", name), "text");
     }
     CHECK_OK(file_sync(v, 64));
@@ -234,7 +252,7 @@ TEST(file, many_sync_at_once)
     CHECK_OK(file_sync(v, 0));
     for (int k = 0; k < 64; k++) {
         char name[32];
-        snprintf(name, sizeof(name), "f%d", k);
+        snprintf(name, sizeof(name), "weir-%d-%d", getpid(), k);
         if (k % 5 == 0)
             CHECK_OK(path_remove(io, in_dir("/dev/shm", name)));
         file_unref(v[k]);

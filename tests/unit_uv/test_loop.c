@@ -175,19 +175,10 @@ static void hop(int n)
     io_uv_drop(io);
 }
 
-/* A message is answered however often the loops fall asleep in between. WEIR_HOPS=n prints what a round
- * costs. */
+/* A message is answered however often the loops fall asleep in between. */
 TEST(loop, wakes_whenever_it_is_told)
 {
-    const char *n = getenv("WEIR_HOPS");
-    struct timespec a, b;
-
-    clock_gettime(CLOCK_MONOTONIC, &a);
-    hop(n ? atoi(n) : 1000);
-    clock_gettime(CLOCK_MONOTONIC, &b);
-    if (n)
-        printf("%.2f us a round\n",
-               ((double)(b.tv_sec - a.tv_sec) * 1e9 + (double)(b.tv_nsec - a.tv_nsec)) / 1e3 / atoi(n));
+    hop(1000);
 }
 
 static void stop_asked(void *arg)

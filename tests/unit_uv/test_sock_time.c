@@ -2,6 +2,7 @@
 #include "world.h"
 #include <netinet/in.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,13 +16,21 @@ static struct sock server;
 static struct addr local = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}};
 static uint8_t room[16];
 static pthread_t thread;
+static _Atomic int64_t event_ns; /* just before the other thread connected or wrote */
+static sem_t accepted;
 
-static void check_time(void)
+static void pause_before_event(void)
 {
     struct timespec ts;
 
+    usleep(IDLE_MS * 1000);
     CHECK(clock_gettime(CLOCK_MONOTONIC, &ts) == 0);
-    CHECK(ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec - loop_now(loop) < IDLE_MS * INT64_C(1000000));
+    event_ns = ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
+}
+
+static void check_time(void)
+{
+    CHECK(loop_now(loop) >= event_ns);
 }
 
 static void on_open(struct sock *s)
@@ -51,6 +60,7 @@ static void on_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     check_time();
     sock_adopt(loop, &server, &ops, ticket);
+    CHECK(sem_post(&accepted) == 0);
 }
 
 /* Runs on another thread. The loop is idle until this thread connects and, later, writes. */
@@ -61,9 +71,10 @@ static void *dial_late(void *arg)
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     char byte;
 
-    usleep(2 * IDLE_MS * 1000);
+    pause_before_event();
     CHECK(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0);
-    usleep(2 * IDLE_MS * 1000);
+    CHECK(sem_wait(&accepted) == 0);
+    pause_before_event();
     CHECK(write(fd, "x", 1) == 1);
     CHECK(read(fd, &byte, 1) == 0);
     close(fd);
@@ -81,6 +92,7 @@ static void listen_idle(void *arg)
  * it sets would expire at once. */
 TEST(sock, callbacks_after_a_pause_see_the_present_time)
 {
+    CHECK(sem_init(&accepted, 0, 0) == 0);
     world_run(LOOP_NET, listen_idle, &io, &loop);
     CHECK(pthread_join(thread, NULL) == 0);
 }

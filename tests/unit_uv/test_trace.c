@@ -53,13 +53,16 @@ TEST(trace, date_is_right)
 {
     char path[512], date[32];
     struct io *io = begin(path, sizeof(path));
-    time_t now = (time_t)(io_wall_ms(io) / 1000);
+    time_t before = (time_t)(io_wall_ms(io) / 1000), after;
     struct tm tm;
 
     TRACE(io, server_stopped);
+    after = (time_t)(io_wall_ms(io) / 1000);
     end(io, path);
-    CHECK(strftime(date, sizeof(date), "%Y-%m-%dT%H", gmtime_r(&now, &tm)) > 0);
-    CHECK(strncmp(said, date, strlen(date)) == 0);
+    CHECK(strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", gmtime_r(&before, &tm)) > 0);
+    CHECK(strncmp(said, date, strlen(date)) >= 0);
+    CHECK(strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", gmtime_r(&after, &tm)) > 0);
+    CHECK(strncmp(said, date, strlen(date)) <= 0);
 }
 
 /* Below its logger's level a row only counts, and levels are set a logger at a time. */

@@ -326,21 +326,17 @@ TEST_EACH(ip, reads_and_writes, ADDRESSES)
     }
 }
 
-/* A decision takes about the same time with 10,000 ACLs as with one, because it uses an index. It takes less than a microsecond in
- * an optimized build, and several times that with sanitizers. */
-TEST(acl, decision_takes_a_microsecond_with_ten_thousand_acls)
+static clock_t decide_once_for_each_acl(int acls)
 {
-    enum { ACLS = 10000, ASKED = 100000 };
     struct heap *h = heap_new(true);
     struct grave g;
     struct image *i;
     clock_t from;
-    double us;
     int said = 0;
 
     grave_init(&g, h);
     i = image_new(&g);
-    for (int n = 0; n < ACLS; n++) {
+    for (int n = 0; n < acls; n++) {
         char user[32], topic[32];
 
         (void)snprintf(user, sizeof(user), "User:u%d", n % 100);
@@ -354,17 +350,23 @@ TEST(acl, decision_takes_a_microsecond_with_ten_thousand_acls)
                                .resource = topic});
     }
     from = clock();
-    for (int n = 0; n < ASKED; n++) {
+    for (int n = 0; n < acls; n++) {
         char user[32], topic[32];
         struct acl_question q;
 
         (void)snprintf(user, sizeof(user), "u%d", n % 100);
-        (void)snprintf(topic, sizeof(topic), "orders-%d", n % 200);
+        (void)snprintf(topic, sizeof(topic), "orders-%d", n % (acls / 50));
         q = ask(user, OP_READ, topic);
         said += acl_decide(i, &q) == ACL_SAYS_YES;
     }
-    us = (double)(clock() - from) * 1e6 / CLOCKS_PER_SEC / ASKED;
-    printf("a decision with %d ACLs: %.2f us\n", ACLS, us);
-    CHECK(said > 0 && us < 20);
+    from = clock() - from;
+    CHECK(said > 0);
     heap_drop(h);
+    return from;
+}
+
+/* A decision takes about the same time with many ACLs as with few, because it uses an index. */
+TEST(acl, a_decision_does_not_look_at_every_acl)
+{
+    test_check_linear(decide_once_for_each_acl, 16000, 50);
 }

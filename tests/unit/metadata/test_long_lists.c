@@ -107,8 +107,9 @@ static enum err all_is_fine(const void *arg, enum config_resource type, struct s
     return E_OK;
 }
 
-/* Of this process, so that a busy machine counts little. */
-static double seconds_for(void (*work)(struct ctl_world *w, int n), int n)
+static void (*work)(struct ctl_world *w, int n);
+
+static clock_t time_of_work(int n)
 {
     struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
@@ -128,7 +129,7 @@ static double seconds_for(void (*work)(struct ctl_world *w, int n), int n)
     work(&w, n);
     from = clock() - from;
     ctl_world_stop(&w);
-    return (double)from / CLOCKS_PER_SEC;
+    return from;
 }
 
 struct work {
@@ -136,11 +137,9 @@ struct work {
 };
 static const struct work WORKS[] = {{create_many}, {set_many}, {replace_many}};
 
-/* Twenty times the entries cost about twenty times as much, not four hundred times. */
+/* The time for a request grows linearly with its entries. */
 TEST_EACH(many, entries_cost_the_same_each, WORKS)
 {
-    double few = seconds_for(row->work, 5000), again = seconds_for(row->work, 5000);
-    double many = seconds_for(row->work, 100000);
-
-    CHECK(many < 80 * (few > again ? few : again) + 0.1);
+    work = row->work;
+    test_check_linear(time_of_work, 100000, 100);
 }

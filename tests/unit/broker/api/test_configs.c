@@ -246,7 +246,7 @@ TEST(configs_api, the_broker_refuses_by_itself)
     api_world_drop(&a);
 }
 
-static double seconds_to_refuse(int n)
+static clock_t refuse_settings(int n)
 {
     struct IncrementalAlterConfigsRequest_AlterConfigsResource on = {.resource_type = CONFIG_BROKER,
                                                                      .resource_name = SLICE("1")};
@@ -271,15 +271,13 @@ static double seconds_to_refuse(int n)
     from = clock() - from;
     CHECK_EQ(out.responses.v[0].error_code, err_wire(E_INVALID_CONFIG));
     api_world_drop(&a);
-    return (double)from / CLOCKS_PER_SEC;
+    return from;
 }
 
 /* A broker's settings cost the same each, as many as a request may bring. */
 TEST(configs_api, thirty_thousand_settings)
 {
-    double few = seconds_to_refuse(2000), many = seconds_to_refuse(30000);
-
-    CHECK(many < 40 * few + 0.1);
+    test_check_linear(refuse_settings, 30000, 50);
 }
 
 static struct slice level_of(struct api_world *a, const char *logger)

@@ -84,8 +84,10 @@ TEST(config, rows_are_found_by_name)
     CHECK_EQ(config_find(CONFIG_CLIENT_METRICS, SLICE("zzz")), CONFIG_COUNT);
 }
 
-static double seconds_with_unknown(const struct config *c, int n)
+static clock_t load_unknown_settings(int n)
 {
+    struct small_world w;
+    const struct config *c = small_config(&w, "");
     struct config_entry *v = heap_alloc(c->heap, (size_t)n * sizeof(*v));
     struct config_described *d;
     struct config *with;
@@ -110,18 +112,14 @@ static double seconds_with_unknown(const struct config *c, int n)
     config_drop(with);
     heap_free(c->heap, v);
     arena_drop(&a);
-    return (double)from / CLOCKS_PER_SEC;
+    heap_drop(w.heap);
+    return from;
 }
 
 /* Settings that nobody knows cost the same each, however many are stored. */
 TEST(config, many_unknown_settings)
 {
-    struct small_world w;
-    struct config *c = small_config(&w, "");
-    double few = seconds_with_unknown(c, 5000), many = seconds_with_unknown(c, 100000);
-
-    CHECK(many < 80 * few + 0.1);
-    heap_drop(w.heap);
+    test_check_linear(load_unknown_settings, 100000, 100);
 }
 
 static int16_t check(const struct config *c, enum config_resource type, const char *resource,

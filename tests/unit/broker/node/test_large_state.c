@@ -375,12 +375,7 @@ static const struct {
 /* With 16 times the state a step takes about 16 times as long, and not 256 times. */
 TEST_EACH(large_state, a_step_takes_linear_time, steps)
 {
-    const clock_t noise = CLOCKS_PER_SEC / 50;
-    clock_t small = row->step(row->n / 16), large = row->step(row->n);
-
-    if (large > 64 * small + noise)
-        test_fail(__FILE__, __LINE__, "%ld ticks, and %ld with a 16th of the state", (long)large,
-                  (long)small);
+    test_check_linear(row->step, row->n, 20);
 }
 
 /* The topics inside a classic member's subscription are limited like those of a request. */

@@ -39,15 +39,19 @@ static bool is_in_state(const void *answer, const char *state)
 
 /* ---- one node ---- */
 
-static struct node_world *lone(uint64_t seed)
+static struct node_world *lone_with(uint64_t seed, const char *setting)
 {
-    const char *sets[] = {"transaction.state.log.num.partitions=1"};
-    struct node_world *w = node_world_new(seed, 1, sets, 1);
+    struct node_world *w = node_world_new(seed, 1, &setting, 1);
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     (void)node_ask(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[0]));
     node_run(w, 500);
     return w;
+}
+
+static struct node_world *lone(uint64_t seed)
+{
+    return lone_with(seed, "transaction.state.log.num.partitions=1");
 }
 
 static struct txn_producer init(struct node_world *w, int32_t timeout_ms)
@@ -181,10 +185,15 @@ TEST(transaction_coordinator, what_has_ended_is_complete_after_a_crash)
 TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
 {
     static const char segment[] = "/data/0/__transaction_state-0/00000000000000000000.log";
-    struct node_world *w = lone(14);
+    struct node_world *w = lone_with(14, "transaction.state.log.num.partitions=2");
     const struct ListTransactionsResponse *out;
+    struct InitProducerIdRequest *other;
 
-    (void)init(w, 60000);
+    (void)init(w, 60000); /* "x" belongs to partition 0, and "y" to partition 1 */
+    other = node_in(w, 0, API_InitProducerId);
+    other->transactional_id = SLICE("y");
+    other->transaction_timeout_ms = 60000;
+    CHECK_EQ(((struct InitProducerIdResponse *)node_ask(w, 0, INIT_VERSION, other))->error_code, 0);
     node_world_stop(w);
     CHECK_OK(sim_file_flip(w->sim, 1, segment, sim_file_size(w->sim, 1, segment) - 1, 1));
     node_world_start(w);
@@ -195,7 +204,8 @@ TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
              err_wire(E_NOT_COORDINATOR));
     out = node_ask(w, 0, 0, node_in(w, 0, API_ListTransactions));
     CHECK_EQ(out->error_code, 0);
-    CHECK_EQ(out->transaction_states.n, 0);
+    CHECK_EQ(out->transaction_states.n, 1);
+    CHECK(slice_eq(out->transaction_states.v[0].transactional_id, SLICE("y")));
     node_world_drop(w);
 }
 

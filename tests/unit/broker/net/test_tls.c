@@ -17,6 +17,7 @@ struct secure {
     const char *protocol, *mechanism;
     struct io *io;
     struct host_lookups names;
+    struct client_security *security; /* NULL: client_run() makes one from `own` */
     struct client *client_;
     struct client_call *calls[CALLS];
     char name[100];
@@ -94,8 +95,10 @@ static void client_run(struct loop *loop, void *arg)
     const struct security_settings own = settings_list(s->own);
 
     s->names = (struct host_lookups){.io = s->io, .net = loop};
-    CHECK_OK(
-        client_security_new(s->io, &own, s->protocol, s->mechanism, s->why, sizeof(s->why), &o.security));
+    o.security = client_security_ref(s->security);
+    if (!o.security)
+        CHECK_OK(
+            client_security_new(s->io, &own, s->protocol, s->mechanism, s->why, sizeof(s->why), &o.security));
     CHECK_OK(client_new(&o, &s->client_));
     client_security_unref(o.security);
     for (int i = 0; i < s->n_calls; i++) {
@@ -183,21 +186,16 @@ TEST(tls, large_requests_and_answers_arrive_whole)
     secure_drop(s);
 }
 
-static void renew_often(struct loop *loop, void *arg)
+static void load_certificates(struct loop *loop, void *arg)
 {
     struct secure *s = arg;
     const struct security_settings own = settings_list(s->own);
-    struct client_security *c;
 
     (void)loop;
-    CHECK_OK(client_security_new(s->io, &own, "SSL", NULL, s->why, sizeof(s->why), &c));
-    for (int i = 0; i < 200; i++) {
-        const struct tls_context *old = client_security_tls(c);
-
-        CHECK_OK(client_security_renew(s->io, &own, c, s->why, sizeof(s->why)));
-        CHECK(client_security_tls(c) != old);
-    }
-    client_security_unref(c);
+    if (s->security)
+        CHECK_OK(client_security_renew(s->io, &own, s->security, s->why, sizeof(s->why)));
+    else
+        CHECK_OK(client_security_new(s->io, &own, "SSL", NULL, s->why, sizeof(s->why), &s->security));
 }
 
 /* However often the certificates of a node change, its next connection to another node uses the newest ones. */
@@ -205,8 +203,27 @@ TEST(tls, certificates_change_any_number_of_times)
 {
     struct secure *s = secure_new(5, "SSL", DAY_S, "10.0.0.1");
 
+    setting_add(s, "ssl.client.auth", "required");
     secure_run(s, 200);
-    CHECK(sim_call(s->w->sim, s->io, LOOP_DISK, renew_often, s));
+    for (int i = 0; i < 200; i++) {
+        char subject[32];
+
+        snprintf(subject, sizeof(subject), "CN=client-%d", i);
+        certificate_drop(&s->client);
+        s->client = certificate_make(subject, NULL, &s->authority, -DAY_S, DAY_S);
+        s->own[3] = s->client.key;
+        s->own[5] = s->client.certificate;
+        CHECK(sim_call(s->w->sim, s->io, LOOP_DISK, load_certificates, s));
+        if (i > 2 && i < 199)
+            continue;
+        CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
+        nw_run(s->w, 100);
+        CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
+        nw_run(s->w, 200);
+        CHECK_OK(s->calls[0]->err);
+        CHECK_STR(s->name, subject);
+    }
+    client_security_unref(s->security);
     secure_drop(s);
 }
 

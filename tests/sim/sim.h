@@ -57,6 +57,7 @@ uint64_t sim_below(struct sim *s, uint64_t n); /* 0 .. n-1 */
 bool sim_chance(struct sim *s, uint32_t ppm);
 int64_t sim_now(const struct sim *s); /* ns since the start */
 uint64_t sim_trace_hash(const struct sim *s);
+uint64_t sim_hash(struct slice bytes); /* fast, and the same in every process */
 void sim_note(struct sim *s, const char *fmt, ...)
     __attribute__((format(printf, 2, 3))); /* a line of the trace */
 

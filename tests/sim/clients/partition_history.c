@@ -57,17 +57,17 @@ size_t book_value(const struct book *b, uint32_t number, uint8_t *to, size_t roo
 uint32_t book_number_of(const struct book *b, struct slice value)
 {
     uint8_t want[BOOK_VALUE_MAX];
-    unsigned number = 0;
-    char text[64], topic[16];
-    int partition = -1;
+    uint32_t number = 0;
+    size_t at = 0;
 
-    snprintf(text, sizeof(text), "%.*s", (int)(value.len < 60 ? value.len : 60), (const char *)value.p);
-    JUDGE(sscanf(text, "%15[^-]-%d:%u;", topic, &partition, &number) == 3, "a value that nobody sent");
-    JUDGE(strcmp(topic, b->topic) == 0 && partition == b->partition && number >= 1 && number <= b->numbers,
-          "%s-%d holds a record of %s-%d, number %u of %u", b->topic, b->partition, topic, partition, number,
-          b->numbers);
-    JUDGE(slice_eq(value, slice_of(want, book_value(b, number, want, sizeof(want)))),
-          "%s-%d: number %u is damaged", b->topic, b->partition, number);
+    while (at < value.len && value.p[at] != ':')
+        at++;
+    for (at++; at < value.len && value.p[at] != ';'; at++)
+        number = 10 * number + (uint32_t)(value.p[at] - '0');
+    JUDGE(number >= 1 && number <= b->numbers &&
+              slice_eq(value, slice_of(want, book_value(b, number, want, sizeof(want)))),
+          "%s-%d holds a value that is damaged, or wasn't sent there: %.*s", b->topic, b->partition,
+          (int)(at < value.len ? at : value.len), (const char *)value.p);
     return number;
 }
 

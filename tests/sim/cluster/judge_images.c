@@ -109,11 +109,7 @@ static void *reach(struct cbook *b, void *v, size_t *room, size_t at, size_t siz
 
 static uint64_t hash_of(const struct batch_view *v)
 {
-    uint64_t h = 0xcbf29ce484222325u;
-
-    for (size_t i = 0; i < v->len; i++)
-        h = (h ^ v->p[i]) * 0x100000001b3u;
-    return h;
+    return sim_hash(slice_of(v->p, v->len));
 }
 
 static const struct row *row_at(const struct cbook *b, int64_t offset)
@@ -172,7 +168,7 @@ static void candidate_found(void *arg, const struct batch_view *v)
     struct row row = {v->base_offset, v->last_offset, v->leader_epoch, 0};
     int i;
 
-    if (v->base_offset < x->from || v->base_offset > x->to)
+    if (v->base_offset > x->to)
         return;
     row.hash = hash_of(v);
     for (i = 0; i < x->n; i++)
@@ -195,7 +191,7 @@ static void rows_learn(struct cbook *b, int node, int64_t to)
 
     arena_init(&x.arena, b->heap, SIZE_MAX);
     for (int i = 1; i <= b->voters; i++)
-        (void)qdisk_batches(b->sim, i, candidate_found, &x);
+        qdisk_batches_from(b->sim, i, x.from, candidate_found, &x);
     while (cbook_end(b) <= to) {
         int64_t at = cbook_end(b);
         int i = 0;

@@ -1,6 +1,15 @@
 #include "sim_impl.h"
+#include <isa-l/crc64.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+/* Each simulation needs as much memory as the one before. Giving it back to the kernel in between would cost a fifth of the time. */
+__attribute__((constructor)) static void keep_freed_memory(void)
+{
+    (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
+    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
+}
 
 void *sim_alloc(size_t len)
 {
@@ -111,20 +120,14 @@ void world_fold(struct sim *s, uint64_t v)
     s->hash ^= s->hash >> 29;
 }
 
+uint64_t sim_hash(struct slice bytes)
+{
+    return crc64_ecma_refl(bytes.len, bytes.p, bytes.len);
+}
+
 void world_fold_bytes(struct sim *s, const void *p, size_t len)
 {
-    const uint8_t *at = p;
-    uint64_t v;
-
-    world_fold(s, len);
-    for (; len >= 8; at += 8, len -= 8) {
-        memcpy(&v, at, 8);
-        world_fold(s, v);
-    }
-    v = 0;
-    if (len > 0)
-        memcpy(&v, at, len);
-    world_fold(s, v);
+    world_fold(s, sim_hash(slice_of(p, len)));
 }
 
 void world_event(struct sim *s, const char *what, int node, int64_t a, int64_t b)

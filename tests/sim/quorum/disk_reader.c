@@ -10,6 +10,7 @@ struct walk {
     int node;
     qdisk_each each;
     void *arg;
+    int64_t from;
     int64_t end; /* -1: nothing yet */
     bool over;
 };
@@ -35,21 +36,30 @@ static void segment(void *arg, const char *path, bool is_dir, int64_t size)
     JUDGE(bytes && sim_file_read(w->s, w->node, path, 0, bytes, (size_t)size, &got) == E_OK,
           "node %d: %s can't be read", w->node, path);
     for (rest = slice_of(bytes, got); !w->over && rest.len > 0;) {
-        w->over = batch_next(&rest, &v) || !batch_crc_ok(&v) || (w->end >= 0 && v.base_offset != w->end);
+        w->over = batch_next(&rest, &v) || (v.base_offset >= w->from && !batch_crc_ok(&v)) ||
+                  (w->end >= 0 && v.base_offset != w->end);
         if (w->over)
             break;
         w->end = v.last_offset + 1;
-        w->each(w->arg, &v);
+        if (v.base_offset >= w->from)
+            w->each(w->arg, &v);
     }
     free(bytes);
 }
 
 bool qdisk_batches(struct sim *s, int node, qdisk_each each, void *arg)
 {
-    struct walk w = {.s = s, .node = node, .each = each, .arg = arg, .end = -1};
+    struct walk w = {.s = s, .node = node, .each = each, .arg = arg, .from = INT64_MIN, .end = -1};
 
     sim_files(s, node, QUORUM_LOG, segment, &w);
     return w.over;
+}
+
+void qdisk_batches_from(struct sim *s, int node, int64_t from, qdisk_each each, void *arg)
+{
+    struct walk w = {.s = s, .node = node, .each = each, .arg = arg, .from = from, .end = -1};
+
+    sim_files(s, node, QUORUM_LOG, segment, &w);
 }
 
 /* ---- checkpoints ---- */

@@ -10,6 +10,8 @@
 /* The batches of its segments in order, up to the first that isn't whole or leaves a gap: true says that there was one. */
 typedef void (*qdisk_each)(void *arg, const struct batch_view *v);
 bool qdisk_batches(struct sim *s, int node, qdisk_each each, void *arg);
+/* The same from an offset on. It is faster, because it doesn't verify the checksums of earlier batches. */
+void qdisk_batches_from(struct sim *s, int node, int64_t from, qdisk_each each, void *arg);
 /* The offset of the newest checkpoint; -1: there is none. */
 int64_t qdisk_checkpoint(struct sim *s, int node);
 /* The content of quorum-state; epoch 0: there is no such file. */

@@ -113,15 +113,6 @@ static struct row *row_at(struct qbook *b, int64_t offset)
     return low < b->n && b->rows[low].base <= offset ? &b->rows[low] : NULL;
 }
 
-static uint64_t hash_of(struct slice batch)
-{
-    uint64_t h = 0xcbf29ce484222325u;
-
-    for (size_t i = 0; i < batch.len; i++)
-        h = (h ^ batch.p[i]) * 0x100000001b3u;
-    return h;
-}
-
 static struct image *image_with(struct qbook *b, struct slice batch, bool first)
 {
     struct image *before = b->n ? b->rows[b->n - 1].image : b->empty, *draft;
@@ -160,7 +151,7 @@ static void row_add(struct qbook *b, const struct batch_view *v, struct slice ba
     b->rows[b->n++] = (struct row){.base = v->base_offset,
                                    .last = v->last_offset,
                                    .epoch = v->leader_epoch,
-                                   .hash = hash_of(batch),
+                                   .hash = sim_hash(batch),
                                    .image = image};
 }
 
@@ -185,7 +176,7 @@ void qbook_committed(struct qbook *b, int node, struct slice batch)
     row = row_at(b, v.base_offset);
     if (row)
         JUDGE(row->base == v.base_offset && row->last == v.last_offset && row->epoch == v.leader_epoch &&
-                  row->hash == hash_of(batch),
+                  row->hash == sim_hash(batch),
               "node %d has another batch at %lld, of epoch %d and not of %d", node, (long long)v.base_offset,
               v.leader_epoch, row->epoch);
     else
@@ -292,7 +283,7 @@ static void disk_batch(void *arg, const struct batch_view *v)
     if (v->base_offset >= w->known)
         return;
     JUDGE(row && row->base == v->base_offset && row->epoch == v->leader_epoch &&
-              row->hash == hash_of(slice_of(v->p, v->len)),
+              row->hash == sim_hash(slice_of(v->p, v->len)),
           "node %d was told up to %lld, and its disk has another batch at %lld", w->node, (long long)w->known,
           (long long)v->base_offset);
 }

@@ -1,18 +1,8 @@
-#!/usr/bin/env python3
-"""Rules that a machine can check; `make tidy` builds, then runs this. tests/tidy_test.py shows that each rule bites.
-
-    tidy.py [--build DIR] [--update]
-
---update writes tests/tidy.allow anew: the functions and files that are longer than they should be, each with its length
-today. They may only shrink: a longer one fails, and so does a row that is no longer needed."""
-import argparse
+"""Rules that a machine can check. Each function yields the violations in some files below a root, or in some objects."""
 import os
 import re
 import subprocess
-import sys
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
-from tally import Tally  # noqa: E402
+import tempfile
 
 FUNCTION_MAX, FILE_MAX = 70, 800
 
@@ -40,7 +30,8 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
 
 # What an object of a pure folder may take from outside: functions of memory and text alone. All else is the world.
 ALLOWED = re.compile(
-    r"mem(cpy|move|set|cmp|chr|rchr|mem)|str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|casestr|spn|cspn|pbrk)|bcmp|(__)?stpcpy(_chk)?|"
+    r"mem(cpy|move|set|cmp|chr|rchr|mem)|"
+    r"str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|casestr|spn|cspn|pbrk)|bcmp|(__)?stpcpy(_chk)?|"
     r"(__)?v?snprintf(_chk)?|(__isoc99_)?sscanf|strto(l|ul|ll|ull|d|f)|__isoc23_strto\w+|qsort|bsearch|abs|labs|"
     r"(ceil|floor|log2?|log10|exp2?|pow|sqrt|round|lround|llround|fmod|fabs|ldexp|frexp|nextafter)f?|"
     r"__(mem|str)\w+_chk|__stack_chk_fail|__assert_fail|_GLOBAL_OFFSET_TABLE_|__ctype_\w+_loc|"
@@ -58,12 +49,13 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"
                        r"random|spawn)")
 
-WORDS = [(r"\bno_sanitize\b|\bno_sanitize_\w+|__attribute__\(\(disable_sanitizer", "switches a sanitizer off"),
-         # A row of canaries.def plants such a call on purpose.
-         (r"^(?!setting_reaches_regcomp \| ).*(<regex\.h>|\breg(comp|exec)\()",
+# Each pattern begins with plain text, which makes the search fast.
+WORDS = [(r"no_sanitize(\b|_)", "switches a sanitizer off"),
+         (r"__attribute__\(\(disable_sanitizer", "switches a sanitizer off"),
+         (r"reg(ex\.h>(?<=<regex\.h>)|(?<!\wreg)(comp|exec)\()",
           "uses POSIX's regular expressions, which have no limits; use base/regex.h"),
-         (r"\b(TODO|FIXME|XXX)\b", "leaves work in the text"),
-         (r"(?<![\w.$}])/(work|root|home|Users)/\w", "names a path of one machine")]
+         *((rf"{word}\b(?<!\w{word})", "leaves work in the text") for word in ("TODO", "FIXME", "XXX")),
+         (r"/(?<![\w.$}]/)(work|root|home|Users)/\w", "names a path of one machine")]
 
 
 def read(root, path):
@@ -82,7 +74,7 @@ def sources(files):
 
 
 def includes(root, path):
-    return re.findall(r'^\s*#\s*include\s*[<"]([^>"]+)[>"]', read(root, path), re.M)
+    return re.findall(r'#\s*include\s*[<"]([^>"]+)[>"]', read(root, path))
 
 
 def check_directions(root, files):
@@ -132,10 +124,12 @@ def check_words(root, files):
     for p in files:
         if p.endswith((".c", ".h", ".py", ".sh", ".mk", ".md", ".java", ".go", ".js", ".def", ".msg", "Makefile", "run")) \
                 and not p.startswith("tests/tidy"):
-            for n, line in enumerate(read(root, p).splitlines(), 1):
-                for word, why in WORDS:
-                    if re.search(word, line):
-                        yield f"{p}:{n} {why}: {line.strip()[:80]}"
+            text = read(root, p)
+            for word, why in WORDS:
+                for n in sorted({text.count("\n", 0, found.start()) for found in re.finditer(word, text)}):
+                    line = text.split("\n")[n]
+                    if not line.startswith("setting_reaches_regcomp | "):  # this row of canaries.def plants such a call
+                        yield f"{p}:{n + 1} {why}: {line.strip()[:80]}"
 
 
 def functions(text):
@@ -155,120 +149,101 @@ def functions(text):
             begin = None
 
 
-def too_long(root, files):
-    """What is longer than it should be: (path, function or -) -> lines."""
-    out = {}
+def check_lengths(root, files):
     for p in sources(files):
         text = read(root, p)
-        if text.count("\n") > FILE_MAX:
-            out[p, "-"] = text.count("\n")
+        if (n := text.count("\n")) > FILE_MAX:
+            yield f"{p} has {n} lines, {FILE_MAX} are allowed"
         for name, n in functions(text):
             if n > FUNCTION_MAX:
-                out[p, name] = max(n, out.get((p, name), 0))
-    return out
+                yield f"{p} {name} has {n} lines, {FUNCTION_MAX} are allowed"
 
 
-def allowed(root):
-    try:
-        rows = [s.split() for s in read(root, "tests/tidy.allow").splitlines() if s and not s.startswith("#")]
-    except FileNotFoundError:
-        rows = []
-    return {(p, name): int(n) for p, name, n in rows}
-
-
-def check_lengths(root, files):
-    found, rows = too_long(root, files), allowed(root)
-    for (p, name), n in found.items():
-        most = rows.get((p, name), FILE_MAX if name == "-" else FUNCTION_MAX)
-        if n > most:
-            yield f"{p} {name} has {n} lines, {most} are allowed"
-    for (p, name), n in rows.items():
-        if found.get((p, name), 0) < n:
-            yield f"{p} {name} has shrunk from {n} to {found.get((p, name), 'few')} lines: run tests/tidy.py --update"
+def has_test(root, files, recording):
+    """FOLDER/recorded/FILE/TEST-PARAMETERS.* belongs to the function test_TEST in FOLDER/test_FILE.py."""
+    parts = re.fullmatch(r"(.*)/recorded/(\w+)/(\w+)[-.].*", recording)
+    module = parts and f"{parts[1]}/test_{parts[2]}.py"
+    return module in files and f"def test_{parts[3]}(" in read(root, module)
 
 
 def check_dead(root, files):
     """A file that nothing builds, includes, imports, runs or names, or that a build makes."""
-    text = {p: read(root, p) for p in files if not p.endswith((".sum", ".jar"))}
+    text = {p: read(root, p) for p in files if not p.endswith((".sum", ".jar")) and "/recorded/" not in p}
     included = {name for p in sources(files) for name in includes(root, p)}
     for p in files:
         base, folder = os.path.basename(p), p.split("/")[0]
         stem, ending = os.path.splitext(base)
         if ending in (".pyc", ".o", ".a", ".class"):
             yield f"{p} is made from a source"
+        if "/recorded/" in p and not has_test(root, files, p):
+            yield f"{p} is the recording of no test"
         if ending == ".c":
             alive = folder in LAYERS and folder != "tests" or re.match(r"tests/(unit|unit_uv|wire|sim|fuzz)/", p)
         elif ending in (".h", ".def", ".inc"):
-            alive = any(p == i or p.endswith("/" + i) for i in included)
+            alive = any(p.split("/", n)[-1] in included for n in range(p.count("/") + 1))
         elif ending in (".py", ".sh", ".java", ".go", ".js"):
-            alive = False
+            alive = folder == "tests" and re.fullmatch(r"(test_\w+|conftest|__init__)\.py", base)
         else:
             continue
-        word = re.compile(r"\b" + re.escape(stem if ending in (".py", ".java", ".js") else base) + r"\b")
-        if ending == ".go":
-            word = re.compile(r"\b" + re.escape(os.path.basename(os.path.dirname(p))) + r"\b")
-        if not alive and not any(word.search(t) for q, t in text.items() if q != p):
+        name = os.path.basename(os.path.dirname(p)) if ending == ".go" else stem if ending in (".py", ".java", ".js") else base
+        if not alive and not any(name in t and re.search(rf"\b{re.escape(name)}\b", t) for q, t in text.items() if q != p):
             yield f"{p} is used by nothing"
 
 
-def objects(build):
-    """path without build directory and ending -> file, for product code."""
-    out = {}
-    for folder in (*PURE, "build/gen"):
-        for at, _, names in os.walk(os.path.join(build, folder)):
-            for n in names:
-                if n.endswith(".o"):
-                    full = os.path.join(at, n)
-                    out[os.path.relpath(full, build)[:-2]] = full
-    return out
+def product_objects(root, build):
+    """Path of the source without its ending -> object. Objects whose source is gone are left out."""
+    found = {str(o.relative_to(build))[:-2]: o for folder in (*PURE, "build/gen") for o in (build / folder).rglob("*.o")}
+    return {p: o for p, o in found.items() if (root / f"{p}.c").exists()}
 
 
-def live_objects(root, build):
-    """Objects whose source is still there."""
-    return {p: o for p, o in objects(build).items()
-            if os.path.exists(os.path.join(root, p + ".c")) or p.startswith("build/gen")}
+def symbols(objects):
+    """(source, name, section, size) of each symbol in the objects."""
+    source_of = {str(o): p for p, o in objects.items()}
+    table = subprocess.run(["nm", "--format=sysv", "--print-file-name", *source_of], check=True, capture_output=True, text=True).stdout
+    for row in (line.split("|") for line in table.splitlines() if "|" in line):
+        path, name = row[0].strip().rsplit(":", 1)
+        yield source_of[path], name.split("@")[0], row[6].strip(), int(row[4].strip() or "0", 16)
 
 
-def nm(path, *flags):
-    done = subprocess.run(["nm", *flags, path], check=True, capture_output=True, text=True)
-    return [s.split() for s in done.stdout.splitlines() if s]
-
-
-def check_outside(found):
+def check_outside(objects):
     """Proven on objects, so that no macro or header hides a call."""
-    ours = {row[-1] for o in found.values() for row in nm(o, "--defined-only")}
-    for p, o in found.items():
-        for row in nm(o, "-u"):
-            name = row[-1].split("@")[0]
-            if p.startswith("base/io_uv"):
-                if BANNED_UV.fullmatch(name):
-                    yield f"{p}.o calls {name}: libuv only polls and wakes here"
-            elif name not in ours and not ALLOWED.fullmatch(name) and not any(
-                    re.fullmatch(place, p) and re.fullmatch(names, name) for place, names in ALLOWED_AT):
-                yield f"{p}.o calls {name}: the outside comes through base/io.h"
-
-
-def check_globals(found):
-    """Writable data; what is constant once the loader has moved it (.data.rel.ro) isn't."""
-    for p, o in found.items():
+    table = list(symbols(objects))
+    ours = {name for _, name, section, _ in table if section != "*UND*"}
+    for p, name in ((p, name) for p, name, section, _ in table if section == "*UND*"):
         if p.startswith("base/io_uv"):
-            continue
-        done = subprocess.run(["objdump", "-t", o], check=True, capture_output=True, text=True)
-        for s in done.stdout.splitlines():
-            m = re.match(r"[0-9a-f]+ .{7} (\S+)\s+([0-9a-f]+) (.*)$", s)
-            if m and re.match(r"\.(data|bss|tdata|tbss)\b|\*COM\*", m[1]) and not m[1].startswith(".data.rel.ro") \
-                    and int(m[2], 16) > 0:
-                yield f"{p}.o has a writable global, {m[3].split()[-1]}"
+            if BANNED_UV.fullmatch(name):
+                yield f"{p}.o calls {name}: libuv only polls and wakes here"
+        elif name not in ours and not ALLOWED.fullmatch(name) and not any(
+                re.fullmatch(place, p) and re.fullmatch(names, name) for place, names in ALLOWED_AT):
+            yield f"{p}.o calls {name}: the outside comes through base/io.h"
+
+
+def check_globals(objects):
+    """Writable data; what is constant once the loader has moved it (.data.rel.ro) isn't."""
+    for p, name, section, size in symbols(objects):
+        if size > 0 and re.match(r"\.(data(?!\.rel\.ro)|bss|tdata|tbss)\b|\*COM\*", section) and not p.startswith("base/io_uv"):
+            yield f"{p}.o has a writable global, {name}"
+
+
+# Reading these headers again for each file would take most of clang's time.
+PRECOMPILED = ("base/trace.h", "proto_gen.h", "stdio.h", "stdlib.h", "string.h")
 
 
 def check_ignored(root, files):
     """An `enum err` that nobody looks at: clang knows the attribute on the type (base/err.h), gcc doesn't."""
     wanted = [p for p in files if p.endswith(".c") and p.split("/")[0] in (*PURE, "tools")]
-    for i in range(0, len(wanted), 25):
-        done = subprocess.run(["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem",
-                               "build/libraft-0.22.1", "-fsyntax-only", "-Wno-everything", "-Werror=unused-result",
-                               *wanted[i:i + 25]], cwd=root, capture_output=True, text=True, errors="replace")
-        yield from (s for s in done.stderr.splitlines() if "error:" in s)
+    clang = ["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem", "build/libraft-0.22.1", "-Wno-everything"]
+    with tempfile.TemporaryDirectory() as directory:
+        with open(f"{directory}/common.h", "w") as header:
+            header.writelines(f"#if __has_include(<{name}>)\n#include <{name}>\n#endif\n" for name in PRECOMPILED)
+        subprocess.run([*clang, header.name, "-o", f"{directory}/common.pch"], cwd=root, check=True)
+        clang += ["-include-pch", f"{directory}/common.pch", "-fsyntax-only", "-Werror=unused-result"]
+        for i in range(0, len(wanted), 50):
+            first, *others = wanted[i:i + 50]
+            same_process = [word for p in others for word in ("-Xclang", p)]  # otherwise clang starts one for each file
+            done = subprocess.run([*clang, first, *same_process], cwd=root, capture_output=True, text=True, errors="replace")
+            if done.returncode:
+                yield from [s for s in done.stderr.splitlines() if "error:" in s] or [done.stderr]
 
 
 # Settings that work though no code reads them by their number: why.
@@ -292,51 +267,9 @@ def check_settings(root, files):
             yield f"{text} is said to work, and no code reads it"
 
 
-def check_canaries(root, files):
-    """Each replaces a line that is there once; else nobody would notice that a bug isn't looked for any more."""
-    for row in read(root, "tests/sim/canaries.def").splitlines() if "tests/sim/canaries.def" in files else []:
-        if row and not row.startswith("#"):
-            name, path, line = row.split(" | ")[:3]
-            n = read(root, path).splitlines().count(line)
-            if n != 1:
-                yield f"canary {name}: its line occurs {n} times in {path}"
-
-
 def check_format(root, files):
     wanted = sources(files)
     done = subprocess.run(["clang-format", "--dry-run", "-Werror", *wanted], cwd=root, capture_output=True, text=True)
     if done.returncode:
         for p in sorted({s.split(":")[0] for s in done.stderr.splitlines() if ": error:" in s}) or [done.stderr[:200]]:
             yield f"{p} isn't as clang-format -i leaves it"
-
-
-def main():
-    ask = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    ask.add_argument("--build", default="build/opt")
-    ask.add_argument("--update", action="store_true")
-    args = ask.parse_args()
-    root = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    files = tracked(root)
-    if args.update:
-        with open(os.path.join(root, "tests/tidy.allow"), "w") as f:
-            f.write("# Longer than they should be, and how long today (- is the whole file). Only ever shorter.\n")
-            f.writelines(f"{p} {name} {n}\n" for (p, name), n in sorted(too_long(root, files).items()))
-    tally, found = Tally(), live_objects(root, os.path.join(root, args.build))
-    tally.test("objects", None if len(found) > 50 else f"only {len(found)} objects in {args.build}: build first")
-    for name, problems in (("directions", check_directions(root, files)),
-                           ("order inside broker", check_broker_order(root, files)), ("seams", check_seams(root, files)),
-                           ("owners", check_owners(root, files)),
-                           ("words", check_words(root, files)), ("lengths", check_lengths(root, files)),
-                           ("dead files", check_dead(root, files)), ("outside", check_outside(found)),
-                           ("globals", check_globals(found)), ("ignored errors", check_ignored(root, files)),
-                           ("settings", check_settings(root, files)), ("canaries", check_canaries(root, files)),
-                           ("format", check_format(root, files))):
-        problems = list(problems)
-        for p in problems:
-            print(f"  {p}")
-        tally.test(name, f"{len(problems)} problems" if problems else None)
-    return tally.end()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

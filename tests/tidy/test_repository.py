@@ -1,0 +1,28 @@
+"""The repository keeps each rule of rules.py."""
+import pytest
+
+from harness import BUILD, ROOT
+from tidy import rules
+
+
+def fail_for(violations):
+    if text := "\n".join(violations):
+        pytest.fail(text, pytrace=False)
+
+
+@pytest.mark.parametrize("rule", [
+    pytest.param(rules.check_ignored, marks=pytest.mark.needs("clang")),
+    pytest.param(rules.check_format, marks=pytest.mark.needs("clang-format")),
+    rules.check_directions, rules.check_broker_order, rules.check_seams, rules.check_owners, rules.check_words, rules.check_lengths,
+    rules.check_dead, rules.check_settings])
+def test_sources(rule):
+    """No file that git tracks, or would add, violates the rule."""
+    fail_for(rule(ROOT, rules.tracked(ROOT)))
+
+
+@pytest.mark.parametrize("rule", [rules.check_outside, rules.check_globals])
+def test_objects(rule):
+    """No object of the optimised build violates the rule."""
+    objects = rules.product_objects(ROOT, BUILD / "opt")
+    assert len(objects) > 50, "build first"
+    fail_for(rule(objects))

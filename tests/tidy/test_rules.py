@@ -1,0 +1,112 @@
+"""Each rule finds what it should, and leaves alone what it should."""
+import pytest
+
+from harness.process import run
+from tidy import rules
+
+ERR = "enum __attribute__((warn_unused_result)) err { E_OK };\nenum err f(void);\n"
+LONG = "int f(void)\n{\n" + "    g();\n" * 70 + "}\n"
+
+# rule, files, what must be found: a part of each problem, in any order
+CASES = [
+    (rules.check_settings, {"broker/config/config.def": 'BROKER(a, "a", INT, "1", LOW, READ_ONLY, ANY, WORKS, "A.")\n'
+                                                 'BROKER(b, "b", INT, "1", LOW, READ_ONLY, ANY, WORKS, "B.")\n'
+                                                 'BROKER(c, "c", INT, "1", LOW, READ_ONLY, ANY, LATER("x"), NULL)\n'
+                                                 'BROKER(d, "d", INT, "1", LOW, READ_ONLY, ANY, WORKS, "D.")\n'
+                                                 'TOPIC(d, "d", INT, "1", LOW, DYNAMIC, ANY, WORKS, "D.")\n'
+                                                 'SYNONYM(T_d, C_d, 1)\n',
+                            "broker/x.c": "x = config_int(c, C_a) + TOPIC_INT(d);\n"}, ["b is said to work"]),
+    (rules.check_directions, {"base/a.c": '#include "proto/wire.h"\n'}, ["base stands below proto"]),
+    (rules.check_directions, {"log/a.c": '#include "metadata/image.h"\n'}, ["log stands below metadata"]),
+    (rules.check_directions, {"quorum/a.c": '#include "broker/node/node.h"\n'}, ["quorum stands below broker"]),
+    (rules.check_directions, {"base/a.c": "#include <proto_gen.h>\n"}, ["base stands below proto"]),
+    (rules.check_directions, {"broker/a.c": '#include "tests/check.h"\n'}, ["broker stands below tests"]),
+    (rules.check_directions, {"broker/a.c": '#include "base/mem.h"\n#include "broker/x.h"\n#include <proto_gen.h>\n',
+                              "tests/a.c": '#include "broker/x.h"\n'}, []),
+    (rules.check_broker_order, {"broker/net/a.c": '#include "broker/api/x.h"\n'}, ["broker/net stands below broker/api"]),
+    (rules.check_broker_order, {"broker/a.c": ""}, ["broker/a.c lies in no folder"]),
+    (rules.check_broker_order, {"broker/api/a.c": '#include "broker/api/x.h"\n#include "broker/net/x.h"\n'}, []),
+    (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
+                                        "    char four[N_MAX];\n};\n",
+                          "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},
+     ["quorum/b.c uses four", "quorum/b.c uses two"]),
+    (rules.check_words, {"tools/a.c": "#include <regex.h>\n", "tools/b.c": '#include "base/regex.h"\n'}, ["tools/a.c:1 uses POSIX"]),
+    (rules.check_words, {"a.c": "\nregcomp(x);\nmy_regexec(XXXX);\n", "a.py": "mark.no_sanitizer"}, ["a.c:2 uses POSIX"]),
+    (rules.check_seams, {"broker/a.c": "#include <uv.h>\n"}, ["uv.h"]),
+    (rules.check_seams, {"proto/a.c": "#  include <zstd.h>\n"}, ["zstd.h"]),
+    (rules.check_seams, {"broker/a.c": "#include <raft.h>\n"}, ["raft.h"]),
+    (rules.check_seams, {"broker/api/a.c": "#include <openssl/ssl.h>\n"}, ["openssl/ssl.h"]),
+    (rules.check_seams, {"tools/a.c": "#include <librdkafka/rdkafka.h>\n"}, ["librdkafka"]),
+    (rules.check_seams, {"log/a.c": "#include <pthread.h>\n"}, ["pthread.h"]),
+    (rules.check_seams, {"base/io_uv_x.c": "#include <uv.h>\n", "base/codec.c": "#include <zstd.h>\n",
+                         "broker/net/tls.c": "#include <openssl/ssl.h>\n", "tests/a.c": "#include <pthread.h>\n"}, []),
+    (rules.check_words, {"base/a.c": "/* TODO */\n"}, ["leaves work"]),
+    (rules.check_words, {"base/a.c": "__attribute__((no_sanitize(\"thread\")))\n"}, ["sanitizer"]),
+    (rules.check_words, {"README.md": "see /home/somebody/x\n"}, ["one machine"]),
+    (rules.check_words, {"README.md": "see build/work/x, homework, ./root/y\n"}, []),
+    (rules.check_lengths, {"base/a.c": LONG}, ["base/a.c f has 72 lines"]),
+    (rules.check_lengths, {"base/a.c": "int x;\n" * 801}, ["base/a.c has 801 lines"]),
+    (rules.check_dead, {"tests/lost.c": "int x;\n"}, ["tests/lost.c is used by nothing"]),
+    (rules.check_dead, {"base/lost.h": "int x;\n"}, ["base/lost.h is used by nothing"]),
+    (rules.check_dead, {"tests/__pycache__/x.pyc": ""}, ["tests/__pycache__/x.pyc is made from a source"]),
+    (rules.check_dead, {"tests/lost.py": "x = 1\n"}, ["tests/lost.py is used by nothing"]),
+    (rules.check_dead, {"tests/check.c": "", "Makefile": "x: tests/check.c\n", "base/a.c": '#include "base/a.h"\n',
+                        "base/a.h": "", "tests/unit/a.c": "", "tests/b.py": "", "tests/zeta.py": "import b\nzeta"}, ["zeta.py"]),
+    (rules.check_dead, {"tests/conftest.py": "", "tests/a/test_b.py": "def test_c(x):", "tests/a/recorded/b/c.txt": "",
+                        "tests/a/recorded/b/c-1.diff": "", "tests/a/recorded/b/d.txt": "", "tests/a/recorded/e/c.txt": ""},
+     ["b/d.txt is the recording of no test", "e/c.txt is the recording of no test"]),
+    (rules.check_ignored, {"log/a.c": ERR + "void g(void) { f(); }\n", "log/b.c": ERR + "int g(void) { return f() != E_OK; }\n",
+                           "log/c.c": ERR + "void g(void) { f(); }\n"}, ["log/a.c:3", "log/c.c:3"]),
+    (rules.check_ignored, {"log/a.c": ERR + "int g(void) { return f() != E_OK; }\n", "log/b.c": ERR + "void g(void) { f(); }\n"},
+     ["log/b.c:3"]),
+    (rules.check_format, {"a.c": "int   x;\n", "b.c": "int x;\n"}, ["a.c isn't"]),
+]
+
+OBJECTS = [
+    (rules.check_outside, "base/a", "#include <time.h>\nlong f(void) { return time(0); }", ["calls time"]),
+    (rules.check_outside, "log/a", "#include <fcntl.h>\nint f(void) { return open(\"x\", 0); }", ["calls open"]),
+    (rules.check_outside, "metadata/a", "#include <stdlib.h>\nint f(void) { return rand(); }", ["calls rand"]),
+    (rules.check_outside, "broker/a", "#include <stdio.h>\nvoid f(void) { printf(\"%d\", 1); }", ["calls printf"]),
+    (rules.check_outside, "broker/b", "#include <stdlib.h>\nchar *f(void) { return getenv(\"x\"); }", ["calls getenv"]),
+    (rules.check_outside, "broker/c", "#define f(x) clock_##x\nlong f(gettime)(int, void *);\nlong g(void) "
+                                      "{ return f(gettime)(0, 0); }", ["calls clock_gettime"]),
+    (rules.check_outside, "log/b", "#include <stdlib.h>\nvoid *f(int n) { return malloc(n); }", ["calls malloc"]),
+    (rules.check_outside, "base/mem", "#include <stdlib.h>\nvoid *f(int n) { return malloc(n); }", []),
+    (rules.check_outside, "base/c", "#include <string.h>\nint f(char *s) { return strlen(s) + g(s); }\n"
+                                    "int g(char *s) { return memcmp(s, s + 1, *s); }", []),
+    (rules.check_outside, "base/io_uv_x", "int uv_fs_open(void);\nint f(void) { return uv_fs_open(); }", ["uv_fs_open"]),
+    (rules.check_outside, "base/io_uv_y", "int open(void);\nint f(void) { return open(); }", []),
+    (rules.check_globals, "base/a", "int counter = 1;", ["writable global, counter"]),
+    (rules.check_globals, "base/b", "int counter;", ["writable global, counter"]),
+    (rules.check_globals, "base/c", "int f(void) { static int n; return n++; }", ["writable global, n"]),
+    (rules.check_globals, "base/d", "_Thread_local int n;", ["writable global, n"]),
+    (rules.check_globals, "base/e", "static const char *const names[] = {\"a\", \"b\"}; const int k = 3;\n"
+                                    "const char *f(int i) { return names[i]; }", []),
+]
+
+
+def name_of_rule(value):
+    return value.__name__ if callable(value) else ""
+
+
+def write(root, files):
+    for path, text in files.items():
+        (root / path).parent.mkdir(parents=True, exist_ok=True)
+        (root / path).write_text(text)
+
+
+def assert_found(found, expected):
+    assert len(found) == len(expected) and all(any(part in violation for violation in found) for part in expected), found
+
+
+@pytest.mark.parametrize("rule, files, expected", CASES, ids=name_of_rule)
+def test_rule_about_sources(rule, files, expected, tmp_path):
+    write(tmp_path, files)
+    assert_found(list(rule(tmp_path, list(files))), expected)
+
+
+@pytest.mark.parametrize("rule, path, text, expected", OBJECTS, ids=name_of_rule)
+def test_rule_about_objects(rule, path, text, expected, tmp_path):
+    write(tmp_path, {"a.c": text})
+    run("gcc", "-w", "-O1", "-fPIE", "-fdata-sections", "-c", "a.c", cwd=tmp_path)
+    assert_found(list(rule({path: tmp_path / "a.o"})), expected)

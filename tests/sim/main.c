@@ -1,5 +1,5 @@
-/* sim SEEDS [FIRST [SCENARIO]] [-v]: every scenario for every seed. A process runs seed after seed until one fails;
- * the next process goes on with the seed after it. */
+/* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: every scenario for every seed. -v prints the traces, -t the tallies.
+ * A process runs seed after seed until one fails; the next process goes on with the seed after it. */
 #include "base/check.h"
 #include "scenario.h"
 #include "tally.h"
@@ -15,16 +15,14 @@ static const char *const tally_names[] = {
 #include "tally.def"
 #undef TALLY
 };
-enum { TALLY_SEEDS = 100 }; /* from so many on, nothing may be missing */
 
 struct row {
     const char *name;
     void (*run)(struct sim *s);
-    uint64_t one_of; /* scenarios.def */
 };
 
 static const struct row rows[] = {
-#define SCENARIO(name, one_of) {#name, scenario_##name, one_of},
+#define SCENARIO(name) {#name, scenario_##name},
 #include "scenarios.def"
 #undef SCENARIO
 };
@@ -106,31 +104,15 @@ static int run_all(struct run run, uint64_t *passed)
     return failed;
 }
 
-/* Prints the tallies of one scenario, or of all. Returns how many of these things never happened. */
-static int tallies_print(const char *scenario, uint64_t seeds)
-{
-    size_t len = scenario ? strlen(scenario) : 0;
-    int missing = 0;
-
-    for (int i = 0; i < TALLIES; i++) {
-        if (scenario && (strncmp(tally_names[i], scenario, len) != 0 || tally_names[i][len] != '_'))
-            continue;
-        printf("%-34s %12llu\n", tally_names[i], (unsigned long long)tally_of((enum tally)i));
-        missing += tally_of((enum tally)i) == 0 && seeds >= TALLY_SEEDS;
-    }
-    if (missing)
-        printf("FAIL: %d of these never happened\n", missing);
-    return missing;
-}
-
 int main(int argc, char **argv)
 {
     bool print = argc > 1 && strcmp(argv[argc - 1], "-v") == 0;
-    int n = argc - print, failed = 0;
+    bool tallies = argc > 1 && strcmp(argv[argc - 1], "-t") == 0;
+    int n = argc - print - tallies, failed = 0;
     uint64_t passed = 0;
 
     if (n < 2 || n > 4) {
-        fprintf(stderr, "usage: %s SEEDS [FIRST [SCENARIO]] [-v]\n", argv[0]);
+        fprintf(stderr, "usage: %s SEEDS [FIRST [SCENARIO]] [-v | -t]\n", argv[0]);
         return 2;
     }
     tally_share();
@@ -138,13 +120,11 @@ int main(int argc, char **argv)
         struct run run = {.row = &rows[i], .print = print, .program = argv[0]};
         run.seed = n > 2 ? strtoull(argv[2], NULL, 10) : 1;
         run.end = run.seed + strtoull(argv[1], NULL, 10);
-        if (n < 4 && rows[i].one_of > 1)
-            run.end = run.seed + (run.end - run.seed + rows[i].one_of - 1) / rows[i].one_of;
         if (n < 4 || strcmp(argv[3], rows[i].name) == 0)
             failed += run_all(run, &passed);
     }
-    if (!print)
-        failed += tallies_print(n < 4 ? NULL : argv[3], strtoull(argv[1], NULL, 10));
+    for (int i = 0; i < TALLIES && tallies; i++)
+        printf("tally %-34s %12llu\n", tally_names[i], (unsigned long long)tally_of((enum tally)i));
     printf("%llu passed, %d failed\n", (unsigned long long)passed, failed);
-    return failed != 0;
+    return failed != 0 || passed == 0;
 }

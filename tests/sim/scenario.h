@@ -7,6 +7,6 @@
 _Noreturn void judge_failed(const char *file, int line, const char *what, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
-#define SCENARIO(name, one_of) void scenario_##name(struct sim *s);
+#define SCENARIO(name) void scenario_##name(struct sim *s);
 #include "scenarios.def"
 #undef SCENARIO

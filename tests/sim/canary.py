@@ -1,0 +1,43 @@
+"""The rows of canaries.def, and programs that have the bug of one row."""
+import os
+import re
+import shlex
+from collections import namedtuple
+from pathlib import Path
+
+from harness import ROOT
+from harness.process import run
+from sim.seeds import rows
+
+Canary = namedtuple("Canary", "name file line replacement scenario within")
+CANARIES = [Canary(*row) for row in rows("canaries.def", 6)]
+
+
+def expecting_a_crash():
+    """An environment in which a sanitizer reports to stderr, so that its report doesn't fail the test."""
+    return {name: value for name, value in os.environ.items() if not name.endswith("SAN_OPTIONS")}
+
+
+def command_of_make(variant, target, changed):
+    """The command that would make the target after a change of one file, without its output file."""
+    settings = [f"V={variant}", "WERROR=", *(["CC=clang"] if variant == "fuzz" else [])]
+    plan = run("make", "-n", *settings, "-W", changed, target, cwd=ROOT, env={**os.environ, "MAKEFLAGS": ""}).stdout
+    before, after = re.search(rf"\b((?:gcc|clang) .*) -o {re.escape(target)}( .*|)$", plan, re.M).groups()
+    return shlex.split(before + after)
+
+
+def build_with_bug(canary, variant, program, directory):
+    """Links a copy of build/VARIANT/PROGRAM in the directory. It only reads the build and the sources."""
+    lines = (ROOT / canary.file).read_text().split("\n")
+    lines[lines.index(canary.line)] = canary.replacement
+    source, bug, library = directory / "canary.c", directory / "canary.o", f"build/{variant}/libweir.a"
+    source.write_text("\n".join(lines))
+
+    compiler = command_of_make(variant, f"build/{variant}/{canary.file.removesuffix('.c')}.o", canary.file)
+    compiler[compiler.index(canary.file)] = source
+    run(*compiler, "-iquote", Path(canary.file).parent, "-o", bug, cwd=ROOT, timeout=None)
+
+    linker = command_of_make(variant, f"build/{variant}/{program}", library)
+    linker.insert(linker.index(library), bug)  # what this object defines isn't taken from the library
+    run(*linker, "-o", directory / program, cwd=ROOT, timeout=None)
+    return directory / program

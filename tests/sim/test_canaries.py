@@ -1,0 +1,38 @@
+"""The tests notice each deliberate bug of canaries.def. tests/fuzz runs the rows with the scenario `fuzz`."""
+import pytest
+
+from harness import ROOT, VARIANT
+from harness.process import run
+from sim.canary import CANARIES, build_with_bug, expecting_a_crash
+from sim.seeds import SCENARIOS
+
+
+def canaries_of(*scenarios):
+    return pytest.mark.parametrize("canary", [c for c in CANARIES if c.scenario in scenarios], ids=lambda canary: canary.name)
+
+
+@pytest.mark.basic
+def test_every_canary_still_fits_the_product():
+    """Each row replaces a line that occurs once. Otherwise its bug would no longer be looked for."""
+    assert [c.name for c in CANARIES if (ROOT / c.file).read_text().split("\n").count(c.line) != 1] == []
+    assert {c.scenario for c in CANARIES} <= {*SCENARIOS, "unit", "fuzz"}
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(0)  # the simulator limits each seed's processor time
+@canaries_of(*SCENARIOS)
+def test_scenario_catches(canary, tmp_path):
+    """One of the first seeds fails."""
+    sim = build_with_bug(canary, VARIANT, "sim", tmp_path)
+    for seed in range(1, int(canary.within) + 1):
+        if f"FAIL {canary.scenario}," in run(sim, 1, seed, canary.scenario, code=None, timeout=None, env=expecting_a_crash()).stdout:
+            return
+    pytest.fail(f"{canary.within} seeds of {canary.scenario} passed with this bug")
+
+
+@pytest.mark.soak
+@canaries_of("unit")
+def test_unit_test_catches(canary, tmp_path):
+    """The unit test that the row names fails."""
+    unit = build_with_bug(canary, VARIANT, "unit", tmp_path)
+    assert f"FAIL {canary.within}" in run(unit, canary.within, code=1, env=expecting_a_crash()).stdout

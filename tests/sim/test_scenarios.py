@@ -1,0 +1,69 @@
+"""Every scenario of scenarios.def, for SEEDS seeds from FIRST on. A failure prints the command that repeats it."""
+import os
+import re
+
+import pytest
+
+from harness import BIN
+from harness.process import run
+from sim.seeds import FIRST, SCENARIOS, SEEDS, rows
+
+CHUNK = 10  # seeds in one test
+
+pytestmark = pytest.mark.timeout(0)  # the simulator limits each seed's processor time
+
+
+def simulate(scenario, first, seeds, *flags, **options):
+    return run(BIN / "sim", seeds, first, scenario, *flags, timeout=None, **options).stdout
+
+
+def chunks():
+    """The scenarios take turns, so a run that is stopped early has tried them all."""
+    for first in range(FIRST, FIRST + SEEDS, CHUNK):
+        for scenario in SCENARIOS:
+            yield pytest.param(scenario, first, min(CHUNK, FIRST + SEEDS - first), marks=[pytest.mark.basic] if first == FIRST else [])
+
+
+@pytest.mark.parametrize("scenario, first, seeds", list(chunks()))
+def test_new_seeds(scenario, first, seeds):
+    """No judge objects to any seed."""
+    assert simulate(scenario, first, seeds) == f"{seeds} passed, 0 failed\n"
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_two_more_seeds(scenario):
+    """Two seeds are few enough for a build with sanitizers."""
+    simulate(scenario, FIRST + SEEDS, 2)
+
+
+@pytest.mark.parametrize("scenario, seed", [(scenario, seed) for scenario, seeds, _ in rows("found_bugs.txt", 3) for seed in seeds.split()])
+def test_seed_that_found_a_bug(scenario, seed):
+    """A seed that has failed once passes."""
+    simulate(scenario, seed, 1)
+
+
+@pytest.mark.basic
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_same_seed_gives_same_trace(scenario):
+    """A seed's trace depends neither on the environment and addresses of the process, nor on the seed that it ran before."""
+    both = simulate(scenario, FIRST, 2, "-v").splitlines()[:-1]
+    alone = simulate(scenario, FIRST + 1, 1, "-v", env={**os.environ, "PADDING": "x" * 5000}).splitlines()[:-1]
+    end_of_first, end_of_second = (n for n, line in enumerate(both) if line.startswith("trace "))
+    assert both[end_of_first] != both[end_of_second], "two seeds have the same trace"
+    for expected, line in zip(both[end_of_first + 1:], alone, strict=True):
+        assert line == expected
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_everything_in_the_tally_happens(scenario):
+    """Each event that tally.def lists for a scenario happens within 1,000 seeds. Usually far fewer are needed."""
+    happened = set()
+    for first in range(FIRST + SEEDS, FIRST + SEEDS + 1000, CHUNK):
+        counts = dict(re.findall(rf"^tally ({scenario}_\w+) +(\d+)$", simulate(scenario, first, CHUNK, "-t"), re.M))
+        assert counts or scenario == "io"
+        happened |= {name for name, count in counts.items() if int(count)}
+        if happened == set(counts):
+            break
+    assert happened == set(counts)

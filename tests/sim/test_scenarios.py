@@ -9,6 +9,7 @@ from harness.process import run
 from sim.seeds import FIRST, SCENARIOS, SEEDS, rows
 
 CHUNK = 10  # seeds in one test
+CHEAP = ("io", "node", "requests", "quorum")  # a seed takes about a tenth of a second
 
 pytestmark = pytest.mark.timeout(0)  # the simulator limits each seed's processor time
 
@@ -37,7 +38,8 @@ def test_two_more_seeds(scenario):
     simulate(scenario, FIRST + SEEDS, 2)
 
 
-@pytest.mark.parametrize("scenario, seed", [(scenario, seed) for scenario, seeds, _ in rows("found_bugs.txt", 3) for seed in seeds.split()])
+@pytest.mark.parametrize("scenario, seed", [pytest.param(scenario, seed, marks=[pytest.mark.basic] if scenario in CHEAP else [])
+                                            for scenario, seeds, _ in rows("found_bugs.txt", 3) for seed in seeds.split()])
 def test_seed_that_found_a_bug(scenario, seed):
     """A seed that has failed once passes."""
     simulate(scenario, seed, 1)

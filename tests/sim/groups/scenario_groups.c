@@ -1,5 +1,6 @@
 /* Consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
- * fill. Judges: members.h. When all is healed, every partition has an owner within a bound, and a group that is stable then outlives its coordinator. */
+ * fill. Judges: members.h. When all is healed, every partition has an owner within a bound, and a group that is stable then
+ * outlives its coordinator. */
 #include "members.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/weir_node.h"

@@ -1,6 +1,7 @@
 #include "broker/partition/directory_moves.h"
 #include "broker/partition/partitions_internal.h"
 #include "broker/partition/throttle.h"
+#include "log/whole_file.h"
 
 enum {
     RETRY_MS = 1000, /* after an error, such as a full disk */
@@ -49,7 +50,25 @@ static void move_free(struct partitions *ps, struct directory_move *m)
 {
     m->partition->move = NULL;
     list_remove(&m->link);
+    heap_free(ps->heap, m->placeholder);
     heap_free(ps->heap, m);
+}
+
+/* Makes the -future directories in log.dirs[dir] durable. */
+static enum err names_sync(struct partitions *ps, int dir)
+{
+    enum err err = dir_sync(ps->io, ps->dirs[dir]->path);
+
+    if (!err || err == E_FULL || err == E_FILES)
+        return err;
+    log_dir_fail(ps->env, ps->dirs[dir], err, "moving a replica");
+    return E_KAFKA_STORAGE_ERROR;
+}
+
+static void placeholder_remove(struct partitions *ps, const struct directory_move *m)
+{
+    if (m->placeholder)
+        (void)path_remove(ps->io, m->placeholder); /* if this fails, the next start finds it */
 }
 
 /* ---- one piece ---- */
@@ -132,6 +151,20 @@ static enum err piece_copy(struct partitions *ps, struct directory_move *m)
 
 /* ---- the exchange ---- */
 
+static enum err placeholder_make(struct partitions *ps, struct directory_move *m)
+{
+    enum err err;
+
+    if (!m->placeholder) {
+        char *name = log_dir_name(ps->io, log_name(m->partition->log), "-future");
+
+        m->placeholder = path_join(ps->heap, ps->dirs[m->dir]->path, name);
+        heap_free(ps->heap, name);
+    }
+    err = dir_make(ps->io, m->placeholder);
+    return err && err != E_EXISTS ? err : names_sync(ps, m->dir);
+}
+
 /* The copy is complete and replaces the replica's log. */
 static enum err move_finish(struct partitions *ps, struct directory_move *m)
 {
@@ -143,6 +176,8 @@ static enum err move_finish(struct partitions *ps, struct directory_move *m)
     if (!err)
         err = log_sync(&m->log, 1, LOG_SYNC_ALL);
     if (!err)
+        err = placeholder_make(ps, m);
+    if (!err)
         err = log_rename(m->log, log_name(old));
     if (err)
         return err;
@@ -153,8 +188,9 @@ static enum err move_finish(struct partitions *ps, struct directory_move *m)
     r->recovery_point = INT64_MAX; /* that directory's checkpoint may have one of an earlier copy */
     resting_put(ps, r);
     TRACE(ps->io, replica_moved, log_name(p->log), ps->dirs[m->dir]->path);
-    move_free(ps, m);
     err = log_delete(old, io_wall_ms(ps->io));
+    placeholder_remove(ps, m);
+    move_free(ps, m);
     if (err)
         TRACE(ps->io, partition_not_deleted, (int)r->name.len, (const char *)r->name.p, err_text(err));
     report_directory_chosen(ps->disk->node->directory_reports, &p->topic_id, p->index, &ps->dir_ids[r->dir]);
@@ -261,6 +297,8 @@ enum err directory_move_begin(struct partitions *ps, struct partition *p, int di
     if (!err)
         err = log_skip_to(p->move->log, log_end(p->move->log),
                           io_wall_ms(ps->io)); /* creates the copy's directory */
+    if (!err)
+        err = names_sync(ps, dir);
     if (err)
         directory_move_cancel(ps, p);
     return err;
@@ -275,18 +313,60 @@ void directory_move_found(struct partitions *ps, int dir, const char *name)
     list_add(&ps->moves->found, &f->link);
 }
 
+static struct slice found_replica(const struct found_copy *f)
+{
+    return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
+}
+
+bool directory_move_take_back(struct partitions *ps, int dir, const char *name)
+{
+    list_each (it, &ps->moves->found) {
+        const struct found_copy *f = container_of(it, struct found_copy, link);
+        char *from, *to;
+        enum err err;
+
+        if (f->dir != dir || !slice_eq(found_replica(f), SLICE(name)))
+            continue;
+        from = path_join(ps->heap, ps->dirs[dir]->path, name);
+        to = path_join(ps->heap, ps->dirs[dir]->path, f->name);
+        err = path_move(ps->io, from, to); /* replaces only an empty directory: the placeholder */
+        heap_free(ps->heap, from);
+        heap_free(ps->heap, to);
+        if (!err)
+            return true;
+    }
+    return false;
+}
+
+/* After a crash, a copy may be damaged. The move starts over with a new copy, and only then is the old one removed. */
+static void found_start_over(struct partitions *ps, const struct found_copy *f, struct partition *p)
+{
+    const char *dir = ps->dirs[f->dir]->path;
+    char *path = path_join(ps->heap, dir, f->name);
+    enum err err = p && !p->move ? directory_move_begin(ps, p, f->dir) : E_OK;
+
+    if (err)
+        TRACE(ps->io, replica_not_moved, log_name(p->log), dir, err_text(err));
+    err = path_remove(ps->io, path);
+    if (err)
+        TRACE(ps->io, leftover_stays, dir, f->name, err_text(err));
+    heap_free(ps->heap, path);
+}
+
 /* Continues a move that the last process began. If the replica can't
- * be loaded, the copy stays: the replica's directory may come back. */
+ * be loaded, an intact copy stays: the replica's directory may come back. */
 static void found_resume(struct partitions *ps, const struct found_copy *f)
 {
-    const char *dot = strrchr(f->name, '.');
-    struct resting *r = map_get(&ps->resting, slice_of(f->name, (size_t)(dot - f->name)));
+    struct resting *r = map_get(&ps->resting, found_replica(f));
     struct partition *p = r && r->dir != f->dir ? partition_of_name(ps, r) : NULL;
     enum err err = E_KAFKA_STORAGE_ERROR;
 
+    if (!ps->past[f->dir].clean) {
+        found_start_over(ps, f, p);
+        return;
+    }
     if (p && !p->move)
-        err =
-            ps->past[f->dir].clean ? move_open(ps, p, f->dir, f->name) : directory_move_begin(ps, p, f->dir);
+        err = move_open(ps, p, f->dir, f->name);
     if (err)
         TRACE(ps->io, copy_not_resumed, ps->dirs[f->dir]->path, f->name, err_text(err));
 }
@@ -310,6 +390,7 @@ void directory_move_cancel(struct partitions *ps, struct partition *p)
     if (!m)
         return;
     (void)log_delete(m->log, io_wall_ms(ps->io)); /* if this fails, the next start finds the copy */
+    placeholder_remove(ps, m);
     move_free(ps, m);
     upkeep_files(ps);
 }
@@ -336,8 +417,10 @@ bool directory_move_close(struct partitions *ps, struct partition *p)
         log_abandon(m->log);
     else
         err = log_close(m->log);
+    /* A placeholder is left if the disk was full. The next start sorts that out as it does after a crash. */
+    bool clean = !err && !m->placeholder;
     move_free(ps, m);
-    return err == E_OK;
+    return clean;
 }
 
 void directory_moves_stop(struct directory_moves *m)

@@ -11,7 +11,9 @@
  * Loop:   the partition's DISK loop.
  * Memory: MOVE_BYTES while a piece is copied, a small struct for each move.
  * Always: the copy holds what the replica holds, up to the copy's end. If the replica was truncated since the last
- *         piece, the copy is truncated first. */
+ *         piece, the copy is truncated first.
+ *         From before the response until the old log is deleted, <new> durably has a -future directory of the replica. It is
+ *         the only record of the move. While the copy takes its final name, an empty one stands in for it: the placeholder. */
 #pragma once
 #include "broker/partition/partitions.h"
 
@@ -25,8 +27,9 @@ struct directory_move {
     struct partition *partition;
     struct log *log;
     int dir;
-    uint32_t cuts;    /* log_cuts() of the replica when the copy was last compared with it */
-    int64_t unsynced; /* bytes */
+    uint32_t cuts;     /* log_cuts() of the replica when the copy was last compared with it */
+    int64_t unsynced;  /* bytes */
+    char *placeholder; /* its path; NULL: there is none yet */
 };
 
 struct directory_moves *directory_moves_new(struct partitions *ps);
@@ -35,7 +38,10 @@ struct directory_moves *directory_moves_new(struct partitions *ps);
 enum err directory_move_begin(struct partitions *ps, struct partition *p, int dir);
 /* Called at the start of the broker for each unfinished copy in a log directory. `name` is copied. */
 void directory_move_found(struct partitions *ps, int dir, const char *name);
-void directory_moves_run(struct directory_moves *m); /* continues these moves */
+/* Called at the start for a second log of a replica. Returns true if a crash kept it from replacing the first one. It is an
+ * unfinished copy again then. */
+bool directory_move_take_back(struct partitions *ps, int dir, const char *name);
+void directory_moves_run(struct directory_moves *m); /* continues the moves that were found */
 /* Ends the partition's move, if there is one, and deletes the copy. */
 void directory_move_cancel(struct partitions *ps, struct partition *p);
 /* Closes the copy and keeps it for the next start. Returns false

@@ -280,8 +280,7 @@ static void found_one(void *arg, const char *name, enum log_dir_kind kind, struc
     const struct image_partition *p;
     int64_t rows[ROWS_KINDS];
 
-    /* A copy for a move between directories may be damaged after a crash. It is deleted, and the move starts over. */
-    if (kind == LOG_DIR_DELETE || (kind == LOG_DIR_FUTURE && !s->boot->dirs[s->dir].past.clean))
+    if (kind == LOG_DIR_DELETE)
         bytes_add(&s->deleted, name, strlen(name) + 1);
     if (kind == LOG_DIR_FUTURE)
         directory_move_found(owner(s, name, &topic, &index), s->dir, name);
@@ -307,24 +306,26 @@ static void found_one(void *arg, const char *name, enum log_dir_kind kind, struc
 }
 
 /* Somebody moved the partition's directory, or the last process couldn't report it: the controller is told now. If the
- * partition was also found where it belongs, this is an older copy. It is renamed, so that it is never used. */
+ * partition was also found where it belongs, this is the copy of an interrupted move, or an older copy. That is renamed, so that it
+ * is never used. */
 static void elsewhere_take(const struct search *s, const struct elsewhere *e)
 {
     const struct boot_dir *dir = &s->boot->dirs[e->dir];
     const struct image_topic *t;
+    struct partitions *ps;
     struct slice topic;
     struct uuid id;
     int32_t index;
     enum err err;
 
-    (void)owner(s, e->name, &topic, &index);
+    ps = owner(s, e->name, &topic, &index);
     t = image_topic_by_name(s->image, topic);
     if (!log_dir_topic_id(s->boot->io, dir->path, e->name, &id) && !uuid_eq(id, t->id)) {
         TRACE(s->boot->io, partitions_unknown, dir->path, 1, e->name);
     } else if (take(s, e->dir, e->name, e->rows)) {
         if (ids_has(partition_replicas(image_partition(t, index)), s->node->id))
             report_directory_chosen(s->node->directory_reports, &t->id, index, &dir->meta.directory_id);
-    } else {
+    } else if (!directory_move_take_back(ps, e->dir, e->name)) {
         err = log_dir_stray(s->boot->io, dir->path, e->name);
         TRACE(s->boot->io, partition_twice, dir->path, e->name, err_text(err));
     }

@@ -206,6 +206,87 @@ TEST_EACH(directory_moves, survive_any_crash, CRASHES)
     node_world_drop(w);
 }
 
+static void count_leftover(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)arg += is_dir && (strstr(path, "-future") || strstr(path, "-stray"));
+}
+
+/* t-0 lies in `dir` with its records, and there is no other copy of it. `nth` names the case in a failure. */
+static void check_arrived(struct node_world *w, int dir, int batches, int nth)
+{
+    int leftovers = 0;
+
+    sim_files(w->sim, 1, "/data", count_leftover, &leftovers);
+    if (size_in(w, dir) <= 0 || size_in(w, 1 - dir) != -1 || dir_named(w) != dir || leftovers > 0)
+        test_fail(__FILE__, __LINE__,
+                  "crash at disk operation %d: the replica is in %d, not %d; %d leftovers", nth, dir_named(w),
+                  dir, leftovers);
+    CHECK_EQ(node_offset(w, "t", 0, -1), batches * RECORDS);
+}
+
+/* Lets the node run until `fault` crashes it at its nth disk operation from now. False: it didn't come that far. */
+static bool crash_at(struct node_world *w, int nth, enum sim_fault fault)
+{
+    bool crashed;
+
+    sim_fail_at(w->sim, 1, nth, fault);
+    node_run(w, 1000);
+    crashed = !sim_up(w->sim, 1);
+    sim_fail_at(w->sim, 1, 0, fault);
+    node_world_crash(w, fault == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS);
+    return crashed;
+}
+
+/* A move that was accepted is completed, whichever of its disk operations a crash interrupts. */
+TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
+{
+    bool crashed = true;
+
+    for (int nth = 1; crashed; nth++) {
+        struct node_world *w = world((uint64_t)nth, "log.durable=true");
+        int to;
+
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        append(w, 3);
+        to = 1 - dir_named(w);
+        node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
+        crashed = crash_at(w, nth, *row);
+        bool accepted = node_answered(w, 0) && w->end == E_OK;
+        node_world_start(w);
+        if (!accepted)
+            CHECK_EQ(move_to(w, other_dir(1 - to), "t"), 0);
+        node_run(w, 1000);
+        check_arrived(w, to, 3, nth);
+        node_world_drop(w);
+    }
+}
+
+/* The same if a second crash interrupts the start after the first. */
+TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restart, CRASHES)
+{
+    bool crashed = true;
+
+    for (int nth = 1; crashed; nth++) {
+        struct node_world *w = world((uint64_t)nth, "replica.alter.log.dirs.io.max.bytes.per.second=100000");
+        int to;
+
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        append(w, 3);
+        to = 1 - dir_named(w);
+        node_world_stop(w); /* this syncs the records */
+        node_world_start(w);
+        CHECK_EQ(move_to(w, other_dir(1 - to), "t"), 0);
+        node_world_crash(w, *row == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS);
+        whole_start(w->whole);
+        crashed = crash_at(w, nth, *row);
+        node_world_start(w);
+        CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
+        node_run(w, 5000);
+        check_arrived(w, to, 3, nth);
+        node_world_drop(w);
+    }
+}
+
 /* A move goes on when there is room again, whichever write found the disk full. */
 TEST(directory_moves, wait_for_room)
 {

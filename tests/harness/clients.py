@@ -31,6 +31,11 @@ def topics(brokers):
     return admin(brokers).list_topics(timeout=LIMIT).topics
 
 
+def broker_ids(brokers):
+    """The ids of the brokers that aren't fenced, from one of the brokers."""
+    return set(admin(brokers).list_topics(timeout=LIMIT).brokers)
+
+
 def partitions(brokers, topic):
     """Index -> librdkafka's metadata of the partition: leader, replicas, isrs. Empty if the broker doesn't know the topic."""
     found = admin(brokers, {"allow.auto.create.topics": False}).list_topics(topic, timeout=LIMIT).topics[topic]

@@ -89,13 +89,16 @@ def reader_of(brokers, topic):
     return consumer
 
 
-def read_more(consumer, stored):
+def read_more(consumer, stored, on_disconnect=lambda error: None):
     """Adds the next records to `stored`, and returns the partitions that reached their end. Fails on a gap, a wrong CRC or an error."""
     ends = set()
     for message in consumer.consume(1000, 0.1):
         if error := message.error():
             assert error.code() in NOT_FAILURES, error.str()
-            ends |= {message.partition()} if error.code() == KafkaError._PARTITION_EOF else set()
+            if error.code() == KafkaError._PARTITION_EOF:
+                ends.add(message.partition())
+            else:
+                on_disconnect(error)
         else:
             records = stored[message.partition()]
             assert message.offset() == len(records), f"partition {message.partition()}: offset {message.offset()}, not {len(records)}"
@@ -117,16 +120,18 @@ def read_all(brokers, topic):
 
 
 class Reader(Worker):
-    """A consumer that reads what Loads write, through every fault. `stored` is like the result of read_all()."""
+    """A consumer that reads what Loads write, through every fault. `stored` is like the result of read_all(). `errors` has the
+    lost connections that the client passed on to the application."""
 
     def __init__(self, brokers, topic):
         super().__init__(f"reader of {topic}")
         self.stored, self._consumer = [[] for _ in range(PARTITIONS)], reader_of(brokers, topic)
+        self.errors = []
 
     def run(self):
         try:
             while not self.ending.is_set():
-                read_more(self._consumer, self.stored)
+                read_more(self._consumer, self.stored, self.errors.append)
         finally:
             self._consumer.close()
 
@@ -141,13 +146,15 @@ def check_acked(load, acked, stored):
     """Each record of `acked` is stored where it was acknowledged, and only once if the producer is idempotent."""
     places = collections.defaultdict(list)
     for partition, records in enumerate(stored):
-        for offset, key in enumerate(records):
-            places[key].append((partition, offset))
+        for offset, (name, number) in enumerate(records):
+            if name == load.name:
+                places[number].append((partition, offset))
     for number, place in acked.items():
-        found = places[load.name, number]
+        found = places[number]
         assert found, f"{load.name}: record {number}, acknowledged at {place}, is lost"
         # The broker knows the offsets of a producer's last five batches. A retry of an older one gets none.
-        assert place in found or (load.idempotent and place[1] < 0), f"{load.name}: record {number} is at {found}, not at {place}"
+        no_offset = load.idempotent and (place[1] is None or place[1] < 0)
+        assert place in found or no_offset, f"{load.name}: record {number} is at {found}, not at {place}"
         assert len(found) == 1 or not load.idempotent, f"{load.name}: record {number} is stored {len(found)} times: {found}"
 
 

@@ -1,0 +1,37 @@
+"""A single node is killed with kill -9 under load."""
+import random
+import time
+
+import pytest
+
+from harness import clients
+from harness.load import PARTITIONS, Load, Reader, check_acked, end_and_check, read_all
+
+TOPICS = {"plain": {}, "durable": {"log.durable": "true"}, "rolled": {"segment.bytes": "1048576", "segment.ms": "500"}}
+PRODUCERS = {"none": True, "lz4": False, "zstd": True}  # codec -> is the producer idempotent?
+
+
+@pytest.mark.parametrize("kills", [pytest.param(5, marks=pytest.mark.basic), pytest.param(20, marks=pytest.mark.soak)])
+def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
+    """Every acknowledged record is there after each restart, and only once if its producer is idempotent. What a consumer has read
+    doesn't change."""
+    for topic, config in TOPICS.items():
+        clients.create_topic(node, topic, PARTITIONS, config=config)
+    loads = [Load(node, topic, f"{topic}-{codec}", idempotent, {"compression.type": codec}).start()
+             for topic in TOPICS for codec, idempotent in PRODUCERS.items()]
+    readers = {topic: Reader(node, topic).start() for topic in TOPICS}
+
+    for _ in range(kills):
+        for load in loads:
+            load.wait_acked()
+        time.sleep(random.uniform(0, 0.5))  # each kill finds the node at another point of its work
+        node.kill()
+        acked = {load: load.acked.copy() for load in loads}
+        node.start()
+        stored = {topic: read_all(node, topic) for topic in TOPICS}
+        for load in loads:
+            check_acked(load, acked[load], stored[load.topic])
+
+    for topic, reader in readers.items():
+        reader.end_with(end_and_check(node, *(load for load in loads if load.topic == topic)))
+    assert len(list(node.data.glob("rolled-0/*.log"))) > 1

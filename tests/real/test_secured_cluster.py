@@ -1,0 +1,132 @@
+"""Three nodes that authenticate each other and their clients: by certificates and passwords, or by Kerberos."""
+import re
+
+import pytest
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import NewTopic
+
+from harness import clients, wire
+from harness.certificates import Authority
+from harness.cleanup import at_end
+from harness.cluster import Cluster
+from harness.kdc import Realm
+from harness.wait import LIMIT, until
+
+TOPIC = "secured"
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+KERBEROS = "com.sun.security.auth.module.Krb5LoginModule required"
+
+
+def secured_cluster(directory, protocol, settings):
+    """Clients, brokers and controllers all use that protocol. The nodes aren't started yet."""
+    cluster = Cluster(directory, settings=[
+        f"listener.security.protocol.map={protocol}:{protocol},CONTROLLER:{protocol}", f"security.inter.broker.protocol={protocol}",
+        "min.insync.replicas=2", "group.initial.rebalance.delay.ms=0", *settings])
+    for node in cluster.nodes:
+        node.settings.append(f"listeners={protocol}://{node.bootstrap},CONTROLLER://{node.controller_address}")
+    return cluster
+
+
+@pytest.fixture
+def authority(tmp_path):
+    return Authority(tmp_path / "authority")
+
+
+@pytest.fixture
+def cluster(tmp_path, authority):
+    """Three nodes that require a certificate and a password."""
+    cluster = secured_cluster(tmp_path, "SASL_SSL", [
+        "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
+        f'sasl.jaas.config={PLAIN} username="node" password="between nodes" user_node="between nodes" user_alice="secret";',
+        f"ssl.truststore.location={authority.file}", "ssl.client.auth=required"])
+    for node in cluster.nodes:
+        node.settings.append(f"ssl.keystore.location={authority.issue(f'node{node.id}')}")
+    yield cluster.start()
+    cluster.stop()
+
+
+@pytest.fixture
+def alice(authority):
+    """The settings of a client that has both."""
+    keys = str(authority.issue("alice"))
+    return {"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.username": "alice", "sasl.password": "secret",
+            "ssl.ca.location": str(authority.file), "ssl.certificate.location": keys, "ssl.key.location": keys}
+
+
+def newest_epoch_led(node):
+    return max(map(int, re.findall(r"this node leads the metadata in epoch (\d+)", node.output())), default=0)
+
+
+@pytest.mark.needs("openssl")
+def test_a_cluster_with_tls_and_passwords_survives_its_active_controller(cluster, alice):
+    """A client writes and reads a topic with three replicas while the active controller is killed. The killed node joins again."""
+    admin = clients.admin(cluster, alice)
+    admin.create_topics([NewTopic(TOPIC, 3, 3)], operation_timeout=LIMIT, request_timeout=LIMIT)[TOPIC].result()
+
+    def produce(numbers):
+        producer, errors = clients.producer(cluster, {**alice, "enable.idempotence": True}), []
+        for number in numbers:
+            producer.produce(TOPIC, str(number), on_delivery=lambda error, _: errors.append(error))
+        producer.flush(LIMIT)
+        assert errors == [None] * len(numbers)
+
+    produce(range(200))
+    controller = max(cluster.nodes, key=newest_epoch_led)
+    controller.kill()
+    produce(range(200, 400))
+    consumer = clients.consumer(cluster, {**alice, "auto.offset.reset": "earliest", "enable.partition.eof": False})
+    at_end(consumer.close)
+    consumer.subscribe([TOPIC])
+    assert sorted(int(message.value()) for message in consumer.consume(400, LIMIT)) == list(range(400))
+    controller.start()
+
+
+@pytest.mark.needs("openssl")
+def test_a_client_needs_tls_and_a_certificate_and_the_password(cluster, alice):
+    """A client that lacks one of them gets no response, neither from a broker nor from a controller."""
+    for wrong, reason in (({"sasl.password": "guess"}, "Authentication failed"),
+                          ({"ssl.certificate.location": "", "ssl.key.location": ""}, "certificate required")):
+        errors = []
+        admin = clients.admin(cluster, {**alice, **wrong, "error_cb": errors.append})
+
+        def is_refused():
+            with pytest.raises(KafkaException):
+                admin.list_topics(timeout=0.2)
+            admin.poll(0)
+            return reason in str(errors)
+        until(f"the client is told: {reason}", is_refused, state=lambda: errors[-3:])
+
+    for address in (cluster.node(1).bootstrap, cluster.node(1).controller_address):
+        with wire.Connection(address) as connection, pytest.raises(ConnectionError):
+            connection.ask(wire.request(wire.API_VERSIONS, 0, b""))
+
+
+@pytest.mark.needs("krb5kdc", "kinit")
+def test_nodes_and_commands_log_in_by_kerberos(tmp_path):
+    """GSSAPI is the default mechanism between nodes. Commands use a keytab or the tickets of kinit, and their rights depend on the name
+    that Kerberos gives them."""
+    with Realm(tmp_path / "realm") as realm:
+        cluster = secured_cluster(tmp_path, "SASL_PLAINTEXT", [
+            "sasl.kerberos.service.name=kafka", "super.users=User:kafka;User:alice",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            f'sasl.jaas.config={KERBEROS} useKeyTab=true storeKey=true keyTab="{realm.keytab("kafka/127.0.0.1")}" '
+            'principal="kafka/127.0.0.1";'])
+        for node in cluster.nodes:
+            node.env = realm.environment
+        cluster.start()
+
+        def weir_as(login, command, **options):
+            config = tmp_path / "client.properties"
+            config.write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n"
+                              f"sasl.jaas.config={KERBEROS} {login};\n")
+            done = cluster.weir(command, "--command-config", config, env=realm.environment, **options)
+            return done.stdout + done.stderr
+
+        alice, bob = (f'useKeyTab=true keyTab="{realm.keytab(name)}" principal="{name}"' for name in ("alice", "bob"))
+        create = f"topics --create --partitions 3 --replication-factor 3 --topic {TOPIC}"
+        assert "AUTHORIZATION_FAILED" in weir_as(bob, create, code=1)
+        assert "Created" in weir_as(alice, create)
+        weir_as(alice, f"produce --topic {TOPIC}", input="hello\n")
+        tickets = f'useTicketCache=true ticketCache="{realm.tickets("alice", realm.keytab("alice", "newer"))}"'
+        assert weir_as(tickets, f"consume --topic {TOPIC} --from-beginning --max-messages 1").startswith("hello\n")
+        cluster.stop()

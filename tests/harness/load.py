@@ -3,7 +3,7 @@ import collections
 import threading
 import time
 
-from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka import KafkaError, KafkaException, TopicPartition, libversion
 
 from harness import clients
 from harness.cleanup import at_end
@@ -11,6 +11,9 @@ from harness.wait import LIMIT, until
 
 PARTITIONS = 3
 IN_FLIGHT = 400  # records of one producer
+# With two requests in flight, an idempotent librdkafka before 2.3 can end with a fatal error (its pull request 4438): a leader dies with a
+# batch, the next leader refuses the retry for now, and so it must answer the following batch with OUT_OF_ORDER_SEQUENCE_NUMBER.
+PRODUCER = {"acks": "all", "linger.ms": 2, "max.in.flight": 1 if libversion()[1] < 0x02030000 else 5}
 NOT_FAILURES = (KafkaError._PARTITION_EOF, KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN)
 
 
@@ -49,8 +52,9 @@ class Load(Worker):
     def __init__(self, brokers, topic, name="load", idempotent=True, settings=None):
         super().__init__(name)
         self.topic, self.idempotent = topic, idempotent
+        self.on_hold = False  # while it is true, no new records are sent
         self.acked, self.failed, self.sent, self._newest_acked = {}, [], 0, collections.Counter()
-        self._producer = clients.producer(brokers, {"acks": "all", "enable.idempotence": idempotent, "linger.ms": 2, **(settings or {})})
+        self._producer = clients.producer(brokers, {**PRODUCER, "enable.idempotence": idempotent, **(settings or {})})
 
     def _delivered(self, number, error, message):
         if error:
@@ -61,7 +65,7 @@ class Load(Worker):
 
     def run(self):
         while not self.ending.is_set():
-            if self.sent - len(self.acked) - len(self.failed) < IN_FLIGHT:
+            if not self.on_hold and self.sent - len(self.acked) - len(self.failed) < IN_FLIGHT:
                 number, self.sent = self.sent, self.sent + 1
                 self._producer.produce(self.topic, value_of(self.name, number), partition=number % PARTITIONS,
                                        on_delivery=lambda error, message, number=number: self._delivered(number, error, message))

@@ -17,16 +17,20 @@ def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
     doesn't change."""
     for topic, config in TOPICS.items():
         clients.create_topic(node, topic, PARTITIONS, config=config)
-    loads = [Load(node, topic, f"{topic}-{codec}", idempotent, {"compression.type": codec}).start()
+    loads = [Load(node, topic, f"{topic}-{codec}", idempotent, {"compression.type": codec, "max.in.flight": 5}).start()
              for topic in TOPICS for codec, idempotent in PRODUCERS.items()]
     readers = {topic: Reader(node, topic).start() for topic in TOPICS}
 
     for _ in range(kills):
         for load in loads:
+            load.on_hold = False
+        for load in loads:
             load.wait_acked()
         time.sleep(random.uniform(0, 0.5))  # each kill finds the node at another point of its work
         node.kill()
         acked = {load: load.acked.copy() for load in loads}
+        for load in loads:
+            load.on_hold = True  # or on a slow machine, the topics would grow faster than they are read
         node.start()
         stored = {topic: read_all(node, topic) for topic in TOPICS}
         for load in loads:

@@ -23,9 +23,10 @@ def start_cluster(directory, settings=()):
 
 
 def elect_preferred_leaders(cluster):
-    for node in cluster.nodes:  # the command asks any of them
+    for node in cluster.nodes:  # only the node that was down surely knows that it left the ISR
         clients.wait_in_sync(node, TOPIC)
-    cluster.weir("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+    for partition in range(PARTITIONS):
+        cluster.weir("leader-election", "--election-type", "preferred", "--topic", TOPIC, "--partition", partition)
     until("each node leads a partition", lambda: all(p.leader == p.id + 1 for p in clients.partitions(cluster, TOPIC).values()))
 
 

@@ -3,10 +3,11 @@
 # `make test` needs the first list, .ci/run the first two, and `make soak` all three. Java, Go and Node.js may come from elsewhere.
 TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka kcat procps
 unless_found = $(if $(shell command -v $(1)),,$(2))
-CI_PACKAGES = git clang-format iproute2 e2fsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit python3-venv \
-	$(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) $(call unless_found,javac,openjdk-17-jdk-headless) \
-	$(call unless_found,mvn,maven) $(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
-SOAK_PACKAGES = clang libclang-rt-dev chromium chromium-driver $(call unless_found,dockerd,docker.io)
+CI_PACKAGES = git clang clang-format iproute2 e2fsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
+	python3-venv openssl $(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) \
+	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
+	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
+SOAK_PACKAGES = libclang-rt-dev chromium chromium-driver $(call unless_found,dockerd,docker.io)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.
 PYTEST := /usr/bin/python3 -m pytest
@@ -31,8 +32,8 @@ soak: packages ## what is too long for .ci/run, for MINUTES=n (ONLY=part,… of 
 
 unit: ## the unit tests with sanitizers (ONLY=pattern)
 	@$(BUILD) V=asan build/asan/unit build/asan/unit_uv
-	build/asan/unit -j $(ONLY)
-	build/asan/unit_uv $(ONLY)
+	@# A program exits with 5 if none of its tests matches. That may be so for one of the two.
+	@build/asan/unit -j $(ONLY); first=$$?; build/asan/unit_uv $(ONLY); [[ $$first,$$? =~ ^(0,0|0,5|5,0)$$ ]]
 
 sim: packages test-build ## simulated clusters: SEEDS=100 of each scenario, from FIRST=n (ONLY=scenario)
 	$(call pytest,$(CORES),not soak and not asan) tests/sim
@@ -68,7 +69,7 @@ programs = $(BUILD) V=$(1) $(addprefix build/$(1)/,weir weir-console $(2))
 test-build:
 	@$(call programs,$(V),unit unit_uv sim)
 integration-build:
-	@$(call programs,$(V),wire_gen)
+	@$(call programs,$(V),wire_gen unit_uv)
 asan-build:
 	@$(call programs,asan,wire_gen unit unit_uv sim)
 tsan-build:

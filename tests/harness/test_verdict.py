@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import ROOT
+from harness import BIN, ROOT
 from harness.process import run
 from harness.recording import Recording
 
@@ -107,6 +107,10 @@ def test_make_target_fails_if_pytest_fails(tmp_path, target):
     code, passed, failed, _ = step(tmp_path, "make", "-C", ROOT, target, "-o", "deb", "-o", "image", "INSTALL=:", "BUILD=:", f"B={tmp_path}",
                                    "PYTEST=echo 1 passed; false")
     assert (code, passed, failed) == (1, 1, 1)
+
+
+def test_unit_tests_fail_if_none_matches():
+    run(BIN / "unit_uv", "no-such-test", code=5)
 
 
 def test_pytest_fails_if_every_test_was_skipped(tmp_path):

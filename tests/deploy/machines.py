@@ -73,7 +73,7 @@ class Machine:
 
     def install(self, package):
         shutil.copy(package, self.root / "root/weir.deb")
-        return self.sh("dpkg -i --force-confold /root/weir.deb")
+        return self.sh("dpkg -i --force-confold ~root/weir.deb")
 
     def add_settings(self, *lines):
         with open(f"{self.root}{SETTINGS}", "a") as f:

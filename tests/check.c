@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -116,8 +115,7 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     if (job->pid < 0)
         test_fail(__FILE__, __LINE__, "fork: %s", strerror(errno));
     if (job->pid == 0) {
-        /* These only end a test that hangs. The slowest one takes a few seconds. */
-        (void)setrlimit(RLIMIT_CPU, &(struct rlimit){180, 180});
+        /* Only ends a test that hangs. A limit on processor time would make clock() count in whole ticks. */
         alarm(900);
         t->run(i);
         exit(0); /* leaks are looked for here */

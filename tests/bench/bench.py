@@ -4,7 +4,7 @@
     bench.py [--scale S] [--only GROUP,…] [--system kafka,weir] [--out FILE]
 
 Groups: start produce tls codecs java requests latency burst partitions many members groups tools, and of three nodes: three replicas
-failover transactions. A scale of 1 produces 1 GB a row.
+failover takeover transactions. A scale of 1 produces 1 GB a row.
 README.md says what each row does."""
 import argparse
 import json
@@ -15,6 +15,8 @@ import shutil
 import subprocess
 import sys
 import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import systems
 import members
@@ -107,11 +109,14 @@ class Bench(ThreeNodes):
         self.say("idle_cpu", self.meter.idle_percent(10 if self.scale < 1 else 30))
         self.say("idle_mib", self.meter.resident_mib())
         for _ in range(2):
+            at = time.monotonic()
             self.node.stop()
+            stop_s = time.monotonic() - at
             self.meter.close()
             seconds.append(self.launch())
         self.say("start_s", sorted(seconds[1:])[0])
         self.say("start_first_s", seconds[0])
+        self.say("stop_s", stop_s)
         self.stop()
 
     def cpu_row(self, row, payload, span):
@@ -280,15 +285,30 @@ class Bench(ThreeNodes):
         self.restart_row("restart_10k", topics[3])
         self.stop()
 
+    def scrape_rows(self, port):
+        """Prometheus reads the metrics, while a client sends one request after the other."""
+        def scrape():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as response:
+                return response.read()
+
+        with ThreadPoolExecutor(1) as thread:
+            scraped, waits = thread.submit(probe.seconds_until, scrape), []
+            while not waits or not scraped.done():
+                waits.append(probe.seconds_until(self.answers))
+        self.say("scrape_100k_s", scraped.result())
+        self.say("scrape_100k_wait_s", max(waits))
+
     def group_many(self):
         if self.system != "weir":
             return
-        self.start("many")
+        metrics_port = free_port()
+        self.start("many", [f"metrics.listener=127.0.0.1:{metrics_port}"])
         topics = [f"many-{i}" for i in range(100)]
         led, quiet = self.made(topics, 1000)
         self.say("create_100k_s", quiet)
         self.say("memory_100k_mib", self.meter.resident_mib())
         self.say("idle_100k_cpu", self.meter.idle_percent(10))
+        self.scrape_rows(metrics_port)
         self.restart_row("restart_100k", topics[30])
         self.say("memory_100k_restarted_mib", self.meter.resident_mib())
         self.stop()

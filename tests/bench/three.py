@@ -6,11 +6,19 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import systems
-from harness import BIN
+import voters
+from harness import BIN, wire
 from harness.cluster import Cluster
 from measure import Meter, Span
 
 NODES = 3
+
+
+def create_at(node, topic, partitions, replicas):
+    """Creates a topic without a client library, which would choose the broker itself."""
+    with wire.Connection(node.bootstrap) as connection:
+        connection.send(voters.creation(topic, partitions, replicas))
+        voters.answered(connection, topic)
 
 
 class Meters:
@@ -161,6 +169,26 @@ class ThreeNodes:
             self.say("restart_ms", max(self.gap(three, seconds, lambda n: (n.stop(), n.start())) for _ in range(3)))
         finally:
             three.stop()
+
+    def group_takeover(self):
+        """The active controller is killed, and at that moment a client asks another broker for a new topic."""
+        if self.system != "weir":
+            return
+        cluster, seconds = Cluster(systems.new_directory("takeover"), program=systems.SYSTEMS[self.system]).start(), []
+        try:
+            for i in range(100):
+                create_at(cluster.nodes[0], f"many-{i}", 1000, NODES)
+            for i in range(6):
+                active = cluster.wait_voters_caught_up()
+                at = time.monotonic()
+                active.kill()
+                create_at(next(node for node in cluster.nodes if node is not active), f"next-{i}", 1, 1)
+                seconds.append(time.monotonic() - at)
+                active.start()
+            self.say("takeover_100k_s", max(seconds))
+        finally:
+            cluster.kill()
+            shutil.rmtree(cluster.dir)
 
     def group_transactions(self):
         three = Three(self.system)

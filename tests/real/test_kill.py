@@ -11,7 +11,7 @@ TOPICS = {"plain": {}, "durable": {"log.durable": "true"}, "rolled": {"segment.b
 PRODUCERS = {"none": True, "lz4": False, "zstd": True}  # codec -> is the producer idempotent?
 
 
-@pytest.mark.parametrize("kills", [pytest.param(5, marks=pytest.mark.basic), pytest.param(20, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("kills", [pytest.param(10, marks=pytest.mark.basic), pytest.param(30, marks=pytest.mark.soak)])
 def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
     """Every acknowledged record is there after each restart, and only once if its producer is idempotent. What a consumer has read
     doesn't change."""

@@ -42,7 +42,7 @@ def test_a_killed_leader_is_replaced_without_a_timeout(tmp_path):
     """Producers continue while the leader is dead, also if it was the active controller."""
     cluster = start_cluster(tmp_path, NO_TIMEOUTS)
     load = Load(cluster, TOPIC).start()
-    for is_controller in (False, True) * 3:
+    for is_controller in (False, True) * 4:
         elect_preferred_leaders(cluster)
         load.wait_acked()
         controller = cluster.active_controller()

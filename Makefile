@@ -7,7 +7,7 @@ MAKEFLAGS += --no-builtin-rules
 BUILD_PACKAGES := gcc libc6-dev make python3 pkg-config libuv1-dev libraft-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libpcre2-dev librdkafka-dev libjansson-dev libedit-dev libssl-dev libkrb5-dev
 INSTALL := deploy/packages.sh
-BUILD = $(MAKE) --no-print-directory -j$$(nproc)
+BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
 V ?= opt
 B := build/$(V)

@@ -75,6 +75,7 @@ struct runner {
     struct job {
         pid_t pid;
         char name[256];
+        FILE *log; /* what the test writes to stderr; it is shown only if the test fails */
     } jobs[JOBS_MAX];
     int running, most;
     int passed, failed;
@@ -93,6 +94,10 @@ static void await_test(struct runner *r)
         job++;
     dir_of(pid, path, sizeof(path));
     remove_tree(path);
+    rewind(job->log);
+    for (int c; status != 0 && (c = getc(job->log)) != EOF;)
+        putchar(c);
+    fclose(job->log);
     if (WIFSIGNALED(status))
         printf("FAIL %s (signal %d)\n", job->name, WTERMSIG(status));
     else if (status != 0)
@@ -110,11 +115,15 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
         await_test(r);
     job = &r->jobs[r->running++];
     snprintf(job->name, sizeof(job->name), t->n > 1 ? "%s/%s#%d" : "%s/%s", t->group, t->name, i);
+    job->log = tmpfile();
+    if (!job->log)
+        test_fail(__FILE__, __LINE__, "tmpfile: %s", strerror(errno));
     fflush(stdout);
     job->pid = fork();
     if (job->pid < 0)
         test_fail(__FILE__, __LINE__, "fork: %s", strerror(errno));
     if (job->pid == 0) {
+        dup2(fileno(job->log), STDERR_FILENO);
         /* Only ends a test that hangs. A limit on processor time would make clock() count in whole ticks. */
         alarm(900);
         t->run(i);

@@ -22,6 +22,6 @@ def test_make_run_prints_commands_that_work_on_debian_13(tmp_path):
 
 def test_make_test_passes_on_debian_12_as_root_and_then_without_sudo(tmp_path):
     newcomer = debian.Newcomer(tmp_path / "debian").install("bookworm")
-    print(newcomer.run("root", "time make test")[-1000:])
+    print(newcomer.run("root", "(time make test) 2>&1"))
     newcomer.run("root", "rm /etc/sudoers.d/user && chown -R user: .")
-    print(newcomer.run("user", "time make test")[-1000:])
+    print(newcomer.run("user", "(time make test) 2>&1"))

@@ -71,7 +71,7 @@ class Newcomer:
         shutil.copy("/etc/hosts", self.root / "etc/hosts")
         (self.root / "etc/sudoers.d/user").write_text("user ALL=(ALL) NOPASSWD: ALL\n")
         copy_sources(self.sources)
-        run("chroot", self.root, "sh", "-c", "useradd --create-home user && chown -R user: /srv/weir")
+        run("chroot", self.root, "sh", "-c", "useradd --create-home --shell=/bin/bash user && chown -R user: /srv/weir")
         return self
 
     def command(self, account, line):

@@ -74,10 +74,11 @@ def run_part(name, share, end):
                            f"--until={time.time() + seconds:.0f}", *part.tests], env)
     counts = outcomes(report)
     passed, failed = counts.pop("passed", 0), counts.pop("failed", 0)
+    failed += sum(count for (reason, _), count in counts.items() if reason != NOT_REACHED)  # as in CI, a skip fails
     notes = [f"{reason}: {count} of {file}" for (reason, file), count in sorted(counts.items())]
     if code is None:
         notes.append(f"interrupted at the end; its other tests were {NOT_REACHED}")
-    elif code != 0 and not failed and (passed or not counts):  # if all its tests were skipped, the notes say so
+    elif code != 0 and not failed and (passed or not counts):  # if it reached no test, the notes say so
         failed, notes = 1, [*notes, f"pytest exited with {code}"]
     return passed, failed, notes
 

@@ -26,8 +26,6 @@ REPLACEMENTS = [
     # weir words its error messages itself. The error codes are compared.
     (r'("(?:error_message|ErrMessage|ErrorMessage|ErrMsg)": ?)(?:null|"(?:\\.|[^"\\])*")', r"\1MESSAGE"),
     (r'(?<=Error): [^"]*', ": MESSAGE"),
-    # The lists of a topic's settings have this one, which only weir knows.
-    (r'"log\.durable": ?(?:\{[^}]*\}|"\w+"), ?', ""),
     # Breaks long results into lines.
     (r"\}, ?", "},\n"),
 ]

@@ -2,6 +2,9 @@
 import random
 import socket
 
+# The kernel gives none of these to outgoing connections. No recording has a number of this range that a test could take for its port.
+PORTS = range(20001, 29000)
+
 _random = random.SystemRandom()
 _reservations = []
 
@@ -20,12 +23,10 @@ def _reserve(port):
 
 
 def free_port():
-    """A port that stays free for the caller, also while its node is down. The kernel gives none of this range to outgoing connections,
-    and an abstract Unix socket with the port's number keeps other tests away until this process ends."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range") as f:
-        first_outgoing = int(f.read().split()[0])
+    """A port that stays free for the caller, also while its node is down. An abstract Unix socket with the port's number keeps other
+    tests away until this process ends."""
     while True:
-        port = _random.randrange(10000, max(first_outgoing, 20000))
+        port = _random.choice(PORTS)
         if _reserve(port):
             return port
 

@@ -118,7 +118,7 @@ def mask_column(text, heading, mask):
     column = None
     for row in rows:
         if column is not None and column < len(row) - 1:
-            row[column] = mask.ljust(len(row[column]))
+            row[column] = re.sub(r"-?\d+", mask, row[column].rstrip()).ljust(len(row[column]))
         elif heading in (cells := [cell.strip() for cell in row]):
             column = cells.index(heading)
     return "\n".join("\t".join(row) for row in rows)

@@ -130,7 +130,9 @@ def test_administration(subject, node, compare, tmp_path):
     for value in "abc":
         producer.produce("t", value)
     assert producer.flush(LIMIT) == 0
-    compare(lines_of(LINES[subject]))
+    lines = lines_of(LINES[subject])
+    for line, output in zip(lines, compare(lines)):
+        assert output.endswith("exit code 0") or "nobody" in line, line
 
 
 def test_hanging_transaction(node, compare):

@@ -77,11 +77,14 @@ def test_killed_node_is_restarted_after_a_second_but_not_twice_in_10_seconds(mac
     check_record(machine)
 
 
-def test_watchdog_restarts_a_node_that_hangs(installed):
+def test_watchdog_restarts_a_node_that_hangs(machine):
     """The unit's watchdog waits for 60 s, this one for 15. The node tells it every 10 s that it works."""
-    installed.sh(r"mkdir /etc/systemd/system/weir.service.d && printf '[Service]\nWatchdogSec=15\n' >/etc/systemd/system/weir.service.d/test.conf")
-    installed.sh("systemctl daemon-reload && systemctl start weir")
-    wait_restarted_after(installed, "STOP")
+    drop_ins = machine.root / "etc/systemd/system/weir.service.d"
+    drop_ins.mkdir()
+    (drop_ins / "test.conf").write_text("[Service]\nWatchdogSec=15\n")
+    machine.sh("systemctl daemon-reload && systemctl restart weir")
+    wait_restarted_after(machine, "STOP")
+    check_record(machine)
 
 
 def test_upgrade_restarts_a_single_node(machine):

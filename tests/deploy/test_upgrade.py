@@ -112,7 +112,7 @@ class BusyCluster:
         load.end_and_check_transactions(self.machines, *self.writers)
         assert not any(writer.failed for writer in self.writers)
         load.end_and_check(self.machines, self.load)
-        until("the group has read everything", lambda: self.seen >= {place for place in self.load.acked.values() if place[1] >= 0})
+        until("the group has read everything", lambda: self.seen >= {place for place in self.load.acked.values() if place[1] is not None})
         for member in self.members:
             member.end()
 

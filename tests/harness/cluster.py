@@ -83,13 +83,13 @@ class Cluster(Brokers):
         return until("an active controller", lambda: next(filter(leads, responsive(self.controllers)), None))
 
     def wait_voters_caught_up(self):
-        """Waits until each voter that runs has the whole metadata log. Returns the active controller."""
+        """Waits until each controller that runs is a voter and has the whole metadata log. Returns the active controller."""
         def leader_if_caught_up():
             leader = self.active_controller()
             quorum = describe_quorum(leader)
-            ends = quorum and {quorum.voters[node.id].end_offset for node in responsive(self.controllers) if node.id in quorum.voters}
+            ends = quorum and {quorum.voters[node.id].end_offset for node in responsive(self.controllers)}
             return ends and len(ends) == 1 and leader
-        return until("each voter has caught up", leader_if_caught_up, ignore=OSError)
+        return until("each voter has caught up", leader_if_caught_up, ignore=(OSError, KeyError))
 
 
 def responsive(nodes):

@@ -28,9 +28,10 @@ class Process:
 
     stop_code = 0  # the exit code of a clean stop
 
-    def __init__(self, directory, command, env=None):
+    def __init__(self, directory, command, env=None, only_stdout=False):
         self.dir, self.command, self.env = Path(directory), list(command), env or {}
         self.prefix = []  # a command that runs the program, such as prlimit
+        self.stderr = None if only_stdout else subprocess.STDOUT  # None: pytest shows it after a failure
         self.output_path = self.dir / "output"
         self.popen, self.paused, self._output_start, self._exit_codes = None, False, 0, []
         self.dir.mkdir(parents=True, exist_ok=True)
@@ -44,7 +45,7 @@ class Process:
         self._output_start = self.output_path.stat().st_size
         with self.output_path.open("ab") as output:
             self.popen = subprocess.Popen([str(word) for word in self.prefix + self.command], stdin=subprocess.DEVNULL, stdout=output,
-                                          stderr=output, cwd=self.dir, env={**os.environ, **self.env})
+                                          stderr=self.stderr, cwd=self.dir, env={**os.environ, **self.env})
         return self
 
     @property

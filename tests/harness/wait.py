@@ -4,10 +4,10 @@ import time
 LIMIT = 120  # seconds; a test that passes never comes near it, not even on a busy machine
 
 
-def until(what, check, seconds=LIMIT, ignore=(), state=None):
+def until(what, check, seconds=LIMIT, ignore=(), state=None, longest_pause=0.1):
     """Repeats check() until its result is true, and returns that result. Exceptions of the types in `ignore` mean "not yet". If the event
     doesn't come, the failure shows what state() returns."""
-    end, pause, error = time.monotonic() + seconds, 0.005, None
+    end, pause, error = time.monotonic() + seconds, min(0.005, longest_pause), None
     while True:
         try:
             if result := check():
@@ -17,4 +17,4 @@ def until(what, check, seconds=LIMIT, ignore=(), state=None):
         if time.monotonic() > end:
             raise AssertionError(f"waited {seconds} s for this: {what}" + (f"\n{state()}" if state else "")) from error
         time.sleep(pause)
-        pause = min(pause * 1.5, 0.1)
+        pause = min(pause * 1.5, longest_pause)

@@ -87,7 +87,8 @@ def test_machine_is_killed_while_the_cluster_forms(machines, node_id, step):
     victim = machines.nodes[node_id - 1]
     for node in [victim] if step == "waits for" else machines.nodes:
         node.start(wait=False)
-    victim.wait_for_output(step).kill()
+    until(f"it prints {step!r}", lambda: step in victim.output(), longest_pause=0.001)
+    victim.kill()
     machines.start()
     machines.stop()
 

@@ -87,6 +87,7 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
         for target in panel.get("targets", ()):
             prometheus.wait_for_data(target["expr"].replace("$__rate_interval", "10s"))
     assert not prometheus.fired(began)
+    assert not prometheus.query('max_over_time(ALERTS{alertname="WeirPartitionsOffline"}[1h])'), "not even for a moment"
 
 
 @pytest.mark.needs("prometheus")

@@ -1,13 +1,12 @@
 """No request crashes a node, takes much of its memory, or blocks one of its loops. sweep.py makes the requests."""
 import re
-import time
 from collections import namedtuple
 
 import pytest
 
 from harness.node import WEIR
 from harness.process import run
-from harness.wait import LIMIT
+from harness.wait import until
 from real import messages
 from real.sweep import APIS, HUGE, Sweep, Target, targets
 from real.sweep_world import World, batch, is_refused, new_cluster
@@ -54,11 +53,7 @@ def sweep(tmp_path):
 
 
 def wait_idle(sweep):
-    """Polls more often than until(), because there are many thousands of cases."""
-    end = time.monotonic() + LIMIT
-    while not sweep.node_is_idle():
-        assert time.monotonic() < end, "the node doesn't become idle"
-        time.sleep(0.0005)
+    until("the node is idle", sweep.node_is_idle, longest_pause=0.0005)  # there are many thousands of cases
 
 
 def measure(sweep, target, change):

@@ -39,7 +39,8 @@ def write_json(path, value):
 
 def in_background(node, command, *words):
     """Starts a command against the node, and returns its Process."""
-    return Process(node.dir.parent / command.split()[0], [WEIR, *command.split(), "--bootstrap-server", node.bootstrap, *words]).start()
+    line = [WEIR, *command.split(), "--bootstrap-server", node.bootstrap, *words]
+    return Process(node.dir.parent / command.split()[0], line, only_stdout=True).start()
 
 
 def on_terminal(brokers, command, *words, columns=80, typed="", code=0, meanwhile=None):

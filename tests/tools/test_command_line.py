@@ -17,12 +17,17 @@ pytestmark = [pytest.mark.basic, pytest.mark.asan]
 
 
 def test_the_server_prints_its_ports_as_json_and_stops_at_ctrl_c(tmp_path):
-    server = Process(tmp_path, [WEIR, "server", "--data", "data", "--port", 0, "--json"]).start()
+    server = Process(tmp_path, [WEIR, "server", "--data", "data", "--port", 0, "--json"], only_stdout=True).start()
     [line] = server.wait_until("it is ready", lambda: [line for line in server.output().split("\n")[:-1] if line.startswith("{")])
     broker, controller = json.loads(line)["ports"]
     weir("cluster", "cluster-id", "--bootstrap-server", f"127.0.0.1:{broker}")
     weir("cluster", "cluster-id", "--bootstrap-controller", f"127.0.0.1:{controller}")
     server.stop(signal.SIGINT)
+
+
+def test_the_server_prints_its_ready_line_to_stdout(tmp_path):
+    server = Process(tmp_path, [WEIR, "server", "--data", "data", "--port", 0, "--ready-line", "READY"], only_stdout=True)
+    server.start().wait_for_output("READY\n").stop()
 
 
 def test_the_name_of_kafkas_script_chooses_the_command(node, tmp_path):

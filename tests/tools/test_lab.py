@@ -4,6 +4,7 @@ import re
 import shutil
 import socket
 import struct
+from types import SimpleNamespace
 
 import pytest
 
@@ -29,6 +30,12 @@ class Lab(Brokers):
     def run(self, *words, code=0):
         return weir("lab", *words, "--dir", self.dir, code=code)
 
+    def create_topic(self, topic, *arguments, **options):
+        """Returns when each node shows the topic."""
+        clients.create_topic(self, topic, *arguments, **options)
+        for address in self.bootstrap.split(","):
+            clients.wait_in_sync(SimpleNamespace(bootstrap=address), topic)
+
     def status(self, column):
         return {node["node"]: node[column] for node in json.loads(self.run("status", "--json").stdout)}
 
@@ -40,7 +47,7 @@ def lab(tmp_path):
 
 
 def test_lab_starts_kills_pauses_and_stops_nodes(lab):
-    clients.create_topic(lab, "t", replicas=3)
+    lab.create_topic("t", replicas=3)
     assert lab.status("state") == {1: "running", 2: "running", 3: "running"}
     lab.run("kill", 2)
     assert lab.status("state") == {1: "running", 2: "stopped", 3: "running"}
@@ -65,7 +72,7 @@ def test_lab_names_a_node_that_cannot_start_and_the_reason(tmp_path):
 
 def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):
     """The active controller is the last."""
-    clients.create_topic(lab, "t", PARTITIONS, replicas=3)
+    lab.create_topic("t", PARTITIONS, replicas=3)
     load, pids = Load(lab, "t").start(), lab.status("pid")
     load.wait_acked()
     [controller] = [node for node in lab.json("metadata-quorum describe")["nodes"] if node["role"] == "leader"]
@@ -79,7 +86,7 @@ def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):
 
 def test_roll_refuses_to_make_a_topic_unavailable(lab):
     """After a failure, it prints the command that continues."""
-    clients.create_topic(lab, "single")
+    lab.create_topic("single")
     pids = lab.status("pid")
     assert "--allow-unavailable" in lab.run("roll", code=1).stderr
     assert "single: it has one replica" in lab.weir("roll --dry-run").stdout
@@ -90,7 +97,7 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
 
 
 def test_a_node_with_a_replaced_disk_copies_its_replicas_from_the_others(lab):
-    clients.create_topic(lab, "t", replicas=3)
+    lab.create_topic("t", replicas=3)
     lab.weir("produce --topic t", input="a record\n")
     data = lab.dir / "3/data"
     cluster_id = re.search(r"^cluster.id=(.*)", (data / "meta.properties").read_text(), re.M)[1]

@@ -90,7 +90,8 @@ def main(minutes, only=""):
     RESULTS.mkdir(parents=True, exist_ok=True)
     random.shuffle(names)
     names.sort(key=lambda name: name != "seeds")  # they find the most in a minute, so even the shortest run has some
-    results = [(name, *run_part(name, PARTS[name].weight / sum(PARTS[rest].weight for rest in names[i:]), end)) for i, name in enumerate(names)]
+    weights = [PARTS[name].weight for name in names]
+    results = [(name, *run_part(name, weights[i] / sum(weights[i:]), end)) for i, name in enumerate(names)]
     if "seeds" in names and end - time.time() > 60:
         results.append(("more seeds", *run_part("seeds", 0.9, end)))
     print()

@@ -23,7 +23,8 @@ def overlay(system, directory):
     run("mount", "-t", "tmpfs", "tmpfs", directory)
     for name in "root", "changes", "work":
         (directory / name).mkdir()
-    run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={system},upperdir={directory}/changes,workdir={directory}/work", directory / "root")
+    layers = f"lowerdir={system},upperdir={directory}/changes,workdir={directory}/work"
+    run("mount", "-t", "overlay", "overlay", "-o", layers, directory / "root")
     return directory / "root"
 
 

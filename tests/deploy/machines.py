@@ -1,5 +1,5 @@
-"""Machines in one network: a.example, b.example and c.example. Each is a container with Debian and systemd. The test itself runs on a further
-computer in this network, the operator's desk, which has `weir` and ssh."""
+"""Machines in one network: a.example, b.example and c.example. Each is a container with Debian and systemd. The test itself runs on a
+further computer in this network, the operator's desk, which has `weir` and ssh."""
 import os
 import shutil
 import signal

@@ -68,8 +68,8 @@ class BusyCluster:
                                  f"listeners=PLAINTEXT://{machine.name}:9092,CONTROLLER://{machine.name}:9093",
                                  f"controller.quorum.voters={voters}", "log.dirs=/var/lib/weir", "default.replication.factor=3",
                                  "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0")
-            machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir && runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} &&
-                systemctl enable --now --no-block weir""")
+            machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir &&
+                runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} && systemctl enable --now --no-block weir""")
         machines.wait_serving()
         for topic in "plain", "transactional":
             clients.create_topic(machines, topic, load.PARTITIONS, replicas=3)

@@ -163,7 +163,8 @@ def check_acked(load, acked, stored):
 
 
 def end_and_check(brokers, *loads):
-    """Ends loads of one topic. Fails if a record is lost, torn, or from an idempotent producer doubled or out of order. Returns the records."""
+    """Ends the loads of one topic, and returns its records. Fails if one is lost or torn, or if an idempotent producer's records are
+    doubled or out of order."""
     for load in loads:
         load.end()
     stored = read_all(brokers, loads[0].topic)
@@ -186,7 +187,8 @@ class Transactions(Worker):
 
     def _new_producer(self):
         producer = clients.producer(self.brokers, {"transactional.id": self.name, "linger.ms": 0, "transaction.timeout.ms": 30000})
-        # If librdkafka before 2.10 connects to a node just as it dies, it finds no coordinator until that node is back. A new producer does.
+        # If librdkafka before 2.10 connects to a node just as it dies, it finds no coordinator until that node is back.
+        # So this gives up early, and run() takes a new producer.
         producer.init_transactions(10)
         return producer
 
@@ -246,4 +248,4 @@ def end_and_check_transactions(brokers, *writers):
         for number, committed in enumerate(writer.committed):
             counts = [seen[p, writer.name, number] for p in range(PARTITIONS)]
             allowed = [0, 1] if committed is None else [int(committed)]
-            assert counts in [[n] * PARTITIONS for n in allowed], f"{writer.name}: transaction {number}, {committed=}, was read {counts} times"
+            assert counts in [[n] * PARTITIONS for n in allowed], f"{writer.name}: transaction {number}, {committed=}, read {counts} times"

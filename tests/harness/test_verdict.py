@@ -8,6 +8,7 @@ from harness import BIN, ROOT
 from harness.process import run
 from harness.recording import Recording
 
+TARGETS = "test sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test".split()
 PASSING = "def test_passes():\n    pass\n"
 
 # Name -> a test with a fault, and what the step must say about it.
@@ -99,13 +100,13 @@ def test_step_is_red_without_tests_or_if_its_exit_code_and_its_count_disagree(tm
     assert step(tmp_path, "sh", "-c", command)[0] == 1
 
 
-@pytest.mark.parametrize("target", "test sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test".split())
+@pytest.mark.parametrize("target", TARGETS)
 def test_make_target_fails_if_pytest_fails(tmp_path, target):
     """The pytest of this test says that a test has passed, and fails. Nothing is installed or built."""
     for program in "unit", "unit_uv":
         (tmp_path / program).symlink_to("/bin/true")
-    code, passed, failed, _ = step(tmp_path, "make", "-C", ROOT, target, "-o", "deb", "-o", "image", "INSTALL=:", "BUILD=:", f"B={tmp_path}",
-                                   "PYTEST=echo 1 passed; false")
+    code, passed, failed, _ = step(tmp_path, "make", "-C", ROOT, target, "-o", "deb", "-o", "image", "INSTALL=:", "BUILD=:",
+                                   f"B={tmp_path}", "PYTEST=echo 1 passed; false")
     assert (code, passed, failed) == (1, 1, 1)
 
 

@@ -48,6 +48,8 @@ def forbid_skip(report):
 
 
 def pytest_sessionfinish(session):
-    is_worker, reporter = hasattr(session.config, "workerinput"), session.config.pluginmanager.get_plugin("terminalreporter")
-    if not is_worker and not session.config.option.collectonly and session.exitstatus == pytest.ExitCode.OK and not reporter.stats.get("passed"):
+    config = session.config
+    if hasattr(config, "workerinput") or config.option.collectonly:  # a worker of xdist sees only some of the tests
+        return
+    if session.exitstatus == pytest.ExitCode.OK and not config.pluginmanager.get_plugin("terminalreporter").stats.get("passed"):
         session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED

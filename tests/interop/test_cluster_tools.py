@@ -128,6 +128,9 @@ def start(cluster, tools):
           .stdout.count("127.0.0.1") == len(cluster.controllers))
     until("the tool shows each node without lag", lambda: ["0"] * len(cluster.nodes) == re.findall(
         r"(?m)^\d\s+\S+\s+\d+\s+(\d+)\s", tools("metadata-quorum describe --replication", cluster.bootstrap).stdout))
+    if len(cluster.controllers) > 1:  # Kafka's followers tell it only some fetch timeouts after an election
+        until("the leader knows which kraft.version the voters support",
+              lambda: tools("features upgrade --feature kraft.version=1 --dry-run", cluster.bootstrap).returncode == 0)
     return cluster
 
 

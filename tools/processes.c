@@ -13,6 +13,8 @@
 
 extern char **environ;
 
+enum { EXEC_MS = 10000 };
+
 /* Resets the signals, because io_uv_new() blocks some and ignores SIGPIPE, and the new process would inherit that. */
 static int spawn(char *const *argv, const char *output, pid_t *out)
 {
@@ -43,7 +45,17 @@ static int spawn(char *const *argv, const char *output, pid_t *out)
 
 int process_start(char *const *argv, const char *output, pid_t *out)
 {
-    return spawn(argv, output, out);
+    int err = spawn(argv, output, out);
+
+    while (argv[1])
+        argv++;
+    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_look() takes the process for gone. */
+    for (int ms = 0; !err && ms < EXEC_MS && process_look(*out, *argv) == PROCESS_GONE; ms++) {
+        if (!process_signal(*out, 0))
+            break; /* it has ended */
+        process_pause(1);
+    }
+    return err;
 }
 
 int process_shell(const char *command)

@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 /* Starts argv[0] in a session of its own, so that it outlives this process. Its output is appended to the file `output`.
- * Returns 0 or an errno. */
+ * Returns 0 or an errno. On return, process_look() finds the process unless it has ended. */
 int process_start(char *const *argv, const char *output, pid_t *out);
 /* Runs the command in a shell on this terminal and waits for it. Returns its exit code; from 128 on, a signal ended it. */
 int process_shell(const char *command);

@@ -1,0 +1,23 @@
+#include "tests/check.h"
+#include "tools/processes.h"
+#include <signal.h>
+#include <stdio.h>
+#include <sys/wait.h>
+
+/* A process is found as soon as it has been started, although the kernel shows its arguments a moment later. */
+TEST(processes, a_new_process_runs_at_once)
+{
+    char *argv[] = {"/bin/sleep", "600", NULL}, output[300];
+
+    snprintf(output, sizeof(output), "%s/output", test_dir());
+    for (int i = 0; i < 300; i++) {
+        enum process_state state;
+        pid_t pid;
+
+        CHECK(process_start(argv, output, &pid) == 0);
+        state = process_look(pid, "600");
+        process_signal(pid, SIGKILL);
+        waitpid(pid, NULL, 0);
+        CHECK(state == PROCESS_RUNS);
+    }
+}

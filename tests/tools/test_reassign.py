@@ -6,14 +6,21 @@ import pytest
 from harness import clients
 from harness.node import weir
 from harness.wait import LIMIT, until
+from interop.command_lines import wait_metadata_applied
 from tools.support import create_topic, on_terminal, start_cluster, write_json
 
 pytestmark = pytest.mark.asan
 
 
+def caught_up(cluster):
+    """The cluster, once each broker shows all changes. A command asks any broker, which may not be the one that answered the last."""
+    wait_metadata_applied(*(node.bootstrap for node in cluster.brokers))
+    return cluster
+
+
 def replicas(cluster, topic):
     """The replicas of each partition, in the order of the partitions."""
-    return [partition["replicas"] for partition in cluster.json("topics --describe", "--topic", topic)[0]["partitions"]]
+    return [partition["replicas"] for partition in caught_up(cluster).json("topics --describe", "--topic", topic)[0]["partitions"]]
 
 
 def wait_for_replicas(cluster, topic, expected):
@@ -29,7 +36,7 @@ def plan_flags(cluster, topic, new_replicas):
 def test_execute_moves_replicas_and_prints_a_file_that_reverts_the_move(cluster, tmp_path):
     """--verify reports the end of the move, and removes its throttle."""
     def is_throttled():
-        return "throttled" in cluster.weir("configs --describe --topic moves").stdout
+        return "throttled" in caught_up(cluster).weir("configs --describe --topic moves").stdout
 
     create_topic(cluster, "moves", "--replica-assignment", "1:2,2:3")
     plan = plan_flags(cluster, "moves", [3, 2])
@@ -64,7 +71,7 @@ def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
         cluster.weir("reassign-partitions --cancel --preserve-throttles", *plan)
 
     def status():
-        return cluster.weir("status", code=None).stdout
+        return caught_up(cluster).weir("status", code=None).stdout
 
     # With small batches and small fetches, the throttled move would take more than half an hour.
     cluster = start_cluster(tmp_path, "replica.fetch.max.bytes=1000")
@@ -140,7 +147,7 @@ def test_leader_election_with_dry_run_shows_which_leaders_would_change(tmp_path)
     cluster.node(2).start()
     elect = "leader-election --election-type preferred --all-topic-partitions"
     until("broker 2 is in sync again", lambda: "Broker 2 would lead led-0." in cluster.weir(elect, "--dry-run").stdout)
-    assert {"topic": "led", "partition": 0, "leader": 2} in cluster.json(elect, "--dry-run")
+    assert {"topic": "led", "partition": 0, "leader": 2} in caught_up(cluster).json(elect, "--dry-run")
     assert "led-0" in cluster.weir(elect).stdout
     until("broker 2 leads", lambda: "No leader would change" in cluster.weir(elect, "--dry-run").stdout)
     cluster.stop()

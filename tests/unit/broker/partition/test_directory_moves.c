@@ -224,7 +224,7 @@ static void check_arrived(struct node_world *w, int dir, int batches, int nth)
     CHECK_EQ(node_offset(w, "t", 0, -1), batches * RECORDS);
 }
 
-/* Lets the node run until `fault` crashes it at its nth disk operation from now. False: it didn't come that far. */
+/* Runs the node until `fault` crashes it at its nth disk operation from now. Returns false if it made fewer operations. */
 static bool crash_at(struct node_world *w, int nth, enum sim_fault fault)
 {
     bool crashed;

@@ -36,12 +36,12 @@ CONSOLE_LIBS := -lrdkafka -ledit
 
 # Sources: what lies in a product folder is built; nothing else needs to know.
 LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name '*.c' \
-	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/*'))
+	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*'))
 UV_SRC := $(sort $(wildcard base/io_uv*.c))
 SIM_SRC := $(sort $(shell find tests/sim tests/wire -name '*.c' ! -path tests/sim/main.c))
 UNIT_SRC := $(sort $(shell find tests/unit -name '*.c'))
 UNIT_UV_SRC := $(sort $(shell find tests/unit_uv -name '*.c'))
-CONSOLE_SRC := $(sort $(wildcard tools/console/*.c))
+CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
 GEN_SRC := $(GEN)/proto_gen.c
 GEN_STAMP := $(GEN)/.done
 

@@ -15,7 +15,7 @@ demo: ## three nodes under load, whose leader is killed every few seconds; nothi
 PREFIX ?= /usr/local
 SCRIPT_DIR ?= $(PREFIX)/bin
 DESTDIR ?=
-SCRIPTS = $(shell sed -nE 's/^COMMAND\([^)]*"(kafka-[a-z0-9-]+\.sh)".*/\1/p' tools/commands.def)
+SCRIPTS = $(shell sed -nE 's/^COMMAND\([^)]*"(kafka-[a-z0-9-]+\.sh)".*/\1/p' tools/cli/commands.def)
 install: $(B)/weir $(B)/weir-console ## both programs, and Kafka's script names for them (DESTDIR, PREFIX=/usr/local)
 	install -D -t $(DESTDIR)$(PREFIX)/bin $^
 	@install -d $(DESTDIR)$(SCRIPT_DIR)

@@ -2,7 +2,7 @@
  * commands that need that program, and starts `weir` again when a server has to restart. */
 #include "base/check.h"
 #include "base/io_uv.h"
-#include "tools/commands.h"
+#include "tools/cli/commands.h"
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>

@@ -63,7 +63,7 @@ def test_systemd_rates_the_exposure_of_the_service_at_most_2(installed):
 
 
 def test_commands_have_the_names_of_kafkas_scripts(machine):
-    names = re.findall(r'"(kafka-.*\.sh)"', (ROOT / "tools/commands.def").read_text())
+    names = re.findall(r'"(kafka-.*\.sh)"', (ROOT / "tools/cli/commands.def").read_text())
     assert set(machine.sh("ls /usr/lib/weir/bin").split()) == set(names)
     assert machine.sh("/usr/lib/weir/bin/kafka-topics.sh --bootstrap-server localhost:9092 --list") == "hello"
 

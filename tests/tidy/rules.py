@@ -24,7 +24,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"pcre2\.h", r"base/regex\.c"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
-         (r"librdkafka/.*|histedit\.h", r"tools/console/.*"),
+         (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
          (r"pthread\.h|threads\.h|sys/socket\.h|netinet/.*|fcntl\.h|sys/mman\.h|sys/stat\.h|sys/epoll\.h|dirent\.h",
           r"base/io_uv\w*\.[ch]|tools/.*|tests/.*")]
 

@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/declared.h"
+#include "tools/reassign/declared.h"
 
 static struct present_setting settings[] = {{"retention.ms", "5", true}, {"segment.ms", "7", false}};
 static struct present_topic have[] = {{"a", 3, 1, settings, 2}, {"z", 1, 1, NULL, 0}};

@@ -1,6 +1,6 @@
 #include "broker/api/node_status.h"
 #include "tests/check.h"
-#include "tools/diagnosis.h"
+#include "tools/health/diagnosis.h"
 
 /* Three brokers and one partition, which has a replica on each of them and min.insync.replicas=2. */
 struct world {

@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/flags.h"
+#include "tools/cli/flags.h"
 
 static const struct flag rows[] = {
     {"topic", 't', FLAG_TEXT, "NAME", NULL, NULL, "a topic"},

@@ -1,11 +1,10 @@
 /* Commands run in the simulator against a broker that answers nonsense (hostile_broker.h). */
 #include "tests/sim/io/sim_impl.h"
 #include "tests/unit/tools/hostile_broker.h"
-#include "tools/commands.h"
+#include "tools/cli/commands.h"
 #include <stdlib.h>
 
 enum { TOOL_NODE = 2, SLOW_NODE = 3, WORDS_MAX = 24, SEEDS = 60, ANSWERS_MAX = 20000 };
-#define SECOND INT64_C(1000000000)
 
 static const struct {
     const char *path, *text;
@@ -55,7 +54,7 @@ static void interruptible(void *arg)
 
 static void check_progress(const struct run *r)
 {
-    CHECK(r->broker->answers < ANSWERS_MAX && sim_now(r->sim) < 3600 * SECOND);
+    CHECK(r->broker->answers < ANSWERS_MAX && sim_now(r->sim) < 3600 * NS_PER_S);
 }
 
 /* The command runs on a DISK loop, which a slow name lookup suspends. */
@@ -105,13 +104,13 @@ static int run_command(struct run *r, struct hostile_broker *broker, const char 
     io = sim_node(r->sim, TOOL_NODE);
     for (size_t i = 0; i < sizeof(FILES) / sizeof(FILES[0]); i++)
         CHECK_OK(sim_file_put(r->sim, TOOL_NODE, FILES[i].path, FILES[i].text, strlen(FILES[i].text)));
-    sim_name(r->sim, SLOW_NODE, E_OK, SECOND / 20);
+    sim_name(r->sim, SLOW_NODE, E_OK, NS_PER_S / 20);
     tool_init(&r->tool, io, &r->world);
     CHECK(sim_call(r->sim, io, LOOP_DISK, command_start, r));
-    CHECK(sim_run(r->sim, loops_have_stopped, r, 3600 * SECOND));
+    CHECK(sim_run(r->sim, loops_have_stopped, r, 3600 * NS_PER_S));
     tool_flush(&r->tool);
     tool_end(&r->tool);
-    sim_run(r->sim, NULL, NULL, SECOND);
+    sim_run(r->sim, NULL, NULL, NS_PER_S);
     sim_exit(r->sim, TOOL_NODE);
     sim_drop(r->sim);
     return r->tool.exit;

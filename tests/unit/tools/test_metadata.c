@@ -1,9 +1,9 @@
 /* weir metadata without files: places in time, words, blame, the tree and its shell. */
 #include "tests/unit/metadata/meta_world.h"
-#include "tools/meta_blame.h"
-#include "tools/meta_point.h"
-#include "tools/meta_shell.h"
-#include "tools/meta_words.h"
+#include "tools/metadata/meta_blame.h"
+#include "tools/metadata/meta_point.h"
+#include "tools/metadata/meta_shell.h"
+#include "tools/metadata/meta_words.h"
 
 static const struct {
     const char *text;

@@ -4,9 +4,9 @@
 #include "metadata/snapshot.h"
 #include "proto_gen.h"
 #include "tests/check.h"
-#include "tools/meta_live.h"
-#include "tools/meta_state.h"
-#include "tools/meta_walk.h"
+#include "tools/metadata/meta_live.h"
+#include "tools/metadata/meta_state.h"
+#include "tools/metadata/meta_walk.h"
 
 enum { BATCHES = 20, RECORDS = 10, SNAPSHOT_AT = 100 };
 

@@ -2,7 +2,7 @@
  * address 10.0.0.1. */
 #include "tests/check.h"
 #include "tests/sim/sim.h"
-#include "tools/node_presets.h"
+#include "tools/node/node_presets.h"
 #include <stdio.h>
 
 static void swallow(void *arg, int fd, struct slice bytes)

@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/plan.h"
+#include "tools/reassign/plan.h"
 
 /* A view of a cluster that exists only in the test. Each broker has a rack. Replicas are written as "1,2". */
 struct world {

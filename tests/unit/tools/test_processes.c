@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/processes.h"
+#include "tools/roll/processes.h"
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>

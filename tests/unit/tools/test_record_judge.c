@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/record_judge.h"
+#include "tools/health/record_judge.h"
 
 /* Five records were acknowledged at the offsets 10 to 14. `read` has what was read: record, offset, …, -1. */
 static const struct {

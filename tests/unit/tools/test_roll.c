@@ -1,6 +1,6 @@
 /* The decisions of `weir roll`: which node restarts next, and when it is back. */
 #include "tests/check.h"
-#include "tools/roll.h"
+#include "tools/roll/roll.h"
 
 enum { NODES = 4, COPIES = 3 };
 

@@ -1,11 +1,11 @@
 /* Tables, JSON, properties, lines of the console clients, features, latencies. */
 #include "tests/check.h"
-#include "tools/features.h"
-#include "tools/latency.h"
-#include "tools/lines.h"
-#include "tools/moment.h"
-#include "tools/properties.h"
-#include "tools/table.h"
+#include "tools/cli/moment.h"
+#include "tools/cli/properties.h"
+#include "tools/cli/table.h"
+#include "tools/console/latency.h"
+#include "tools/console/lines.h"
+#include "tools/node/features.h"
 
 /* Columns line up, and no line ends in blanks. */
 TEST(table, columns_line_up)

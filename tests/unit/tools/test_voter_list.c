@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/voter_list.h"
+#include "tools/node/voter_list.h"
 
 #define A "JEXY6aqzQY-32P5TStzaFg"
 #define B "MvDxzVmcRsaTz33bUuRU6A"

@@ -1,0 +1,247 @@
+/* `weir leader-election`: asks the controller to elect leaders. The user names one partition, a file with
+ * partitions, or all partitions that need an election. */
+#include "tools/cli/commands.h"
+#include "tools/cli/partitions_file.h"
+#include "tools/cli/screen.h"
+#include "tools/client/view.h"
+#include <strings.h>
+
+/* clang-format off */
+const struct flag flags_leader_election[] = {
+    {"election-type", 0, FLAG_TEXT, "preferred|unclean", NULL, NULL, "preferred: the first replica leads again, if it is in sync; unclean: where no replica in sync is alive, another one leads, and records may be lost"},
+    {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "the topic of --partition"},
+    {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "the partition of --topic"},
+    {"path-to-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"partitions\": [{\"topic\": \"t\", \"partition\": 0}]}"},
+    {"all-topic-partitions", 0, FLAG_BOOL, NULL, NULL, NULL, "all partitions that need such an election"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    {"admin.config", 0, FLAG_TEXT, "FILE", NULL, NULL, "the older name of --command-config"},
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { PREFERRED = 0, UNCLEAN = 1, TIMEOUT_MS = 30000 };
+static const char *const TYPES[] = {"PREFERRED", "UNCLEAN"};
+
+struct election {
+    int8_t type;
+    bool all;
+    struct named_partitions of;
+    struct client_call *call;
+};
+
+/* The request has one row for each topic. */
+static void ask(struct tool *t)
+{
+    struct election *s = t->state;
+    struct ElectLeadersRequest *in = tool_request(t, API_ElectLeaders);
+
+    in->election_type = s->type;
+    in->timeout_ms = TIMEOUT_MS;
+    in->topic_partitions.n = -1;
+    if (!s->all) {
+        PROTO_ARRAY_NEW(&t->arena, ElectLeadersRequest_TopicPartitions, in->topic_partitions, s->of.n);
+        in->topic_partitions.n = 0;
+    }
+    for (int i = 0; i < s->of.n; i++) {
+        struct ElectLeadersRequest_TopicPartitions *topic = NULL;
+
+        for (int k = 0; k < in->topic_partitions.n; k++)
+            if (slice_eq(in->topic_partitions.v[k].topic, s->of.v[i].topic))
+                topic = &in->topic_partitions.v[k];
+        if (!topic) {
+            topic = &in->topic_partitions.v[in->topic_partitions.n++];
+            topic->topic = s->of.v[i].topic;
+            topic->partitions.v = arena_alloc(&t->arena, (size_t)s->of.n * sizeof(*topic->partitions.v));
+        }
+        topic->partitions.v[topic->partitions.n++] = s->of.v[i].partition;
+    }
+    s->call = tool_ask(t, client_any(), API_ElectLeaders, in);
+}
+
+/* The partitions of the answer, by result. */
+struct outcomes {
+    struct bytes elected, not_needed; /* partitions, separated by commas */
+    struct bytes failed;              /* a line each */
+    int failures;
+};
+
+static void outcome_add(struct tool *t, struct outcomes *o, struct slice topic,
+                        const struct ElectLeadersResponse_PartitionResult *p, struct json *j)
+{
+    const struct election *s = t->state;
+    const char *name = arena_printf(&t->arena, "%.*s-%d", (int)topic.len, topic.p, p->partition_id),
+               *why = NULL;
+    struct bytes *list = p->error_code ? &o->not_needed : &o->elected;
+
+    if (p->error_code && p->error_code != err_wire(E_ELECTION_NOT_NEEDED)) {
+        why = tool_error(t, p->error_code, p->error_message);
+        o->failures++;
+        bytes_printf(&o->failed, "Error completing leader election (%s) for partition: %s: %s\n",
+                     TYPES[s->type], name, why);
+    } else {
+        bytes_printf(list, "%s%s", list->len ? ", " : "", name);
+    }
+    if (t->json) {
+        json_open(j, NULL, '{');
+        json_text(j, "topic", topic);
+        json_int(j, "partition", p->partition_id);
+        json_bool(j, "elected", p->error_code == 0);
+        json_str(j, "error", why);
+        json_close(j, '}');
+    }
+}
+
+static void outcomes_print(struct tool *t, const struct outcomes *o)
+{
+    const struct election *s = t->state;
+
+    if (o->elected.len)
+        bytes_printf(&t->out, "Successfully completed leader election (%s) for partitions %.*s\n",
+                     TYPES[s->type], (int)o->elected.len, (const char *)o->elected.p);
+    if (o->not_needed.len)
+        bytes_printf(&t->out, "Valid replica already elected for partitions %.*s\n", (int)o->not_needed.len,
+                     (const char *)o->not_needed.p);
+    bytes_printf(&t->out, "%.*s", (int)o->failed.len, (const char *)o->failed.p);
+}
+
+static void print(struct tool *t)
+{
+    const struct election *s = t->state;
+    const struct ElectLeadersResponse *out = tool_answer(t, s->call);
+    struct json j = tool_json(t);
+    struct outcomes o = {.failures = 0};
+
+    if (!out)
+        return;
+    if (out->error_code) {
+        tool_fail(t, "no election was held: %s", tool_error(t, out->error_code, SLICE_NULL));
+        return;
+    }
+    bytes_init(&o.elected, t->heap);
+    bytes_init(&o.not_needed, t->heap);
+    bytes_init(&o.failed, t->heap);
+    if (t->json)
+        json_open(&j, NULL, '[');
+    for (int i = 0; i < out->replica_election_results.n; i++) {
+        const struct ElectLeadersResponse_ReplicaElectionResult *topic = &out->replica_election_results.v[i];
+
+        for (int k = 0; k < topic->partition_result.n; k++)
+            outcome_add(t, &o, topic->topic, &topic->partition_result.v[k], &j);
+    }
+    if (t->json) {
+        json_close(&j, ']');
+        bytes_printf(&t->out, "\n");
+    } else {
+        outcomes_print(t, &o);
+    }
+    bytes_drop(&o.elected);
+    bytes_drop(&o.not_needed);
+    bytes_drop(&o.failed);
+    if (o.failures)
+        tool_fail(t, "%d replica(s) could not be elected", o.failures);
+}
+
+/* ---- --dry-run ---- */
+
+static bool is_chosen(const struct election *s, const struct view_partition *p)
+{
+    for (int i = 0; i < s->of.n; i++)
+        if (slice_eq(s->of.v[i].topic, p->topic) && s->of.v[i].partition == p->id)
+            return true;
+    return s->all;
+}
+
+/* The broker that would be elected. -1: the partition needs no such election, or nobody can be elected. */
+static int32_t who_would_lead(const struct view *v, const struct view_partition *p, int type)
+{
+    int n = type == PREFERRED ? 1 : p->leader < 0 ? p->n : 0;
+
+    for (int i = 0; i < n; i++) {
+        const struct view_broker *b = view_broker(v, p->v[i].broker);
+
+        if (b && !b->fenced && b->id != p->leader && (type == UNCLEAN || p->v[i].in_sync))
+            return b->id;
+    }
+    return -1;
+}
+
+static void elections_show(struct tool *t, const struct election *s)
+{
+    struct json j = tool_json(t);
+    struct view v;
+    int n = 0;
+
+    if (!session_begin(t) || !view_read(t, &v))
+        return;
+    if (t->json)
+        json_open(&j, NULL, '[');
+    for (int i = 0; i < v.n_partitions; i++) {
+        const struct view_partition *p = &v.partitions[i];
+        int32_t leader = is_chosen(s, p) ? who_would_lead(&v, p, s->type) : -1;
+
+        if (leader < 0)
+            continue;
+        n++;
+        if (t->json) {
+            json_open(&j, NULL, '{');
+            json_text(&j, "topic", p->topic);
+            json_int(&j, "partition", p->id);
+            json_int(&j, "leader", leader);
+            json_close(&j, '}');
+        } else {
+            bytes_printf(&t->out, "Broker %d would lead %.*s-%d.\n", leader, (int)p->topic.len, p->topic.p,
+                         p->id);
+        }
+    }
+    if (t->json)
+        json_close(&j, ']');
+    bytes_printf(&t->out, t->json ? "\n" : n ? "" : "No leader would change.\n");
+}
+
+/* ---- the command ---- */
+
+/* Reads the partitions from the arguments, which may name them in one of three ways. */
+static void partitions_choose(struct tool *t, struct election *s)
+{
+    const char *topic = flag_text(&t->flags, "topic"), *path = flag_text(&t->flags, "path-to-json-file");
+    bool one = flag_given(&t->flags, "partition");
+
+    s->all = flag_given(&t->flags, "all-topic-partitions");
+    if (!!topic + !!path + s->all != 1)
+        tool_usage(t, "leader-election needs one of --topic with --partition, --path-to-json-file and "
+                      "--all-topic-partitions");
+    else if (!!topic != one)
+        tool_usage(t, "--topic and --partition need each other: together they name one partition");
+    else if (path)
+        partitions_file_read(t, path, false, &s->of);
+    else if (topic) {
+        s->of = (struct named_partitions){arena_alloc(&t->arena, sizeof(*s->of.v)), 1};
+        s->of.v[0] = (struct named_partition){SLICE(topic), (int32_t)flag_number(&t->flags, "partition"), -1};
+    }
+}
+
+void cmd_leader_election(struct tool *t)
+{
+    static const tool_step steps[] = {ask, print, NULL};
+    struct election *s = arena_alloc(&t->arena, sizeof(*s));
+    const char *type = flag_text(&t->flags, "election-type");
+
+    t->state = s;
+    flag_renamed(&t->flags, "admin.config", "command-config");
+    if (!type || (strcasecmp(type, "preferred") && strcasecmp(type, "unclean"))) {
+        tool_usage(t, "--election-type must be preferred or unclean");
+        return;
+    }
+    s->type = strcasecmp(type, "preferred") ? UNCLEAN : PREFERRED;
+    partitions_choose(t, s);
+    if (t->ended)
+        return;
+    if (flag_given(&t->flags, "dry-run"))
+        elections_show(t, s);
+    else if (s->type == PREFERRED ||
+             screen_confirm(t, "If no replica in sync is alive, another one will lead, and the records that "
+                               "it lacks are lost for good."))
+        tool_steps(t, steps);
+}

@@ -1,0 +1,365 @@
+/* `weir metadata-quorum`: shows the controllers and their lag, and adds or removes one. */
+#include "log/dir.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/client/view.h"
+#include "tools/node/storage.h"
+
+/* clang-format off */
+const struct flag flags_metadata_quorum[] = {
+    {"status", 0, FLAG_BOOL, NULL, NULL, NULL, "describe: the active controller, and the lag of the slowest voter"},
+    {"replication", 0, FLAG_BOOL, NULL, NULL, NULL, "describe: the offset and the lag of each node"},
+    {"human-readable", 0, FLAG_BOOL, NULL, NULL, NULL, "with --replication: show how long ago something happened instead of timestamps"},
+    {"controller-id", 'i', FLAG_NUMBER, "ID", NULL, NULL, "remove-controller: the id of the controller"},
+    {"controller-directory-id", 'd', FLAG_TEXT, "ID", NULL, NULL, "remove-controller: the id of its metadata directory"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAG_CONTROLLERS,
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { TIMEOUT_MS = 60000 };
+typedef struct DescribeQuorumResponse_PartitionData quorum;
+typedef struct DescribeQuorumResponse_ReplicaState replica;
+
+/* ---- describe ---- */
+
+static const replica *leader_of(const quorum *q)
+{
+    for (int i = 0; i < q->current_voters.n; i++)
+        if (q->current_voters.v[i].replica_id == q->leader_id)
+            return &q->current_voters.v[i];
+    return NULL;
+}
+
+static void nodes_add(struct tool *t, const struct DescribeQuorumResponse *out, const replica *v, int n)
+{
+    bytes_printf(&t->out, "[");
+    for (int i = 0; i < n; i++) {
+        char id[UUID_TEXT_LEN + 1];
+        const char *before = ", \"endpoints\": [";
+
+        uuid_text(v[i].replica_directory_id, id);
+        bytes_printf(&t->out, "%s{\"id\": %d, \"directoryId\": ", i ? ", " : "", v[i].replica_id);
+        bytes_printf(&t->out, uuid_is_zero(v[i].replica_directory_id) ? "null" : "\"%s\"", id);
+        for (int k = 0; k < out->nodes.n; k++)
+            for (int l = 0; out->nodes.v[k].node_id == v[i].replica_id && l < out->nodes.v[k].listeners.n;
+                 l++) {
+                const struct DescribeQuorumResponse_Listener *e = &out->nodes.v[k].listeners.v[l];
+                bool v6 = memchr(e->host.p, ':', e->host.len) != NULL;
+
+                bytes_printf(&t->out, "%s\"%.*s://%s%.*s%s:%u\"", before, (int)e->name.len, e->name.p,
+                             v6 ? "[" : "", (int)e->host.len, e->host.p, v6 ? "]" : "", e->port);
+                before = ", ";
+            }
+        bytes_printf(&t->out, "%s}", before[2] == '"' ? "" : "]");
+    }
+    bytes_printf(&t->out, "]");
+}
+
+static void status_print(struct tool *t, const struct DescribeQuorumResponse *out, struct slice cluster_id)
+{
+    const quorum *q = &out->topics.v[0].partitions.v[0];
+    const replica *leader = leader_of(q), *last = leader;
+    int64_t lag_ms = 0;
+
+    for (int i = 0; i < q->current_voters.n; i++)
+        if (q->current_voters.v[i].log_end_offset < last->log_end_offset)
+            last = &q->current_voters.v[i];
+    if (last != leader)
+        lag_ms = leader->last_caught_up_timestamp < 0 || last->last_caught_up_timestamp < 0
+                     ? -1
+                     : leader->last_caught_up_timestamp - last->last_caught_up_timestamp;
+    bytes_printf(&t->out, "ClusterId:              %.*s\n", (int)cluster_id.len, cluster_id.p);
+    bytes_printf(&t->out, "LeaderId:               %d\n", q->leader_id);
+    bytes_printf(&t->out, "LeaderEpoch:            %d\n", q->leader_epoch);
+    bytes_printf(&t->out, "HighWatermark:          %lld\n", (long long)q->high_watermark);
+    bytes_printf(&t->out, "MaxFollowerLag:         %lld\n",
+                 (long long)(leader->log_end_offset - last->log_end_offset));
+    bytes_printf(&t->out, "MaxFollowerLagTimeMs:   %lld\n", (long long)lag_ms);
+    bytes_printf(&t->out, "CurrentVoters:          ");
+    nodes_add(t, out, q->current_voters.v, q->current_voters.n);
+    bytes_printf(&t->out, "\nCurrentObservers:       ");
+    nodes_add(t, out, q->observers.v, q->observers.n);
+    bytes_printf(&t->out, "\n");
+}
+
+static void time_cell(struct tool *t, struct table *table, int64_t ms)
+{
+    if (ms >= 0 && flag_given(&t->flags, "human-readable"))
+        table_cell(table, "%lld ms ago", (long long)(io_wall_ms(t->io) - ms));
+    else
+        table_cell(table, "%lld", (long long)ms);
+}
+
+static void replica_row(struct tool *t, struct table *table, const replica *leader, const replica *r,
+                        const char *status)
+{
+    char id[UUID_TEXT_LEN + 1];
+
+    uuid_text(r->replica_directory_id, id);
+    table_cell(table, "%d", r->replica_id);
+    table_cell(table, "%s", id);
+    table_cell(table, "%lld", (long long)r->log_end_offset);
+    table_cell(table, "%lld", (long long)(leader->log_end_offset - r->log_end_offset));
+    time_cell(t, table, r->last_fetch_timestamp);
+    time_cell(t, table, r->last_caught_up_timestamp);
+    table_cell(table, "%s", status);
+}
+
+static void replication_print(struct tool *t, const quorum *q)
+{
+    static const char *const headings[] = {"NodeId", "DirectoryId",        "LogEndOffset",
+                                           "Lag",    "LastFetchTimestamp", "LastCaughtUpTimestamp",
+                                           "Status"};
+    const replica *leader = leader_of(q);
+    struct table table;
+
+    table_init(&table, t->heap, 7);
+    for (int i = 0; i < 7; i++)
+        table_cell(&table, "%s", headings[i]);
+    replica_row(t, &table, leader, leader, "Leader");
+    for (int i = 0; i < q->current_voters.n; i++)
+        if (&q->current_voters.v[i] != leader)
+            replica_row(t, &table, leader, &q->current_voters.v[i], "Follower");
+    for (int i = 0; i < q->observers.n; i++)
+        replica_row(t, &table, leader, &q->observers.v[i], "Observer");
+    screen_table_tabs(t, &table);
+    table_drop(&table);
+}
+
+static void replica_json(struct json *j, const replica *r, const char *role)
+{
+    char id[UUID_TEXT_LEN + 1];
+
+    uuid_text(r->replica_directory_id, id);
+    json_open(j, NULL, '{');
+    json_int(j, "id", r->replica_id);
+    json_str(j, "directoryId", uuid_is_zero(r->replica_directory_id) ? NULL : id);
+    json_str(j, "role", role);
+    json_int(j, "logEndOffset", r->log_end_offset);
+    json_int(j, "lastFetchTimestamp", r->last_fetch_timestamp);
+    json_int(j, "lastCaughtUpTimestamp", r->last_caught_up_timestamp);
+    json_close(j, '}');
+}
+
+static void quorum_json(struct tool *t, const quorum *q)
+{
+    struct json j = tool_json(t);
+
+    json_open(&j, NULL, '{');
+    json_int(&j, "leaderId", q->leader_id);
+    json_int(&j, "leaderEpoch", q->leader_epoch);
+    json_int(&j, "highWatermark", q->high_watermark);
+    json_open(&j, "nodes", '[');
+    for (int i = 0; i < q->current_voters.n; i++)
+        replica_json(&j, &q->current_voters.v[i],
+                     q->current_voters.v[i].replica_id == q->leader_id ? "leader" : "follower");
+    for (int i = 0; i < q->observers.n; i++)
+        replica_json(&j, &q->observers.v[i], "observer");
+    json_close(&j, ']');
+    json_close(&j, '}');
+    bytes_printf(&t->out, "\n");
+}
+
+/* Asks for the cluster id, which isn't part of the response to DescribeQuorum. */
+static bool cluster_id_ask(struct tool *t, struct slice *id)
+{
+    struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
+
+    in->endpoint_type = session_is_controller(t) ? 2 : 1;
+    const struct DescribeClusterResponse *out = session_ask(t, client_any(), API_DescribeCluster, in);
+    if (out && out->error_code)
+        tool_fail(t, "the cluster can't be described: %s",
+                  tool_error(t, out->error_code, out->error_message));
+    *id = out ? out->cluster_id : SLICE_NULL;
+    return out && !out->error_code;
+}
+
+static void describe(struct tool *t)
+{
+    bool status = flag_given(&t->flags, "status"), replication = flag_given(&t->flags, "replication");
+    struct slice id;
+    const char *why;
+
+    if (status == replication && !t->json) {
+        tool_usage(t, "describe needs one of --status and --replication");
+        return;
+    }
+    if (status && flag_given(&t->flags, "human-readable")) {
+        tool_usage(t, "--human-readable needs --replication");
+        return;
+    }
+    if (!session_begin(t))
+        return;
+    if (!cluster_id_ask(t, &id)) /* after an error, it has called tool_fail() */
+        return;
+    const struct DescribeQuorumResponse *out = view_quorum(t, &why);
+    if (!out) {
+        tool_fail(t, "the quorum can't be described: %s", why);
+        return;
+    }
+    const quorum *q = &out->topics.v[0].partitions.v[0];
+    if (!leader_of(q))
+        tool_fail(t, "there is no active controller at the moment; try again in a second");
+    else if (t->json)
+        quorum_json(t, q);
+    else if (replication)
+        replication_print(t, q);
+    else
+        status_print(t, out, id);
+}
+
+/* ---- add-controller ---- */
+
+static const char *endpoints_text(struct tool *t, const struct AddRaftVoterRequest *in)
+{
+    const char *text = "";
+
+    for (int i = 0; i < in->listeners.n; i++) {
+        const struct AddRaftVoterRequest_Listener *l = &in->listeners.v[i];
+        bool v6 = memchr(l->host.p, ':', l->host.len) != NULL;
+
+        text = arena_printf(&t->arena, "%s%s%.*s://%s%.*s%s:%u", text, i ? ", " : "", (int)l->name.len,
+                            l->name.p, v6 ? "[" : "", (int)l->host.len, l->host.p, v6 ? "]" : "", l->port);
+    }
+    return text;
+}
+
+/* Describes the controller of this machine from its settings and its metadata directory. */
+static bool voter_describe(struct tool *t, const struct config *c, struct AddRaftVoterRequest *in)
+{
+    int n;
+    const struct config_listener *l = config_listeners(c, &n);
+    struct log_meta meta;
+    const char *dir = config_metadata_dir(c);
+    enum err err = log_meta_read(t->io, dir, &meta);
+
+    if (!config_controls(c)) {
+        tool_usage(t, "the settings aren't those of a controller: process.roles must contain controller");
+        return false;
+    }
+    if (err) {
+        tool_fail(
+            t,
+            "meta.properties in %s can't be read: %s. `weir storage format --no-initial-controllers` writes "
+            "that file",
+            dir, err_text(err));
+        return false;
+    }
+    in->timeout_ms = TIMEOUT_MS;
+    in->voter_id = (int32_t)config_int(c, C_node_id);
+    in->voter_directory_id = meta.directory_id;
+    PROTO_ARRAY_NEW(&t->arena, AddRaftVoterRequest_Listener, in->listeners, n);
+    in->listeners.n = 0;
+    for (int i = 0; i < n; i++) {
+        if (!l[i].controller)
+            continue;
+        const char *host = l[i].advertised_host && *l[i].advertised_host ? l[i].advertised_host
+                           : *l[i].host                                  ? l[i].host
+                                                                         : "localhost";
+        struct AddRaftVoterRequest_Listener *to = &in->listeners.v[in->listeners.n++];
+
+        to->name = arena_copy(&t->arena, SLICE(l[i].name));
+        to->host = arena_copy(&t->arena, SLICE(host));
+        to->port = l[i].advertised_port ? l[i].advertised_port : l[i].port;
+    }
+    return true;
+}
+
+static void add_controller(struct tool *t)
+{
+    const char *path = flag_text(&t->flags, "command-config");
+    bool dry = flag_given(&t->flags, "dry-run");
+    char id[UUID_TEXT_LEN + 1];
+
+    if (!path) {
+        tool_usage(t, "run add-controller on the machine of the new controller, with --command-config and "
+                      "its server.properties");
+        return;
+    }
+    struct config *c = storage_config(t, path, NULL, 0);
+    if (!c || !session_begin(t)) {
+        if (c)
+            config_drop(c);
+        return;
+    }
+    struct AddRaftVoterRequest *in = session_request(t, API_AddRaftVoter);
+    bool ok = voter_describe(t, c, in);
+    config_drop(c);
+    if (!ok)
+        return;
+    in->cluster_id = SLICE_NULL;
+    uuid_text(in->voter_directory_id, id);
+    if (!dry) {
+        const struct AddRaftVoterResponse *out = session_ask(t, client_any(), API_AddRaftVoter, in);
+
+        if (!out)
+            return;
+        if (out->error_code) {
+            tool_fail(t, "controller %d was not added: %s", in->voter_id,
+                      tool_error(t, out->error_code, out->error_message));
+            return;
+        }
+    }
+    bytes_printf(&t->out, "%s controller %d with directory id %s and endpoints: %s\n",
+                 dry ? "DRY RUN of adding" : "Added", in->voter_id, id, endpoints_text(t, in));
+}
+
+/* ---- remove-controller ---- */
+
+static void remove_controller(struct tool *t)
+{
+    const char *directory = flag_text(&t->flags, "controller-directory-id");
+    bool dry = flag_given(&t->flags, "dry-run");
+    int id = (int)flag_number(&t->flags, "controller-id");
+    struct uuid uuid;
+
+    if (!flag_given(&t->flags, "controller-id") || !directory) {
+        tool_usage(t, "remove-controller needs --controller-id and --controller-directory-id, which "
+                      "`weir metadata-quorum describe --replication` shows");
+        return;
+    }
+    if (id < 0 || !uuid_parse(SLICE(directory), &uuid)) {
+        tool_usage(t, id < 0 ? "--controller-id must be at least 0"
+                             : "--controller-directory-id must be an id of 22 characters");
+        return;
+    }
+    if (!session_begin(t))
+        return;
+    if (!dry) {
+        struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);
+
+        if (!screen_confirm(t, "Controller %d will be removed from the quorum.", id))
+            return;
+        in->cluster_id = SLICE_NULL;
+        in->voter_id = id;
+        in->voter_directory_id = uuid;
+        const struct RemoveRaftVoterResponse *out = session_ask(t, client_any(), API_RemoveRaftVoter, in);
+        if (!out)
+            return;
+        if (out->error_code) {
+            tool_fail(t, "controller %d was not removed: %s", id,
+                      tool_error(t, out->error_code, out->error_message));
+            return;
+        }
+    }
+    bytes_printf(&t->out, "%s KRaft controller %d with directory id %s\n",
+                 dry ? "DRY RUN of removing " : "Removed ", id, directory);
+}
+
+void cmd_metadata_quorum(struct tool *t)
+{
+    const char *word = tool_word(t);
+
+    if (strcmp(word, "describe") == 0)
+        describe(t);
+    else if (strcmp(word, "add-controller") == 0)
+        add_controller(t);
+    else if (strcmp(word, "remove-controller") == 0)
+        remove_controller(t);
+    else
+        tool_usage(t, "metadata-quorum needs one of describe, add-controller and remove-controller");
+}

@@ -1,0 +1,30 @@
+/* The table of commands, and which one the arguments name. */
+#pragma once
+#include "base/version.h"
+#include "tools/cli/tool.h"
+
+#define KAFKA_VERSION_TEXT "4.3.1"
+
+struct command {
+    const char *name;   /* weir NAME */
+    const char *second; /* … SECOND; NULL: one word is enough */
+    const char *script; /* Kafka's script that does the same; NULL: it has none */
+    int words;          /* the maximum number of arguments that aren't flags */
+    const struct flag *flags;
+    void (*run)(struct tool *t);
+    const char *summary;
+};
+
+#define COMMAND(name, second, script, words, id, summary)                                                    \
+    extern const struct flag flags_##id[];                                                                   \
+    void cmd_##id(struct tool *t);
+#include "tools/cli/commands.def"
+#undef COMMAND
+
+extern const struct command commands[];
+extern const int commands_n;
+
+/* Finds the command, parses its flags and begins it. If t->running is true after that, the caller has to run the loops. */
+void command_run(struct tool *t, int argc, char **argv);
+/* Call this after the command has ended: sets t->exit to the code that scripts and monitoring systems expect. */
+void command_settle(struct tool *t);

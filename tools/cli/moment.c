@@ -1,0 +1,91 @@
+#include "tools/cli/moment.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+static bool in(int v, int low, int high)
+{
+    return v >= low && v <= high;
+}
+
+/* Z, +02, +0200 or +02:00, in minutes east. */
+static bool zone_parse(const char *text, int *minutes)
+{
+    int hour, minute = 0, used = 0, more = 0;
+
+    if (strcmp(text, "Z") == 0)
+        return true;
+    if ((*text != '+' && *text != '-') || sscanf(text + 1, "%2d%n", &hour, &used) != 1 || used != 2)
+        return false;
+    const char *rest = text + 3 + (text[3] == ':');
+    if (*rest && (sscanf(rest, "%2d%n", &minute, &more) != 1 || more != 2 || rest[2]))
+        return false;
+    *minutes = (*text == '-' ? -1 : 1) * (hour * 60 + minute);
+    return in(hour, 0, 18) && in(minute, 0, 59);
+}
+
+bool date_parse(const char *text, int64_t *out)
+{
+    int year, month, day, hour = 0, minute = 0, second = 0, ms = 0, used = 0, more = 0, zone = 0;
+    struct tm tm = {0};
+
+    if (sscanf(text, "%4d-%2d-%2d%n", &year, &month, &day, &used) != 3)
+        return false;
+    text += used;
+    if ((*text == 'T' || *text == ' ') && sscanf(text + 1, "%2d:%2d%n", &hour, &minute, &used) == 2)
+        text += 1 + used;
+    if (*text == ':' && sscanf(text + 1, "%2d%n", &second, &used) == 1)
+        text += 1 + used;
+    if (*text == '.' && sscanf(text + 1, "%3d%n", &ms, &more) == 1) {
+        text += 1 + more;
+        for (; more < 3; more++)
+            ms *= 10;
+    }
+    if (text[0] && !zone_parse(text, &zone))
+        return false;
+    if (!in(year, 1970, 9999) || !in(month, 1, 12) || !in(day, 1, 31) || !in(hour, 0, 23) ||
+        !in(minute, 0, 59) || !in(second, 0, 60))
+        return false;
+    tm.tm_year = year - 1900;
+    tm.tm_mon = month - 1;
+    tm.tm_mday = day;
+    tm.tm_hour = hour;
+    tm.tm_min = minute;
+    tm.tm_sec = second;
+    *out = ((int64_t)timegm(&tm) - zone * 60) * 1000 + ms;
+    return true;
+}
+
+bool duration_parse(const char *text, int64_t *ms)
+{
+    static const struct {
+        char unit;
+        bool time; /* after the T */
+        double ms;
+    } units[] = {{'D', false, 86400e3}, {'H', true, 3600e3}, {'M', true, 60e3}, {'S', true, 1e3}};
+    double sign = *text == '-' ? -1 : 1, sum = 0;
+    size_t next = 0;
+    bool time = false, any = false;
+
+    text += *text == '-' || *text == '+';
+    if (*text != 'P' && *text != 'p')
+        return false;
+    for (text++; *text; any = true) {
+        char *end;
+
+        if (!time && (*text == 'T' || *text == 't')) {
+            time = true;
+            text++;
+        }
+        double n = strtod(text, &end);
+        while (next < 4 && (units[next].unit != (*end & ~0x20) || units[next].time != time))
+            next++;
+        if (end == text || next == 4 || text[strspn(text, "+-.0123456789")] != *end)
+            return false;
+        sum += n * units[next++].ms;
+        text = end + 1;
+    }
+    *ms = (int64_t)(sign * sum);
+    return any && sum < 1e15 && sum > -1e15;
+}

@@ -1,0 +1,61 @@
+#include "tools/cli/partitions_file.h"
+#include "broker/config/config.h"
+#include <jansson.h>
+
+static void row_parse(struct tool *t, const char *path, json_t *row, bool with_offset,
+                      struct named_partitions *out)
+{
+    const char *topic;
+    json_int_t partition, offset = -1;
+
+    if (json_unpack(row, "{s:s, s:I}", "topic", &topic, "partition", &partition) ||
+        (with_offset && json_unpack(row, "{s:I}", "offset", &offset))) {
+        tool_fail(t, "%s: each of \"partitions\" has a topic%s", path,
+                  with_offset ? ", a partition and an offset" : " and a partition");
+        return;
+    }
+    for (int i = 0; i < out->n; i++)
+        if (slice_eq(out->v[i].topic, SLICE(topic)) && out->v[i].partition == partition) {
+            tool_fail(t, "%s names %s-%d twice", path, topic, (int)partition);
+            return;
+        }
+    out->v[out->n++] = (struct named_partition){
+        .topic = arena_copy(&t->arena, SLICE(topic)), .partition = (int32_t)partition, .offset = offset};
+}
+
+static void text_parse(struct tool *t, const char *path, struct slice text, bool with_offset,
+                       struct named_partitions *out)
+{
+    json_error_t fault;
+    json_t *root = json_loadb((const char *)text.p, text.len, 0, &fault), *list, *version;
+
+    if (!root) {
+        tool_fail(t, "%s:%d: this is no JSON: %s", path, fault.line, fault.text);
+        return;
+    }
+    list = json_object_get(root, "partitions");
+    version = json_object_get(root, "version");
+    if (version && json_integer_value(version) != 1)
+        tool_fail(t, "%s: \"version\" has to be 1", path);
+    else if (!json_is_array(list))
+        tool_fail(t, "%s: there is no list \"partitions\"", path);
+    out->v = arena_alloc(&t->arena, (json_array_size(list) + 1) * sizeof(*out->v));
+    for (size_t i = 0; !t->ended && i < json_array_size(list); i++)
+        row_parse(t, path, json_array_get(list, i), with_offset, out);
+    json_decref(root);
+}
+
+bool partitions_file_read(struct tool *t, const char *path, bool with_offset, struct named_partitions *out)
+{
+    struct bytes text;
+
+    *out = (struct named_partitions){0};
+    bytes_init(&text, t->heap);
+    enum err err = config_read_file(t->io, path, &text);
+    if (err)
+        tool_fail(t, "%s can't be read: %s", path, err_text(err));
+    else
+        text_parse(t, path, bytes_slice(&text), with_offset, out);
+    bytes_drop(&text);
+    return !t->ended;
+}

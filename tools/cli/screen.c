@@ -1,0 +1,133 @@
+#include "tools/cli/screen.h"
+#include <inttypes.h>
+#include <limits.h>
+#include <stdarg.h>
+
+static int columns(const struct tool *t)
+{
+    return t->world->terminal_columns ? t->world->terminal_columns(t->world->arg) : 0;
+}
+
+bool screen_shown(const struct tool *t)
+{
+    return !t->as_script && !t->json && columns(t) > 0;
+}
+
+void screen_table(struct tool *t, const struct table *table)
+{
+    if (screen_shown(t))
+        table_print_fitted(table, columns(t), &t->out);
+    else
+        table_print(table, &t->out);
+}
+
+void screen_table_wide(struct tool *t, const struct table *table, const int *widths)
+{
+    if (screen_shown(t))
+        table_print_fitted(table, columns(t), &t->out);
+    else
+        table_print_wide(table, widths, &t->out);
+}
+
+void screen_table_tabs(struct tool *t, const struct table *table)
+{
+    if (screen_shown(t))
+        table_print_fitted(table, columns(t), &t->out);
+    else
+        table_print_tabs(table, &t->out);
+}
+
+void screen_list(struct tool *t, const struct table *table)
+{
+    table_print_list(table, screen_shown(t) ? columns(t) : INT_MAX, &t->out);
+}
+
+void screen_text(struct tool *t, const char *text)
+{
+    text_print_wrapped(text, 0, screen_shown(t) ? columns(t) : INT_MAX, &t->out);
+}
+
+bool screen_confirm(struct tool *t, const char *fmt, ...)
+{
+    char line[64] = "", text[1024];
+    bool dry_run = flag_known(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run");
+    va_list args;
+
+    if (!dry_run && (!screen_shown(t) || (flag_known(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
+        return true;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    if (dry_run) {
+        if (t->json)
+            bytes_printf(&t->out, "{\"dryRun\":true}\n");
+        else
+            bytes_printf(&t->out, "%s\nNothing was changed, because of --dry-run.\n", text);
+        t->ended = true;
+        return false;
+    }
+    bytes_printf(&t->out, "%s\nGo on? [y/N] ", text);
+    tool_flush(t);
+    if (!t->world->read_line(t->world->arg, line, sizeof(line))) {
+        bytes_printf(&t->out, "\n");
+        tool_fail(t, "nothing was changed, because stdin isn't a terminal and can't answer the question; "
+                     "--yes answers it");
+        return false;
+    }
+    if (line[0] == 'y' || line[0] == 'Y')
+        return true;
+    tool_fail(t, "nothing was changed");
+    return false;
+}
+
+void screen_progress(struct tool *t, const char *fmt, ...)
+{
+    char text[512];
+    va_list args;
+
+    if (!screen_shown(t))
+        return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    /* Turns off wrapping, so that a line that is too long is cut instead of leaving a rest on the screen. */
+    tool_control(t, SLICE("\r\033[?7l"));
+    bytes_printf(&t->out, "%s", text);
+    tool_control(t, SLICE("\033[K\033[?7h"));
+}
+
+void screen_progress_end(struct tool *t)
+{
+    if (screen_shown(t))
+        bytes_printf(&t->out, "\n");
+}
+
+void screen_clear(struct tool *t)
+{
+    if (screen_shown(t))
+        tool_control(t, SLICE("\033[H\033[2J"));
+}
+
+const char *text_of_bytes(struct arena *a, int64_t bytes)
+{
+    static const char *const units[] = {"KB", "MB", "GB", "TB", "PB"};
+    double n = (double)bytes / 1000;
+    int unit = 0;
+
+    if (bytes < 1000)
+        return arena_printf(a, "%" PRId64 " B", bytes);
+    for (; n >= 999.5 && unit < 4; unit++)
+        n /= 1000;
+    return arena_printf(a, n < 9.95 ? "%.1f %s" : "%.0f %s", n, units[unit]);
+}
+
+const char *text_of_duration(struct arena *a, int64_t seconds)
+{
+    if (seconds < 120)
+        return arena_printf(a, "%" PRId64 " s", seconds);
+    if (seconds < 7200)
+        return arena_printf(a, "%" PRId64 " min", (seconds + 30) / 60);
+    if (seconds < 48 * 3600)
+        return arena_printf(a, "%" PRId64 " h %" PRId64 " min", seconds / 3600, seconds % 3600 / 60);
+    return arena_printf(a, "%" PRId64 " days", seconds / 86400);
+}

@@ -1,0 +1,26 @@
+/* Output for a person at a terminal: tables that fit the screen, a question before anything is lost, and progress.
+ * With --json, under the name of one of Kafka's scripts, or if stdout isn't a terminal, the output is plain, and nothing is
+ * asked.
+ *
+ * Loop: any of the tool's. Memory: text comes from t->arena. */
+#pragma once
+#include "tools/cli/tool.h"
+
+bool screen_shown(const struct tool *t); /* true if a person reads the output at a terminal */
+/* Fits the table to the terminal. Plain output is that of table_print(). */
+void screen_table(struct tool *t, const struct table *table);
+/* The same, but plain output is that of table_print_wide() or table_print_tabs(). */
+void screen_table_wide(struct tool *t, const struct table *table, const int *widths);
+void screen_table_tabs(struct tool *t, const struct table *table);
+void screen_list(struct tool *t, const struct table *table); /* a table without headings */
+void screen_text(struct tool *t, const char *text);          /* wraps the text on a narrow terminal */
+/* Prints a sentence that says what is about to be lost, and asks "Go on? [y/N]". True if the answer is yes, with --yes, and if
+ * the output is plain. false after tool_fail(), and with --dry-run, which only prints the sentence. */
+bool screen_confirm(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Shows a line that the next call replaces. After screen_progress_end(), the last line stays. */
+void screen_progress(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void screen_progress_end(struct tool *t);
+void screen_clear(struct tool *t); /* clears the screen; the next output begins at its top */
+
+const char *text_of_bytes(struct arena *a, int64_t bytes);      /* "1.5 GB" */
+const char *text_of_duration(struct arena *a, int64_t seconds); /* "2 h 5 min" */

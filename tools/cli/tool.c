@@ -1,0 +1,449 @@
+#include "tools/cli/tool.h"
+#include "base/check.h"
+#include "base/regex.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "broker/config/config.h"
+#include "broker/peer/client_security.h"
+#include "tools/cli/commands.h"
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000, RETRY_MS = 50 };
+enum { RESPONSE_MAX = 512 << 20 }; /* Metadata of a million partitions takes a quarter of it */
+
+void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
+{
+    *t = (struct tool){.io = io, .heap = io_heap(io), .world = world};
+    arena_init(&t->arena, t->heap, SIZE_MAX);
+    arena_init(&t->before_steps, t->heap, SIZE_MAX);
+    bytes_init(&t->out, t->heap);
+}
+
+/* Names and messages from brokers and files may have escape sequences, so everything that a tool prints passes here. */
+static void write_escaped(struct tool *t, int fd, struct slice text)
+{
+    struct bytes safe;
+
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, text, "\n\t");
+    t->world->write(t->world->arg, fd, bytes_slice(&safe));
+    bytes_drop(&safe);
+}
+
+static void say(struct tool *t, const char *before, const char *fmt, va_list args)
+{
+    char text[4096];
+    struct bytes line;
+    int len = vsnprintf(text, sizeof(text), fmt, args);
+
+    ASSERT(len >= 0);
+    tool_flush(t); /* in the order in which it was written */
+    bytes_init(&line, t->heap);
+    bytes_printf(&line, "%s%s\n", before, text);
+    write_escaped(t, 2, bytes_slice(&line));
+    bytes_drop(&line);
+}
+
+void tool_fail(struct tool *t, const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    say(t, "weir: ", fmt, args);
+    va_end(args);
+    t->exit = EXIT_FAILED;
+    t->ended = true;
+}
+
+void tool_usage(struct tool *t, const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    say(t, "weir: ", fmt, args);
+    va_end(args);
+    t->exit = EXIT_USAGE;
+    t->ended = true;
+}
+
+void tool_warn(struct tool *t, const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    say(t, "", fmt, args);
+    va_end(args);
+}
+
+void tool_flush(struct tool *t)
+{
+    if (t->out.len && t->raw)
+        t->world->write(t->world->arg, 1, bytes_slice(&t->out));
+    else if (t->out.len)
+        write_escaped(t, 1, bytes_slice(&t->out));
+    t->out.len = 0;
+}
+
+void tool_control(struct tool *t, struct slice sequences)
+{
+    tool_flush(t);
+    t->world->write(t->world->arg, 1, sequences);
+}
+
+struct json tool_json(struct tool *t)
+{
+    return (struct json){.out = &t->out};
+}
+
+/* ---- Steps ---- */
+
+static void steps_repeat(struct timer *timer)
+{
+    struct tool *t = container_of(timer, struct tool, again);
+
+    arena_reset(&t->arena);
+    t->repeat_ms = 0;
+    t->ended = false;
+    t->exit = EXIT_OK;
+    t->steps = t->first_step;
+    t->first.run(&t->first);
+}
+
+static void client_gone(void *arg)
+{
+    struct tool *t = arg;
+
+    if (t->repeat_ms) {
+        t->again.fire = steps_repeat;
+        timer_set(t->net, &t->again, loop_now(t->net) + t->repeat_ms * 1000000ll);
+        return;
+    }
+    host_lookup_stop(&t->names);
+    loop_stop(t->net, NULL);
+}
+
+static void step_run(void *arg)
+{
+    struct tool *t = arg;
+
+    if (!t->ended && *t->steps) {
+        (*t->steps++)(t);
+        client_then(t->client, step_run, t);
+        return;
+    }
+    client_close(t->client, client_gone, t);
+}
+
+void tool_again(struct tool *t)
+{
+    t->steps--;
+}
+
+void tool_repeat(struct tool *t, int ms)
+{
+    t->repeat_ms = ms;
+}
+
+bool tool_retry(struct tool *t)
+{
+    int64_t now = loop_now(t->net);
+
+    if (!t->retry_until)
+        t->retry_until = now + t->options.timeout_ns;
+    if (now > t->retry_until)
+        return false;
+    t->ended = true;
+    t->repeat_ms = RETRY_MS;
+    return true;
+}
+
+static void client_begin(struct msg *msg)
+{
+    struct tool *t = container_of(msg, struct tool, first);
+
+    if (client_new(&t->options, &t->client)) {
+        tool_usage(t, "--bootstrap-server takes host:port, or several separated by commas, not \"%s\"",
+                   t->options.bootstrap);
+        client_gone(t);
+        return;
+    }
+    step_run(t);
+}
+
+/* 0: the value isn't a number of milliseconds. */
+static int64_t timeout_ns(const char *value)
+{
+    int64_t ms;
+
+    return slice_int(SLICE(value), 0, INT64_MAX / 1000000, &ms) ? ms * 1000000 : 0;
+}
+
+/* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored. */
+static bool property(struct tool *t, const char *servers, const char *name, const char *value)
+{
+    bool controllers = strcmp(servers, "bootstrap-controller") == 0;
+
+    if (strcmp(name, controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
+        !flag_given(&t->flags, servers))
+        t->options.bootstrap = value;
+    else if (strcmp(name, "client.id") == 0)
+        t->options.client_id = value;
+    else if (strcmp(name, "default.api.timeout.ms") == 0 || strcmp(name, "request.timeout.ms") == 0)
+        t->options.timeout_ns = timeout_ns(value);
+    else if (strcmp(name, "socket.connection.setup.timeout.ms") == 0)
+        t->options.setup_ns = timeout_ns(value);
+    else if (strcmp(name, "socket.connection.setup.timeout.max.ms") == 0)
+        t->options.setup_max_ns = timeout_ns(value);
+    if (t->options.timeout_ns <= 0 || t->options.setup_ns <= 0 || t->options.setup_max_ns <= 0)
+        tool_usage(t, "%s must be a number above 0, not \"%s\"", name, value);
+    return !t->ended;
+}
+
+bool tool_properties(struct tool *t, const char *path, struct properties *out)
+{
+    const char *fault = NULL;
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    enum err err = config_read_file(t->io, path, &text);
+    if (err)
+        tool_fail(t, "%s can't be read: %s", path, err_text(err));
+    else if ((fault = properties_file(&t->arena, bytes_slice(&text), out)))
+        tool_fail(t, "%s: %s", path, fault);
+    bytes_drop(&text);
+    return !err && !fault;
+}
+
+static const char *property_find(const void *arg, const char *name)
+{
+    const struct properties *p = arg;
+    const char *value = NULL;
+
+    for (int i = 0; i < p->n; i++) /* the last value wins */
+        if (strcmp(p->v[i].name, name) == 0)
+            value = p->v[i].value;
+    return value;
+}
+
+static bool security_apply(struct tool *t, const struct properties *p)
+{
+    const struct security_settings settings = {.get = property_find, .arg = p};
+    const char *protocol = property_find(p, "security.protocol"),
+               *mechanism = property_find(p, "sasl.mechanism");
+    char why[512];
+
+    if (client_security_new(t->io, &settings, protocol ? protocol : "PLAINTEXT",
+                            mechanism ? mechanism : "GSSAPI", why, sizeof(why), &t->options.security))
+        tool_usage(t, "%s", why);
+    return !t->ended;
+}
+
+static bool properties_apply(struct tool *t, const char *servers, const char *path)
+{
+    struct properties p;
+
+    if (!tool_properties(t, path, &p))
+        return false;
+    for (struct property *one = p.v; one < p.v + p.n; one++) {
+        char why[256];
+
+        one->value = config_client_value(one->name, one->value, &t->arena, why, sizeof(why));
+        if (!one->value)
+            tool_usage(t, "%s: %s: %s", path, one->name, why);
+        if (!one->value || !property(t, servers, one->name, one->value))
+            return false;
+    }
+    return security_apply(t, &p);
+}
+
+void tool_options_at(struct tool *t, const char *bootstrap)
+{
+    t->options =
+        (struct client_options){.io = t->io,
+                                .bootstrap = bootstrap,
+                                .client_id = "weir-tools",
+                                .software_version = WEIR_VERSION_TEXT,
+                                .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * 1000000ll,
+                                .response_more = RESPONSE_MAX,
+                                .setup_ns = SETUP_MS * 1000000ll,
+                                .setup_max_ns = SETUP_MAX_MS * 1000000ll};
+}
+
+bool tool_options(struct tool *t, const char *servers)
+{
+    const char *path = flag_text(&t->flags, "command-config");
+
+    tool_options_at(t, flag_text(&t->flags, servers));
+    return !path || properties_apply(t, servers, path);
+}
+
+void tool_loops(struct tool *t)
+{
+    t->net = loop_start(t->io, LOOP_NET, "net");
+    t->names = (struct host_lookups){.io = t->io, .net = t->net};
+    t->options.net = t->net;
+    t->options.names = &t->names;
+    t->running = true;
+}
+
+void tool_steps(struct tool *t, const tool_step *steps)
+{
+    if (!tool_options(t, "bootstrap-server"))
+        return;
+    arena_take(&t->before_steps, &t->arena);
+    tool_loops(t);
+    t->steps = t->first_step = steps;
+    loop_post(t->net, &t->first, client_begin);
+}
+
+void *tool_request(struct tool *t, int16_t api_key)
+{
+    return client_in(t->client, api_key);
+}
+
+struct client_call *tool_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+{
+    return client_ask(t->client, route, api_key, in);
+}
+
+const void *tool_answer(struct tool *t, const struct client_call *call)
+{
+    const char *at = client_bootstrap(t->client);
+
+    if (!call->err)
+        return call->out;
+    if (t->ended)
+        return NULL;
+    switch (call->err) {
+    case E_REFUSED:
+        tool_fail(t, "no broker listens at %s; `weir server` starts one, --bootstrap-server names another",
+                  at);
+        break;
+    case E_TLS:
+    case E_SASL_AUTHENTICATION_FAILED:
+    case E_UNSUPPORTED_SASL_MECHANISM:
+    case E_ILLEGAL_SASL_STATE:
+        tool_fail(t, "no secure connection to %s: %s", at, client_why(t->client));
+        break;
+    case E_NOENT:
+        tool_fail(t, "there is no host of that name: %s", at);
+        break;
+    case E_TIMEOUT:
+        tool_fail(t, "%s didn't answer in time (%s); is it up, and is that the port of a broker?", at,
+                  call->api->name);
+        break;
+    case E_RESET:
+    case E_EOF:
+        tool_fail(t, "%s broke the connection off (%s); is that the port of a broker?", at, call->api->name);
+        break;
+    case E_MALFORMED:
+        tool_fail(t, "%s doesn't speak Kafka's protocol (%s); is that the port of a broker?", at,
+                  call->api->name);
+        break;
+    case E_UNSUPPORTED_VERSION:
+        tool_fail(t, "%s doesn't support %s; is that the port of a controller, or of an old version?", at,
+                  call->api->name);
+        break;
+    case E_BROKER_NOT_AVAILABLE:
+        tool_fail(t,
+                  "%s needs a broker that isn't running or doesn't exist; `weir status` shows what is down",
+                  call->api->name);
+        break;
+    default:
+        tool_fail(t, "%s failed: %s", call->api->name, err_text(call->err));
+    }
+    return NULL;
+}
+
+bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits)
+{
+    if (!fits)
+        tool_fail(t, "the broker's response to %s doesn't match the request", call->api->name);
+    return fits;
+}
+
+const char *tool_word(const struct tool *t)
+{
+    return t->flags.n_rest ? t->flags.rest[0] : "";
+}
+
+const char *tool_error(struct tool *t, int16_t code, struct slice message)
+{
+    if (message.len)
+        return arena_printf(&t->arena, "%.*s (%s)", (int)message.len, message.p, err_wire_name(code));
+    return arena_printf(&t->arena, "%s (%s)", err_text(err_of_wire(code)), err_wire_name(code));
+}
+
+FILE *tool_file_create(const char *path)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+
+    return fd < 0 ? NULL : fdopen(fd, "w");
+}
+
+void tool_exec(struct tool *t, const char *program, const char *command)
+{
+    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 4) * sizeof(*argv));
+    int n = 0;
+
+    argv[n++] = arena_str(&t->arena, SLICE(program));
+    argv[n++] = arena_str(&t->arena, SLICE(command));
+    if (flag_known(&t->flags, "bootstrap-server") && !flag_given(&t->flags, "bootstrap-server"))
+        argv[n++] =
+            arena_printf(&t->arena, "--bootstrap-server=%s", flag_text(&t->flags, "bootstrap-server"));
+    for (int i = 0; i < t->argc; i++)
+        argv[n++] = t->argv[i];
+    t->world->exec(t->world->arg, program, argv);
+    tool_fail(t, "%s can't be run; it belongs beside weir (make install puts it there)", program);
+}
+
+/* ---- Names ---- */
+
+struct pattern {
+    struct tool *tool;
+    const char *text;
+    struct regex *regex;
+    struct pattern *next;
+};
+
+struct pattern *pattern_new(struct tool *t, const char *text)
+{
+    struct pattern *p = arena_alloc(&t->arena, sizeof(*p));
+
+    *p = (struct pattern){.tool = t, .text = arena_str(&t->arena, SLICE(text)), .next = t->patterns};
+    if (regex_new(t->heap, SLICE(text), REGEX_JAVA, &p->regex)) {
+        tool_usage(t, "\"%s\" is an invalid or unsupported regular expression", text);
+        return NULL;
+    }
+    t->patterns = p;
+    return p;
+}
+
+void tool_end(struct tool *t)
+{
+    for (struct pattern *p = t->patterns; p; p = p->next)
+        regex_drop(p->regex);
+    client_security_unref(t->options.security);
+    bytes_drop(&t->out);
+    arena_drop(&t->arena);
+    arena_drop(&t->before_steps);
+}
+
+bool pattern_matches(const struct pattern *p, struct slice name)
+{
+    struct regex_matcher *m = regex_matcher_new(p->tool->heap);
+    bool matches = !p->tool->ended && regex_matches(m, p->regex, name);
+
+    if (regex_gave_up(m))
+        tool_fail(p->tool, "the regular expression \"%s\" takes too long to match; simplify it", p->text);
+    regex_matcher_drop(m);
+    return matches;
+}
+
+bool is_internal_topic(struct slice name)
+{
+    return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
+           slice_eq(name, SLICE("__share_group_state"));
+}

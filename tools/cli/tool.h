@@ -1,0 +1,165 @@
+/* One run of one command: its arguments, its output, and its client if it asks a broker.
+ *
+ * A command that asks a broker is a list of steps that reads from top to bottom. Each step sends its requests,
+ * and the next step runs when all answers have arrived.
+ *
+ *     static void ask(struct tool *t)
+ *     {
+ *         t->state = tool_ask(t, client_any(), API_Metadata, tool_request(t, API_Metadata));
+ *     }
+ *     static void print(struct tool *t)
+ *     {
+ *         const struct MetadataResponse *m = tool_answer(t, t->state);
+ *         …
+ *     }
+ *     void cmd_list(struct tool *t)
+ *     {
+ *         static const tool_step steps[] = {ask, print, NULL};
+ *         tool_steps(t, steps);
+ *     }
+ *
+ * Loop:   a command begins on the main thread, where it may read files. Its steps run on the NET loop that
+ *         tool_steps() starts. A command with a session stays on the main thread (session.h).
+ * Memory: all from t->arena, until tool_end().
+ * Ends:   with an exit code. 0: success. 1: the command failed, and a sentence on stderr says why. 2: the arguments are
+ *         wrong. 75: a server can't resolve a host name yet, and may start later. 78: the settings of a server are wrong,
+ *         and trying again doesn't help. After a step has failed, no other step runs. */
+#pragma once
+#include "base/io.h"
+#include "broker/peer/client.h"
+#include "proto_gen.h"
+#include "tools/cli/flags.h"
+#include "tools/cli/properties.h"
+#include "tools/cli/table.h"
+#include <stdio.h>
+
+enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_AGAIN = 75, EXIT_CONFIG = 78 };
+
+/* What only main() can do: everything that touches the terminal, the environment and exec. */
+struct tool_world {
+    void (*write)(void *arg, int fd, struct slice bytes);
+    const char *(*env)(void *arg, const char *name);
+    int (*terminal_lines)(void *arg);   /* the height of the terminal; 0: stdout isn't a terminal */
+    int (*terminal_columns)(void *arg); /* its width; 0: stdout isn't a terminal */
+    /* Reads a line from the user. false: stdin isn't a terminal. */
+    bool (*read_line)(void *arg, char *to, size_t room);
+    void (*exec)(void *arg, const char *program,
+                 char **argv); /* from this program's directory; returns only if that fails */
+    void (*interruptible)(
+        void *arg); /* long work on the main thread follows: Ctrl-C ends the process at once */
+    /* Lets the loops run for a moment. Only the simulator needs it, whose loops have no threads; else NULL. */
+    void (*yield)(void *arg);
+    void *arg;
+};
+
+struct tool;
+typedef void (*tool_step)(struct tool *t);
+
+struct tool {
+    struct io *io;
+    struct heap *heap;
+    const struct tool_world *world;
+    const struct command *command;
+    bool as_script; /* called by the name of one of Kafka's scripts: output and behaviour are Kafka's */
+    int argc;       /* the arguments after the command's name */
+    char **argv;
+    struct flags flags;
+    bool json;
+    int exit;
+    bool restart; /* start this program again with the same arguments */
+    struct arena arena;
+    struct bytes out; /* stdout, until tool_flush() */
+    bool raw;         /* stdout is records for a file or a program, so nothing is escaped */
+    /* while it asks a broker */
+    bool running; /* loops have started: main() waits for them */
+    struct loop *net;
+    struct host_lookups names;
+    struct msg first;
+    struct client_options options;
+    struct client *client;
+    const tool_step *steps, *first_step;
+    bool ended;
+    int timeout_ms;      /* of a request, and of all retries together; 0: a minute */
+    int repeat_ms;       /* set by tool_repeat(); 0: the steps run once */
+    int64_t retry_until; /* 0: no retry yet */
+    struct timer again;
+    struct arena before_steps; /* memory that the command took before its first step */
+    /* Called on the main thread after the command, to clean up (session.c); may be NULL. */
+    void (*behind)(struct tool *t, void *arg);
+    void *behind_arg;
+    struct pattern *patterns;
+    struct session *session; /* session.h */
+    void *state;             /* the command's own */
+};
+
+void tool_init(struct tool *t, struct io *io, const struct tool_world *world);
+void tool_end(struct tool *t);
+
+/* Prints a sentence for a person to stderr and ends the command with exit code 1 or 2. */
+void tool_fail(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void tool_usage(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints t->out. As in tool_warn(), control characters other than line feeds and tabs are escaped. */
+void tool_flush(struct tool *t);
+/* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
+void tool_control(struct tool *t, struct slice sequences);
+struct json tool_json(struct tool *t); /* writes to t->out */
+
+/* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that asks a broker. */
+/* clang-format off */
+#define FLAGS_TOOL                                                                                             \
+    {"json", 0, FLAG_BOOL, NULL, NULL, NULL, "print JSON"},                                                    \
+    {"help", 'h', FLAG_BOOL, NULL, NULL, NULL, "print this text"},                                             \
+    {"version", 0, FLAG_BOOL, NULL, NULL, NULL, "print the version of weir"}
+#define FLAGS_CLIENT                                                                                           \
+    {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL,                              \
+     "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
+    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"}, \
+    FLAGS_TOOL
+/* Commands that controllers can answer, too, also have this row. */
+#define FLAG_CONTROLLERS                                                                                       \
+    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these controllers instead of brokers"}
+/* Commands that change something also have one or both of these rows. */
+#define FLAG_YES {"yes", 'y', FLAG_BOOL, NULL, NULL, NULL, "don't ask for confirmation"}
+#define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
+/* clang-format on */
+
+/* Sets t->options from --command-config and the flag `servers`, which has the addresses. false after tool_fail() or
+ * tool_usage(). */
+bool tool_options(struct tool *t, const char *servers);
+/* Sets t->options for a command that knows the addresses itself. */
+void tool_options_at(struct tool *t, const char *bootstrap);
+void tool_loops(struct tool *t); /* starts the loops that the client needs */
+/* Starts the client and runs the steps, a list that ends with NULL. */
+void tool_steps(struct tool *t, const tool_step *steps);
+void tool_again(struct tool *t); /* runs the current step again when its requests are answered */
+/* Runs all steps again, `ms` after they have ended or failed, on new connections. Memory that the steps took from t->arena
+ * is freed first; what the command took before tool_steps() stays. */
+void tool_repeat(struct tool *t, int ms);
+/* For a temporary error: ends the steps, and runs them again after a moment. false: the timeout is over, and the caller has to
+ * report the error. */
+bool tool_retry(struct tool *t);
+void *tool_request(struct tool *t, int16_t api_key);
+/* The request is sent when the step ends. Until then, version_min and version_max of the call may be changed. */
+struct client_call *tool_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+/* The response, or NULL after tool_fail(). */
+const void *tool_answer(struct tool *t, const struct client_call *call);
+/* A response must have one result for each thing that was asked. Returns `fits`, and calls tool_fail() if it is false. */
+bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits);
+/* The first argument that isn't a flag or its value; "": there is none. */
+const char *tool_word(const struct tool *t);
+/* A broker's error as a clause: the message that it has sent, or else the error's name. */
+const char *tool_error(struct tool *t, int16_t code, struct slice message);
+/* Reads a properties file. Only on the main thread. false after tool_fail(). */
+bool tool_properties(struct tool *t, const char *path, struct properties *out);
+/* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */
+FILE *tool_file_create(const char *path);
+void tool_exec(struct tool *t, const char *program, const char *command);
+
+/* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL after tool_usage().
+ * pattern_matches() calls tool_fail() if it takes too long. */
+struct pattern;
+struct pattern *pattern_new(struct tool *t, const char *text);
+bool pattern_matches(const struct pattern *p, struct slice name);
+
+bool is_internal_topic(struct slice name); /* those that Kafka keeps for itself */

@@ -1,0 +1,180 @@
+#include "tools/client/positions.h"
+#include "tools/admin/cmd_topics.h"
+#include <stdlib.h>
+
+int position_order(const void *a, const void *b)
+{
+    const struct position *x = a, *y = b;
+    int order = slice_cmp(x->topic, y->topic);
+
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+void positions_sort(struct positions *s)
+{
+    int n = 0;
+
+    if (s->n)
+        qsort(s->v, (size_t)s->n, sizeof(*s->v), position_order);
+    for (int i = 0; i < s->n; i++)
+        if (n == 0 || position_order(&s->v[n - 1], &s->v[i]) != 0)
+            s->v[n++] = s->v[i];
+    s->n = n;
+}
+
+struct position *positions_find(const struct positions *s, struct slice topic, int32_t partition)
+{
+    struct position key = {.topic = topic, .partition = partition};
+
+    return s->n ? bsearch(&key, s->v, (size_t)s->n, sizeof(key), position_order) : NULL;
+}
+
+void positions_place(const struct positions *s, const struct MetadataResponse *m)
+{
+    for (int i = 0; i < m->topics.n; i++)
+        for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
+            const struct MetadataResponse_MetadataResponsePartition *from = &m->topics.v[i].partitions.v[k];
+            struct position *p = positions_find(s, m->topics.v[i].name, from->partition_index);
+
+            if (p)
+                p->leader = from->leader_id;
+        }
+}
+
+bool positions_parse(struct tool *t, const struct flag_value *words, struct positions *out)
+{
+    size_t room = 0;
+
+    for (int i = 0; i < words->n; i++)
+        room += strlen(words->list[i]);
+    *out = (struct positions){.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out->v))};
+    for (int i = 0; i < words->n; i++) {
+        const char *word = words->list[i], *colon = strchr(word, ':');
+        struct slice topic = slice_of(word, colon ? (size_t)(colon - word) : strlen(word));
+        int32_t all = -1, *ids = &all, n = 1;
+
+        if (topic.len == 0 || (colon && !ids_parse(&t->arena, colon + 1, ',', &ids, &n))) {
+            tool_usage(t, "--topic takes a name, or a name and partitions as in orders:0,2, not \"%s\"",
+                       word);
+            return false;
+        }
+        for (int k = 0; k < n; k++)
+            out->v[out->n++] = (struct position){.topic = topic, .partition = ids[k], .leader = NO_PARTITION};
+    }
+    positions_sort(out);
+    return true;
+}
+
+struct client_call *positions_topics(struct tool *t, const struct positions *s)
+{
+    struct MetadataRequest *in = tool_request(t, API_Metadata);
+
+    in->allow_auto_topic_creation = false;
+    PROTO_ARRAY_NEW(&t->arena, MetadataRequest_MetadataRequestTopic, in->topics, s->n);
+    in->topics.n = 0;
+    for (int i = 0; i < s->n; i++)
+        if (i == 0 || !slice_eq(s->v[i - 1].topic, s->v[i].topic))
+            in->topics.v[in->topics.n++].name = s->v[i].topic;
+    return tool_ask(t, client_any(), API_Metadata, in);
+}
+
+struct positions positions_expand(struct tool *t, const struct positions *s, const struct MetadataResponse *m)
+{
+    struct positions out = {0};
+    size_t room = (size_t)s->n;
+
+    for (int i = 0; i < m->topics.n; i++)
+        room += (size_t)m->topics.v[i].partitions.n;
+    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
+    for (int i = 0; i < s->n; i++)
+        if (s->v[i].partition >= 0)
+            out.v[out.n++] = s->v[i];
+    for (int i = 0; i < m->topics.n; i++) {
+        struct position *whole = positions_find(s, m->topics.v[i].name, -1);
+
+        if (whole && m->topics.v[i].partitions.n == 0)
+            out.v[out.n++] = *whole;
+        for (int k = 0; whole && k < m->topics.v[i].partitions.n; k++)
+            out.v[out.n++] = (struct position){.topic = whole->topic,
+                                               .partition = m->topics.v[i].partitions.v[k].partition_index};
+    }
+    positions_sort(&out);
+    positions_place(&out, m);
+    return out;
+}
+
+static void leader_ask(struct tool *t, struct positions_asked *s, int32_t leader, int64_t time)
+{
+    struct ListOffsetsRequest *in = tool_request(t, API_ListOffsets);
+    struct ListOffsetsRequest_ListOffsetsTopic *topic = NULL;
+
+    in->replica_id = -1;
+    PROTO_ARRAY_NEW(&t->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, s->at.n);
+    in->topics.n = 0;
+    for (int i = 0; i < s->at.n; i++) {
+        const struct position *p = &s->at.v[i];
+
+        if (p->leader != leader)
+            continue;
+        if (!topic || !slice_eq(topic->name, p->topic) || topic->partitions.n == CLIENT_PORTION) {
+            int n = 0;
+
+            while (i + n < s->at.n && n < CLIENT_PORTION && slice_eq(s->at.v[i + n].topic, p->topic))
+                n++;
+            topic = &in->topics.v[in->topics.n++];
+            topic->name = p->topic;
+            PROTO_ARRAY_NEW(&t->arena, ListOffsetsRequest_ListOffsetsPartition, topic->partitions, n);
+            topic->partitions.n = 0;
+        }
+        topic->partitions.v[topic->partitions.n].partition_index = p->partition;
+        topic->partitions.v[topic->partitions.n++].timestamp = time;
+    }
+    s->calls[s->n_calls++] = tool_ask(t, client_node(leader), API_ListOffsets, in);
+}
+
+static bool was_asked(const struct positions_asked *s, int32_t leader)
+{
+    for (int i = 0; i < s->n_calls; i++)
+        if (s->calls[i]->route.node == leader)
+            return true;
+    return false;
+}
+
+void positions_ask(struct tool *t, struct positions_asked *s, struct positions at, int64_t time)
+{
+    *s = (struct positions_asked){.at = {arena_alloc(&t->arena, ((size_t)at.n + 1) * sizeof(*at.v)), at.n}};
+    s->calls = arena_alloc(&t->arena, ((size_t)at.n + 1) * sizeof(struct client_call *));
+    for (int i = 0; i < at.n; i++) {
+        s->at.v[i] = at.v[i];
+        s->at.v[i].offset = -1;
+        if (at.v[i].leader == NO_LEADER)
+            tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", (int)at.v[i].topic.len,
+                      at.v[i].topic.p, at.v[i].partition);
+    }
+    for (int i = 0; i < at.n; i++)
+        if (at.v[i].leader >= 0 && !was_asked(s, at.v[i].leader))
+            leader_ask(t, s, at.v[i].leader, time);
+}
+
+static void position_read(struct tool *t, const struct positions *s, struct slice topic,
+                          const struct ListOffsetsResponse_ListOffsetsPartitionResponse *from)
+{
+    struct position *p = positions_find(s, topic, from->partition_index);
+
+    if (from->error_code)
+        tool_warn(t, "the offset of %.*s-%d is unknown: %s", (int)topic.len, topic.p, from->partition_index,
+                  tool_error(t, from->error_code, SLICE_NULL));
+    else if (p)
+        p->offset = from->offset;
+}
+
+void positions_read(struct tool *t, const struct positions_asked *s)
+{
+    for (int c = 0; c < s->n_calls; c++) {
+        const struct ListOffsetsResponse *out = tool_answer(t, s->calls[c]);
+
+        for (int i = 0; out && i < out->topics.n; i++)
+            for (int k = 0; k < out->topics.v[i].partitions.n; k++)
+                position_read(t, &s->at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
+    }
+}

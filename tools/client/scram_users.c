@@ -1,0 +1,180 @@
+#include "tools/client/scram_users.h"
+#include "base/crypto.h"
+#include "metadata/record.h"
+#include "tools/client/session.h"
+#include <stdlib.h>
+
+enum { ITERATIONS = 4096, SALT = 20 };
+
+static const char *const names[] = {[SCRAM_SHA_256] = "SCRAM-SHA-256", [SCRAM_SHA_512] = "SCRAM-SHA-512"};
+
+static int8_t mechanism_of(struct tool *t, const char *name)
+{
+    for (int8_t m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+        if (strcmp(name, names[m]) == 0)
+            return m;
+    tool_usage(t, "the mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512, not %s", name);
+    return 0;
+}
+
+/* The value of one name in "iterations=8192,password=SECRET". null: the list doesn't have that name. */
+static struct slice field(const char *list, const char *name)
+{
+    size_t len = strlen(name);
+
+    while (list && *list) {
+        size_t end = strcspn(list, ",");
+
+        if (end > len && strncmp(list, name, len) == 0 && list[len] == '=') {
+            struct slice v = slice_of(list + len + 1, end - len - 1);
+
+            return v.len > 1 && v.p[0] == '"' && v.p[v.len - 1] == '"' ? slice_of(v.p + 1, v.len - 2) : v;
+        }
+        list += end + (list[end] == ',');
+        list += strspn(list, " ");
+    }
+    return SLICE_NULL;
+}
+
+struct stretched {
+    struct slice salt, password;
+    int iterations;
+};
+
+/* Hashes the password here, so that it is never sent to the cluster. */
+static bool password_read(struct tool *t, const char *mechanism, const char *list, struct arena *a,
+                          struct stretched *out)
+{
+    enum digest d = strcmp(mechanism, names[SCRAM_SHA_512]) == 0 ? DIGEST_SHA512 : DIGEST_SHA256;
+    struct slice password = field(list, "password"), iterations = field(list, "iterations"),
+                 salt = field(list, "salt"), salted = field(list, "saltedpassword");
+
+    out->iterations = iterations.p ? atoi((char *)iterations.p) : ITERATIONS;
+    out->salt = salt.p ? base64_read(a, salt) : slice_of(arena_alloc(a, SALT), SALT);
+    if (!salt.p)
+        io_random(t->io, out->salt.p, SALT);
+    out->password = salted.p ? base64_read(a, salted) : slice_of(arena_alloc(a, DIGEST_MAX), digest_len(d));
+    if (out->iterations < ITERATIONS || !out->salt.p || !out->password.p || (!salted.p && !password.len)) {
+        tool_usage(t, "%s needs [password=SECRET], and iterations= must be at least %d", mechanism,
+                   ITERATIONS);
+        return false;
+    }
+    if (!salted.p)
+        password_stretch(d, password, out->salt, out->iterations, out->password.p);
+    return true;
+}
+
+static void credential_make(struct tool *t, const struct property *p,
+                            struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *out)
+{
+    struct stretched s;
+
+    out->mechanism = mechanism_of(t, p->name);
+    if (t->ended || !password_read(t, p->name, p->value, session_arena(t), &s))
+        return;
+    out->iterations = s.iterations;
+    out->salt = s.salt;
+    out->salted_password = s.password;
+}
+
+static bool user_parse(struct tool *t, const char *text, struct UserScramCredentialRecord *out)
+{
+    struct properties p;
+    struct stretched s;
+    struct bytes why;
+    enum digest d;
+    uint8_t *keys = arena_alloc(&t->arena, 2 * DIGEST_MAX);
+
+    bytes_init(&why, t->heap);
+    if (!properties_inline(&t->arena, text, &p, &why) || p.n != 1 || !field(p.v[0].value, "name").len)
+        tool_usage(t, "--add-scram must look like SCRAM-SHA-256=[name=NAME,password=SECRET], not \"%s\"",
+                   text);
+    bytes_drop(&why);
+    if (t->ended)
+        return false;
+    out->name = field(p.v[0].value, "name");
+    out->mechanism = mechanism_of(t, p.v[0].name);
+    if (t->ended || !password_read(t, p.v[0].name, p.v[0].value, &t->arena, &s))
+        return false;
+    d = out->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
+    scram_keys_make(d, s.password, keys, keys + DIGEST_MAX);
+    out->iterations = s.iterations;
+    out->salt = s.salt;
+    out->stored_key = slice_of(keys, digest_len(d));
+    out->server_key = slice_of(keys + DIGEST_MAX, digest_len(d));
+    return true;
+}
+
+bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out)
+{
+    struct UserScramCredentialRecord *v = arena_alloc(&t->arena, (size_t)list->n * sizeof(*v));
+
+    *out = (struct initial_users){.v = v};
+    while (out->n < list->n && user_parse(t, list->list[out->n], &v[out->n]))
+        out->n++;
+    return !t->ended;
+}
+
+void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
+                       const struct properties *remove)
+{
+    struct AlterUserScramCredentialsRequest *in;
+    const struct AlterUserScramCredentialsResponse *out;
+
+    if (!session_begin(t))
+        return;
+    in = session_request(t, API_AlterUserScramCredentials);
+    PROTO_ARRAY_NEW(session_arena(t), AlterUserScramCredentialsRequest_ScramCredentialUpsertion,
+                    in->upsertions, add->n);
+    PROTO_ARRAY_NEW(session_arena(t), AlterUserScramCredentialsRequest_ScramCredentialDeletion, in->deletions,
+                    remove->n);
+    for (int i = 0; i < add->n && !t->ended; i++) {
+        in->upsertions.v[i].name = SLICE(user);
+        credential_make(t, &add->v[i], &in->upsertions.v[i]);
+    }
+    for (int i = 0; i < remove->n && !t->ended; i++) {
+        in->deletions.v[i].name = SLICE(user);
+        in->deletions.v[i].mechanism = mechanism_of(t, remove->v[i].name);
+    }
+    if (t->ended)
+        return;
+    out = session_ask(t, client_any(), API_AlterUserScramCredentials, in);
+    for (int i = 0; out && i < out->results.n && !t->ended; i++)
+        if (out->results.v[i].error_code)
+            tool_fail(t, "nothing was changed: %s",
+                      tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
+    if (out && !t->ended)
+        bytes_printf(&t->out, "Completed updating config for user %s.\n", user);
+}
+
+struct client_call *scram_users_ask(struct tool *t, const char *user)
+{
+    struct DescribeUserScramCredentialsRequest *in = tool_request(t, API_DescribeUserScramCredentials);
+
+    PROTO_ARRAY_NEW(&t->arena, DescribeUserScramCredentialsRequest_UserName, in->users, user != NULL);
+    if (user)
+        in->users.v[0].name = SLICE(user);
+    return tool_ask(t, client_any(), API_DescribeUserScramCredentials, in);
+}
+
+void scram_users_print(struct tool *t, const struct client_call *call)
+{
+    const struct DescribeUserScramCredentialsResponse *out = tool_answer(t, call);
+
+    if (out && out->error_code)
+        tool_fail(t, "the SCRAM credentials can't be read: %s",
+                  tool_error(t, out->error_code, out->error_message));
+    for (int i = 0; out && i < out->results.n && !t->ended; i++) {
+        const struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult *r =
+            &out->results.v[i];
+
+        if (r->credential_infos.n > 0)
+            bytes_printf(&t->out, "SCRAM credential configs for user-principal '%.*s' are ", (int)r->user.len,
+                         r->user.p);
+        for (int k = 0; k < r->credential_infos.n; k++)
+            bytes_printf(
+                &t->out, "%s=iterations=%d%s",
+                names[r->credential_infos.v[k].mechanism == SCRAM_SHA_512 ? SCRAM_SHA_512 : SCRAM_SHA_256],
+                r->credential_infos.v[k].iterations, k < r->credential_infos.n - 1 ? ", " : "\n");
+    }
+}

@@ -1,0 +1,15 @@
+/* `weir configs --entity-type users`: the passwords of users who log in by SCRAM. The syntax is that of Kafka's tool:
+ *
+ *     --add-config 'SCRAM-SHA-256=[iterations=8192,password=SECRET]'     --delete-config SCRAM-SHA-256 */
+#pragma once
+#include "metadata/controller.h"
+#include "tools/cli/tool.h"
+
+void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
+                       const struct properties *remove);
+/* Parses the values of `storage format --add-scram`: SCRAM-SHA-256=[name=alice,password=SECRET], also with iterations=,
+ * salt= and saltedpassword=. Memory: t->arena. false after tool_usage(). */
+bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out);
+/* Two steps of a command (tool.h): the first requests the credentials of a user (NULL: all), the second prints them. */
+struct client_call *scram_users_ask(struct tool *t, const char *user);
+void scram_users_print(struct tool *t, const struct client_call *call);

@@ -1,0 +1,308 @@
+#include "tools/client/session.h"
+#include "base/check.h"
+#include <semaphore.h>
+
+enum { CONTROLLER_ENDPOINTS = 2 };
+
+struct added {
+    struct client_call call;
+    struct added *next;
+};
+
+struct session {
+    struct tool *t;
+    struct arena arena;
+    bool controllers;
+    struct added *first, **end; /* calls that were added and not sent yet */
+    sem_t back;                 /* posted by the loop when the main thread may use the fields below again */
+    struct msg msg;
+    struct timer timer;
+    struct client_call *call;
+    int unanswered;
+    int pause_ms;
+    int64_t now;
+    int32_t node;
+    struct slice host;
+    uint16_t port;
+    enum err err;
+};
+
+/* ---- the NET loop ---- */
+
+static void done(struct session *s)
+{
+    s->now = loop_now(s->t->net);
+    ASSERT(sem_post(&s->back) == 0); /* after this, `s` belongs to the main thread */
+}
+
+static void answered(struct client_call *call)
+{
+    struct session *s = call->arg;
+
+    if (--s->unanswered == 0)
+        done(s);
+}
+
+static void run_begin(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    s->err = client_new(&s->t->options, &s->t->client);
+    done(s);
+}
+
+static void run_calls(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+    struct added *next;
+
+    for (struct added *a = s->first; a; a = a->next)
+        s->unanswered++;
+    for (struct added *a = s->first; a; a = next) {
+        next = a->next;
+        client_send_portions(s->t->client, &a->call);
+    }
+}
+
+static void run_call(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    s->unanswered = 1;
+    client_send(s->t->client, s->call);
+}
+
+static void run_place(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    client_place(s->t->client, s->node, s->host, s->port);
+    done(s);
+}
+
+static void run_disconnect(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    client_disconnect(s->t->client, s->node);
+    done(s);
+}
+
+static void run_refresh(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    client_forget_leaders(s->t->client);
+    done(s);
+}
+
+static void run_now(struct msg *msg)
+{
+    done(container_of(msg, struct session, msg));
+}
+
+static void pause_over(struct timer *timer)
+{
+    done(container_of(timer, struct session, timer));
+}
+
+static void run_pause(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    s->timer.fire = pause_over;
+    timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * 1000000ll);
+}
+
+static void gone(void *arg)
+{
+    struct session *s = arg;
+
+    host_lookup_stop(&s->t->names);
+    loop_stop(s->t->net, NULL);
+}
+
+static void run_end(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    if (s->t->client)
+        client_close(s->t->client, gone, s);
+    else
+        gone(s);
+}
+
+/* ---- the main thread ---- */
+
+static void wait(struct session *s, void (*run)(struct msg *msg))
+{
+    const struct tool_world *world = s->t->world;
+
+    loop_post(s->t->net, &s->msg, run);
+    while (world->yield ? sem_trywait(&s->back) : sem_wait(&s->back)) /* a signal interrupts sem_wait() */
+        if (world->yield)
+            world->yield(world->arg);
+}
+
+static void end(struct tool *t, void *arg)
+{
+    struct session *s = arg;
+
+    arena_take(&t->arena, &s->arena);
+    loop_post(t->net, &s->msg, run_end);
+}
+
+bool session_open(struct tool *t)
+{
+    struct session *s = arena_alloc(&t->arena, sizeof(*s));
+
+    s->t = t;
+    s->end = &s->first;
+    arena_init(&s->arena, t->heap, SIZE_MAX);
+    ASSERT(sem_init(&s->back, 0, 0) == 0);
+    tool_loops(t);
+    t->world->interruptible(t->world->arg);
+    t->session = s;
+    t->behind = end;
+    t->behind_arg = s;
+    wait(s, run_begin);
+    return s->err == E_OK;
+}
+
+bool session_begin(struct tool *t)
+{
+    bool controllers =
+        flag_known(&t->flags, "bootstrap-controller") && flag_given(&t->flags, "bootstrap-controller");
+    const char *flag = controllers ? "bootstrap-controller" : "bootstrap-server";
+
+    if (controllers && flag_given(&t->flags, "bootstrap-server"))
+        tool_usage(
+            t,
+            "give --bootstrap-server to ask brokers, or --bootstrap-controller to ask controllers, not both");
+    if (t->ended || !tool_options(t, flag))
+        return false;
+    if (!session_open(t))
+        tool_usage(t, "--%s takes host:port, or several of them separated by commas, not \"%s\"", flag,
+                   t->options.bootstrap);
+    t->session->controllers = controllers;
+    return !t->ended;
+}
+
+bool session_is_controller(const struct tool *t)
+{
+    return t->session->controllers;
+}
+
+struct arena *session_arena(struct tool *t)
+{
+    return &t->session->arena;
+}
+
+void *session_request(struct tool *t, int16_t api_key)
+{
+    const struct proto_api *api = proto_api(api_key);
+
+    ASSERT(api);
+    return proto_new(api->request, &t->session->arena, 1);
+}
+
+void session_forget(struct tool *t)
+{
+    ASSERT(!t->session->first);
+    arena_reset(&t->session->arena);
+}
+
+struct client_route session_changes(struct tool *t)
+{
+    struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
+
+    if (!t->session->controllers)
+        return client_any();
+    in->endpoint_type = CONTROLLER_ENDPOINTS;
+    struct client_call *call = session_add(t, client_any(), API_DescribeCluster, in);
+    session_wait(t);
+    const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
+    for (int i = 0; out && i < out->brokers.n; i++) {
+        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
+
+        if (b->broker_id == out->controller_id) {
+            session_place(t, b->broker_id, b->host, (uint16_t)b->port);
+            return client_node(b->broker_id);
+        }
+    }
+    return client_any(); /* its answer says what is wrong */
+}
+
+struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+{
+    struct session *s = t->session;
+    struct added *a = arena_alloc(&s->arena, sizeof(*a));
+
+    client_call_init(&a->call, api_key, route, in, &s->arena);
+    a->call.done = answered;
+    a->call.arg = s;
+    *s->end = a;
+    s->end = &a->next;
+    return &a->call;
+}
+
+void session_wait(struct tool *t)
+{
+    struct session *s = t->session;
+
+    if (s->first)
+        wait(s, run_calls);
+    s->first = NULL;
+    s->end = &s->first;
+}
+
+const void *session_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+{
+    struct client_call *call = session_add(t, route, api_key, in);
+
+    session_wait(t);
+    return tool_answer(t, call);
+}
+
+void session_call(struct tool *t, struct client_call *call)
+{
+    struct session *s = t->session;
+
+    call->done = answered;
+    call->arg = s;
+    s->call = call;
+    wait(s, run_call);
+}
+
+void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port)
+{
+    struct session *s = t->session;
+
+    s->node = node;
+    s->host = host;
+    s->port = port;
+    wait(s, run_place);
+}
+
+void session_disconnect(struct tool *t, int32_t node)
+{
+    t->session->node = node;
+    wait(t->session, run_disconnect);
+}
+
+void session_refresh(struct tool *t)
+{
+    wait(t->session, run_refresh);
+}
+
+void session_pause(struct tool *t, int ms)
+{
+    t->session->pause_ms = ms;
+    wait(t->session, run_pause);
+}
+
+int64_t session_now(struct tool *t)
+{
+    wait(t->session, run_now);
+    return t->session->now;
+}

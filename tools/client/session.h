@@ -1,0 +1,47 @@
+/* Sends requests to a cluster from the main thread and waits for each response. It suits commands whose next request depends
+ * on the last response, that repeat, or that ask the user a question in between. Other commands are a list of steps (tool.h).
+ *
+ *     const struct MetadataResponse *m;
+ *
+ *     if (!session_begin(t))
+ *         return;
+ *     m = session_ask(t, client_any(), API_Metadata, session_request(t, API_Metadata));
+ *     if (!m)
+ *         return;                                 // tool_fail() has said why
+ *
+ * Loop:   the main thread calls. The client lives on a NET loop, which session_begin() starts and the end of the
+ *         command stops.
+ * Memory: requests and answers come from session_arena(), until session_forget() or the end of the command. */
+#pragma once
+#include "tools/cli/tool.h"
+
+/* Starts a session with --bootstrap-server, or with --bootstrap-controller if that was given.
+ * false after tool_fail() or tool_usage(). */
+bool session_begin(struct tool *t);
+/* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
+bool session_open(struct tool *t);
+bool session_is_controller(const struct tool *t); /* true if the session asks controllers, not brokers */
+
+/* Where to send a change of the metadata: any broker forwards it, but a controller takes it only while it is the active one. */
+struct client_route session_changes(struct tool *t);
+
+struct arena *session_arena(struct tool *t);
+void *session_request(struct tool *t, int16_t api_key); /* a new request with default values */
+/* Frees all requests and responses. */
+void session_forget(struct tool *t);
+
+/* Sends a request and returns the response. NULL after tool_fail(). */
+const void *session_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+/* Sends several requests at once: call session_add() for each, then session_wait(). After that, tool_answer() returns the
+ * responses. Read call->err instead if an error shouldn't end the command. */
+struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+void session_wait(struct tool *t);
+/* Sends a call that the caller has initialised, and waits for the response. */
+void session_call(struct tool *t, struct client_call *call);
+
+void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port); /* see client_place() */
+void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
+void session_refresh(
+    struct tool *t); /* asks for the partitions' leaders again: see client_forget_leaders() */
+void session_pause(struct tool *t, int ms);
+int64_t session_now(struct tool *t); /* monotonic, in ns */

@@ -1,0 +1,97 @@
+/* Shared by the commands of weir-console: librdkafka configured with Kafka's setting names, and error messages.
+ * Loop:   one thread; librdkafka has its own.
+ * Memory: from c->arena, until the process ends.
+ * Ends:   a command returns its exit code: 0, 1 or 2, as in tool.h. */
+#pragma once
+#include "tools/cli/flags.h"
+#include "tools/cli/properties.h"
+#include "tools/cli/table.h"
+#include <librdkafka/rdkafka.h>
+
+enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+
+struct console_setting {
+    const char *name, *value;
+    struct console_setting *older;
+};
+
+struct console {
+    struct heap *heap;
+    struct arena arena;
+    struct flags flags;
+    bool json;
+    struct bytes out; /* stdout, until console_flush() */
+    rd_kafka_conf_t *conf;
+    rd_kafka_t *rk;
+    bool idempotence;                 /* enable.idempotence was given */
+    const char *group;                /* group.id; NULL: it wasn't given */
+    bool transactional;               /* transactional.id was given */
+    struct console_setting *security; /* settings of TLS and SASL with Kafka's names, the latest first */
+    void *user;                       /* the command's own, for callbacks */
+    bool failed;                      /* an error was printed … */
+    int exit;                         /* … and this is the exit code */
+};
+
+extern const struct flag flags_produce[], flags_consume[], flags_perf_produce[], flags_perf_consume[];
+
+int console_produce(struct console *c);
+int console_consume(struct console *c);
+int console_perf_produce(struct console *c);
+int console_perf_consume(struct console *c);
+
+void console_fail(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void console_usage(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
+void console_warn(const char *from, const char *text);
+void console_flush(struct console *c);
+bool console_stopped(void);   /* Ctrl-C or SIGTERM came */
+int64_t console_now_us(void); /* monotonic */
+int64_t console_wall_ms(void);
+
+/* Remembers a setting of TLS or SASL that librdkafka doesn't know by this name. false: it is no such setting. */
+bool console_security_keep(struct console *c, const char *name, const char *value);
+/* Translates the remembered settings into those of librdkafka. false after console_fail(). */
+bool console_security_apply(struct console *c);
+/* Reads a file. false after console_fail(). */
+bool console_file(struct console *c, const char *path, struct slice *out);
+
+/* These functions fill c->conf. Settings have Kafka's names, and a later value overrides an earlier one. console_conf_end() reads
+ * the config file and the properties. false after console_fail(). */
+bool console_conf_begin(struct console *c);
+bool console_conf_set(struct console *c, const char *name, const char *value); /* name: Kafka's */
+bool console_conf_flag(struct console *c, const char *name,
+                       const char *flag); /* a flag's value, if it has one */
+bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
+                      const char *list_flag, const char *older_list_flag);
+/* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */
+bool console_conf_idempotent(struct console *c);
+bool console_start(struct console *c, rd_kafka_type_t type);
+/* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */
+bool console_properties(struct console *c, const char *file_flag, const char *list_flag,
+                        const char *older_list_flag, struct properties *out);
+
+/* Returns the partitions of a topic, and waits if it is just being created. topic NULL: all topics. NULL after console_fail().
+ * Free the result with rd_kafka_metadata_destroy(). */
+const struct rd_kafka_metadata *console_metadata(struct console *c, const char *topic);
+
+/* Reads topics as a member of c->group. Without a group, or if a partition is named, reads the partitions directly. */
+struct feed {
+    rd_kafka_queue_t *queue;
+    bool member;
+    struct regex *include; /* --include; NULL: one topic */
+    int64_t subscribed_us;
+    rd_kafka_topic_t **topics;
+    int n_topics;
+    struct feed_part {
+        rd_kafka_topic_t *topic;
+        int32_t partition;
+    } * parts;
+    int n_parts;
+};
+bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
+               int64_t offset); /* partition -1: all; offset: as in librdkafka; groups ignore it */
+/* Returns the number of messages. From time to time a member of a group also looks for new topics that match --include. */
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room);
+/* False: the message is the end of a partition, or an error, which is reported by console_fail(). */
+bool feed_is_record(struct console *c, const rd_kafka_message_t *m);
+void feed_close(struct console *c, struct feed *f); /* commits and leaves the group */

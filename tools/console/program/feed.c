@@ -1,0 +1,142 @@
+/* Reads records of one or more topics into one queue. With a group, the group assigns the partitions. Without
+ * one, or if a partition was named, all partitions that were asked for are read. */
+#include "base/regex.h"
+#include "metadata/topic_name.h"
+#include "tools/console/program/console.h"
+#include <stdlib.h>
+
+enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000 };
+
+static bool feed_start(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
+                       int32_t partition, int64_t offset)
+{
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(c->rk, t->topic, NULL);
+
+    f->topics[f->n_topics++] = topic;
+    for (int i = 0; i < t->partition_cnt; i++) {
+        if (partition >= 0 && t->partitions[i].id != partition)
+            continue;
+        if (rd_kafka_consume_start_queue(topic, t->partitions[i].id, offset, f->queue)) {
+            console_fail(c, "%s-%d can't be read: %s", t->topic, t->partitions[i].id,
+                         rd_kafka_err2str(rd_kafka_last_error()));
+            return false;
+        }
+        f->parts[f->n_parts++] = (struct feed_part){.topic = topic, .partition = t->partitions[i].id};
+    }
+    if (partition >= 0 && f->n_parts == 0)
+        console_fail(c, "%s has no partition %d", t->topic, partition);
+    return !c->failed;
+}
+
+static void feed_room(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
+{
+    size_t n = 0;
+
+    for (int i = 0; i < m->topic_cnt; i++)
+        n += (size_t)m->topics[i].partition_cnt;
+    f->topics = arena_alloc(&c->arena, ((size_t)m->topic_cnt + 1) * sizeof(*f->topics));
+    f->parts = arena_alloc(&c->arena, (n + 1) * sizeof(*f->parts));
+}
+
+/* A broker may send any name. librdkafka has no handle for a long one, and takes one with '^' for a pattern. */
+static bool is_included(struct console *c, const struct feed *f, const char *topic)
+{
+    struct regex_matcher *m = regex_matcher_new(c->heap);
+    bool included =
+        topic && topic_name_ok(SLICE(topic)) && (!f->include || regex_matches(m, f->include, SLICE(topic)));
+
+    if (regex_gave_up(m))
+        console_fail(c, "the regular expression of --include takes too long to match; simplify it");
+    regex_matcher_drop(m);
+    return included;
+}
+
+/* Subscribes by name, because librdkafka would read the expression in another way than Java. */
+static void feed_subscribe(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
+{
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1), *before = NULL;
+    rd_kafka_resp_err_t err = rd_kafka_subscription(c->rk, &before);
+    bool more = false;
+
+    for (int i = 0; i < m->topic_cnt && !c->failed && !err; i++) {
+        if (!is_included(c, f, m->topics[i].topic))
+            continue;
+        rd_kafka_topic_partition_list_add(topics, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
+        more |= !rd_kafka_topic_partition_list_find(before, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
+    }
+    if (!err && !c->failed && (more || topics->cnt != before->cnt))
+        err = topics->cnt ? rd_kafka_subscribe(c->rk, topics) : rd_kafka_unsubscribe(c->rk);
+    if (err)
+        console_fail(c, "group %s can't subscribe: %s", c->group, rd_kafka_err2str(err));
+    if (before)
+        rd_kafka_topic_partition_list_destroy(before);
+    rd_kafka_topic_partition_list_destroy(topics);
+    f->subscribed_us = console_now_us();
+}
+
+bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
+               int64_t offset)
+{
+    const struct rd_kafka_metadata *m;
+
+    *f = (struct feed){0};
+    if (include && regex_new(c->heap, SLICE(include), REGEX_JAVA, &f->include)) {
+        console_usage(c, "\"%s\" is an invalid or unsupported regular expression", include);
+        return false;
+    }
+    m = console_metadata(c, include ? NULL : topic);
+    if (!m)
+        return false;
+    f->member = c->group && partition < 0;
+    f->queue = f->member ? rd_kafka_queue_get_consumer(c->rk) : rd_kafka_queue_new(c->rk);
+    if (f->member) {
+        feed_subscribe(c, f, m);
+    } else {
+        feed_room(c, f, m);
+        for (int i = 0; i < m->topic_cnt && !c->failed; i++)
+            if (is_included(c, f, m->topics[i].topic))
+                (void)feed_start(c, f, &m->topics[i], partition, offset);
+        if (!c->failed && f->n_parts == 0)
+            console_fail(c, "no topic matches \"%s\"", include ? include : topic);
+    }
+    rd_kafka_metadata_destroy(m);
+    return !c->failed;
+}
+
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room)
+{
+    const struct rd_kafka_metadata *m;
+
+    if (f->member && f->include && console_now_us() - f->subscribed_us > REFRESH_US &&
+        !rd_kafka_metadata(c->rk, true, NULL, &m, REFRESH_WAIT_MS)) {
+        feed_subscribe(c, f, m);
+        rd_kafka_metadata_destroy(m);
+    }
+    return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, room);
+}
+
+bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
+{
+    if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
+        return !m->err;
+    if (m->rkt)
+        console_fail(c, "%s-%d: %s", rd_kafka_topic_name(m->rkt), m->partition, rd_kafka_message_errstr(m));
+    else /* an error of the group */
+        console_fail(c, "%s", rd_kafka_message_errstr(m));
+    return false;
+}
+
+void feed_close(struct console *c, struct feed *f)
+{
+    rd_kafka_resp_err_t err = f->member ? rd_kafka_consumer_close(c->rk) : RD_KAFKA_RESP_ERR_NO_ERROR;
+
+    if (err && !c->failed)
+        console_fail(c, "group %s couldn't be left in order: %s", c->group, rd_kafka_err2str(err));
+    for (int i = 0; i < f->n_parts; i++)
+        rd_kafka_consume_stop(f->parts[i].topic, f->parts[i].partition);
+    for (int i = 0; i < f->n_topics; i++)
+        rd_kafka_topic_destroy(f->topics[i]);
+    if (f->queue)
+        rd_kafka_queue_destroy(f->queue);
+    regex_drop(f->include);
+}

@@ -1,0 +1,133 @@
+/* Translates Kafka's settings of TLS and SASL into those of librdkafka, which knows neither trust stores nor login
+ * modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
+#include "base/text.h"
+#include "broker/net/tls.h"
+#include "broker/security/jaas.h"
+#include "tools/console/program/console.h"
+#include <stdlib.h>
+
+/* These settings depend on each other, so they are translated when all are known. Some have no effect here. */
+static const char *const kept[] = {"sasl.jaas.config",
+                                   "ssl.truststore.location",
+                                   "ssl.truststore.password",
+                                   "ssl.keystore.location",
+                                   "ssl.keystore.password",
+                                   "ssl.truststore.certificates",
+                                   "ssl.keystore.key",
+                                   "ssl.key.password",
+                                   "ssl.keystore.certificate.chain",
+                                   "ssl.truststore.type",
+                                   "ssl.keystore.type",
+                                   "ssl.enabled.protocols",
+                                   "ssl.protocol",
+                                   "ssl.provider",
+                                   "ssl.keymanager.algorithm",
+                                   "ssl.trustmanager.algorithm",
+                                   "ssl.secure.random.implementation"};
+
+bool console_security_keep(struct console *c, const char *name, const char *value)
+{
+    struct console_setting *s;
+
+    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+        if (strcmp(name, kept[i]) == 0) {
+            s = arena_alloc(&c->arena, sizeof(*s));
+            *s = (struct console_setting){.name = arena_str(&c->arena, SLICE(name)),
+                                          .value = arena_str(&c->arena, SLICE(value)),
+                                          .older = c->security};
+            c->security = s;
+            return true;
+        }
+    return false;
+}
+
+static const char *find(const struct console *c, const char *name)
+{
+    for (const struct console_setting *s = c->security; s; s = s->older)
+        if (strcmp(s->name, name) == 0 && s->value[0])
+            return s->value;
+    return NULL;
+}
+
+/* Reads a key store or trust store and sets its certificates and its key as PEM text. */
+static bool store_set(struct console *c, const char *kind, const char *certificates_to, const char *key_to)
+{
+    const char *location = arena_printf(&c->arena, "ssl.%s.location", kind);
+    const char *password = arena_printf(&c->arena, "ssl.%s.password", kind);
+    struct bytes certificates, key;
+    struct slice store;
+    bool ok;
+    char why[300];
+
+    if (!find(c, location))
+        return true;
+    if (!console_file(c, find(c, location), &store))
+        return false;
+    bytes_init(&certificates, c->heap);
+    bytes_init(&key, c->heap);
+    ok = tls_store_as_pem(store, find(c, password), find(c, "ssl.key.password"), &certificates,
+                          key_to ? &key : NULL, why, sizeof(why));
+    if (!ok)
+        console_usage(c, "%s: %s", location, why);
+    bytes_add(&certificates, "", 1);
+    bytes_add(&key, "", 1);
+    ok = ok && console_conf_set(c, certificates_to, (char *)certificates.p) &&
+         (!key_to || console_conf_set(c, key_to, (char *)key.p));
+    bytes_drop(&certificates);
+    bytes_drop(&key);
+    return ok;
+}
+
+static bool text_set(struct console *c, const char *from, const char *to)
+{
+    return !find(c, from) || console_conf_set(c, to, find(c, from));
+}
+
+/* librdkafka runs kinit with the keytab, unless it is told not to. */
+static bool kerberos_set(struct console *c, const struct jaas *module)
+{
+    const char *keytab = jaas_option(module, "keyTab"), *principal = jaas_option(module, "principal"),
+               *use_tickets = jaas_option(module, "useTicketCache"),
+               *tickets = jaas_option(module, "ticketCache"), *service = jaas_option(module, "serviceName");
+
+    if (service && !console_conf_set(c, "sasl.kerberos.service.name", service))
+        return false;
+    if (use_tickets && slice_is_true(SLICE(use_tickets))) {
+        if (tickets)
+            (void)setenv("KRB5CCNAME", tickets, 1);
+        return console_conf_set(c, "sasl.kerberos.min.time.before.relogin", "0");
+    }
+    return (!keytab || console_conf_set(c, "sasl.kerberos.keytab", keytab)) &&
+           (!principal || console_conf_set(c, "sasl.kerberos.principal", principal));
+}
+
+static bool login_set(struct console *c)
+{
+    const char *text = find(c, "sasl.jaas.config"), *user, *password;
+    struct jaas module;
+    char why[300];
+
+    if (!text)
+        return true;
+    if (!jaas_parse(text, &c->arena, &module, why, sizeof(why))) {
+        console_usage(c, "sasl.jaas.config: %s", why);
+        return false;
+    }
+    if (jaas_is(&module, "Krb5LoginModule"))
+        return kerberos_set(c, &module);
+    user = jaas_option(&module, "username");
+    password = jaas_option(&module, "password");
+    return (!user || console_conf_set(c, "sasl.username", user)) &&
+           (!password || console_conf_set(c, "sasl.password", password));
+}
+
+bool console_security_apply(struct console *c)
+{
+    return store_set(c, "truststore", "ssl.ca.pem", NULL) &&
+           store_set(c, "keystore", "ssl.certificate.pem", "ssl.key.pem") &&
+           text_set(c, "ssl.truststore.certificates", "ssl.ca.pem") &&
+           text_set(c, "ssl.keystore.certificate.chain", "ssl.certificate.pem") &&
+           text_set(c, "ssl.keystore.key", "ssl.key.pem") &&
+           (!find(c, "ssl.keystore.key") || text_set(c, "ssl.key.password", "ssl.key.password")) &&
+           login_set(c);
+}

@@ -1,0 +1,438 @@
+/* `weir check`: writes unique records to a topic of its own, reads them twice, and reports records that were lost,
+ * duplicated or reordered. It works with any cluster that speaks Kafka's protocol.
+ *
+ * Each partition has one batch in flight. The producer is idempotent and repeats a batch that wasn't acknowledged, so a
+ * duplicate is the cluster's fault. Ctrl-C ends the writing. The records written so far are still checked, and the topic is
+ * deleted. */
+#include "base/check.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/client/record_log.h"
+#include "tools/health/record_judge.h"
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+
+/* clang-format off */
+const struct flag flags_check[] = {
+    {"num-records", 0, FLAG_NUMBER, "N", "100000", NULL, "the number of records to write"},
+    {"record-size", 0, FLAG_NUMBER, "BYTES", "200", NULL, "the size of each record"},
+    {"partitions", 0, FLAG_NUMBER, "N", "6", NULL, "the number of partitions of the test topic"},
+    {"replication-factor", 0, FLAG_NUMBER, "N", NULL, NULL, "the number of replicas of the test topic; the default is default.replication.factor"},
+    {"timeout", 0, FLAG_NUMBER, "SECONDS", "60", NULL, "give up after the cluster has refused a batch for this time"},
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum {
+    BATCH_RECORDS = 100,
+    RETRY_MS = 100,
+    TOPIC_TIMEOUT_MS = 30000,
+    MISSING_MS = 3000,
+    RECORD_MAX = 1 << 20
+};
+
+struct lane {
+    struct record_judge judge;
+    int64_t acked;  /* the number of acknowledged records, and the number of the next batch's first record */
+    int64_t stored; /* the offset behind the last acknowledged record */
+    int64_t offset; /* the next offset to read */
+    int64_t end;
+    struct bytes batch;
+    struct client_call *produce, *fetch;
+    int64_t refused_since; /* since when the cluster refuses the batch, in ns; 0: it doesn't */
+};
+
+struct check {
+    struct tool *t;
+    struct slice topic;
+    const char *run; /* a random id in each value, which tells our records from all others */
+    struct lane *lanes;
+    int n;
+    int64_t each; /* records for each partition */
+    int64_t producer_id;
+    int16_t producer_epoch;
+    struct codec_cache *codecs; /* a broker may compress what we write */
+    enum err refused;
+};
+
+/* ---- the topic and the producer ---- */
+
+static bool topic_create(struct check *k)
+{
+    struct tool *t = k->t;
+    struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
+
+    PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    in->timeout_ms = TOPIC_TIMEOUT_MS;
+    in->topics.v[0].name = k->topic;
+    in->topics.v[0].num_partitions = k->n;
+    in->topics.v[0].replication_factor = flag_given(&t->flags, "replication-factor")
+                                             ? (int16_t)flag_number(&t->flags, "replication-factor")
+                                             : -1;
+    const struct CreateTopicsResponse *out = session_ask(t, client_any(), API_CreateTopics, in);
+    if (out && out->topics.n == 1 && out->topics.v[0].error_code)
+        tool_fail(t, "the test topic can't be created: %s",
+                  tool_error(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
+    return !t->ended;
+}
+
+static void topic_delete(struct check *k)
+{
+    struct tool *t = k->t;
+    struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
+
+    in->timeout_ms = TOPIC_TIMEOUT_MS;
+    PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = k->topic;
+    struct client_call *call = session_add(t, client_any(), API_DeleteTopics, in);
+    session_wait(t);
+    const struct DeleteTopicsResponse *out = call->err ? NULL : call->out;
+    if (!out || out->responses.n != 1 || out->responses.v[0].error_code)
+        tool_warn(t, "weir: the test topic %.*s couldn't be deleted; `weir topics --delete` deletes it",
+                  (int)k->topic.len, k->topic.p);
+}
+
+/* Tries again, because a cluster that has just started needs a moment before it gives out producer ids. */
+static bool producer_begin(struct check *k)
+{
+    struct tool *t = k->t;
+    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * 1000000000;
+
+    while (!t->ended) {
+        struct InitProducerIdRequest *in = session_request(t, API_InitProducerId);
+
+        in->transactional_id = SLICE_NULL;
+        in->transaction_timeout_ms = INT32_MAX;
+        in->producer_id = -1;
+        in->producer_epoch = -1;
+        const struct InitProducerIdResponse *out = session_ask(t, client_any(), API_InitProducerId, in);
+        if (out && !out->error_code) {
+            k->producer_id = out->producer_id;
+            k->producer_epoch = out->producer_epoch;
+            return true;
+        }
+        if (out && (out->error_code != err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || session_now(t) > until))
+            tool_fail(t, "the cluster refused to give a producer id: %s",
+                      tool_error(t, out->error_code, SLICE_NULL));
+        session_pause(t, RETRY_MS);
+    }
+    return false;
+}
+
+/* ---- values: "RUN PARTITION NUMBER", padded with dots ---- */
+
+static void batch_write(struct check *k, int partition, int64_t first, int n)
+{
+    struct batch_record *v = arena_alloc(session_arena(k->t), (size_t)n * sizeof(*v));
+    size_t size = (size_t)flag_number(&k->t->flags, "record-size");
+    struct batch_spec spec;
+
+    for (int i = 0; i < n; i++) {
+        char *value = arena_alloc(session_arena(k->t), size + 64);
+        size_t len = (size_t)snprintf(value, 64, "%s %d %" PRId64 " ", k->run, partition, first + i);
+
+        for (; len < size; len++)
+            value[len] = '.';
+        v[i] = (struct batch_record){.timestamp = io_wall_ms(k->t->io), .value = slice_of(value, len)};
+    }
+    batch_spec_init(&spec);
+    spec.producer_id = k->producer_id;
+    spec.producer_epoch = k->producer_epoch;
+    spec.base_sequence = (int32_t)(first & INT32_MAX);
+    spec.v = v;
+    spec.n = n;
+    k->lanes[partition].batch.len = 0;
+    batch_build(NULL, &spec, &k->lanes[partition].batch);
+}
+
+/* The number of a record. -1: we haven't written it to this partition. */
+static int64_t record_number(const struct check *k, int partition, struct slice value)
+{
+    char text[64] = "", run[32];
+    int of;
+    int64_t number;
+
+    if (value.p)
+        memcpy(text, value.p, value.len < sizeof(text) - 1 ? value.len : sizeof(text) - 1);
+    if (sscanf(text, "%31s %d %" SCNd64, run, &of, &number) != 3 || strcmp(run, k->run) != 0 ||
+        of != partition)
+        return -1;
+    return number;
+}
+
+/* ---- one round: writes a batch to each partition, and reads on ---- */
+
+static void lane_ask(struct check *k, int i, bool writing)
+{
+    struct lane *l = &k->lanes[i];
+    int64_t left = k->each - l->acked;
+    int n = left < BATCH_RECORDS ? (int)left : BATCH_RECORDS;
+
+    l->produce = l->fetch = NULL;
+    if (writing && n) {
+        if (l->judge.n < l->acked + n)
+            judge_written(&l->judge, l->acked + n - l->judge.n);
+        if (l->batch.len == 0)
+            batch_write(k, i, l->acked, n);
+        l->produce = record_log_produce(k->t, k->topic, i, bytes_slice(&l->batch), -1);
+    }
+    if (!writing || l->acked > 0)
+        l->fetch = record_log_fetch(k->t, k->topic, i, l->offset, 0);
+}
+
+static void produced(struct check *k, int i)
+{
+    struct lane *l = &k->lanes[i];
+    int64_t offset = -1, now = session_now(k->t);
+    enum err err = record_log_produced(l->produce, &offset);
+    int64_t n = l->judge.n - l->acked;
+
+    if (err == E_DUPLICATE_SEQUENCE_NUMBER)
+        offset = -1; /* an earlier attempt has stored the batch */
+    else if (err) {
+        l->refused_since = l->refused_since ? l->refused_since : now;
+        k->refused = err;
+        session_refresh(k->t);
+        return;
+    }
+    for (int64_t r = 0; r < n; r++)
+        judge_acked(&l->judge, l->acked + r, offset < 0 ? -1 : offset + r);
+    if (offset >= 0)
+        l->stored = offset + n;
+    l->acked += n;
+    l->batch.len = 0;
+    l->refused_since = 0;
+}
+
+static void fetched(struct check *k, int i)
+{
+    struct lane *l = &k->lanes[i];
+    struct slice rest;
+    struct batch_view view;
+    enum err err = record_log_fetched(l->fetch, &rest, &l->end);
+
+    if (err) {
+        k->refused = err;
+        session_refresh(k->t);
+        return;
+    }
+    while (rest.len && !batch_next(&rest, &view)) {
+        struct record_iter it;
+        struct record r;
+
+        record_iter_open(&it, k->t->heap, k->codecs, &view, RECORD_MAX);
+        while (!(view.attributes & BATCH_CONTROL) && !record_next(&it, &r))
+            if (r.offset >= l->offset)
+                judge_read(&l->judge, record_number(k, i, r.value), r.offset);
+        record_iter_close(&it);
+        l->offset = view.last_offset + 1;
+    }
+}
+
+static bool interrupted(void)
+{
+    sigset_t pending;
+
+    return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
+}
+
+static bool round_run(struct check *k, bool writing)
+{
+    int64_t patience = flag_number(&k->t->flags, "timeout") * 1000000000;
+    bool refused = false;
+
+    session_forget(k->t);
+    for (int i = 0; i < k->n; i++)
+        lane_ask(k, i, writing);
+    session_wait(k->t);
+    k->refused = E_OK;
+    for (int i = 0; i < k->n; i++) {
+        if (k->lanes[i].fetch)
+            fetched(k, i);
+        if (k->lanes[i].produce)
+            produced(k, i);
+        if (k->lanes[i].refused_since && session_now(k->t) - k->lanes[i].refused_since > patience) {
+            tool_fail(k->t, "partition %d has accepted no record for %lld s: %s", i,
+                      (long long)(patience / 1000000000), err_text(k->refused));
+            return false;
+        }
+    }
+    refused = k->refused != E_OK;
+    if (refused)
+        session_pause(k->t, RETRY_MS);
+    return true;
+}
+
+static void writing(struct check *k)
+{
+    int64_t acked = 0, all = k->each * k->n;
+
+    while (acked < all && !interrupted()) {
+        if (!round_run(k, true))
+            return;
+        acked = 0;
+        for (int i = 0; i < k->n; i++)
+            acked += k->lanes[i].acked;
+        screen_progress(k->t, "%" PRId64 " of %" PRId64 " records are written%s%s", acked, all,
+                        k->refused ? "; the cluster refuses some at the moment: " : "",
+                        k->refused ? err_text(k->refused) : "");
+    }
+}
+
+/* patient: also wait for all acknowledged records. A new leader may learn the high watermark late, and would look as if it had
+ * lost records. */
+static bool is_read(const struct lane *l, bool patient)
+{
+    return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !patient);
+}
+
+/* Reads every partition to its end, and checks the records. */
+static void reading(struct check *k, const char *which)
+{
+    int64_t patience = flag_number(&k->t->flags, "timeout") * 1000000000, news = session_now(k->t),
+            before = 0;
+    bool all = false;
+
+    for (int i = 0; i < k->n; i++)
+        k->lanes[i].end = -1;
+    while (!all && !k->t->ended) {
+        int64_t after = 0, now;
+
+        if (!round_run(k, false))
+            return;
+        now = session_now(k->t);
+        all = true;
+        for (int i = 0; i < k->n; i++) {
+            all = all && is_read(&k->lanes[i], now - news < MISSING_MS * 1000000ll);
+            after += k->lanes[i].offset;
+        }
+        if (after > before)
+            news = now;
+        else if (!all && now - news > patience)
+            tool_fail(k->t, "the records can't be read: %s", err_text(k->refused ? k->refused : E_TIMEOUT));
+        before = after;
+        screen_progress(k->t, "%s: %" PRId64 " records", which, after);
+    }
+    for (int i = 0; i < k->n && !k->t->ended; i++) {
+        judge_end(&k->lanes[i].judge, k->lanes[i].end);
+        k->lanes[i].offset = 0;
+    }
+}
+
+/* ---- the verdict ---- */
+
+static void verdict_json(struct check *k, const int64_t *counts, int64_t acked)
+{
+    static const char *const names[] = {"lost", "duplicate", "reordered", "altered"};
+    struct json j = tool_json(k->t);
+
+    json_open(&j, NULL, '{');
+    json_int(&j, "acknowledged", acked);
+    for (int f = 0; f < RECORD_FAULTS; f++)
+        json_int(&j, names[f], counts[f]);
+    json_open(&j, "faults", '[');
+    for (int i = 0; i < k->n; i++)
+        for (int f = 0; f < RECORD_FAULTS; f++)
+            for (int n = 0; n < k->lanes[i].judge.counts[f] && n < JUDGE_FAULTS_MAX; n++)
+                json_str(&j, NULL, fault_text(&k->t->arena, &k->lanes[i].judge.faults[f][n]));
+    json_close(&j, ']');
+    json_close(&j, '}');
+    bytes_printf(&k->t->out, "\n");
+}
+
+static void verdict(struct check *k)
+{
+    int64_t counts[RECORD_FAULTS] = {0}, acked = 0, faults = 0;
+
+    for (int i = 0; i < k->n; i++) {
+        acked += k->lanes[i].acked;
+        for (int f = 0; f < RECORD_FAULTS; f++) {
+            const struct record_judge *j = &k->lanes[i].judge;
+
+            counts[f] += j->counts[f];
+            faults += j->counts[f];
+            for (int n = 0; n < j->counts[f] && n < JUDGE_FAULTS_MAX && !k->t->json; n++)
+                bytes_printf(&k->t->out, "%s\n", fault_text(&k->t->arena, &j->faults[f][n]));
+        }
+    }
+    if (k->t->json)
+        verdict_json(k, counts, acked);
+    else
+        bytes_printf(&k->t->out,
+                     "%" PRId64 " records were acknowledged and read twice: %" PRId64 " lost, %" PRId64
+                     " duplicate, %" PRId64 " reordered, %" PRId64 " altered.\n",
+                     acked, counts[RECORD_LOST], counts[RECORD_DUPLICATE], counts[RECORD_REORDERED],
+                     counts[RECORD_FOREIGN]);
+    if (faults)
+        k->t->exit = EXIT_FAILED;
+}
+
+static sigset_t stop_signals(void)
+{
+    sigset_t stop;
+
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGINT);
+    sigaddset(&stop, SIGTERM);
+    return stop;
+}
+
+/* Discards the Ctrl-C that ended the writing, so that it doesn't kill the process now. */
+static void signals_take(void)
+{
+    const sigset_t stop = stop_signals();
+    const struct timespec at_once = {0};
+
+    while (sigtimedwait(&stop, NULL, &at_once) > 0)
+        ;
+}
+
+void cmd_check(struct tool *t)
+{
+    struct check k = {.t = t, .n = (int)flag_number(&t->flags, "partitions")};
+    const sigset_t stop = stop_signals();
+    uint32_t chance;
+
+    if (k.n < 1 || k.n > 1000 || flag_number(&t->flags, "record-size") < 1 ||
+        flag_number(&t->flags, "record-size") > RECORD_MAX / BATCH_RECORDS ||
+        flag_number(&t->flags, "num-records") < 1) {
+        tool_usage(
+            t,
+            "--partitions must be from 1 to 1000, --record-size from 1 to %d, and --num-records at least 1",
+            RECORD_MAX / BATCH_RECORDS);
+        return;
+    }
+    io_random(t->io, &chance, sizeof(chance));
+    k.run = arena_printf(&t->arena, "%08x", chance);
+    k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
+    k.each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
+    k.lanes = arena_alloc(&t->arena, (size_t)k.n * sizeof(*k.lanes));
+    if (!session_begin(t))
+        return;
+    ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
+    if (!topic_create(&k))
+        return;
+    for (int i = 0; i < k.n; i++) {
+        judge_init(&k.lanes[i].judge, t->heap, i);
+        bytes_init(&k.lanes[i].batch, t->heap);
+    }
+    k.codecs = codec_cache_new(t->heap);
+    if (producer_begin(&k))
+        writing(&k);
+    if (!t->ended)
+        reading(&k, "read once");
+    if (!t->ended)
+        reading(&k, "read again");
+    screen_progress_end(t);
+    if (!t->ended)
+        verdict(&k);
+    topic_delete(&k);
+    signals_take();
+    codec_cache_drop(k.codecs);
+    for (int i = 0; i < k.n; i++) {
+        judge_drop(&k.lanes[i].judge);
+        bytes_drop(&k.lanes[i].batch);
+    }
+}

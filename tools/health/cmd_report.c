@@ -1,0 +1,316 @@
+/* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
+ * answers. A node sends those since its start. For nodes on this machine, the archive also has what their log file or the journal
+ * holds, so it works for a node that doesn't answer and has the lines before a restart. */
+#include "broker/config/config.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/client/http_get.h"
+#include "tools/health/archive.h"
+#include "tools/health/diagnosis.h"
+#include "tools/node/local_nodes.h"
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+/* clang-format off */
+const struct flag flags_report[] = {
+    {"output", 'o', FLAG_TEXT, "FILE", NULL, NULL, "the archive to write; the default is weir-report-TIME.tar.gz"},
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { PATIENCE_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3 };
+
+struct report {
+    struct tool *t;
+    struct archive archive;
+    struct bytes text;
+    int answered; /* requests */
+    int logs;     /* nodes whose log lines are in the archive */
+    bool brokers, metrics;
+};
+
+static void file_add(struct report *r, const char *name)
+{
+    if (r->text.len == 0)
+        bytes_printf(&r->text, "\n");
+    archive_add(&r->archive, name, bytes_slice(&r->text));
+    r->text.len = 0;
+}
+
+/* Adds the response as JSON, or the reason why there is none. */
+static void answer_add(struct report *r, const struct client_call *call, const char *name)
+{
+    if (call->err)
+        bytes_printf(&r->text, "%s failed: %s\n", call->api->name, err_text(call->err));
+    else
+        proto_json(call->api->response, call->version, call->out, &r->text);
+    r->answered += !call->err;
+    file_add(r, name);
+}
+
+/* ---- each broker ---- */
+
+/* Adds the settings as name=value lines, without secrets. */
+static void settings_add(struct report *r, const struct client_call *call, const char *name)
+{
+    const struct DescribeConfigsResponse *out = call->err ? NULL : call->out;
+
+    if (!out || out->results.n != 1 || out->results.v[0].error_code)
+        bytes_printf(&r->text, "# the settings can't be read: %s\n",
+                     !out ? err_text(call->err)
+                          : err_text(err_of_wire(out->results.n ? out->results.v[0].error_code : -1)));
+    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
+            &out->results.v[0].configs.v[i];
+        struct slice value =
+            c->is_sensitive ? SLICE("(hidden)") : config_value_shown(CONFIG_BROKER, c->name, c->value);
+
+        bytes_printf(&r->text, "%.*s=%.*s\n", (int)c->name.len, c->name.p, (int)value.len, value.p);
+    }
+    file_add(r, name);
+}
+
+/* Adds the metrics that the broker serves at metrics.listener, which is HOST:PORT. Without a host, this is the broker's own. */
+static void metrics_add(struct report *r, const struct view_broker *b, const struct client_call *settings,
+                        const char *name)
+{
+    const struct DescribeConfigsResponse *out = settings->err ? NULL : settings->out;
+    struct arena *a = &r->t->arena;
+
+    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
+            &out->results.v[0].configs.v[i];
+
+        if (!slice_eq(c->name, SLICE("metrics.listener")) || c->value.len == 0)
+            continue;
+        char *host = arena_str(a, c->value), *colon = strrchr(host, ':');
+        if (!colon)
+            return;
+        *colon = 0;
+        if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
+            host = arena_str(a, b->host);
+        if (http_get(host, colon + 1, "/metrics", HTTP_S, &r->text)) {
+            r->metrics = true;
+            file_add(r, name);
+        }
+        return;
+    }
+}
+
+/* Adds the node's newest log lines, or the reason why they are missing. */
+static void log_add(struct report *r, const struct client_call *call, const char *name)
+{
+    const struct NodeLogResponse *out = call->err ? NULL : call->out;
+
+    if (call->err == E_UNSUPPORTED_VERSION)
+        bytes_printf(&r->text,
+                     "This node runs Apache Kafka or an older weir, which don't send their log lines.\n");
+    else if (call->err)
+        bytes_printf(&r->text, "The log lines can't be read: %s\n", err_text(call->err));
+    else if (out->error_code)
+        bytes_printf(&r->text, "The log lines can't be read without the permission ALTER on the cluster.\n");
+    else
+        bytes_add(&r->text, out->lines.p, out->lines.len);
+    r->logs += out && !out->error_code;
+    file_add(r, name);
+}
+
+static void brokers_add(struct report *r, const struct view *v)
+{
+    struct tool *t = r->t;
+    struct arena *a = session_arena(t);
+    struct client_call **calls =
+        arena_alloc(a, ((size_t)v->n_brokers + 1) * 4 * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct client_route to = client_node(v->brokers[i].id);
+        struct ApiVersionsRequest *versions = session_request(t, API_ApiVersions);
+        struct DescribeConfigsRequest *settings = session_request(t, API_DescribeConfigs);
+        struct DescribeLogDirsRequest *dirs = session_request(t, API_DescribeLogDirs);
+
+        if (v->brokers[i].fenced)
+            continue;
+        versions->client_software_name = SLICE("weir-tools");
+        versions->client_software_version = SLICE(WEIR_VERSION_TEXT);
+        PROTO_ARRAY_NEW(a, DescribeConfigsRequest_DescribeConfigsResource, settings->resources, 1);
+        settings->resources.v[0].resource_type = OF_BROKER;
+        settings->resources.v[0].resource_name = SLICE(arena_printf(a, "%d", v->brokers[i].id));
+        settings->resources.v[0].configuration_keys.n = -1;
+        dirs->topics.n = -1;
+        calls[4 * i] = session_add(t, to, API_ApiVersions, versions);
+        calls[4 * i + 1] = session_add(t, to, API_DescribeConfigs, settings);
+        calls[4 * i + 2] = session_add(t, to, API_DescribeLogDirs, dirs);
+        calls[4 * i + 3] = session_add(t, to, API_NodeLog, session_request(t, API_NodeLog));
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++) {
+        int id = v->brokers[i].id;
+
+        if (!calls[4 * i])
+            continue;
+        answer_add(r, calls[4 * i], arena_printf(a, "report/broker-%d/versions.json", id));
+        settings_add(r, calls[4 * i + 1], arena_printf(a, "report/broker-%d/settings.properties", id));
+        answer_add(r, calls[4 * i + 2], arena_printf(a, "report/broker-%d/log-dirs.json", id));
+        metrics_add(r, &v->brokers[i], calls[4 * i + 1], arena_printf(a, "report/broker-%d/metrics.txt", id));
+        log_add(r, calls[4 * i + 3], arena_printf(a, "report/broker-%d/log.txt", id));
+    }
+}
+
+/* Adds the log lines of the controllers that aren't brokers. */
+static void controllers_add(struct report *r, const struct view *v, const struct DescribeQuorumResponse *q)
+{
+    struct tool *t = r->t;
+    struct arena *a = session_arena(t);
+    struct client_call **calls = arena_alloc(a, ((size_t)q->nodes.n + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < q->nodes.n; i++) {
+        const struct DescribeQuorumResponse_Node *node = &q->nodes.v[i];
+
+        if (view_broker(v, node->node_id) || node->listeners.n == 0)
+            continue;
+        session_place(t, node->node_id, node->listeners.v[0].host, node->listeners.v[0].port);
+        calls[i] = session_add(t, client_node(node->node_id), API_NodeLog, session_request(t, API_NodeLog));
+    }
+    session_wait(t);
+    for (int i = 0; i < q->nodes.n; i++)
+        if (calls[i])
+            log_add(r, calls[i], arena_printf(a, "report/controller-%d/log.txt", q->nodes.v[i].node_id));
+}
+
+/* ---- the cluster ---- */
+
+static void cluster_add(struct report *r)
+{
+    static const struct {
+        int16_t api;
+        const char *name;
+    } asked[] = {{API_DescribeCluster, "report/cluster.json"},
+                 {API_Metadata, "report/topics.json"},
+                 {API_ListPartitionReassignments, "report/reassignments.json"},
+                 {API_ListGroups, "report/groups.json"},
+                 {API_ListTransactions, "report/transactions.json"}};
+    struct client_call *calls[sizeof(asked) / sizeof(asked[0])];
+    struct tool *t = r->t;
+    struct view v;
+
+    for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++) {
+        void *in = session_request(t, asked[i].api);
+
+        if (asked[i].api == API_Metadata)
+            ((struct MetadataRequest *)in)->topics.n = -1;
+        if (asked[i].api == API_ListPartitionReassignments)
+            ((struct ListPartitionReassignmentsRequest *)in)->topics.n = -1;
+        calls[i] = session_add(t, client_any(), asked[i].api, in);
+    }
+    session_wait(t);
+    for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++)
+        answer_add(r, calls[i], asked[i].name);
+    if (r->answered == 0 || !view_look(t, &v))
+        return;
+    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
+    const struct diagnosis d = diagnose(session_arena(t), &v, q ? &q->topics.v[0].partitions.v[0] : NULL);
+    for (int i = 0; i < d.n; i++)
+        bytes_printf(&r->text, "%s: %s\n", verdict_name(d.v[i].level), d.v[i].what);
+    file_add(r, "report/status.txt");
+    if (q)
+        proto_json(proto_api(API_DescribeQuorum)->response, 2, q, &r->text);
+    file_add(r, "report/quorum.json");
+    r->brokers = true;
+    brokers_add(r, &v);
+    if (q)
+        controllers_add(r, &v, q);
+}
+
+static void local_logs_add(struct report *r)
+{
+    for (const struct local_node *node = local_nodes(r->t); node; node = node->next, r->logs++) {
+        local_node_log(r->t, node, LOG_BYTES, &r->text);
+        file_add(r, arena_printf(&r->t->arena, "report/log-of-node-%.20s-%d.txt", node->id, node->pid));
+    }
+}
+
+static const char *output_path(struct tool *t)
+{
+    const char *path = flag_text(&t->flags, "output");
+    time_t now = (time_t)(io_wall_ms(t->io) / 1000);
+    struct tm tm;
+    char name[64];
+
+    if (path)
+        return path;
+    gmtime_r(&now, &tm);
+    strftime(name, sizeof(name), "weir-report-%Y%m%d-%H%M%S.tar.gz", &tm);
+    return arena_str(&t->arena, SLICE(name));
+}
+
+static void report_json(struct tool *t, const char *path, size_t bytes)
+{
+    struct json j = tool_json(t);
+
+    json_open(&j, NULL, '{');
+    json_str(&j, "file", path);
+    json_int(&j, "bytes", (int64_t)bytes);
+    json_close(&j, '}');
+    bytes_printf(&t->out, "\n");
+}
+
+/* What the archive contains, for the last message. */
+static const char *contents(const struct report *r)
+{
+    if (!r->brokers)
+        return "only log lines, and the reasons why no broker answered";
+    return arena_printf(&r->t->arena, "versions, settings without secrets, topics%s%s",
+                        r->metrics ? ", metrics" : "",
+                        r->logs ? " and log lines" : ", but no log lines, because no node sent them");
+}
+
+static void write_out(struct report *r)
+{
+    struct tool *t = r->t;
+    const char *path = output_path(t);
+    struct bytes gzip;
+
+    bytes_init(&gzip, t->heap);
+    archive_finish(&r->archive, &gzip);
+    FILE *f = tool_file_create(path);
+    bool ok = f && fwrite(gzip.p, 1, gzip.len, f) == gzip.len;
+    int error = errno;
+    if (f && fclose(f) != 0)
+        ok = false;
+    if (!ok)
+        tool_fail(t, "%s can't be written: %s; --output names another place", path, strerror(error));
+    else if (t->json)
+        report_json(t, path, gzip.len);
+    else
+        bytes_printf(
+            &t->out,
+            "%s (%s) contains %s. It has the names of topics, groups and hosts, so look at it before you "
+            "send it to anybody.\n",
+            path, text_of_bytes(&t->arena, (int64_t)gzip.len), contents(r));
+    bytes_drop(&gzip);
+}
+
+void cmd_report(struct tool *t)
+{
+    struct report r = {.t = t};
+
+    t->timeout_ms = PATIENCE_MS;
+    if (!session_begin(t))
+        return;
+    archive_init(&r.archive, t->heap, io_wall_ms(t->io) / 1000);
+    bytes_init(&r.text, t->heap);
+    bytes_printf(&r.text, "weir %s (as Kafka %s)\nasked: %s\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT,
+                 t->options.bootstrap);
+    file_add(&r, "report/tool.txt");
+    cluster_add(&r);
+    local_logs_add(&r);
+    if (r.answered == 0 && r.logs == 0)
+        tool_fail(t, "there is nothing to report: no broker answers at %s, and no node runs on this machine",
+                  t->options.bootstrap);
+    else
+        write_out(&r);
+    bytes_drop(&r.text);
+    archive_drop(&r.archive);
+}

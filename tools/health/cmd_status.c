@@ -1,0 +1,212 @@
+/* `weir status`: shows the problems of a cluster on one screen, the worst first. */
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/health/diagnosis.h"
+#include "tools/reassign/moves.h"
+#include <stdlib.h>
+
+/* clang-format off */
+const struct flag flags_status[] = {
+    {"watch", 0, FLAG_BOOL, NULL, NULL, NULL, "update the display every two seconds"},
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { WATCH_MS = 2000, PATIENCE_MS = 5000, OF_BROKER = 2 /* config_source: set for this broker alone */ };
+
+/* Sets min_isr of each partition. It stays 0 if the cluster doesn't tell its settings. */
+static void min_isr_read(struct tool *t, struct view *v)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice *key = arena_alloc(session_arena(t), sizeof(*key));
+
+    *key = SLICE("min.insync.replicas");
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
+                    v->n_partitions);
+    in->resources.n = 0;
+    for (int i = 0; i < v->n_partitions; i++) {
+        struct DescribeConfigsRequest_DescribeConfigsResource *r = &in->resources.v[in->resources.n];
+
+        if (i && slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic))
+            continue;
+        r->resource_type = SETTING_TOPIC;
+        r->resource_name = v->partitions[i].topic;
+        r->configuration_keys.v = key;
+        r->configuration_keys.n = 1;
+        in->resources.n++;
+    }
+    if (in->resources.n == 0)
+        return;
+    struct client_call *call = session_add(t, client_any(), API_DescribeConfigs, in);
+    session_wait(t);
+    const struct DescribeConfigsResponse *out = call->err ? NULL : call->out;
+    /* The response has the topics in the order of the request, which is also the order of the partitions. */
+    for (int i = 0, at = 0; out && i < out->results.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
+        int min = r->configs.n == 1 ? atoi(arena_str(session_arena(t), r->configs.v[0].value)) : 0;
+
+        while (at < v->n_partitions && slice_cmp(v->partitions[at].topic, r->resource_name) < 0)
+            at++;
+        for (; at < v->n_partitions && slice_eq(v->partitions[at].topic, r->resource_name); at++)
+            v->partitions[at].min_isr = min;
+    }
+}
+
+static const char *throttles_text(struct tool *t, const struct DescribeConfigsResponse *out)
+{
+    const char *text = NULL;
+
+    for (int i = 0; out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
+            &out->results.v[0].configs.v[i];
+
+        if (c->config_source == OF_BROKER)
+            text = arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "",
+                                (int)c->name.len, c->name.p);
+    }
+    return text;
+}
+
+/* Sets `throttles` of each broker that tells its settings. */
+static void throttles_read(struct tool *t, struct view *v)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+    struct slice *keys = arena_alloc(session_arena(t), THROTTLE_RATES * sizeof(*keys));
+
+    for (int i = 0; i < THROTTLE_RATES; i++)
+        keys[i] = SLICE(throttle_rates[i]);
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+
+        if (v->brokers[i].fenced || v->brokers[i].silent)
+            continue;
+        PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+        in->resources.v[0].resource_type = SETTING_BROKER;
+        in->resources.v[0].resource_name = SLICE(arena_printf(session_arena(t), "%d", v->brokers[i].id));
+        in->resources.v[0].configuration_keys.v = keys;
+        in->resources.v[0].configuration_keys.n = THROTTLE_RATES;
+        calls[i] = session_add(t, client_node(v->brokers[i].id), API_DescribeConfigs, in);
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++)
+        if (calls[i] && !calls[i]->err)
+            v->brokers[i].throttles = throttles_text(t, calls[i]->out);
+}
+
+/* Sets `limits_reached` of each broker that reports it. Kafka's brokers don't. */
+static void limits_read(struct tool *t, struct view *v)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+        in->node_id = v->brokers[i].id;
+        in->limits_only = true;
+        if (!v->brokers[i].fenced && !v->brokers[i].silent)
+            calls[i] = session_add(t, client_node(in->node_id), API_NodeStatus, in);
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++)
+        if (calls[i] && !calls[i]->err)
+            v->brokers[i].limits_reached = ((const struct NodeStatusResponse *)calls[i]->out)->limits_reached;
+}
+
+static const char *summary(struct tool *t, const struct view *v)
+{
+    int up = 0, topics = 0;
+    int64_t bytes = 0;
+
+    for (int i = 0; i < v->n_brokers; i++)
+        up += !v->brokers[i].fenced;
+    for (int i = 0; i < v->n_partitions; i++) {
+        topics += i == 0 || !slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic);
+        for (int k = 0; k < v->partitions[i].n; k++)
+            bytes += v->partitions[i].v[k].size > 0 ? v->partitions[i].v[k].size : 0;
+    }
+    return arena_printf(session_arena(t), "%d of %d brokers run; %d topic%s, %d partition%s, %s on disk", up,
+                        v->n_brokers, topics, topics == 1 ? "" : "s", v->n_partitions,
+                        v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
+}
+
+static void findings_json(struct tool *t, const struct view *v, const struct diagnosis *f)
+{
+    struct json j = tool_json(t);
+
+    json_open(&j, NULL, '{');
+    json_str(&j, "status", verdict_name(diagnosis_worst(f)));
+    json_text(&j, "clusterId", v->cluster_id);
+    json_str(&j, "summary", summary(t, v));
+    json_open(&j, "findings", '[');
+    for (int i = 0; i < f->n; i++) {
+        json_open(&j, NULL, '{');
+        json_str(&j, "level", verdict_name(f->v[i].level));
+        json_str(&j, "what", f->v[i].what);
+        json_str(&j, "next", f->v[i].next);
+        json_close(&j, '}');
+    }
+    json_close(&j, ']');
+    json_close(&j, '}');
+    bytes_printf(&t->out, "\n");
+}
+
+/* The first line is a summary, because a monitoring system shows only that. */
+static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *f)
+{
+    struct table table;
+    enum verdict worst = diagnosis_worst(f);
+
+    if (worst == VERDICT_OK)
+        screen_text(t, arena_printf(session_arena(t), "OK: %s", summary(t, v)));
+    else if (!screen_shown(t))
+        bytes_printf(&t->out, "%s: %s\n", verdict_name(worst), f->v[0].what);
+    table_init(&table, t->heap, 2);
+    for (int i = 0; i < f->n; i++) {
+        table_cell(&table, "%s", verdict_name(f->v[i].level));
+        table_cell(&table, "%s", f->v[i].what);
+        table_cell(&table, "%s", "");
+        table_cell(&table, "-> %s", f->v[i].next);
+    }
+    screen_table(t, &table);
+    table_drop(&table);
+    if (worst != VERDICT_OK)
+        screen_text(t, summary(t, v));
+}
+
+static void look(struct tool *t)
+{
+    struct view v;
+
+    if (!view_look(t, &v))
+        return;
+    min_isr_read(t, &v);
+    throttles_read(t, &v);
+    limits_read(t, &v);
+    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
+    struct diagnosis f = diagnose(session_arena(t), &v, q ? &q->topics.v[0].partitions.v[0] : NULL);
+    if (flag_given(&t->flags, "watch"))
+        screen_clear(t);
+    if (t->json)
+        findings_json(t, &v, &f);
+    else
+        findings_print(t, &v, &f);
+    t->exit = (int)diagnosis_worst(&f);
+}
+
+void cmd_status(struct tool *t)
+{
+    t->timeout_ms = PATIENCE_MS;
+    if (!session_begin(t))
+        return;
+    look(t);
+    while (flag_given(&t->flags, "watch")) {
+        tool_flush(t);
+        session_pause(t, WATCH_MS);
+        session_forget(t);
+        t->ended = false; /* after an error, try again: the cluster may come back */
+        look(t);
+    }
+}

@@ -1,0 +1,97 @@
+#include "tools/health/record_judge.h"
+#include "base/check.h"
+#include <inttypes.h>
+
+void judge_init(struct record_judge *j, struct heap *h, int32_t partition)
+{
+    *j = (struct record_judge){.heap = h, .partition = partition, .last = -1};
+}
+
+void judge_drop(struct record_judge *j)
+{
+    heap_free(j->heap, j->acked);
+    heap_free(j->heap, j->seen);
+}
+
+void judge_written(struct record_judge *j, int64_t n)
+{
+    if (j->n + n > j->room) {
+        j->room = (j->n + n) * 2;
+        j->acked = heap_resize(j->heap, j->acked, (size_t)j->room * sizeof(*j->acked));
+        j->seen = heap_resize(j->heap, j->seen, (size_t)j->room * sizeof(*j->seen));
+    }
+    for (; n > 0; n--, j->n++)
+        j->acked[j->n] = j->seen[j->n] = -1;
+}
+
+static void found(struct record_judge *j, enum record_fault kind, int64_t record, int64_t offset,
+                  int64_t other)
+{
+    if (j->counts[kind] < JUDGE_FAULTS_MAX)
+        j->faults[kind][j->counts[kind]] = (struct fault){kind, j->partition, record, offset, other};
+    j->counts[kind]++;
+}
+
+void judge_acked(struct record_judge *j, int64_t record, int64_t offset)
+{
+    ASSERT(record >= 0 && record < j->n);
+    j->acked[record] = offset < 0 ? INT64_MAX : offset;
+}
+
+void judge_read(struct record_judge *j, int64_t record, int64_t offset)
+{
+    if (record < 0 || record >= j->n) {
+        found(j, RECORD_FOREIGN, record, offset, -1);
+        return;
+    }
+    if (j->seen[record] >= 0) {
+        found(j, RECORD_DUPLICATE, record, offset, j->seen[record]);
+        return;
+    }
+    j->seen[record] = offset;
+    if (record < j->last)
+        found(j, RECORD_REORDERED, record, offset, j->last);
+    j->last = record > j->last ? record : j->last;
+}
+
+void judge_end(struct record_judge *j, int64_t log_end)
+{
+    for (int64_t i = 0; i < j->n; i++) {
+        if (j->acked[i] >= 0 && j->seen[i] < 0)
+            found(j, RECORD_LOST, i, j->acked[i] == INT64_MAX ? -1 : j->acked[i], log_end);
+        j->seen[i] = -1;
+    }
+    j->last = -1;
+}
+
+const char *fault_text(struct arena *a, const struct fault *f)
+{
+    switch (f->kind) {
+    case RECORD_LOST:
+        if (f->offset < 0)
+            return arena_printf(a,
+                                "lost: record %" PRId64
+                                " of partition %d was acknowledged; the log was read up to "
+                                "offset %" PRId64 " and doesn't have it",
+                                f->record, f->partition, f->other);
+        return arena_printf(a,
+                            "lost: record %" PRId64 " of partition %d was acknowledged at offset %" PRId64
+                            "; the log was read up to offset %" PRId64 " and doesn't have it",
+                            f->record, f->partition, f->offset, f->other);
+    case RECORD_DUPLICATE:
+        return arena_printf(a,
+                            "duplicate: record %" PRId64 " of partition %d is at offset %" PRId64
+                            " and at offset %" PRId64,
+                            f->record, f->partition, f->other, f->offset);
+    case RECORD_REORDERED:
+        return arena_printf(a,
+                            "reordered: record %" PRId64 " of partition %d is at offset %" PRId64
+                            ", behind record %" PRId64 ", which was written later",
+                            f->record, f->partition, f->offset, f->other);
+    case RECORD_FOREIGN:
+    case RECORD_FAULTS:
+        break;
+    }
+    return arena_printf(a, "altered: partition %d has a record at offset %" PRId64 " that nobody wrote",
+                        f->partition, f->offset);
+}

@@ -1,0 +1,252 @@
+/* `weir lab`: a cluster on this machine to test applications, failures and upgrades with. Each command prints the list of
+ * nodes at its end. */
+#include "tools/cli/commands.h"
+#include "tools/lab/lab.h"
+#include "tools/roll/roll_run.h"
+#include <signal.h>
+
+/* clang-format off */
+#define FLAG_PROGRAM {"binary", 0, FLAG_TEXT, "PROGRAM", NULL, NULL, "the program that the nodes run, such as another version of weir; the default is this one"}
+const struct flag flags_lab_start[] = {
+    {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of nodes of a new cluster"},
+    {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports"},
+    {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
+    {"metadata", 0, FLAG_TEXT, "COPY", NULL, NULL, "start a copy of another cluster from its metadata directory: with the same nodes, topics and settings, but without records"},
+    FLAG_PROGRAM, FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_stop[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_kill[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_pause[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_resume[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_roll[] = {FLAG_PROGRAM, FLAGS_ROLL, FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+const struct flag flags_lab_status[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
+/* clang-format on */
+
+static const char *const states[] = {
+    [PROCESS_GONE] = "stopped", [PROCESS_PAUSED] = "paused", [PROCESS_RUNS] = "running"};
+
+static void status_json(const struct lab *lab)
+{
+    struct json j = tool_json(lab->t);
+
+    json_open(&j, NULL, '[');
+    for (int i = 0; i < lab->n; i++) {
+        const struct lab_node *n = &lab->v[i];
+
+        json_open(&j, NULL, '{');
+        json_int(&j, "node", n->id);
+        json_str(&j, "state", states[n->state]);
+        json_str(&j, "address", arena_printf(&lab->t->arena, "127.0.0.1:%u", n->port));
+        if (n->state != PROCESS_GONE)
+            json_int(&j, "pid", n->pid);
+        json_str(&j, "program", n->program);
+        json_close(&j, '}');
+    }
+    json_close(&j, ']');
+    bytes_printf(&lab->t->out, "\n");
+}
+
+static void status_print(const struct lab *lab)
+{
+    struct table table;
+
+    if (lab->t->json) {
+        status_json(lab);
+        return;
+    }
+    table_init(&table, lab->t->heap, 5);
+    table_cell(&table, "NODE");
+    table_cell(&table, "STATE");
+    table_cell(&table, "ADDRESS");
+    table_cell(&table, "PID");
+    table_cell(&table, "PROGRAM");
+    for (int i = 0; i < lab->n; i++) {
+        const struct lab_node *n = &lab->v[i];
+
+        table_cell(&table, "%d", n->id);
+        table_cell(&table, "%s", states[n->state]);
+        table_cell(&table, "127.0.0.1:%u", n->port);
+        table_cell(&table, n->state == PROCESS_GONE ? "-" : "%d", (int)n->pid);
+        table_cell(&table, "%s", n->program);
+    }
+    table_print(&table, &lab->t->out);
+    table_drop(&table);
+}
+
+/* ---- start, stop ---- */
+
+static bool create(struct lab *lab)
+{
+    struct tool *t = lab->t;
+    int64_t n = flag_number(&t->flags, "nodes"), port = flag_number(&t->flags, "port");
+    const char *copy = flag_text(&t->flags, "metadata");
+
+    if (copy && flag_given(&t->flags, "nodes"))
+        tool_usage(t, "--nodes can't be combined with --metadata: the copy says which nodes there are");
+    else if (n < 1 || n > LAB_NODES_MAX)
+        tool_usage(t, "--nodes must be from 1 to %d", LAB_NODES_MAX);
+    else if (port < 1 || port > UINT16_MAX - 2 * LAB_NODES_MAX)
+        tool_usage(t, "--port must be from 1 to %d", UINT16_MAX - 2 * LAB_NODES_MAX);
+    else if (t->flags.n_rest > 0)
+        tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
+    if (t->ended)
+        return false;
+    return copy ? lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"))
+                : lab_create(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
+}
+
+static void guide(const struct lab *lab)
+{
+    const char *at = lab_bootstrap(lab), *dir = flag_text(&lab->t->flags, "dir");
+    const char *where =
+        flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
+
+    if (!lab->t->json)
+        bytes_printf(
+            &lab->t->out,
+            "\nClients connect to %s\n"
+            "  weir lab kill 2%s     kills node 2, as in a crash; `weir lab start 2%s` starts it again\n"
+            "  weir lab stop%s       stops the cluster; its data stays in %s\n",
+            at, where, where, where, dir);
+}
+
+void cmd_lab_start(struct tool *t)
+{
+    const char *given = flag_text(&t->flags, "binary");
+    const char *program = given ? lab_program(t, given) : NULL;
+    struct lab_node *one = NULL;
+    struct lab lab;
+
+    if ((given && !program) || !lab_open(&lab, t))
+        return;
+    bool is_new = lab.n == 0;
+    if (!is_new && (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
+                    flag_given(&t->flags, "set") || flag_given(&t->flags, "metadata"))) {
+        tool_usage(
+            t,
+            "%s has a cluster already. For a new one, run `weir lab stop` and delete the directory, or use "
+            "another --dir",
+            lab.dir);
+        return;
+    }
+    if (is_new && !create(&lab))
+        return;
+    if (t->flags.n_rest > 0 && !(one = lab_node_named(&lab, t->flags.rest[0])))
+        return;
+    for (int i = 0; i < lab.n; i++) {
+        struct lab_node *n = &lab.v[i];
+        const char *its = program ? program : n->program && n->program[0] ? n->program : lab_program(t, NULL);
+
+        if ((!one || n == one) && n->state == PROCESS_GONE && !lab_node_start(&lab, n, its))
+            return;
+    }
+    if (!lab_await(&lab))
+        return;
+    status_print(&lab);
+    if (is_new)
+        guide(&lab);
+}
+
+void cmd_lab_stop(struct tool *t)
+{
+    struct lab_node *nodes[LAB_NODES_MAX];
+    struct lab lab;
+
+    if (!lab_open(&lab, t))
+        return;
+    for (int i = 0; i < lab.n; i++)
+        nodes[i] = &lab.v[i];
+    if (t->flags.n_rest > 0 && !(nodes[0] = lab_node_named(&lab, t->flags.rest[0])))
+        return;
+    if (lab_stop(&lab, nodes, t->flags.n_rest > 0 ? 1 : lab.n))
+        status_print(&lab);
+}
+
+void cmd_lab_status(struct tool *t)
+{
+    struct lab lab;
+
+    if (lab_open(&lab, t))
+        status_print(&lab);
+}
+
+/* ---- roll ---- */
+
+struct lab_roll {
+    struct lab lab;
+    const char *program; /* NULL: the program that the node runs already */
+};
+
+static const char *restart(void *arg, const struct roll_node *which)
+{
+    struct lab_roll *r = arg;
+
+    for (int i = 0; i < r->lab.n; i++) {
+        struct lab_node *n = &r->lab.v[i];
+
+        if (n->id == which->id)
+            return lab_stop(&r->lab, &n, 1) &&
+                           lab_node_start(&r->lab, n, r->program ? r->program : n->program)
+                       ? NULL
+                       : "see above";
+    }
+    return "it isn't in this directory";
+}
+
+void cmd_lab_roll(struct tool *t)
+{
+    const char *given = flag_text(&t->flags, "binary");
+    struct lab_roll r = {.program = given ? lab_program(t, given) : NULL};
+    struct roll_options o;
+
+    if ((given && !r.program) || !roll_flags(t, &o) || !lab_open(&r.lab, t))
+        return;
+    o.restart = restart;
+    o.arg = &r;
+    o.again =
+        arena_printf(&t->arena, "weir lab roll --dir %s%s%s%s", r.lab.dir, r.program ? " --binary " : "",
+                     r.program ? r.program : "", o.allow_unavailable ? " --allow-unavailable" : "");
+    tool_options_at(t, lab_bootstrap(&r.lab));
+    roll_run(t, &o);
+}
+
+/* ---- failures ---- */
+
+/* Sends a signal to the node in the arguments, and waits until it has taken effect. */
+static void node_signal(struct tool *t, int signal, enum process_state until)
+{
+    struct lab_node *n;
+    struct lab lab;
+
+    if (!lab_open(&lab, t))
+        return;
+    if (t->flags.n_rest == 0) {
+        tool_usage(t, "a node is missing: `weir lab %s N`", t->command->second);
+        return;
+    }
+    n = lab_node_named(&lab, t->flags.rest[0]);
+    if (!n)
+        return;
+    if (n->state == PROCESS_GONE) {
+        tool_fail(t, "node %d isn't running; `weir lab start %d` starts it", n->id, n->id);
+        return;
+    }
+    process_signal(n->pid, signal);
+    while ((n->state = process_look(n->pid, n->settings)) != until && n->state != PROCESS_GONE)
+        process_pause(1);
+    status_print(&lab);
+}
+
+void cmd_lab_kill(struct tool *t)
+{
+    node_signal(t, SIGKILL, PROCESS_GONE);
+}
+
+void cmd_lab_pause(struct tool *t)
+{
+    node_signal(t, SIGSTOP, PROCESS_PAUSED);
+}
+
+void cmd_lab_resume(struct tool *t)
+{
+    node_signal(t, SIGCONT, PROCESS_RUNS);
+}

@@ -1,0 +1,346 @@
+#include "tools/lab/lab.h"
+#include "log/dir.h"
+#include "log/whole_file.h"
+#include "tools/node/storage.h"
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+
+enum { READY_MS = 60000, STOP_MS = 60000, POLL_MS = 50, LOG_BYTES_MAX = 1 << 30 };
+#define STATE "lab.properties"
+
+/* ---- read an existing cluster ---- */
+
+static bool node_read(struct lab *lab, int32_t id)
+{
+    struct tool *t = lab->t;
+    struct lab_node *n = &lab->v[lab->n];
+    const char *dir = arena_printf(&t->arena, "%s/%d", lab->dir, id);
+    struct properties p;
+
+    if (lab->n == LAB_NODES_MAX) {
+        tool_fail(t, "%s has more than %d nodes", lab->dir, LAB_NODES_MAX);
+        return false;
+    }
+    *n = (struct lab_node){
+        .id = id, .dir = dir, .settings = arena_printf(&t->arena, "%s/server.properties", dir)};
+    if (!tool_properties(t, arena_printf(&t->arena, "%s/" STATE, dir), &p))
+        return false;
+    for (int i = 0; i < p.n; i++) {
+        const char *name = p.v[i].name, *value = p.v[i].value;
+
+        if (strcmp(name, "port") == 0)
+            n->port = (uint16_t)atoi(value);
+        else if (strcmp(name, "pid") == 0)
+            n->pid = atoi(value);
+        else if (strcmp(name, "votes") == 0)
+            n->votes = strcmp(value, "true") == 0;
+        else if (strcmp(name, "program") == 0)
+            n->program = value;
+    }
+    n->state = process_look(n->pid, n->settings);
+    lab->n++;
+    return true;
+}
+
+static bool node_write(struct lab *lab, const struct lab_node *n)
+{
+    struct tool *t = lab->t;
+    const char *text = arena_printf(&t->arena, "port=%u\nvotes=%s\nprogram=%s\npid=%d\n", n->port,
+                                    n->votes ? "true" : "false", n->program ? n->program : "", (int)n->pid);
+    enum err err = whole_file_swap(t->io, n->dir, STATE, SLICE(text));
+
+    if (err)
+        tool_fail(t, "%s/" STATE " can't be written: %s", n->dir, err_text(err));
+    return !err;
+}
+
+struct ids_found {
+    int32_t v[LAB_NODES_MAX + 1];
+    int n;
+};
+
+static void entry_found(void *arg, const char *name, bool is_dir)
+{
+    struct ids_found *f = arg;
+
+    if (is_dir && strspn(name, "0123456789") == strlen(name) && f->n <= LAB_NODES_MAX)
+        f->v[f->n++] = atoi(name);
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return *(const int32_t *)a - *(const int32_t *)b;
+}
+
+bool lab_open(struct lab *lab, struct tool *t)
+{
+    const char *dir = flag_text(&t->flags, "dir");
+    char *whole;
+    struct ids_found found = {.n = 0};
+    enum err err = dir_make(t->io, dir);
+
+    t->world->interruptible(t->world->arg);
+    if (err && err != E_EXISTS) {
+        tool_fail(t, "%s: %s", dir, err_text(err));
+        return false;
+    }
+    whole = realpath(dir, NULL);
+    *lab = (struct lab){.t = t, .dir = arena_str(&t->arena, SLICE(whole ? whole : dir))};
+    free(whole);
+    err = dir_list(t->io, lab->dir, entry_found, &found);
+    if (err) {
+        tool_fail(t, "%s: %s", dir, err_text(err));
+        return false;
+    }
+    qsort(found.v, (size_t)found.n, sizeof(found.v[0]), by_id);
+    for (int i = 0; i < found.n; i++)
+        if (!node_read(lab, found.v[i]))
+            return false;
+    return true;
+}
+
+struct lab_node *lab_node_named(struct lab *lab, const char *word)
+{
+    for (int i = 0; i < lab->n; i++)
+        if (strcmp(arena_printf(&lab->t->arena, "%d", lab->v[i].id), word) == 0)
+            return &lab->v[i];
+    tool_usage(lab->t, "%s has no node %s; `weir lab status` lists them", lab->dir, word);
+    return NULL;
+}
+
+const char *lab_bootstrap(const struct lab *lab)
+{
+    const char *text = "";
+
+    for (int i = 0; i < lab->n; i++)
+        text = arena_printf(&lab->t->arena, "%s%s127.0.0.1:%u", text, i ? "," : "", lab->v[i].port);
+    return text;
+}
+
+const char *lab_program(struct tool *t, const char *path)
+{
+    char *whole = realpath(path ? path : "/proc/self/exe", NULL);
+    const char *copy = whole ? arena_str(&t->arena, SLICE(whole)) : NULL;
+
+    free(whole);
+    if (!copy)
+        tool_usage(t, "%s: %s", path ? path : "/proc/self/exe", strerror(errno));
+    return copy;
+}
+
+/* ---- new nodes ---- */
+
+/* Formatting creates the node's directory, so it comes before the files with the settings. */
+bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan)
+{
+    struct tool *t = lab->t;
+    struct storage_plan format = {
+        .cluster_id = plan->cluster_id, .features = initial_features_of(METADATA_VERSION), .again = true};
+    struct properties p;
+    const char **sets;
+    struct config *c;
+    enum err err;
+
+    properties_file(&t->arena, SLICE(plan->settings), &p);
+    sets = arena_alloc(&t->arena, (size_t)p.n * sizeof(*sets));
+    for (int i = 0; i < p.n; i++)
+        sets[i] = arena_printf(&t->arena, "%s=%s", p.v[i].name, p.v[i].value);
+    c = storage_config(t, NULL, sets, p.n);
+    if (!c)
+        return false;
+    size_t printed = t->out.len;
+    bool formatted = storage_format(t, c, &format);
+    t->out.len = printed; /* drop the output of the formatting: the table of nodes follows */
+    config_drop(c);
+    if (!formatted)
+        return false;
+    err = whole_file_replace(t->io, n->dir, "server.properties", SLICE(plan->settings));
+    if (err)
+        tool_fail(t, "%s can't be written: %s", n->settings, err_text(err));
+    return !err && node_write(lab, n);
+}
+
+void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes)
+{
+    *n = (struct lab_node){.id = id, .port = port, .votes = votes};
+    n->dir = arena_printf(&lab->t->arena, "%s/%d", lab->dir, id);
+    n->settings = arena_printf(&lab->t->arena, "%s/server.properties", n->dir);
+}
+
+const char *lab_settings(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
+                         const struct flag_value *sets)
+{
+    struct arena *a = &lab->t->arena;
+    int copies = nodes < 3 ? nodes : 3;
+    const char *more = "",
+               *controller = n->votes ? arena_printf(a, ",CONTROLLER://127.0.0.1:%u", n->port + 1) : "";
+
+    for (int i = 0; i < sets->n; i++)
+        more = arena_printf(a, "%s%s\n", more, sets->list[i]);
+    return arena_printf(a,
+                        "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
+                        "process.roles=broker%s\nnode.id=%d\nlisteners=PLAINTEXT://127.0.0.1:%u%s\n"
+                        "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
+                        "default.replication.factor=%d\nmin.insync.replicas=%d\n"
+                        "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
+                        "transaction.state.log.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
+                        n->votes ? ",controller" : "", n->id, n->port, controller, quorum, n->dir, copies,
+                        copies > 2 ? 2 : 1, copies, copies, copies > 2 ? 2 : 1, more);
+}
+
+bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
+{
+    struct tool *t = lab->t;
+    char cluster_id[UUID_TEXT_LEN + 1];
+    const char *quorum = "controller.quorum.voters=";
+
+    for (int i = 0; i < n && i < LAB_VOTERS; i++)
+        quorum =
+            arena_printf(&t->arena, "%s%s%d@127.0.0.1:%d", quorum, i ? "," : "", i + 1, port + 2 * i + 1);
+    storage_random_uuid(t, cluster_id);
+    for (int i = 0; i < n; i++) {
+        struct lab_node *v = &lab->v[i];
+
+        lab_node_init(lab, v, i + 1, (uint16_t)(port + 2 * i), i < LAB_VOTERS);
+        const struct lab_plan plan = {.cluster_id = cluster_id,
+                                      .settings = lab_settings(lab, v, n, quorum, sets)};
+        if (!lab_node_create(lab, v, &plan))
+            return false;
+        lab->n = i + 1;
+    }
+    return true;
+}
+
+/* ---- processes ---- */
+
+bool lab_node_start(struct lab *lab, struct lab_node *n, const char *program)
+{
+    struct tool *t = lab->t;
+    char *argv[] = {(char *)program, "server", "--config", (char *)n->settings, NULL};
+    int err = process_start(argv, arena_printf(&t->arena, "%s/log", n->dir), &n->pid);
+
+    if (err) {
+        tool_fail(t, "%s can't be run: %s", program, strerror(err));
+        return false;
+    }
+    n->program = program;
+    n->state = PROCESS_RUNS;
+    return node_write(lab, n);
+}
+
+bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
+{
+    int left = n;
+
+    for (int i = 0; i < n; i++) {
+        if (nodes[i]->state == PROCESS_GONE)
+            continue;
+        process_signal(nodes[i]->pid, SIGTERM);
+        process_signal(nodes[i]->pid, SIGCONT); /* a suspended process can't react to SIGTERM */
+    }
+    for (int waited = 0; left && waited < STOP_MS; waited += POLL_MS) {
+        left = 0;
+        for (int i = 0; i < n; i++) {
+            nodes[i]->state = process_look(nodes[i]->pid, nodes[i]->settings);
+            left += nodes[i]->state != PROCESS_GONE;
+        }
+        if (left)
+            process_pause(POLL_MS);
+    }
+    if (left)
+        tool_fail(lab->t,
+                  "%d nodes still run %d s after they were asked to stop; `weir lab kill N` kills one", left,
+                  STOP_MS / 1000);
+    return !left;
+}
+
+/* ---- wait until the nodes serve clients ---- */
+
+/* The last error in the node's log. */
+static const char *reason(struct lab *lab, const struct lab_node *n)
+{
+    struct bytes text;
+    const char *path = arena_printf(&lab->t->arena, "%s/log", n->dir), *why = NULL;
+
+    bytes_init(&text, lab->t->heap);
+    if (!whole_file_read(lab->t->io, path, LOG_BYTES_MAX, &text)) {
+        bytes_add(&text, "", 1);
+        for (char *line = strtok((char *)text.p, "\n"); line; line = strtok(NULL, "\n"))
+            if (strstr(line, " ERROR "))
+                why = line;
+        why = why ? arena_str(&lab->t->arena, SLICE(strstr(why, " ERROR ") + 7)) : NULL;
+    }
+    bytes_drop(&text);
+    return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
+}
+
+/* Checks that no node has ended. false after tool_fail(). */
+static bool all_run(struct lab *lab, int *running, int *voters, int *voters_running)
+{
+    *running = *voters = *voters_running = 0;
+    for (int i = 0; i < lab->n; i++) {
+        struct lab_node *n = &lab->v[i];
+        bool ran = n->state == PROCESS_RUNS;
+
+        n->state = process_look(n->pid, n->settings);
+        if (ran && n->state == PROCESS_GONE) {
+            tool_fail(lab->t, "node %d has ended: %s", n->id, reason(lab, n));
+            return false;
+        }
+        *running += n->state == PROCESS_RUNS;
+        *voters += n->votes;
+        *voters_running += n->votes && n->state == PROCESS_RUNS;
+    }
+    return true;
+}
+
+static int serving(const struct lab *lab, const struct DescribeClusterResponse *c)
+{
+    int serve = 0;
+
+    for (int i = 0; i < c->brokers.n; i++)
+        for (int k = 0; k < lab->n; k++)
+            serve += lab->v[k].id == c->brokers.v[i].broker_id && lab->v[k].state == PROCESS_RUNS;
+    return serve;
+}
+
+bool lab_await(struct lab *lab)
+{
+    struct tool *t = lab->t;
+    struct DescribeClusterRequest in;
+    const void *out = NULL;
+    int running, voters, voters_running;
+    struct asker *q;
+
+    t->timeout_ms = 1000;
+    tool_options_at(t, lab_bootstrap(lab));
+    q = asker_open(t);
+    proto_defaults(&DescribeClusterRequest_type, &in);
+    for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; q->pause(q, POLL_MS)) {
+        if (!all_run(lab, &running, &voters, &voters_running))
+            return false;
+        if (voters_running <= voters / 2) {
+            tool_warn(t,
+                      "only %d of %d controllers run: the cluster doesn't serve clients until more than half "
+                      "of them run",
+                      voters_running, voters);
+            return true;
+        }
+        int answered = 0;
+        for (int i = 0; i < lab->n; i++) {
+            struct lab_node *n = &lab->v[i];
+
+            if (n->state != PROCESS_RUNS) /* a suspended node doesn't answer */
+                continue;
+            q->place(q, n->id, SLICE("127.0.0.1"), n->port);
+            answered +=
+                !q->ask(q, n->id, API_DescribeCluster, &in, &t->arena, &out) && serving(lab, out) == running;
+        }
+        if (answered == running)
+            return true;
+    }
+    tool_fail(t, "not every node serves clients %d s after the start; the logs in %s/N/log say why",
+              READY_MS / 1000, lab->dir);
+    return false;
+}

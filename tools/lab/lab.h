@@ -1,0 +1,71 @@
+/* A cluster on this machine to test applications and upgrades with (`weir lab`).
+ *
+ *     DIR/N/server.properties   settings of node N
+ *           lab.properties      its port, its program and its process id
+ *           data/               its records and metadata
+ *           log                 its log
+ *
+ * Each node is a separate process, which keeps running when the command has ended.
+ *
+ * Loop:   the main thread.
+ * Memory: from t->arena.
+ * Errors: false after tool_fail() or tool_usage(). */
+#pragma once
+#include "tools/client/asker.h"
+#include "tools/roll/processes.h"
+
+enum { LAB_NODES_MAX = 30, LAB_VOTERS = 3 };
+
+struct lab_node {
+    int32_t id;
+    const char *dir; /* DIR/N */
+    const char
+        *settings; /* the path of its server.properties, which identifies its process by the command line */
+    const char *program;
+    uint16_t port; /* for clients; the controller listens on port + 1 */
+    bool votes;
+    pid_t pid;
+    enum process_state state;
+};
+
+struct lab {
+    struct tool *t;
+    const char *dir;
+    struct lab_node v[LAB_NODES_MAX];
+    int n; /* 0: there is no cluster yet */
+};
+
+#define FLAG_LAB_DIR                                                                                         \
+    {                                                                                                        \
+        "dir", 'd', FLAG_TEXT, "DIR", "./lab", NULL, "the directory with all files of the test cluster"      \
+    }
+
+bool lab_open(struct lab *lab, struct tool *t); /* reads the cluster in --dir */
+/* The node with the id `word`. NULL after tool_usage(). */
+struct lab_node *lab_node_named(struct lab *lab, const char *word);
+
+/* Makes directories and settings for the nodes 1 to n. */
+bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets);
+/* Makes a cluster with the nodes, topics and settings of another one, without its records. `copy` is a copy of the other
+ * cluster's metadata directory. */
+bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const struct flag_value *sets);
+
+/* Shared by lab_create() and lab_create_from(). */
+struct lab_plan {
+    const char *cluster_id;
+    const char *settings; /* the text of the node's server.properties */
+};
+void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes);
+/* quorum: the line of the settings that names the controllers; nodes: the size of the cluster; sets: the values of --set. */
+const char *lab_settings(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
+                         const struct flag_value *sets);
+bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan);
+
+bool lab_node_start(struct lab *lab, struct lab_node *node, const char *program);
+/* Shuts down these nodes, all at the same time. */
+bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
+/* Waits until every running node serves clients. */
+bool lab_await(struct lab *lab);
+
+const char *lab_bootstrap(const struct lab *lab);          /* HOST:PORT,… of all nodes */
+const char *lab_program(struct tool *t, const char *path); /* its absolute path; path NULL: this program */

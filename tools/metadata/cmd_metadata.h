@@ -1,0 +1,26 @@
+/* Shared by the subcommands of `weir metadata`. */
+#pragma once
+#include "tools/cli/commands.h"
+#include "tools/metadata/meta_walk.h"
+
+enum { META_FLUSH_BYTES = 1 << 18 };
+
+/* Flags that all of these subcommands have. */
+/* clang-format off */
+#define FLAGS_METADATA                                                                                         \
+    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT,...", NULL, NULL,                                        \
+     "in place of PATH: a running cluster, by its controllers' listeners"},                                    \
+    {"command-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "settings of the client, as properties"},             \
+    FLAGS_TOOL
+/* clang-format on */
+
+/* Finds the metadata at the path in the first argument, or the cluster that --bootstrap-controller names. false after
+ * tool_fail() or tool_usage(). From then on Ctrl-C ends the process, because the work may take long. */
+bool meta_open(struct tool *t, struct meta_place *out);
+/* The index of the first argument after the path. 0: --bootstrap-controller stands in place of the path. */
+int meta_words(const struct tool *t);
+/* Parses an offset or a time from the command line. false after tool_usage(). */
+bool meta_point(struct tool *t, const char *text, struct meta_point *out);
+void meta_flush(struct tool *t); /* writes the output so far, if it is long */
+/* The image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z". "nothing yet" if it has none. */
+const char *meta_image_place(const struct image *i, struct arena *a);

@@ -1,0 +1,279 @@
+/* `weir quorum recover`: lets the last remaining controller go on alone (quorum/recover.h). There are two
+ * cases:
+ *
+ *  - The majority of the voters is lost for good: this node becomes the only voter.
+ *  - No other voter works, and this one has lost the end of its metadata log: it continues without that end.
+ *
+ * Without a flag the command only reports what would be lost. Each case has its own flag, which names the
+ * loss. */
+#include "log/dir.h"
+#include "metadata/topic_name.h"
+#include "quorum/recover.h"
+#include "tools/metadata/cmd_metadata.h"
+#include "tools/node/storage.h"
+#include <inttypes.h>
+
+#define CONFIRM     "give-up-the-other-voters"
+#define CONFIRM_END "give-up-missing-changes"
+
+/* clang-format off */
+const struct flag flags_quorum_recover[] = {
+    {"config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "the server.properties of the remaining node"},
+    {"data", 0, FLAG_TEXT, "DIR", NULL, NULL, "without --config: the directory of a node that was started by `server --data`"},
+    {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, which overrides the file; may be repeated"},
+    {CONFIRM, 0, FLAG_BOOL, NULL, NULL, NULL, "recover: changes that only the other voters have are lost, and none of them may start with its old disk again"},
+    {CONFIRM_END, 0, FLAG_BOOL, NULL, NULL, NULL, "recover a metadata log whose end is missing: the changes in that part are lost"},
+    FLAGS_TOOL, {0}};
+/* clang-format on */
+
+static const char *voters_text(struct tool *t, const struct voters *v)
+{
+    struct bytes text;
+    const char *out;
+    char id[UUID_TEXT_LEN + 1];
+
+    bytes_init(&text, t->heap);
+    for (int i = 0; i < v->n; i++) {
+        uuid_text(v->v[i].directory_id, id);
+        bytes_printf(&text, "%snode %d (%s)", i ? ", " : "", v->v[i].node,
+                     uuid_is_zero(v->v[i].directory_id) ? "directory not known" : id);
+    }
+    out = arena_str(&t->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return out;
+}
+
+static void tell_json(struct tool *t, const struct recovery *r, bool done)
+{
+    struct json j = tool_json(t);
+
+    json_open(&j, NULL, '{');
+    json_int(&j, "logStart", r->log_start);
+    json_int(&j, "logEnd", r->end);
+    json_int(&j, "committedAtLeast", r->committed);
+    json_int(&j, "epoch", r->epoch);
+    json_bool(&j, "votes", r->votes);
+    json_open(&j, "votersBefore", '[');
+    for (int i = 0; i < r->voters.n; i++)
+        json_int(&j, NULL, r->voters.v[i].node);
+    json_close(&j, ']');
+    json_bool(&j, "recovered", done);
+    json_close(&j, '}');
+    bytes_printf(&t->out, "\n");
+}
+
+static void tell(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
+{
+    bytes_printf(&t->out, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and is intact.\n",
+                 dir, r->log_start, r->end - 1);
+    bytes_printf(&t->out, "Voters: %s.\n", voters_text(t, &r->voters));
+    if (!r->votes)
+        bytes_printf(&t->out,
+                     "Node %d isn't one of them. It was an observer, so its log may end earlier than that of "
+                     "a voter.\n",
+                     node);
+    if (r->committed > 0)
+        bytes_printf(&t->out,
+                     "Certainly committed: everything before offset %" PRId64
+                     ", where the newest snapshot ends.\n",
+                     r->committed);
+    bytes_printf(&t->out,
+                 "Perhaps not committed: offsets %" PRId64 " to %" PRId64
+                 ". After the recovery they count as committed.\nLost: what the other voters have committed "
+                 "from offset %" PRId64 " on, if there is anything. This disk can't tell.\n",
+                 r->committed, r->end - 1, r->end);
+}
+
+static void tell_next(struct tool *t, const struct recovery *r, int32_t node)
+{
+    bytes_printf(
+        &t->out,
+        "Recovered: node %d is the only voter now, as offset %" PRId64
+        ", epoch %d says; kraft.version is 1.\nNext:\n  1. Never start another former voter with its old "
+        "disk: two of them would continue the old metadata.\n  2. In the settings of all nodes, set "
+        "controller.quorum.bootstrap.servers to this controller, and remove\n     "
+        "controller.quorum.voters.\n  3. Start this node, and check the cluster: weir metadata stats, weir "
+        "topics --describe.\n  4. Empty the metadata directories of the other controllers, format them with "
+        "the same cluster id and\n     --no-initial-controllers, and start them. Then run on each: weir "
+        "metadata-quorum add-controller\n     --command-config server.properties\n  5. If a broker says that "
+        "its copy of the metadata belongs to another history, it has changes that this node\n     lacks: "
+        "delete __cluster_metadata-0 in its metadata directory, and start it again.\n",
+        node, r->end, r->epoch);
+}
+
+/* ---- a log without its end ---- */
+
+struct unknown {
+    const struct image *image;
+    struct bytes names; /* "a-0, b-1" */
+    int n;
+};
+
+static void partition_seen(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                           int32_t index)
+{
+    enum { NAMED_MAX = 20 };
+    struct unknown *u = arg;
+    const struct image_topic *t = image_topic_by_name(u->image, topic);
+
+    if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)) || (t && image_partition(t, index)))
+        return;
+    if (u->n++ < NAMED_MAX)
+        bytes_printf(&u->names, "%s%s", u->n > 1 ? ", " : "", name);
+    else if (u->n == NAMED_MAX + 1)
+        bytes_printf(&u->names, " …");
+}
+
+static void print_short(struct tool *t, const struct config *c, const struct recovery *r,
+                        const struct unknown *u)
+{
+    struct json j = tool_json(t);
+
+    if (t->json) {
+        json_open(&j, NULL, '{');
+        json_int(&j, "logEnd", u->image->offset + 1);
+        json_int(&j, "logEndBefore", r->reached);
+        json_int(&j, "partitionsUnknown", u->n);
+        json_bool(&j, "recovered", false);
+        json_close(&j, '}');
+        bytes_printf(&t->out, "\n");
+        return;
+    }
+    bytes_printf(&t->out,
+                 "%s/__cluster_metadata-0 has lost its end: it had reached offset %" PRId64
+                 ", and now ends at %s.\nLost: all later changes of topics, settings and brokers.\n",
+                 config_metadata_dir(c), r->reached - 1, meta_image_place(u->image, &t->arena));
+    if (u->n > 0)
+        bytes_printf(&t->out,
+                     "%d partitions on this node would not be served any more; their files stay: %.*s\n",
+                     u->n, (int)u->names.len, (char *)u->names.p);
+    bytes_printf(&t->out,
+                 "Nothing was written. If another voter works, set metadata.log.dir to a new directory, run\n"
+                 "`weir format --ignore-formatted`, and start this node: it copies the metadata. Without "
+                 "other voters:\n"
+                 "--" CONFIRM_END "\n");
+}
+
+/* Prints what would be lost. It only reads the log, and truncates nothing. */
+static void tell_short(struct tool *t, const struct config *c, const struct recovery *r)
+{
+    struct config_list dirs = config_log_dirs(c);
+    struct unknown u = {0};
+    struct meta_place place;
+    struct meta_walk w;
+    struct image *image;
+
+    if (!meta_place_find(t, config_metadata_dir(c), &place) ||
+        !meta_walk_open(&w, t, &place, META_END, false))
+        return;
+    u.image = image = meta_walk_to(&w, META_END);
+    bytes_init(&u.names, t->heap);
+    for (int i = 0; i < dirs.n && image; i++)
+        if (log_dir_list(t->io, dirs.v[i], partition_seen, &u))
+            tool_warn(t, "%s can't be read", dirs.v[i]);
+    if (image) {
+        print_short(t, c, r, &u);
+        image_unref(image, &w.state.grave);
+    }
+    bytes_drop(&u.names);
+    meta_walk_close(&w);
+}
+
+static struct quorum_settings settings_of(const struct config *c, const struct log_meta *meta)
+{
+    return (struct quorum_settings){
+        .dir = config_metadata_dir(c),
+        .node_id = meta->node_id,
+        .directory_id = meta->directory_id,
+        .segment_bytes = config_int(c, C_metadata_log_segment_bytes),
+        .segment_ms = config_int(c, C_metadata_log_segment_ms),
+        .retention_bytes = -1,
+        .retention_ms = -1,
+    };
+}
+
+/* The metadata directory must be locked. */
+static void recover_locked(struct tool *t, const struct config *c, const struct log_meta *meta)
+{
+    const struct quorum_settings settings = settings_of(c, meta);
+    bool write = flag_given(&t->flags, CONFIRM), ends = flag_given(&t->flags, CONFIRM_END);
+    struct recovery r;
+    enum err err = recover(t->io, &settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
+
+    if (err == E_OFFSET_OUT_OF_RANGE && !ends) {
+        tell_short(t, c, &r);
+        t->exit = write ? EXIT_FAILED : t->exit;
+        return;
+    }
+    if (err == E_INVALID_REQUEST)
+        tool_fail(t, "node %d is already the only voter: there is nothing to recover", meta->node_id);
+    else if (err == E_UNKNOWN_LEADER_EPOCH)
+        tool_fail(t,
+                  "%s: the epoch is already %d; a quorum can be recovered only up to epoch %d, because "
+                  "epochs end at %d",
+                  settings.dir, r.epoch, RECOVER_EPOCH_MAX, INT32_MAX);
+    else if (err == E_NOENT)
+        tool_fail(t, "%s: there is no metadata log", settings.dir);
+    else if (err)
+        tool_fail(t, "%s: %s; `weir metadata verify %s` shows where. Nothing is lost by trying again", r.what,
+                  err_text(err), settings.dir);
+    if (err)
+        return;
+    write |= r.lacked;
+    if (t->json) {
+        tell_json(t, &r, write);
+        return;
+    }
+    if (r.alone) {
+        bytes_printf(
+            &t->out,
+            "Recovered: the metadata continues at offset %" PRId64
+            ". Start this node, and check the cluster: weir metadata stats, weir topics --describe.\nIf a "
+            "broker says that its copy of the metadata belongs to another history, it has changes that this "
+            "node lacks: delete\n__cluster_metadata-0 in its metadata directory, and start it again.\n",
+            r.end);
+        return;
+    }
+    tell(t, &r, settings.dir, meta->node_id);
+    if (write)
+        tell_next(t, &r, meta->node_id);
+    else
+        bytes_printf(
+            &t->out,
+            "Nothing was written. If the majority of the voters is lost for good, confirm it: --" CONFIRM
+            "\n");
+}
+
+void cmd_quorum_recover(struct tool *t)
+{
+    const struct flag_value *sets = flag_list(&t->flags, "set");
+    const char *data = flag_text(&t->flags, "data");
+    const struct node_source alone = {.sets = sets->list, .n_sets = sets->n, .data = data, .port = NODE_PORT};
+    struct node_presets presets;
+    struct config *c = data ? storage_node(t, &alone, &presets) : storage_config_flags(t);
+    struct log_meta meta;
+    struct file *lock = NULL;
+    const char *dir;
+    enum err err;
+
+    if (!c)
+        return;
+    dir = config_metadata_dir(c);
+    err = config_controls(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
+    if (!config_controls(c))
+        tool_fail(t, "process.roles: this node is no controller");
+    else if (err == E_BUSY)
+        tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
+    else if (err)
+        tool_fail(t, "%s: %s", dir, err_text(err));
+    else if ((err = log_meta_read(t->io, dir, &meta)) != E_OK)
+        tool_fail(t, "%s/meta.properties: %s", dir, err_text(err));
+    else if (meta.node_id != config_int(c, C_node_id))
+        tool_fail(t, "%s: meta.properties says node.id=%d, the settings say %d", dir, meta.node_id,
+                  (int)config_int(c, C_node_id));
+    else
+        recover_locked(t, c, &meta);
+    if (lock)
+        file_unref(lock);
+    config_drop(c);
+}

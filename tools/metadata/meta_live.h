@@ -1,0 +1,44 @@
+/* Reads the metadata of a running cluster from its controllers, like an observer: Fetch of __cluster_metadata,
+ * and FetchSnapshot if the log no longer begins at 0. Callers read it as they read metadata files
+ * (meta_source.h).
+ *
+ *     begin    ─► Fetch at 0: the leader, the high watermark, and the snapshot if the log begins later
+ *     log      ─► Fetch from there up to that high watermark; each request has the epoch of the batch before
+ *     snapshot ─► FetchSnapshot, piece by piece
+ *
+ * Any voter of weir answers. Of Apache Kafka's controllers only the leader answers. The others name the leader,
+ * and it is asked next.
+ *
+ * Loop:   the main thread; each request waits for its answer.
+ * Memory: one answer, and the incomplete batch at the end of a snapshot's piece.
+ * Always: nothing after the first high watermark is shown, because it may never commit.
+ * Errors: as a sentence in meta_source.why. */
+#pragma once
+#include "tools/client/asker.h"
+#include "tools/metadata/meta_source.h"
+
+enum {
+    LIVE_FETCH_BYTES = 1 << 20, /* asked for in one answer; a node may give less */
+    LIVE_TRIES = 50,            /* with a pause before each, until somebody leads */
+    LIVE_PAUSE_MS = 100,
+};
+
+struct meta_live {
+    struct tool *t;
+    struct asker *asker;
+    const char *at;       /* the value of --bootstrap-controller */
+    int32_t node;         /* the controller to ask; -1: any */
+    int32_t leader_epoch; /* from the latest response */
+    int64_t end;          /* the high watermark of the first response; -1: none yet */
+    int64_t start;        /* where the log is read from: its own start, or the snapshot's end … */
+    int32_t start_epoch;  /* … and the epoch of what is before it */
+    const char *why;
+};
+
+/* Finds the leader, its high watermark, and where the log begins. false: l->why is a sentence.
+ * Memory: `out` borrows l and asker. */
+bool meta_live_begin(struct meta_live *l, struct tool *t, struct asker *asker, const char *at,
+                     struct meta_place *out);
+
+/* Opens one of the files that meta_live_begin() has listed. */
+struct meta_source *meta_live_source(const struct meta_file *f, int64_t from);

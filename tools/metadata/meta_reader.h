@@ -1,0 +1,47 @@
+/* Reads metadata records one by one from a source of batches, whether weir or Apache Kafka wrote them.
+ *
+ * Loop:   the main thread.
+ * Memory: one batch. What an item points to lives until the next call.
+ * Always: a batch's checksum is checked before its records are decoded. Damaged input is an error and never fails
+ *         an assertion. After an error, `why` names file and position, and no more records come. */
+#pragma once
+#include "metadata/batches.h"
+#include "tools/metadata/meta_source.h"
+
+enum { META_RECORD_MAX = 16 << 20 }; /* the largest record that is decompressed */
+
+struct meta_item {
+    struct meta_batch batch;
+    int64_t offset;
+    int64_t time_ms;
+    int32_t epoch;
+    bool first, last; /* of its batch */
+    bool is_control;
+    struct slice key, value;       /* as stored */
+    struct record_message message; /* of data */
+};
+
+struct meta_reader {
+    struct tool *t;
+    struct meta_source *source;
+    struct codec_cache *codecs;
+    struct meta_batch batch;
+    struct record_iter it;
+    bool in_batch;
+    int32_t seen; /* records of this batch */
+    struct arena arena;
+    bool torn;       /* the error is the end of a file inside a batch */
+    const char *why; /* NULL: no error */
+};
+void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source); /* takes it over */
+bool meta_reader_next(struct meta_reader *r, struct meta_item *out); /* false: the end, or `why` */
+void meta_reader_close(struct meta_reader *r);
+
+/* Converts the item into a change of the image. false: it doesn't change the image. */
+bool meta_item_record(const struct meta_item *i, struct arena *a, struct meta_record *out);
+enum control_type meta_control_type(const struct meta_item *i);
+/* "…/0….log, position 1234, offset 56" */
+const char *meta_item_where(const struct meta_item *i, struct arena *a);
+/* The type as Kafka prints it, "TOPIC_RECORD", "LeaderChange"; its content as one line of JSON, without secrets. */
+const char *meta_item_name(const struct meta_item *i, struct arena *a);
+void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out);

@@ -1,0 +1,78 @@
+#include "tools/metadata/meta_state.h"
+#include "proto_gen.h"
+
+enum { GRAVE_STEP = 1000 };
+
+void meta_state_init(struct meta_state *s, struct heap *h)
+{
+    *s = (struct meta_state){0};
+    grave_init(&s->grave, h);
+    s->draft = image_new(&s->grave);
+}
+
+void meta_state_drop(struct meta_state *s)
+{
+    image_unref(s->draft, &s->grave);
+    grave_empty(&s->grave);
+}
+
+/* Returns the current image, and continues with a new draft of it. */
+static struct image *split(struct meta_state *s)
+{
+    struct image *now = s->draft;
+
+    image_seal(now);
+    s->draft = image_draft(now, &s->grave);
+    return now;
+}
+
+struct image *meta_state_image(struct meta_state *s)
+{
+    return s->draft->before ? image_ref(s->draft->before) : split(s);
+}
+
+/* ---- records ---- */
+
+static const char *apply_data(struct meta_state *s, const struct meta_item *i, struct arena *a)
+{
+    struct meta_record r;
+    const char *why;
+
+    if (!meta_item_record(i, a, &r)) {
+        s->elsewhere++;
+        return NULL;
+    }
+    why = image_refuses(s->draft, &r, a);
+    if (!why)
+        image_replay(s->draft, &s->grave, &r);
+    return why;
+}
+
+/* The header of a checkpoint has the time of its last record. */
+static const char *apply_control(struct meta_state *s, const struct meta_item *i, struct arena *a)
+{
+    struct SnapshotHeaderRecord head;
+
+    if (meta_control_type(i) == CONTROL_SNAPSHOT_FOOTER)
+        s->footer = true;
+    if (meta_control_type(i) != CONTROL_SNAPSHOT_HEADER)
+        return NULL;
+    if (proto_decode(&SnapshotHeaderRecord_type, 0, i->value, a, &head))
+        return "the snapshot's header can't be decoded";
+    s->header = true;
+    s->header_ms = head.last_contained_log_timestamp;
+    return NULL;
+}
+
+const char *meta_state_apply(struct meta_state *s, const struct meta_item *i, struct arena *a)
+{
+    const char *why = i->is_control ? apply_control(s, i, a) : apply_data(s, i, a);
+
+    if (why)
+        return why;
+    s->draft->offset = i->offset;
+    s->draft->epoch = i->epoch;
+    s->draft->append_ms = i->time_ms;
+    (void)grave_step(&s->grave, GRAVE_STEP);
+    return NULL;
+}

@@ -1,0 +1,24 @@
+/* Opens the image that the metadata shell shows, for `weir metadata shell` and for the line editor of weir-console. */
+#pragma once
+#include "broker/config/config.h"
+#include "tools/metadata/cmd_metadata.h"
+#include "tools/metadata/meta_shell.h"
+
+/* clang-format off */
+#define METADATA_SHELL_FLAGS                                                                                   \
+    {"at", 0, FLAG_TEXT, "OFFSET|TIME", NULL, NULL, "the image as it was then"},                               \
+    {"script", 0, FLAG_TEXT, "FILE", NULL, NULL, "commands, one a line"},                                      \
+    {"snapshot", 's', FLAG_TEXT, "FILE", NULL, NULL, "the path, as Kafka's shell takes it"},                   \
+    {"directory", 'd', FLAG_TEXT, "DIR", NULL, NULL, "the path, as Kafka's shell takes it"}
+/* clang-format on */
+
+struct metadata_shell {
+    struct meta_place place;
+    struct meta_walk walk;
+    struct image *image;
+    struct meta_shell shell; /* writes to t->out */
+    int words;               /* the first word of the command, in t->flags.rest */
+};
+bool metadata_shell_open(struct tool *t,
+                         struct metadata_shell *m); /* false after tool_fail(), tool_usage() */
+void metadata_shell_close(struct metadata_shell *m);

@@ -1,0 +1,299 @@
+/* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
+ * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
+#include "broker/partition/log_dirs_open.h"
+#include "broker/server/forming.h"
+#include "broker/server/server.h"
+#include "tools/cli/commands.h"
+#include "tools/client/scram_users.h"
+#include "tools/node/storage.h"
+
+/* clang-format off */
+const struct flag flags_server[] = {
+    {"config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "the file server.properties; without it, --cluster and --join, this is a single node"},
+    {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, which overrides the file; may be repeated"},
+    {"override", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "the name of --set in Kafka's script"},
+    {"cluster", 0, FLAG_TEXT, "A,B,C", NULL, NULL, "form a cluster of these machines: pass the same list on each of them; the first one is node 1"},
+    {"join", 0, FLAG_TEXT, "A,B,C", NULL, NULL, "join the cluster of these machines as a broker; needs --node-id"},
+    {"node-id", 0, FLAG_NUMBER, "N", NULL, NULL, "the id of this node; with --cluster only needed if the machine isn't found in the list by its name or addresses"},
+    {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "let in only clients that log in over TLS; the first start makes the certificates and the user admin"},
+    {"format", 0, FLAG_BOOL, NULL, NULL, NULL, "with --config: first format log directories that are new; the cluster id comes from the other controllers"},
+    {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings and the log directories, and start nothing"},
+    {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
+    {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port"},
+    {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
+    {"daemon", 0, FLAG_BOOL, NULL, NULL, "the packages: a service manager does it", NULL},
+    FLAGS_TOOL,
+    {0},
+};
+/* clang-format on */
+
+struct server {
+    struct tool *tool;
+    struct config *config;
+    struct node_presets presets;
+    bool embedded;
+};
+
+static void guide(struct server *s, unsigned port)
+{
+    struct tool *t = s->tool;
+    const char *client = s->presets.secured.client, *host = s->presets.host;
+    const char *at = arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+    const char *to = client ? arena_printf(&t->arena, "%s --command-config %s", at, client) : at;
+    const char *page = config_str(s->config, C_metrics_listener);
+
+    bytes_printf(&t->out, "weir is ready at %s. ", at);
+    if (client)
+        bytes_printf(&t->out,
+                     "It lets in only clients that log in over TLS. %s has what the user " SECURED_ADMIN
+                     " needs for that: copy it to wherever you work, and keep it secret. ",
+                     client);
+    bytes_printf(&t->out,
+                 "In another terminal:\n\n"
+                 "  ./weir topics --bootstrap-server %s --create --topic hello --partitions 3\n"
+                 "  echo 'a first record' | ./weir produce --bootstrap-server %s --topic hello\n"
+                 "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n",
+                 to, to, to);
+    if (*page)
+        bytes_printf(&t->out, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
+    bytes_printf(&t->out, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
+}
+
+/* Prints how to connect as admin. A single node that a person starts prints more: guide(). */
+static void secure_hint(struct server *s)
+{
+    bytes_printf(
+        &s->tool->out,
+        "Only clients that log in over TLS are let in. The user " SECURED_ADMIN
+        " connects with --command-config %s; `weir configs` adds users, `weir acls` says what they may do.\n",
+        s->presets.secured.client);
+}
+
+static void ready(void *arg, const struct addr *bound, int n_bound)
+{
+    struct server *s = arg;
+    struct tool *t = s->tool;
+
+    if (flag_given(&t->flags, "ready-line"))
+        bytes_printf(&t->out, "%s\n", flag_text(&t->flags, "ready-line"));
+    if (t->json) {
+        struct json j = tool_json(t);
+
+        json_open(&j, NULL, '{');
+        json_open(&j, "ports", '[');
+        for (int i = 0; i < n_bound; i++)
+            json_int(&j, NULL, bound[i].port);
+        json_close(&j, ']');
+        json_close(&j, '}');
+        bytes_printf(&t->out, "\n");
+    } else if (s->embedded && s->presets.kind == NODE_ALONE && n_bound) {
+        guide(s, bound[0].port);
+    } else if (s->presets.secured.client) {
+        secure_hint(s);
+    }
+    tool_flush(t);
+}
+
+/* True if the node can't start until somebody has corrected its settings or directories. */
+static bool is_misconfigured(struct tool *t, const struct config *c, enum err why)
+{
+    return why == E_INVALID_CONFIG || why == E_INCONSISTENT_CLUSTER_ID ||
+           (why == E_NOENT && !storage_ready(t, c));
+}
+
+/* The node has ended. Its log has the reason. */
+static void stopped(void *arg, enum err why, const char *text)
+{
+    struct server *s = arg;
+
+    (void)text;
+    s->tool->exit = !why ? EXIT_OK : is_misconfigured(s->tool, s->config, why) ? EXIT_CONFIG : EXIT_FAILED;
+    config_drop(s->config);
+}
+
+static void restart(void *arg)
+{
+    struct server *s = arg;
+
+    s->tool->restart = true;
+    config_drop(s->config);
+}
+
+/* True if the settings name no other controller that could know a cluster to which this node belongs. */
+static bool is_alone(struct tool *t, const struct config *c, enum node_kind kind)
+{
+    struct config_list others = config_list(c, C_controller_quorum_bootstrap_servers);
+    int n, n_voters;
+    const struct config_listener *l = config_listeners(c, &n);
+    const struct config_voter *voter = config_voters(c, &n_voters);
+
+    if (kind == NODE_ALONE)
+        return true;
+    if (!config_controls(c) || others.n > 1 || n_voters > 1)
+        return false;
+    if (n_voters && voter->id != config_int(c, C_node_id))
+        return false;
+    for (int i = 0; i < n && others.n; i++)
+        if (l[i].controller &&
+            strcmp(others.v[0], arena_printf(&t->arena, "%s:%u", l[i].host, l[i].port)) == 0)
+            return true;
+    return others.n == 0;
+}
+
+/* A secure cluster begins with the user admin, who then adds others. */
+static bool admin_make(struct server *s, struct initial_users *out)
+{
+    const char *user =
+        s->presets.secured.client
+            ? arena_printf(&s->tool->arena, "SCRAM-SHA-512=[name=" SECURED_ADMIN ",password=%s]",
+                           s->presets.secured.password)
+            : NULL;
+    const struct flag_value users = {.list = &user, .n = user ? 1 : 0};
+
+    return scram_users_parse(s->tool, &users, out);
+}
+
+/* cluster_id NULL: use that of a formatted directory, or a new one. */
+static bool format(struct server *s, const char *cluster_id)
+{
+    struct storage_plan plan = {
+        .cluster_id = cluster_id, .features = initial_features_of(METADATA_VERSION), .again = true};
+
+    if (s->presets.kind == NODE_CLUSTER)
+        plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */
+    if (is_alone(s->tool, s->config, s->presets.kind) && config_controls(s->config) &&
+        config_list(s->config, C_controller_quorum_voters).n == 0)
+        storage_alone(s->tool, s->config, &plan.first);
+    return admin_make(s, &plan.users) && storage_format(s->tool, s->config, &plan);
+}
+
+static void start(struct server *s)
+{
+    struct server_options options = {
+        .config = s->config, .ready = ready, .stopped = stopped, .restart = restart, .arg = s};
+
+    tool_flush(s->tool);
+    s->tool->running = server_start(s->tool->io, &options) != NULL;
+}
+
+static void formed(void *arg, enum err err, const char *cluster_id)
+{
+    struct server *s = arg;
+
+    if (!err && format(s, *cluster_id ? cluster_id : NULL)) {
+        start(s);
+        return;
+    }
+    s->tool->exit = err == E_CANCELED ? EXIT_OK : err ? EXIT_FAILED : EXIT_CONFIG;
+    config_drop(s->config);
+}
+
+/* True if one of the directories belongs to a cluster already. The others are new disks then. */
+static bool has_cluster(struct tool *t, const struct config *c)
+{
+    const char **dirs;
+    struct log_meta meta;
+
+    for (int i = storage_dirs(t, c, &dirs) - 1; i >= 0; i--)
+        if (log_meta_read(t->io, dirs[i], &meta) != E_NOENT)
+            return true;
+    return false;
+}
+
+static void format_and_start(struct server *s)
+{
+    const struct forming_options forming = {.config = s->config, .done = formed, .arg = s};
+
+    if (is_alone(s->tool, s->config, s->presets.kind) || has_cluster(s->tool, s->config)) {
+        formed(s, E_OK, "");
+        return;
+    }
+    s->tool->running = true;
+    forming_start(s->tool->io, &forming);
+}
+
+/* --check. If a running node has locked the directories (E_BUSY), it has checked them already. */
+static void check(struct tool *t, const struct config *c, bool formats)
+{
+    struct boot boot;
+    enum err err = E_OK;
+
+    if (!formats || storage_ready(t, c)) {
+        err = boot_open(&boot, t->io, c);
+        if (!err)
+            boot_drop(&boot);
+    }
+    if (err && err != E_BUSY) {
+        tool_fail(t, "%s (%s)", boot.why, err_text(err));
+        t->exit = EXIT_CONFIG;
+        return;
+    }
+    bytes_printf(&t->out, "The settings are valid%s.\n",
+                 err == E_BUSY ? "; the directories are those of a running node" : "");
+}
+
+/* Translates --cluster, --join, --node-id and --secure into the settings that they stand for. */
+static const char **sets_of(struct tool *t, int *n)
+{
+    const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");
+    const char **all = arena_alloc(&t->arena, ((size_t)a->n + (size_t)b->n + 5) * sizeof(*all));
+
+    *n = 0;
+    if (flag_given(&t->flags, "cluster"))
+        all[(*n)++] = arena_printf(&t->arena, "cluster.nodes=%s", flag_text(&t->flags, "cluster"));
+    if (flag_given(&t->flags, "join"))
+        all[(*n)++] = arena_printf(&t->arena, "cluster.join=%s", flag_text(&t->flags, "join"));
+    if (flag_given(&t->flags, "node-id"))
+        all[(*n)++] = arena_printf(&t->arena, "node.id=%lld", (long long)flag_number(&t->flags, "node-id"));
+    if (flag_given(&t->flags, "secure"))
+        all[(*n)++] = "secure=true";
+    memcpy(all + *n, a->list, (size_t)a->n * sizeof(*all));
+    memcpy(all + *n + a->n, b->list, (size_t)b->n * sizeof(*all));
+    *n += a->n + b->n;
+    return all;
+}
+
+void cmd_server(struct tool *t)
+{
+    struct server *s = arena_alloc(&t->arena, sizeof(*s));
+    const char *path = flag_text(&t->flags, "config");
+    struct node_source from;
+    int n;
+    const char **sets = sets_of(t, &n);
+
+    if (!path && t->flags.n_rest) /* as kafka-server-start.sh takes it */
+        path = t->flags.rest[0];
+    s->tool = t;
+    s->embedded = !path;
+    if (path && (flag_given(&t->flags, "data") || flag_given(&t->flags, "port"))) {
+        tool_usage(
+            t, "--data and --port belong to a node without --config; log.dirs and listeners say it there");
+        return;
+    }
+    if (flag_number(&t->flags, "port") < 0 || flag_number(&t->flags, "port") > UINT16_MAX) {
+        tool_usage(t, "--port must be from 0 to 65535");
+        return;
+    }
+    from = (struct node_source){.path = path,
+                                .sets = sets,
+                                .n_sets = n,
+                                .data = path ? NULL : flag_text(&t->flags, "data"),
+                                .port = path ? NODE_PORT : flag_number(&t->flags, "port"),
+                                .starts = !flag_given(&t->flags, "check")};
+    s->config = storage_node(t, &from, &s->presets);
+    if (!s->config) {
+        if (t->exit == EXIT_FAILED)
+            t->exit = EXIT_CONFIG;
+        return;
+    }
+    bool formats = s->embedded || flag_given(&t->flags, "format") || s->presets.kind == NODE_CLUSTER ||
+                   s->presets.kind == NODE_JOINS;
+    if (flag_given(&t->flags, "check")) {
+        check(t, s->config, formats);
+        config_drop(s->config);
+    } else if (formats && !storage_ready(t, s->config)) {
+        format_and_start(s);
+    } else {
+        start(s);
+    }
+}

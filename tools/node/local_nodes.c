@@ -1,0 +1,151 @@
+#include "tools/node/local_nodes.h"
+#include "base/text.h"
+#include "broker/config/config.h"
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Reads the command line of a process. 0: the process has ended or belongs to another user. */
+static int words_read(struct tool *t, int pid, char ***out)
+{
+    char path[64];
+    struct bytes text;
+    int n = 0, at = 0;
+
+    snprintf(path, sizeof(path), "/proc/%d/cmdline", pid);
+    FILE *f = fopen(path, "r");
+    if (!f)
+        return 0;
+    bytes_init(&text, t->heap);
+    for (int c = fgetc(f); c != EOF; c = fgetc(f)) {
+        *bytes_more(&text, 1) = (uint8_t)c;
+        n += c == 0;
+    }
+    fclose(f);
+    *out = arena_alloc(&t->arena, (size_t)(n + 1) * sizeof(**out));
+    const char *word = arena_str(&t->arena, bytes_slice(&text));
+    for (int i = 0; i < n; i++) {
+        (*out)[i] = (char *)word + at;
+        at += (int)strlen(word + at) + 1;
+    }
+    bytes_drop(&text);
+    return n;
+}
+
+static const char *last_part(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+/* Reads the node's settings file below the root directory of its process, because the node may run in a container. A file that
+ * can't be read is ignored. */
+static void file_settings_read(struct tool *t, struct local_node *p, const char *file)
+{
+    const char *path =
+        arena_printf(&t->arena, *file == '/' ? "/proc/%d/root%s" : "/proc/%d/cwd/%s", p->pid, file);
+    struct properties of_file = {0};
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    if (!config_read_file(t->io, path, &text))
+        properties_file(&t->arena, bytes_slice(&text), &of_file);
+    bytes_drop(&text);
+    for (int i = 0; i < of_file.n; i++) {
+        if (strcmp(of_file.v[i].name, "node.id") == 0)
+            p->id = arena_str(&t->arena, slice_trim(SLICE(of_file.v[i].value)));
+        if (strcmp(of_file.v[i].name, "process.roles") == 0)
+            p->roles = of_file.v[i].value;
+    }
+}
+
+/* Finds node.id and process.roles in the arguments and the file. The arguments override the file. */
+static void settings_read(struct tool *t, struct local_node *p, char **words, int n, int from)
+{
+    const char *file = NULL;
+    struct property one;
+
+    p->id = "1"; /* the id of a node without a settings file */
+    p->roles = "broker,controller";
+    for (int i = from; i < n; i++) {
+        if ((strcmp(words[i], "--config") == 0 || strcmp(words[i], "-c") == 0) && i + 1 < n)
+            file = words[i + 1];
+        else if (strncmp(words[i], "--config=", 9) == 0)
+            file = words[i] + 9;
+        else if (i == from && words[i][0] != '-')
+            file = words[i];
+    }
+    if (file)
+        file_settings_read(t, p, file);
+    for (int i = from; i < n; i++)
+        if (property_parse(&t->arena, words[i], &one)) {
+            if (strcmp(one.name, "node.id") == 0)
+                p->id = one.value;
+            if (strcmp(one.name, "process.roles") == 0)
+                p->roles = one.value;
+        }
+}
+
+static struct local_node *node_look(struct tool *t, int pid)
+{
+    char **words;
+    int n = words_read(t, pid, &words), from;
+
+    if (n >= 2 && strcmp(last_part(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
+        from = 2;
+    else if (n >= 1 && strncmp(last_part(words[0]), "kafka-server-start", 18) == 0)
+        from = 1;
+    else
+        return NULL;
+    struct local_node *p = arena_alloc(&t->arena, sizeof(*p));
+    p->pid = pid;
+    settings_read(t, p, words, n, from);
+    return p;
+}
+
+struct local_node *local_nodes(struct tool *t)
+{
+    DIR *dir = opendir("/proc");
+    struct local_node *first = NULL, **end = &first;
+
+    for (struct dirent *e = dir ? readdir(dir) : NULL; e; e = readdir(dir)) {
+        int pid = atoi(e->d_name);
+
+        if (pid > 0 && pid != getpid() && (*end = node_look(t, pid)))
+            end = &(*end)->next;
+    }
+    if (dir)
+        closedir(dir);
+    return first;
+}
+
+void local_node_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out)
+{
+    char path[64], command[96];
+    struct stat st;
+
+    snprintf(path, sizeof(path), "/proc/%d/fd/2", node->pid);
+    snprintf(command, sizeof(command), "journalctl -q --no-pager -n 2000 _PID=%d 2>/dev/null", node->pid);
+    bool is_file = stat(path, &st) == 0 && S_ISREG(st.st_mode);
+    FILE *f = is_file ? fopen(path, "r") : popen(command, "r");
+    if (!f)
+        return;
+    if (is_file && (size_t)st.st_size > max)
+        fseek(f, -(long)max, SEEK_END);
+    for (size_t n = 1; n > 0;) {
+        uint8_t *to = bytes_more(out, 4096);
+
+        n = fread(to, 1, 4096, f);
+        out->len -= 4096 - n;
+    }
+    if (is_file)
+        fclose(f);
+    else
+        pclose(f);
+    if (out->len > max) {
+        memmove(out->p, out->p + out->len - max, max);
+        out->len = max;
+    }
+}

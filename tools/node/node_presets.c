@@ -1,0 +1,498 @@
+#include "tools/node/node_presets.h"
+#include "base/check.h"
+#include "base/ip.h"
+#include "broker/config/rows.h"
+#include "broker/peer/dial.h"
+#include "log/dir.h"
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+enum { CONTROLLER_PORT = 9093, PAGE_PORT = 9404, MACHINES_MAX = 9, ADDRESSES_MAX = 8 };
+
+struct entry {
+    const char *host;
+    uint16_t port;
+};
+struct finding {
+    struct tool *t;
+    const struct node_source *from;
+    struct properties file;
+    struct node_presets *out;
+    struct entry v[MACHINES_MAX];
+    int n;
+    const char *protocol; /* for clients: PLAINTEXT or SASL_SSL */
+};
+
+/* ---- the operator's settings ---- */
+
+static enum err world_read(void *arg, const char *path, struct bytes *to)
+{
+    return config_read_file(((struct tool *)arg)->io, path, to);
+}
+
+static const char *world_env(void *arg, const char *name)
+{
+    struct tool *t = arg;
+
+    return t->world->env(t->world->arg, name);
+}
+
+static void world_warn(void *arg, const char *line)
+{
+    tool_warn(arg, "%s", line);
+}
+
+struct config_world node_settings_world(struct tool *t)
+{
+    return (struct config_world){.env = world_env, .read = world_read, .warn = world_warn, .arg = t};
+}
+
+static const char *given_text(const struct finding *f, enum config_id id)
+{
+    const char *name = config_row(id)->name;
+    struct property p;
+
+    for (int i = f->from->n_sets - 1; i >= 0; i--)
+        if (property_parse(&f->t->arena, f->from->sets[i], &p) && strcmp(p.name, name) == 0)
+            return p.value;
+    for (int i = f->file.n - 1; i >= 0; i--)
+        if (strcmp(f->file.v[i].name, name) == 0)
+            return f->file.v[i].value;
+    return NULL;
+}
+
+/* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
+ * which config_load() reports. */
+static const char *given(const struct finding *f, enum config_id id)
+{
+    const struct config_world world = node_settings_world(f->t);
+    const char *text = given_text(f, id);
+    struct slice value;
+    char why[512];
+
+    if (!text || !config_expand(&world, SLICE(text), &f->t->arena, &value, why, sizeof(why)))
+        return NULL;
+    return config_normalize(config_row(id), value, &f->t->arena, why, sizeof(why));
+}
+
+static bool is_given(const struct finding *f, enum config_id id)
+{
+    const char *value = given(f, id);
+
+    return value && *value;
+}
+
+static void add(struct finding *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add(struct finding *f, const char *fmt, ...)
+{
+    char text[2048];
+    va_list args;
+
+    ASSERT(f->out->n < (int)(sizeof(f->out->v) / sizeof(f->out->v[0])));
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    f->out->v[f->out->n++] = arena_str(&f->t->arena, SLICE(text));
+}
+
+/* Reads a list of host, host:port or [v6]:port, separated by commas. */
+static bool entries_read(struct finding *f, enum config_id id)
+{
+    struct slice rest = SLICE(given(f, id)), one, host;
+
+    while (slice_cut(&rest, ',', &one)) {
+        struct entry *e = &f->v[f->n];
+
+        one = slice_trim(one);
+        e->port = CONTROLLER_PORT;
+        if (!config_host_port(one, &host, &e->port))
+            host = one;
+        if (host.len > 2 && host.p[0] == '[' && host.p[host.len - 1] == ']')
+            host = slice_of(host.p + 1, host.len - 2);
+        if (host.len == 0 || host.len > DIAL_HOST_MAX || e->port == 0 || memchr(host.p, '/', host.len)) {
+            tool_fail(
+                f->t,
+                "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
+                "there doesn't listen on %d; \"%.*s\" is neither",
+                config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
+            return false;
+        }
+        if (++f->n == MACHINES_MAX) {
+            tool_fail(f->t, "%s can have at most %d machines; others join the cluster with cluster.join",
+                      config_row(id)->name, MACHINES_MAX - 1);
+            return false;
+        }
+        e->host = arena_str(&f->t->arena, host);
+    }
+    return true;
+}
+
+/* ---- find this machine in the list ---- */
+
+/* True if the names are equal, or if one of them only lacks the domain. */
+static bool names_agree(const char *a, const char *b)
+{
+    size_t len = strcspn(a, ".");
+
+    if (strcasecmp(a, b) == 0)
+        return true;
+    return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
+}
+
+static bool is_own(struct io *io, const struct addr *at)
+{
+    struct addr from;
+
+    if (addr_from(io, at, &from) != E_OK)
+        return false;
+    return memcmp(from.ip, at->ip, sizeof(from.ip)) == 0 || ip_is_loopback(from.ip);
+}
+
+/* Finds this machine by its name. The first place is 1. 0: no entry or several entries match. */
+static int place_by_name(const struct finding *f)
+{
+    char own[256];
+    int place = 0, found = 0;
+
+    host_name(f->t->io, own, sizeof(own));
+    for (int i = 0; i < f->n; i++)
+        if (names_agree(own, f->v[i].host)) {
+            place = i + 1;
+            found++;
+        }
+    return found == 1 ? place : 0;
+}
+
+/* Finds this machine by its addresses. *unknown: an entry whose name can't be resolved at the moment. */
+static int place_by_address(const struct finding *f, const char **unknown)
+{
+    int place = 0, found = 0;
+
+    for (int i = 0; i < f->n; i++) {
+        struct addr v[ADDRESSES_MAX];
+        bool own = false;
+        int n;
+
+        if (addr_find(f->t->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
+            *unknown = f->v[i].host;
+        for (int j = 0; j < n; j++)
+            own |= is_own(f->t->io, &v[j]);
+        if (own) {
+            place = i + 1;
+            found++;
+        }
+    }
+    return found == 1 ? place : 0;
+}
+
+/* Where the metadata is: metadata.log.dir, else the first of log.dirs. NULL: Kafka's default. */
+static const char *metadata_directory(const struct finding *f)
+{
+    const char *dir = given(f, C_metadata_log_dir), *dirs = given(f, C_log_dirs);
+
+    if (!dirs)
+        dirs = given(f, C_log_dir);
+    if (!dir && dirs)
+        dir = arena_str(&f->t->arena, slice_of(dirs, strcspn(dirs, ",")));
+    return dir ? dir : f->from->data;
+}
+
+/* The id that an earlier start has written to the log directory. 0: there was none. */
+static int32_t id_of_directory(const struct finding *f)
+{
+    const char *dir = metadata_directory(f);
+    struct log_meta meta;
+
+    return dir && log_meta_read(f->t->io, dir, &meta) == E_OK ? meta.node_id : 0;
+}
+
+/* This node's id, which is its place in the list; 0 after tool_fail(). */
+static int32_t id_find(struct finding *f)
+{
+    const char *text = given(f, C_node_id), *unknown = NULL, *list = given(f, C_cluster_nodes);
+    int32_t id;
+
+    if (!text)
+        text = given(f, C_broker_id);
+    if (text) {
+        id = atoi(text);
+        if (id < 1 || id > f->n)
+            tool_fail(
+                f->t,
+                "node.id is the place of this machine in cluster.nodes: it must be from 1 to %d, not %s. "
+                "Machines that aren't in the list join with --join",
+                f->n, text);
+        return id < 1 || id > f->n ? 0 : id;
+    }
+    id = f->n == 1 ? 1 : place_by_name(f);
+    if (!id)
+        id = id_of_directory(f);
+    if (!id)
+        id = place_by_address(f, &unknown);
+    if (id >= 1 && id <= f->n)
+        return id;
+    if (unknown)
+        tool_fail(
+            f->t,
+            "this machine isn't found in the list %s, and %s can't be resolved; --node-id N gives its place",
+            list, unknown);
+    else
+        tool_fail(f->t,
+                  "this machine's name and addresses don't tell its place in the list %s; --node-id N does",
+                  list);
+    if (unknown)
+        f->t->exit = EXIT_AGAIN;
+    return 0;
+}
+
+/* ---- presets ---- */
+
+static const char *at(struct tool *t, const char *host, unsigned port)
+{
+    return arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+static void add_copies(struct finding *f, int n)
+{
+    const int copies = n < 3 ? n : 3, needed = n < 2 ? n : 2;
+
+    add(f, "offsets.topic.replication.factor=%d", copies);
+    add(f, "transaction.state.log.replication.factor=%d", copies);
+    add(f, "transaction.state.log.min.isr=%d", needed);
+    add(f, "share.coordinator.state.topic.replication.factor=%d", copies);
+    add(f, "share.coordinator.state.topic.min.isr=%d", needed);
+}
+
+static const char *at_ip(struct tool *t, const struct addr *a)
+{
+    char *text = arena_alloc(&t->arena, IP_TEXT_MAX);
+
+    ip_text(a->ip, text);
+    return text;
+}
+
+/* The address by which other machines most likely reach this one: that of its default route. The addresses asked for are reserved
+ * for documentation, and nothing is sent there. */
+static const char *public_address(struct finding *f)
+{
+    static const char *const outside[] = {"192.0.2.1", "2001:db8::1"};
+
+    for (int i = 0; i < 2; i++) {
+        struct addr to = {.port = CONTROLLER_PORT}, from;
+
+        if (ip_parse(SLICE(outside[i]), to.ip) && addr_from(f->t->io, &to, &from) == E_OK)
+            return at_ip(f->t, &from);
+    }
+    return "localhost";
+}
+
+static void alone(struct finding *f)
+{
+    const bool secure = strcmp(f->protocol, "PLAINTEXT") != 0;
+    /* Without a settings file, several single nodes may run on one machine, so each takes any free port. */
+    const unsigned controller = f->from->path ? CONTROLLER_PORT : 0;
+
+    add(f, "process.roles=broker,controller");
+    if (!is_given(f, C_broker_id))
+        add(f, "node.id=1");
+    add(f, "controller.quorum.bootstrap.servers=127.0.0.1:%d", CONTROLLER_PORT);
+    add(f, "listeners=%s://%s:%u,CONTROLLER://127.0.0.1:%u", f->protocol, secure ? "" : "127.0.0.1",
+        (unsigned)f->from->port, controller);
+    f->out->host = secure ? public_address(f) : "127.0.0.1";
+    if (secure && !is_given(f, C_listeners))
+        add(f, "advertised.listeners=%s://%s", f->protocol, at(f->t, f->out->host, (unsigned)f->from->port));
+    add(f, "group.initial.rebalance.delay.ms=0"); /* as in the server.properties that comes with Kafka */
+    add_copies(f, 1);
+}
+
+static bool cluster(struct finding *f)
+{
+    const struct entry *self;
+    const char *voters = "";
+    int32_t id;
+
+    if (!entries_read(f, C_cluster_nodes) || !(id = id_find(f)))
+        return false;
+    self = &f->v[id - 1];
+    f->out->place = id;
+    if (f->from->port == self->port) {
+        tool_fail(f->t,
+                  "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
+                  self->port);
+        return false;
+    }
+    for (int i = 0; i < f->n; i++)
+        voters = arena_printf(&f->t->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
+                              at(f->t, f->v[i].host, f->v[i].port));
+    add(f, "process.roles=broker,controller");
+    add(f, "node.id=%d", id);
+    add(f, "controller.quorum.voters=%s", voters);
+    add(f, "controller.quorum.auto.join.enable=true");
+    add(f, "listeners=%s://:%u,CONTROLLER://:%u", f->protocol, (unsigned)f->from->port, self->port);
+    f->out->host = self->host;
+    if (!is_given(f, C_listeners))
+        add(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
+            at(f->t, self->host, (unsigned)f->from->port), at(f->t, self->host, self->port));
+    add(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
+    add_copies(f, f->n);
+    return true;
+}
+
+/* The address of this machine that its connections to the cluster come from. */
+static const char *own_address(struct finding *f)
+{
+    for (int i = 0; i < f->n; i++) {
+        struct addr to, from;
+        int n;
+
+        if (addr_find(f->t->io, f->v[i].host, f->v[i].port, &to, 1, &n) == E_OK &&
+            addr_from(f->t->io, &to, &from) == E_OK)
+            return at_ip(f->t, &from);
+    }
+    tool_fail(f->t, "cluster.join: %s can't be resolved", f->v[0].host);
+    f->t->exit = EXIT_AGAIN;
+    return NULL;
+}
+
+static bool joins(struct finding *f)
+{
+    const char *servers = "", *own;
+
+    if (!entries_read(f, C_cluster_join))
+        return false;
+    if (!is_given(f, C_node_id) && !is_given(f, C_broker_id)) {
+        tool_fail(f->t, "a node that joins a cluster needs an id that no other node has: --node-id N");
+        return false;
+    }
+    for (int i = 0; i < f->n; i++)
+        servers =
+            arena_printf(&f->t->arena, "%s%s%s", servers, i ? "," : "", at(f->t, f->v[i].host, f->v[i].port));
+    add(f, "process.roles=broker");
+    add(f, "controller.quorum.bootstrap.servers=%s", servers);
+    add(f, "listeners=%s://:%u", f->protocol, (unsigned)f->from->port);
+    add(f, "default.replication.factor=3");
+    if (is_given(f, C_listeners) || is_given(f, C_advertised_listeners))
+        return true;
+    own = own_address(f);
+    f->out->host = own;
+    if (own)
+        add(f, "advertised.listeners=%s://%s", f->protocol, at(f->t, own, (unsigned)f->from->port));
+    return own != NULL;
+}
+
+/* ---- secure=true ---- */
+
+static void host_add(struct finding *f, const char **list, struct slice host)
+{
+    uint8_t ip[IP_BYTES];
+
+    if (host.len)
+        *list = arena_printf(&f->t->arena, "%s,%s:%.*s", *list, ip_parse(host, ip) ? "IP" : "DNS",
+                             (int)host.len, (const char *)host.p);
+}
+
+/* All names by which a client or another node may connect. */
+static const char *own_hosts(struct finding *f)
+{
+    static const enum config_id named[] = {C_listeners, C_advertised_listeners};
+    const char *list = "DNS:localhost,IP:127.0.0.1,IP:::1";
+    char own[256];
+
+    host_name(f->t->io, own, sizeof(own));
+    host_add(f, &list, SLICE(own));
+    if (f->out->host)
+        host_add(f, &list, SLICE(f->out->host));
+    for (int i = 0; i < 2; i++) {
+        const char *value = given(f, named[i]);
+        struct slice rest = SLICE(value ? value : ""), one;
+        struct config_endpoint ep;
+
+        while (slice_cut(&rest, ',', &one))
+            if (config_endpoint(slice_trim(one), &ep))
+                host_add(f, &list, ep.host);
+    }
+    return list;
+}
+
+/* Settings that the operator writes count more than presets, and these would lock the nodes out. */
+static bool super_users_fit(struct finding *f)
+{
+    const char *users = given(f, C_super_users);
+
+    if (!users || strstr(users, "User:" SECURED_NODE))
+        return true;
+    tool_fail(f->t, "super.users: with secure=true it must also name User:" SECURED_NODE
+                    ", as whom the nodes log in to each other");
+    return false;
+}
+
+static bool secure(struct finding *f)
+{
+    const char *dir = metadata_directory(f);
+    const bool creates = f->out->kind == NODE_ALONE || (f->out->kind == NODE_CLUSTER && f->out->place == 1);
+    const struct secured_node node = {.dir = dir ? dir : config_row(C_log_dir)->preset,
+                                      .creator = creates ? NULL : f->v[0].host,
+                                      .hosts = own_hosts(f),
+                                      .writes = f->from->starts};
+    struct secured *s = &f->out->secured;
+
+    if (!super_users_fit(f) || !secured_find(f->t, &node, s))
+        return false;
+    for (int i = 0; i < s->n; i++)
+        f->out->v[f->out->n++] = s->v[i];
+    if (!is_given(f, C_inter_broker_listener_name))
+        add(f, "security.inter.broker.protocol=SASL_SSL");
+    return true;
+}
+
+static bool wants_security(const struct finding *f)
+{
+    const char *value = given(f, C_secure);
+
+    return value && strcmp(value, "true") == 0;
+}
+
+static bool presets_add(struct finding *f)
+{
+    switch (f->out->kind) {
+    case NODE_ALONE:
+        alone(f);
+        return true;
+    case NODE_CLUSTER:
+        return cluster(f);
+    default:
+        return joins(f);
+    }
+}
+
+bool node_presets_find(struct tool *t, const struct node_source *from, struct node_presets *out)
+{
+    struct finding f = {.t = t, .from = from, .out = out};
+
+    *out = (struct node_presets){.kind = NODE_GIVEN};
+    if (from->path && !tool_properties(t, from->path, &f.file))
+        return false;
+    if (is_given(&f, C_cluster_nodes))
+        out->kind = NODE_CLUSTER;
+    else if (is_given(&f, C_cluster_join))
+        out->kind = NODE_JOINS;
+    else if (from->data || (from->path && !is_given(&f, C_process_roles)))
+        out->kind = NODE_ALONE;
+    if (out->kind == NODE_GIVEN && wants_security(&f))
+        tool_fail(
+            t,
+            "secure=true belongs to a node whose listeners follow from it: leave out process.roles, or set "
+            "listeners, ssl.* and sasl.* instead");
+    if (out->kind == NODE_GIVEN)
+        return !t->ended;
+    f.protocol = wants_security(&f) ? "SASL_SSL" : "PLAINTEXT";
+    add(&f, "controller.listener.names=CONTROLLER");
+    if (from->data)
+        add(&f, "log.dirs=%s", from->data);
+    /* On another port, it is a further node on this machine, and the first one has the page's port. */
+    if (from->data && from->port == NODE_PORT)
+        add(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
+    return presets_add(&f) && (!wants_security(&f) || secure(&f));
+}

@@ -1,0 +1,36 @@
+/* Settings that a node gets if its operator hasn't set them. They follow from cluster.nodes or cluster.join. Without these and
+ * without process.roles, the node is a single node on 127.0.0.1.
+ * Loop:   the main thread, before any loop; it may ask a name server.
+ * Memory: from t->arena. */
+#pragma once
+#include "broker/config/config.h"
+#include "tools/node/secured.h"
+
+enum { NODE_PORT = 9092 }; /* for clients */
+
+enum node_kind {
+    NODE_GIVEN,   /* the settings are complete, as in Kafka: there are no presets */
+    NODE_ALONE,   /* a single node */
+    NODE_CLUSTER, /* one of cluster.nodes */
+    NODE_JOINS,   /* a broker that joins the cluster in cluster.join */
+};
+struct node_source {
+    const char *path;        /* server.properties; NULL: none */
+    const char *const *sets; /* "name=value"; these override the file */
+    int n_sets;
+    const char *data; /* log.dirs if neither the file nor `sets` has it; NULL: Kafka's default */
+    int64_t port;     /* for clients; 0: any free one */
+    bool starts;      /* the node is about to start: with secure=true, files that are missing are written */
+};
+struct node_presets {
+    enum node_kind kind;
+    const char *v[36]; /* "name=value" */
+    int n;
+    int place;              /* in cluster.nodes, from 1 on */
+    const char *host;       /* the advertised host, if the presets set it */
+    struct secured secured; /* with secure=true; else empty */
+};
+/* false after tool_fail(). */
+bool node_presets_find(struct tool *t, const struct node_source *from, struct node_presets *out);
+/* Where the settings of a node find ${env:…} and ${file:…}, and where their warnings go. */
+struct config_world node_settings_world(struct tool *t);

@@ -1,0 +1,30 @@
+/* The files and settings of a node with secure=true: it lets in only clients that log in over TLS, and a client may do only
+ * what ACLs allow. The first start writes two files beside the metadata, for their owner alone:
+ *
+ *   authority.pem       the key and the certificate of an authority; all nodes of a cluster have the same file
+ *   client.properties   how the user admin connects, for --command-config
+ *
+ * The rest follows from the authority at each start: a certificate for the names that the machine has then, and the password by
+ * which nodes know each other. So a machine may change its address, and there is nothing to renew.
+ * Loop:   the main thread, before any loop.
+ * Memory: from t->arena. */
+#pragma once
+#include "tools/cli/tool.h"
+
+#define SECURED_ADMIN "admin"
+#define SECURED_NODE  "weir-node" /* as whom nodes log in to each other */
+
+struct secured_node {
+    const char *dir;     /* of the metadata */
+    const char *creator; /* the machine that creates the cluster's authority; NULL: this one */
+    const char *hosts;   /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
+    bool writes;         /* false: the settings are only looked at, and no file is made */
+};
+struct secured {
+    const char *v[12]; /* "name=value" */
+    int n;
+    const char *client;   /* the path of client.properties */
+    const char *password; /* of the user admin */
+};
+/* false after tool_fail(). */
+bool secured_find(struct tool *t, const struct secured_node *node, struct secured *out);

@@ -1,0 +1,338 @@
+/* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
+ * them before it makes the first one. */
+#include "broker/config/config.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/reassign/declared.h"
+#include "tools/reassign/moves.h"
+
+/* clang-format off */
+const struct flag flags_apply[] = {
+    {"prune", 0, FLAG_BOOL, NULL, NULL, NULL, "delete the topics that the file doesn't name, with all their records"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+enum { OF_TOPIC = 2, TIMEOUT_MS = 30000, SET_FOR_TOPIC = 1 };
+
+struct apply {
+    struct declared want;
+    struct present_topic *have;
+    int n_have;
+    struct differences d;
+};
+
+/* ---- read the cluster ---- */
+
+/* Asks for the file's topics by name. A list of all topics would leave out those that this user may not describe, and they
+ * would look like new ones. With --prune, asks for all other topics as well. */
+static bool topics_read(struct tool *t, struct apply *s)
+{
+    struct MetadataRequest *named = session_request(t, API_Metadata), *all = session_request(t, API_Metadata);
+    struct client_call *calls[2] = {0};
+
+    PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, named->topics, s->want.n);
+    for (int i = 0; i < s->want.n; i++)
+        named->topics.v[i].name = SLICE(s->want.v[i].name);
+    named->allow_auto_topic_creation = all->allow_auto_topic_creation = false;
+    all->topics.n = -1;
+    if (s->want.n)
+        calls[0] = session_add(t, client_any(), API_Metadata, named);
+    if (flag_given(&t->flags, "prune"))
+        calls[1] = session_add(t, client_any(), API_Metadata, all);
+    session_wait(t);
+    for (int c = 0; c < 2; c++) {
+        const struct MetadataResponse *m = calls[c] ? tool_answer(t, calls[c]) : NULL;
+        struct present_topic *v =
+            arena_alloc(&t->arena, ((size_t)s->n_have + (size_t)(m ? m->topics.n : 0) + 1) * sizeof(*v));
+
+        if (s->n_have)
+            memcpy(v, s->have, (size_t)s->n_have * sizeof(*v));
+        s->have = v;
+        for (int i = 0; m && i < m->topics.n; i++) {
+            const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
+            const char *name = arena_str(&t->arena, topic->name);
+            bool known =
+                topic->error_code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || (c == 1 && topic->is_internal);
+
+            for (int k = 0; k < s->n_have; k++)
+                known = known || strcmp(s->have[k].name, name) == 0;
+            if (known)
+                continue;
+            if (topic->error_code && topic->error_code != err_wire(E_LEADER_NOT_AVAILABLE)) {
+                tool_fail(t, "topic %s can't be described: %s; nothing was changed", name,
+                          tool_error(t, topic->error_code, SLICE_NULL));
+                return false;
+            }
+            s->have[s->n_have++] = (struct present_topic){
+                .name = name,
+                .partitions = topic->partitions.n,
+                .replicas = topic->partitions.n ? topic->partitions.v[0].replica_nodes.n : 0};
+        }
+    }
+    return !t->ended;
+}
+
+static bool settings_read(struct tool *t, struct apply *s)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+
+    if (s->n_have == 0)
+        return true;
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
+                    s->n_have);
+    for (int i = 0; i < s->n_have; i++) {
+        in->resources.v[i].resource_type = OF_TOPIC;
+        in->resources.v[i].resource_name = SLICE(s->have[i].name);
+        in->resources.v[i].configuration_keys.n = -1;
+    }
+    const struct DescribeConfigsResponse *out = session_ask(t, client_any(), API_DescribeConfigs, in);
+    for (int i = 0; out && i < out->results.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
+
+        if (r->error_code) {
+            tool_fail(t, "the settings of %.*s can't be read: %s; nothing was changed",
+                      (int)r->resource_name.len, r->resource_name.p,
+                      tool_error(t, r->error_code, r->error_message));
+            return false;
+        }
+        for (int k = 0; k < s->n_have; k++) {
+            struct present_topic *topic = &s->have[k];
+
+            if (!slice_eq(SLICE(topic->name), r->resource_name))
+                continue;
+            topic->n_settings = 0; /* the response may name the topic twice */
+            topic->settings = arena_alloc(&t->arena, ((size_t)r->configs.n + 1) * sizeof(*topic->settings));
+            for (int c = 0; c < r->configs.n; c++)
+                topic->settings[topic->n_settings++] = (struct present_setting){
+                    .name = arena_str(&t->arena, r->configs.v[c].name),
+                    .value = r->configs.v[c].value.p ? arena_str(&t->arena, r->configs.v[c].value) : NULL,
+                    .own = r->configs.v[c].config_source == SET_FOR_TOPIC};
+        }
+    }
+    return out != NULL;
+}
+
+/* ---- show the changes ---- */
+
+static void one_json(struct json *j, const struct difference *d)
+{
+    static const char *const kinds[] = {"create", "grow", "set", "unset", "delete"};
+
+    json_open(j, NULL, '{');
+    json_str(j, "change", kinds[d->kind]);
+    json_str(j, "topic", d->topic);
+    if (d->name)
+        json_str(j, "setting", d->name);
+    if (d->kind == TOPIC_GROW || d->name) {
+        json_str(j, "from", d->from);
+        json_str(j, "to", d->to);
+    }
+    json_close(j, '}');
+}
+
+static void one_print(struct tool *t, const struct difference *d)
+{
+    struct bytes *out = &t->out;
+
+    switch (d->kind) {
+    case TOPIC_CREATE:
+        bytes_printf(out, "+ %s", d->topic);
+        if (d->declared->partitions)
+            bytes_printf(out, "  %d partitions", d->declared->partitions);
+        if (d->declared->replicas)
+            bytes_printf(out, "  %d replicas", d->declared->replicas);
+        for (int i = 0; i < d->declared->settings.n; i++)
+            bytes_printf(out, "  %s=%s", d->declared->settings.v[i].name, d->declared->settings.v[i].value);
+        bytes_printf(out, "\n");
+        break;
+    case TOPIC_GROW:
+        bytes_printf(out, "~ %s  partitions: %s -> %s\n", d->topic, d->from, d->to);
+        break;
+    case SETTING_SET:
+    case SETTING_UNSET:
+        bytes_printf(out, "~ %s  %s: %s -> %s\n", d->topic, d->name, d->from ? d->from : "(none)",
+                     d->to ? d->to : "(the default)");
+        break;
+    case TOPIC_DELETE:
+        bytes_printf(out, "- %s\n", d->topic);
+        break;
+    }
+}
+
+static int differences_print(struct tool *t, const struct differences *d)
+{
+    struct json j = tool_json(t);
+    int deleted = 0;
+
+    if (t->json)
+        json_open(&j, NULL, '[');
+    for (int i = 0; i < d->n; i++) {
+        if (t->json)
+            one_json(&j, &d->v[i]);
+        else
+            one_print(t, &d->v[i]);
+        deleted += d->v[i].kind == TOPIC_DELETE;
+    }
+    if (t->json) {
+        json_close(&j, ']');
+        bytes_printf(&t->out, "\n");
+    } else if (d->n == 0) {
+        bytes_printf(&t->out, "The cluster is already as the file says.\n");
+    }
+    return deleted;
+}
+
+/* ---- make the changes ---- */
+
+static int count(const struct differences *d, int kind)
+{
+    int n = 0;
+
+    for (int i = 0; i < d->n; i++)
+        n += (int)d->v[i].kind == kind;
+    return n;
+}
+
+static void failed(struct tool *t, struct slice topic, const char *what, int16_t code, struct slice message)
+{
+    if (code)
+        tool_fail(t, "topic %.*s %s: %s", (int)topic.len, topic.p, what, tool_error(t, code, message));
+}
+
+static void create(struct tool *t, const struct differences *d, bool check)
+{
+    struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
+    int at = 0;
+
+    PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics, count(d, TOPIC_CREATE));
+    in->timeout_ms = TIMEOUT_MS;
+    in->validate_only = check;
+    for (int i = 0; i < d->n; i++) {
+        const struct declared_topic *from = d->v[i].declared;
+        struct CreateTopicsRequest_CreatableTopic *topic = &in->topics.v[at];
+
+        if (d->v[i].kind != TOPIC_CREATE)
+            continue;
+        at++;
+        topic->name = SLICE(from->name);
+        topic->num_partitions = from->partitions ? from->partitions : -1;
+        topic->replication_factor = from->replicas ? (int16_t)from->replicas : -1;
+        PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopicConfig, topic->configs,
+                        from->settings.n);
+        for (int k = 0; k < from->settings.n; k++) {
+            topic->configs.v[k].name = SLICE(from->settings.v[k].name);
+            topic->configs.v[k].value = SLICE(from->settings.v[k].value);
+        }
+    }
+    const struct CreateTopicsResponse *out = at ? session_ask(t, client_any(), API_CreateTopics, in) : NULL;
+    for (int i = 0; out && i < out->topics.n; i++)
+        failed(t, out->topics.v[i].name, "can't be created", out->topics.v[i].error_code,
+               out->topics.v[i].error_message);
+}
+
+static void grow(struct tool *t, const struct differences *d, bool check)
+{
+    struct CreatePartitionsRequest *in = session_request(t, API_CreatePartitions);
+    int at = 0;
+
+    PROTO_ARRAY_NEW(session_arena(t), CreatePartitionsRequest_CreatePartitionsTopic, in->topics,
+                    count(d, TOPIC_GROW));
+    in->timeout_ms = TIMEOUT_MS;
+    in->validate_only = check;
+    for (int i = 0; i < d->n; i++)
+        if (d->v[i].kind == TOPIC_GROW) {
+            in->topics.v[at].name = SLICE(d->v[i].topic);
+            in->topics.v[at].count = d->v[i].declared->partitions;
+            in->topics.v[at++].assignments.n = -1;
+        }
+    const struct CreatePartitionsResponse *out =
+        at ? session_ask(t, client_any(), API_CreatePartitions, in) : NULL;
+    for (int i = 0; out && i < out->results.n; i++)
+        failed(t, out->results.v[i].name, "can't get more partitions", out->results.v[i].error_code,
+               out->results.v[i].error_message);
+}
+
+static void set(struct tool *t, const struct differences *d, bool check)
+{
+    struct setting_change *c = arena_alloc(&t->arena, ((size_t)d->n + 1) * sizeof(*c));
+    int n = 0;
+
+    for (int i = 0; i < d->n; i++)
+        if (d->v[i].kind == SETTING_SET || d->v[i].kind == SETTING_UNSET)
+            c[n++] = (struct setting_change){SETTING_TOPIC, SLICE(d->v[i].topic), SLICE(d->v[i].name),
+                                             d->v[i].to ? SLICE(d->v[i].to) : SLICE_NULL};
+    settings_change(t, c, n, check);
+}
+
+static void delete (struct tool *t, const struct differences *d)
+{
+    struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
+    int at = 0;
+
+    PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics,
+                    count(d, TOPIC_DELETE));
+    in->timeout_ms = TIMEOUT_MS;
+    for (int i = 0; i < d->n; i++)
+        if (d->v[i].kind == TOPIC_DELETE)
+            in->topics.v[at++].name = SLICE(d->v[i].topic);
+    const struct DeleteTopicsResponse *out = at ? session_ask(t, client_any(), API_DeleteTopics, in) : NULL;
+    for (int i = 0; out && i < out->responses.n; i++)
+        failed(t, out->responses.v[i].name, "can't be deleted", out->responses.v[i].error_code,
+               out->responses.v[i].error_message);
+}
+
+/* The cluster validates all changes before it makes the first one. */
+static void differences_apply(struct tool *t, const struct differences *d, bool dry, int deleted)
+{
+    create(t, d, true);
+    if (!t->ended)
+        grow(t, d, true);
+    if (!t->ended)
+        set(t, d, true);
+    if (t->ended || dry)
+        return;
+    if (deleted &&
+        !screen_confirm(t, "%d topic%s will be deleted, with all records.", deleted, deleted == 1 ? "" : "s"))
+        return;
+    create(t, d, false);
+    if (!t->ended)
+        grow(t, d, false);
+    if (!t->ended)
+        set(t, d, false);
+    if (!t->ended)
+        delete (t, d);
+    if (!t->ended && !t->json && d->n)
+        bytes_printf(&t->out, "Done.\n");
+}
+
+void cmd_apply(struct tool *t)
+{
+    struct apply s = {0};
+    struct bytes text;
+    const char *path = tool_word(t), *why;
+
+    if (!*path) {
+        tool_usage(t, "apply needs a file; `weir topics --describe --json` prints one");
+        return;
+    }
+    bytes_init(&text, t->heap);
+    enum err err = config_read_file(t->io, path, &text);
+    if (err)
+        tool_fail(t, "%s can't be read: %s", path, err_text(err));
+    else if (!declared_parse(&t->arena, bytes_slice(&text), &s.want, &why))
+        tool_fail(t, "%s: %s", path, why);
+    bytes_drop(&text);
+    if (t->ended || !session_begin(t) || !topics_read(t, &s) || !settings_read(t, &s))
+        return;
+    s.d = differences_find(&t->arena, &s.want, s.have, s.n_have, flag_given(&t->flags, "prune"));
+    if (s.d.why) {
+        tool_fail(t, "%s: %s; nothing was changed", path, s.d.why);
+        return;
+    }
+    int deleted = differences_print(t, &s.d);
+    differences_apply(t, &s.d, flag_given(&t->flags, "dry-run"), deleted);
+}

@@ -1,0 +1,202 @@
+/* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress, as the broker's
+ * cordoned.log.dirs and the moves in progress. So if the command is interrupted, running it again continues. */
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/reassign/moves.h"
+#include "tools/reassign/plan.h"
+#include <stdlib.h>
+
+/* clang-format off */
+const struct flag flags_drain[] = {
+    {"throttle", 0, FLAG_NUMBER, "BYTES", "-1", NULL, "the maximum rate at which each broker copies, in bytes per second"},
+    {"cancel", 0, FLAG_BOOL, NULL, NULL, NULL, "stop the drain, and let the broker have new replicas again"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+/* Forbids or allows new replicas on the broker. Returns NULL, or why that failed. */
+static const char *cordon(struct tool *t, int32_t id, bool on)
+{
+    const struct setting_change c = {SETTING_BROKER, SLICE(arena_printf(&t->arena, "%d", id)),
+                                     SLICE("cordoned.log.dirs"), on ? SLICE("*") : SLICE_NULL};
+
+    return settings_refused(t, &c, 1, false);
+}
+
+/* ---- --cancel ---- */
+
+/* The moves in progress that remove a replica from the broker. */
+static struct assignments leaving(struct tool *t, const struct view *v, int32_t id)
+{
+    struct assignments out = {.v = arena_alloc(&t->arena, ((size_t)v->n_partitions + 1) * sizeof(*out.v))};
+
+    for (int i = 0; i < v->n_partitions; i++) {
+        const struct view_replica *r = view_replica(&v->partitions[i], id);
+
+        if (r && r->removing)
+            out.v[out.n++] =
+                (struct assignment){.topic = v->partitions[i].topic, .partition = v->partitions[i].id};
+    }
+    return out;
+}
+
+static void cancel(struct tool *t, const struct view *v, const struct view_broker *b)
+{
+    struct assignments moves = leaving(t, v, b->id);
+
+    if (b->fenced) {
+        tool_fail(
+            t,
+            "broker %d isn't running, so its cordoned.log.dirs can't be changed: start it, and run this "
+            "command again",
+            b->id);
+        return;
+    }
+    if (moves.n && (!moves_cancel(t, &moves) || !moves_unthrottle(t, v, &moves)))
+        return;
+    const char *why = cordon(t, b->id, false);
+    if (why) {
+        tool_fail(t, "%s", why);
+        return;
+    }
+    if (t->json)
+        bytes_printf(&t->out, "{\"broker\":%d,\"cancelled\":%d}\n", b->id, moves.n);
+    else
+        bytes_printf(&t->out, "Broker %d may have new replicas again. %d moves were cancelled.\n", b->id,
+                     moves.n);
+}
+
+/* ---- what the operator does next ---- */
+
+static const struct DescribeQuorumResponse_ReplicaState *voter_of(
+    const struct DescribeQuorumResponse_PartitionData *q, int32_t id)
+{
+    for (int i = 0; q && i < q->current_voters.n; i++)
+        if (q->current_voters.v[i].replica_id == id)
+            return &q->current_voters.v[i];
+    return NULL;
+}
+
+static void next_steps_print(struct tool *t, const struct view_broker *b,
+                             const struct DescribeQuorumResponse_ReplicaState *voter)
+{
+    char directory[UUID_TEXT_LEN + 1];
+
+    if (t->json) {
+        bytes_printf(&t->out, "{\"broker\":%d,\"replicas\":0,\"voter\":%s}\n", b->id,
+                     voter ? "true" : "false");
+        return;
+    }
+    bytes_printf(&t->out, "Broker %d has no replicas any more.\n\n", b->id);
+    if (voter) {
+        uuid_text(voter->replica_directory_id, directory);
+        bytes_printf(
+            &t->out,
+            "This node is also a controller that votes. Replace it by another controller first:\n"
+            "  weir metadata-quorum add-controller --command-config server.properties      on the new "
+            "controller\n"
+            "  weir metadata-quorum remove-controller --controller-id %d --controller-directory-id %s\n"
+            "If the nodes have the setting controller.quorum.voters, change it on every node instead, and "
+            "restart them one by one.\n\n",
+            b->id, directory);
+    }
+    bytes_printf(&t->out, "To remove the broker from the cluster:\n");
+    if (!b->fenced)
+        bytes_printf(&t->out, "  weir server-stop --node-id %d      on %.*s\n", b->id, (int)b->host.len,
+                     b->host.p);
+    bytes_printf(&t->out, "  weir cluster unregister --id %d\n", b->id);
+}
+
+/* ---- the drain ---- */
+
+static void plan_show(struct tool *t, const struct view_broker *b, const struct plan *plan)
+{
+    if (!t->json)
+        bytes_printf(&t->out,
+                     "%d partitions have a replica on broker %d. %s will be copied to other brokers.\n",
+                     plan->moves.n, b->id, text_of_bytes(&t->arena, plan->bytes));
+}
+
+/* A copy that outlives the view. */
+static struct view_broker broker_copy(struct tool *t, const struct view_broker *b)
+{
+    struct view_broker copy = *b;
+
+    copy.host = arena_copy(&t->arena, b->host);
+    return copy;
+}
+
+static bool moves_finish(struct tool *t, struct view *v, const struct assignments *moves)
+{
+    int64_t rate = flag_number(&t->flags, "throttle");
+
+    if ((rate >= 0 && !moves_throttle(t, v, moves, rate)) || !moves_start(t, moves, false))
+        return false;
+    tool_flush(t);
+    return moves_follow(t, moves);
+}
+
+static void drain(struct tool *t, struct view *v, struct view_broker b)
+{
+    struct plan plan = plan_drain(&t->arena, v, b.id);
+
+    if (!plan.why)
+        plan_show(t, &b, &plan);
+    if (!plan.why && flag_given(&t->flags, "dry-run"))
+        return;
+    if (plan.moves.n &&
+        !screen_confirm(t, "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
+        return;
+    const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : cordon(t, b.id, true);
+    if (why)
+        tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
+                  b.id, why);
+    if (plan.moves.n && screen_shown(t))
+        bytes_printf(&t->out,
+                     "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
+    /* Topics that were created before the broker was cordoned may have replicas on it, too. */
+    while (!plan.why) {
+        if ((plan.moves.n && !moves_finish(t, v, &plan.moves)) || !view_read(t, v))
+            return;
+        plan = plan_drain(&t->arena, v, b.id);
+        if (!plan.why && plan.moves.n == 0)
+            break;
+    }
+    if (plan.why) {
+        tool_fail(t, "broker %d can't be drained: %s", b.id, plan.why);
+        return;
+    }
+    if (!moves_unthrottle(
+            t, v, &plan.moves)) /* an earlier run may have been killed before it removed its throttle */
+        return;
+    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
+    next_steps_print(t, &b, voter_of(q ? &q->topics.v[0].partitions.v[0] : NULL, b.id));
+}
+
+void cmd_drain(struct tool *t)
+{
+    char *end = "x";
+    long id = strtol(tool_word(t), &end, 10);
+    struct view v;
+
+    if (!*tool_word(t) || *end || id < 0 || id > INT32_MAX) {
+        tool_usage(
+            t,
+            "drain needs the id of a broker: `weir drain ID`; `weir cluster list-endpoints` shows the ids");
+        return;
+    }
+    if (!session_begin(t) || !view_read(t, &v))
+        return;
+    const struct view_broker *b = view_broker(&v, (int32_t)id);
+    if (!b)
+        tool_fail(
+            t, "there is no broker %ld; `weir cluster list-endpoints --include-fenced-brokers` shows the ids",
+            id);
+    else if (flag_given(&t->flags, "cancel"))
+        cancel(t, &v, b);
+    else
+        drain(t, &v, broker_copy(t, b));
+}

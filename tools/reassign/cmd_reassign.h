@@ -1,0 +1,19 @@
+/* Shared by the files of `weir reassign-partitions`. */
+#pragma once
+#include "tools/reassign/moves.h"
+#include "tools/reassign/plan.h"
+
+const char *partitions_text(struct tool *t, const struct assignments *s); /* "t-0,t-1" */
+
+/* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false after tool_fail(). ---- */
+
+bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rate);
+/* Tries again until --timeout, because a broker may not have the replica yet that another move brings to it. */
+bool dirs_start(struct tool *t, const struct assignments *target);
+bool dirs_cancel(struct tool *t, const struct view *v, const struct assignments *target);
+/* Prints the state of each move. true: at least one is still in progress. */
+bool dirs_verify(struct tool *t, const struct view *v, const struct assignments *target);
+
+/* ---- cmd_reassign_balance.c ---- */
+
+void reassign_planned(struct tool *t); /* --balance and --replication-factor */

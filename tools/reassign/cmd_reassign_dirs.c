@@ -1,0 +1,201 @@
+/* The part of `weir reassign-partitions` that moves replicas between the log directories of a broker. */
+#include "tools/cli/screen.h"
+#include "tools/reassign/cmd_reassign.h"
+#include <stdlib.h>
+
+enum { TRY_AGAIN_MS = 100 };
+
+/* A replica and its new directory. */
+struct dir_move {
+    struct slice topic;
+    int32_t partition, broker;
+    struct slice dir;
+    bool started;
+};
+
+static int move_order(const void *a, const void *b)
+{
+    const struct dir_move *x = a, *y = b;
+    int by_topic = slice_cmp(x->topic, y->topic);
+
+    if (x->broker != y->broker)
+        return x->broker < y->broker ? -1 : 1;
+    return by_topic ? by_topic : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static struct dir_move *moves_of(struct tool *t, const struct assignments *target, int *n)
+{
+    size_t room = 1;
+
+    for (int i = 0; i < target->n; i++)
+        room += (size_t)target->v[i].n;
+    struct dir_move *v = arena_alloc(&t->arena, room * sizeof(*v));
+    *n = 0;
+    for (int i = 0; i < target->n; i++)
+        for (int k = 0; k < target->v[i].n; k++)
+            if (target->v[i].dirs[k].p)
+                v[(*n)++] = (struct dir_move){.topic = target->v[i].topic,
+                                              .partition = target->v[i].partition,
+                                              .broker = target->v[i].replicas[k],
+                                              .dir = target->v[i].dirs[k]};
+    qsort(v, (size_t)*n, sizeof(*v), move_order);
+    return v;
+}
+
+bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rate)
+{
+    int n, n_changes = 0;
+    const struct dir_move *v = moves_of(t, target, &n);
+    struct setting_change *c = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(*c));
+
+    for (int i = 0; i < n; i++)
+        if (i == 0 || v[i].broker != v[i - 1].broker)
+            c[n_changes++] =
+                (struct setting_change){SETTING_BROKER, SLICE(arena_printf(&t->arena, "%d", v[i].broker)),
+                                        SLICE("replica.alter.log.dirs.io.max.bytes.per.second"),
+                                        SLICE(arena_printf(&t->arena, "%lld", (long long)rate))};
+    return settings_change(t, c, n_changes, false);
+}
+
+static struct client_call *move_add(struct tool *t, const struct dir_move *m)
+{
+    struct AlterReplicaLogDirsRequest *in = session_request(t, API_AlterReplicaLogDirs);
+    struct arena *a = session_arena(t);
+
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDir, in->dirs, 1);
+    in->dirs.v[0].path = m->dir;
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic, in->dirs.v[0].topics, 1);
+    in->dirs.v[0].topics.v[0].name = m->topic;
+    in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
+    in->dirs.v[0].topics.v[0].partitions.v[0] = m->partition;
+    in->dirs.v[0].topics.v[0].partitions.n = 1;
+    return session_add(t, client_node(m->broker), API_AlterReplicaLogDirs, in);
+}
+
+/* Tries to start all moves. Returns the number of those that have to wait because the broker doesn't have the replica yet. */
+static int moves_try(struct tool *t, struct dir_move *v, int n)
+{
+    struct client_call **calls = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(struct client_call *));
+    int left = 0;
+
+    for (int i = 0; i < n; i++)
+        calls[i] = v[i].started ? NULL : move_add(t, &v[i]);
+    session_wait(t);
+    for (int i = 0; i < n && !t->ended; i++) {
+        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_answer(t, calls[i]) : NULL;
+
+        if (!out || out->results.n != 1 || out->results.v[0].partitions.n != 1)
+            continue;
+        int16_t code = out->results.v[0].partitions.v[0].error_code;
+        v[i].started = code == 0;
+        left += code == err_wire(E_REPLICA_NOT_AVAILABLE);
+        if (code && code != err_wire(E_REPLICA_NOT_AVAILABLE))
+            tool_fail(t, "%.*s-%d on broker %d can't be moved to %.*s: %s", (int)v[i].topic.len, v[i].topic.p,
+                      v[i].partition, v[i].broker, (int)v[i].dir.len, v[i].dir.p,
+                      tool_error(t, code, SLICE_NULL));
+        if (v[i].started && !t->json)
+            bytes_printf(
+                &t->out,
+                "Successfully started moving log directory to %.*s for replica %.*s-%d with broker %d \n",
+                (int)v[i].dir.len, v[i].dir.p, (int)v[i].topic.len, v[i].topic.p, v[i].partition,
+                v[i].broker);
+    }
+    return left;
+}
+
+static bool moves_start_all(struct tool *t, struct dir_move *v, int n)
+{
+    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * 1000000;
+    int left = n ? moves_try(t, v, n) : 0;
+
+    while (left && !t->ended) {
+        if (session_now(t) >= until) {
+            tool_fail(t,
+                      "%d moves between directories could not start in time, because their replicas aren't "
+                      "on these "
+                      "brokers yet; run --execute with --additional later",
+                      left);
+            break;
+        }
+        session_pause(t, TRY_AGAIN_MS);
+        left = moves_try(t, v, n);
+    }
+    return !t->ended;
+}
+
+bool dirs_start(struct tool *t, const struct assignments *target)
+{
+    int n;
+    struct dir_move *v = moves_of(t, target, &n);
+
+    return moves_start_all(t, v, n);
+}
+
+static const struct view_replica *replica_seen(const struct view *v, const struct dir_move *m)
+{
+    const struct view_partition *p = view_partition(v, m->topic, m->partition);
+
+    return p ? view_replica(p, m->broker) : NULL;
+}
+
+bool dirs_cancel(struct tool *t, const struct view *view, const struct assignments *target)
+{
+    int n, active = 0;
+    struct dir_move *v = moves_of(t, target, &n);
+
+    for (int i = 0; i < n; i++) {
+        const struct view_replica *r = replica_seen(view, &v[i]);
+
+        if (r && r->next.p) {
+            v[active] = v[i];
+            v[active++].dir = r->dir; /* a move to the present directory cancels the one in progress */
+        }
+    }
+    if (active)
+        return moves_start_all(t, v, active);
+    if (!t->json) /* Kafka's tool prints no newline here */
+        bytes_printf(&t->out, "None of the specified partition moves are active.%s",
+                     t->as_script ? "" : "\n");
+    return true;
+}
+
+bool dirs_verify(struct tool *t, const struct view *view, const struct assignments *target)
+{
+    int n;
+    struct dir_move *v = moves_of(t, target, &n);
+    bool moving = false;
+
+    for (int i = 0; i < n; i++) {
+        const struct view_replica *r = replica_seen(view, &v[i]);
+        const char *name =
+            arena_printf(&t->arena, "%.*s-%d", (int)v[i].topic.len, v[i].topic.p, v[i].partition);
+        const char *to = arena_str(&t->arena, v[i].dir);
+
+        moving = moving || (r && r->next.p);
+        if (t->json)
+            continue;
+        if (!r)
+            bytes_printf(&t->out, "Partition %s cannot be found in any live log directory on broker %d.\n",
+                         name, v[i].broker);
+        else if (!r->dir.p)
+            bytes_printf(
+                &t->out,
+                "Partition %s is not found in any live log dir on broker %d. There is likely an offline log "
+                "directory on the broker.\n",
+                name, v[i].broker);
+        else if (r->next.p && slice_eq(r->next, v[i].dir))
+            bytes_printf(&t->out, "Reassignment of replica %s-%d is still in progress.\n", name, v[i].broker);
+        else if (r->next.p)
+            bytes_printf(&t->out, "Partition %s on broker %d is being moved to log dir %.*s instead of %s.\n",
+                         name, v[i].broker, (int)r->next.len, r->next.p, to);
+        else if (slice_eq(r->dir, v[i].dir))
+            bytes_printf(&t->out, "Reassignment of replica %s-%d completed successfully.\n", name,
+                         v[i].broker);
+        else
+            bytes_printf(&t->out, "Partition %s on broker %d is not being moved from log dir %.*s to %s.\n",
+                         name, v[i].broker, (int)r->dir.len, r->dir.p, to);
+    }
+    if (n == 0 && !t->json && !screen_shown(t))
+        bytes_printf(&t->out, "\n");
+    return moving;
+}

@@ -1,0 +1,505 @@
+/* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
+ * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
+#include "broker/config/config.h"
+#include "tools/admin/cmd_topics.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/reassign/cmd_reassign.h"
+#include <inttypes.h>
+
+/* clang-format off */
+const struct flag flags_reassign_partitions[] = {
+    {"generate", 0, FLAG_BOOL, NULL, NULL, NULL, "propose an assignment of the topics in --topics-to-move-json-file to the brokers in --broker-list"},
+    {"execute", 0, FLAG_BOOL, NULL, NULL, NULL, "start the moves in --reassignment-json-file"},
+    {"verify", 0, FLAG_BOOL, NULL, NULL, NULL, "show how far the moves are; when all have finished, remove the throttles"},
+    {"cancel", 0, FLAG_BOOL, NULL, NULL, NULL, "cancel the moves in --reassignment-json-file; the replicas stay where they were"},
+    {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list all moves that are in progress"},
+    {"balance", 0, FLAG_BOOL, NULL, NULL, NULL, "give all brokers an equal share of bytes, replicas and leaders, and copy as little as possible"},
+    {"replication-factor", 0, FLAG_NUMBER, "N", NULL, NULL, "give every partition N replicas; with --topic: only the partitions of that topic"},
+    {"topic", 0, FLAG_LIST, "NAME", NULL, NULL, "with --replication-factor: change only this topic; may come several times"},
+    {"reassignment-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1,2],\"log_dirs\":[\"any\",\"/dir\"]}]}"},
+    {"topics-to-move-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"version\":1,\"topics\":[{\"topic\":\"t\"}]}"},
+    {"broker-list", 0, FLAG_TEXT, "0,1,2", NULL, NULL, "the brokers that --generate uses"},
+    {"disable-rack-aware", 0, FLAG_BOOL, NULL, NULL, NULL, "with --generate: ignore the racks of the brokers"},
+    {"throttle", 0, FLAG_NUMBER, "BYTES", "-1", NULL, "the maximum rate at which each broker copies replicas from others, in bytes per second"},
+    {"replica-alter-log-dirs-throttle", 0, FLAG_NUMBER, "BYTES", "-1", NULL, "the maximum rate at which each broker copies replicas between its directories, in bytes per second"},
+    {"preserve-throttles", 0, FLAG_BOOL, NULL, NULL, NULL, "with --verify and --cancel: keep the throttles"},
+    {"additional", 0, FLAG_BOOL, NULL, NULL, NULL, "with --execute: start the moves even if others are in progress; for moves that have already started, change the throttle"},
+    {"disallow-replication-factor-change", 0, FLAG_BOOL, NULL, NULL, NULL, "with --execute: refuse moves that change the number of replicas of a partition"},
+    {"timeout", 0, FLAG_NUMBER, "MS", "10000", NULL, "with --execute: how long to wait until a move between directories starts"},
+    {"rollback-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "with --balance and --replication-factor: write the present assignment to this file; `--cancel` with this file stops the moves, `--execute` with it reverts them"},
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAG_CONTROLLERS,
+    FLAGS_CLIENT,
+    {0},
+};
+/* clang-format on */
+
+/* ---- files ---- */
+
+static bool file_text(struct tool *t, const char *path, struct slice *out)
+{
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    enum err err = config_read_file(t->io, path, &text);
+    *out = arena_copy(&t->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    if (err)
+        tool_fail(t, "%s can't be read: %s", path, err_text(err));
+    return !err;
+}
+
+static bool target_read(struct tool *t, struct assignments *out)
+{
+    const char *path = flag_text(&t->flags, "reassignment-json-file"), *why;
+    struct slice text;
+
+    if (!file_text(t, path, &text))
+        return false;
+    if (!assignments_parse(&t->arena, text, out, &why))
+        tool_fail(t, "%s: %s", path, why);
+    return !t->ended;
+}
+
+/* ---- text ---- */
+
+const char *partitions_text(struct tool *t, const struct assignments *s)
+{
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    for (int i = 0; i < s->n; i++)
+        bytes_printf(&text, "%s%.*s-%d", i ? "," : "", (int)s->v[i].topic.len, s->v[i].topic.p,
+                     s->v[i].partition);
+    char *out = arena_str(&t->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return out;
+}
+
+static const char *ids_text(struct arena *a, const int32_t *v, int n)
+{
+    char *text = arena_alloc(a, (size_t)n * 12 + 1), *end = text;
+
+    for (int i = 0; i < n; i++)
+        end += sprintf(end, "%s%d", i ? "," : "", v[i]);
+    return text;
+}
+
+/* The present assignment of the partitions in `of`. NULL after tool_fail(), if one of them doesn't exist. */
+static struct assignments *assignments_now(struct tool *t, const struct view *v, const struct assignments *of)
+{
+    struct assignments *now = arena_alloc(&t->arena, sizeof(*now));
+
+    now->v = arena_alloc(&t->arena, ((size_t)of->n + 1) * sizeof(*now->v));
+    for (int i = 0; i < of->n; i++) {
+        const struct view_partition *p = view_partition(v, of->v[i].topic, of->v[i].partition);
+        struct assignment *a = &now->v[now->n++];
+
+        if (!p) {
+            tool_fail(t, "there is no partition %.*s-%d", (int)of->v[i].topic.len, of->v[i].topic.p,
+                      of->v[i].partition);
+            return NULL;
+        }
+        *a = (struct assignment){.topic = of->v[i].topic, .partition = p->id, .n = p->n};
+        a->replicas = arena_alloc(&t->arena, ((size_t)p->n + 1) * sizeof(*a->replicas));
+        a->dirs = arena_alloc(&t->arena, ((size_t)p->n + 1) * sizeof(*a->dirs));
+        for (int k = 0; k < p->n; k++) {
+            a->replicas[k] = p->v[k].broker;
+            a->dirs[k] = arena_copy(&t->arena, p->v[k].dir);
+        }
+    }
+    return now;
+}
+
+static void assignments_print(struct tool *t, const struct assignments *s)
+{
+    assignments_json(s, &t->out);
+    bytes_printf(&t->out, "\n");
+}
+
+/* ---- --list ---- */
+
+static void list(struct tool *t)
+{
+    struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
+    struct arena *a = session_arena(t);
+
+    in->topics.n = -1;
+    const struct ListPartitionReassignmentsResponse *out =
+        session_ask(t, session_changes(t), API_ListPartitionReassignments, in);
+    if (!out)
+        return;
+    if (out->error_code) {
+        tool_fail(t, "moves can't be listed: %s", tool_error(t, out->error_code, out->error_message));
+        return;
+    }
+    struct json j = tool_json(t);
+    int n = 0;
+    if (t->json)
+        json_open(&j, NULL, '[');
+    for (int i = 0; i < out->topics.n; i++)
+        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *p =
+                &out->topics.v[i].partitions.v[k];
+            const char *replicas = ids_text(a, p->replicas.v, p->replicas.n),
+                       *adding = ids_text(a, p->adding_replicas.v, p->adding_replicas.n),
+                       *removing = ids_text(a, p->removing_replicas.v, p->removing_replicas.n);
+
+            if (t->json) {
+                json_open(&j, NULL, '{');
+                json_text(&j, "topic", out->topics.v[i].name);
+                json_int(&j, "partition", p->partition_index);
+                json_str(&j, "replicas", replicas);
+                json_str(&j, "adding", adding);
+                json_str(&j, "removing", removing);
+                json_close(&j, '}');
+                continue;
+            }
+            bytes_printf(&t->out, "%s%.*s-%d: replicas: %s.", n++ ? "" : "Current partition reassignments:\n",
+                         (int)out->topics.v[i].name.len, out->topics.v[i].name.p, p->partition_index,
+                         replicas);
+            bytes_printf(&t->out, *adding ? " adding: %s." : "%s", adding);
+            bytes_printf(&t->out, *removing ? " removing: %s.\n" : "%s\n", removing);
+        }
+    if (t->json) {
+        json_close(&j, ']');
+        bytes_printf(&t->out, "\n");
+    } else if (n == 0) {
+        bytes_printf(&t->out, "No partition reassignments found.\n");
+    }
+}
+
+/* ---- --generate ---- */
+
+static bool racks_known(struct tool *t, const struct view *v, const int32_t *ids, int n)
+{
+    int with = 0, without = 0;
+
+    for (int i = 0; i < n; i++) {
+        const struct view_broker *b = view_broker(v, ids[i]);
+
+        with += b && b->rack.p;
+        without += b && !b->rack.p;
+    }
+    if (with && without)
+        tool_fail(t, "only some of these brokers have the setting broker.rack: set it on all of them, or use "
+                     "--disable-rack-aware");
+    return !t->ended;
+}
+
+static void generate(struct tool *t)
+{
+    const char *path = flag_text(&t->flags, "topics-to-move-json-file"), *why;
+    struct slice text, *topics;
+    bool racks = !flag_given(&t->flags, "disable-rack-aware");
+    struct view v;
+    int32_t *ids, n_ids, n;
+    uint32_t chance;
+
+    if (!ids_parse(&t->arena, flag_text(&t->flags, "broker-list"), ',', &ids, &n_ids)) {
+        tool_usage(t, "--broker-list must be ids of brokers, separated by commas");
+        return;
+    }
+    for (int32_t i = 1; i < n_ids; i++)
+        if (replicas_contain(ids, i, ids[i])) {
+            tool_usage(t, "--broker-list names broker %d twice", ids[i]);
+            return;
+        }
+    if (!file_text(t, path, &text))
+        return;
+    if (!topics_parse(&t->arena, text, &topics, &n, &why)) {
+        tool_fail(t, "%s: %s", path, why);
+        return;
+    }
+    if (!view_read(t, &v) || (racks && !racks_known(t, &v, ids, n_ids)))
+        return;
+    struct assignments of = {.v = arena_alloc(&t->arena, ((size_t)v.n_partitions + 1) * sizeof(*of.v))};
+    int replicas = 0;
+    for (int i = 0; i < n; i++)
+        if (!view_partition(&v, topics[i], 0)) {
+            tool_fail(t, "there is no topic %.*s", (int)topics[i].len, topics[i].p);
+            return;
+        }
+    for (int i = 0; i < v.n_partitions; i++)
+        for (int k = 0; k < n; k++)
+            if (slice_eq(v.partitions[i].topic, topics[k])) {
+                of.v[of.n++] =
+                    (struct assignment){.topic = v.partitions[i].topic, .partition = v.partitions[i].id};
+                replicas = v.partitions[i].n > replicas ? v.partitions[i].n : replicas;
+            }
+    if (replicas > n_ids) {
+        tool_fail(t, "%d replicas need %d brokers, and --broker-list names %d", replicas, replicas, n_ids);
+        return;
+    }
+    io_random(t->io, &chance, sizeof(chance));
+    struct assignments proposed = plan_generate(&t->arena, &v, topics, n, ids, n_ids, racks, chance % 1000);
+    if (!t->json) {
+        bytes_printf(&t->out, "Current partition replica assignment\n");
+        assignments_print(t, assignments_now(t, &v, &of));
+        bytes_printf(&t->out, "\nProposed partition reassignment configuration\n");
+    }
+    assignments_print(t, &proposed);
+}
+
+/* ---- --execute ---- */
+
+static bool brokers_exist(struct tool *t, const struct view *v, const struct assignments *target)
+{
+    for (int i = 0; i < target->n; i++)
+        for (int k = 0; k < target->v[i].n; k++) {
+            const struct view_broker *b = view_broker(v, target->v[i].replicas[k]);
+
+            if (!b || b->fenced) {
+                tool_fail(t, b ? "broker %d isn't running" : "there is no broker %d",
+                          target->v[i].replicas[k]);
+                return false;
+            }
+        }
+    return true;
+}
+
+static bool throttles_set(struct tool *t, const struct view *v, const struct assignments *target)
+{
+    int64_t rate = flag_number(&t->flags, "throttle"),
+            dir_rate = flag_number(&t->flags, "replica-alter-log-dirs-throttle");
+
+    if (rate < 0 && dir_rate < 0)
+        return true;
+    if (!t->json)
+        bytes_printf(
+            &t->out,
+            "Warning: You must run --verify periodically, until the reassignment completes, to ensure "
+            "the throttle is removed.\n");
+    if (rate >= 0) {
+        if (!moves_throttle(t, v, target, rate))
+            return false;
+        if (!t->json)
+            bytes_printf(&t->out, "The inter-broker throttle limit was set to %" PRId64 " B/s\n", rate);
+    }
+    if (dir_rate >= 0) {
+        if (!dirs_throttle(t, target, dir_rate))
+            return false;
+        if (!t->json)
+            bytes_printf(&t->out, "The replica-alter-dir throttle limit was set to %" PRId64 " B/s\n",
+                         dir_rate);
+    }
+    return true;
+}
+
+static void execute(struct tool *t)
+{
+    struct assignments target, *now;
+    struct view v;
+
+    if (!target_read(t, &target) || !view_read(t, &v))
+        return;
+    if (v.moving && !flag_given(&t->flags, "additional")) {
+        tool_fail(t,
+                  "%d partitions are being moved already; --list shows these moves, --cancel stops them, and "
+                  "--additional starts the new ones nevertheless",
+                  v.moving);
+        return;
+    }
+    if (!brokers_exist(t, &v, &target) || !(now = assignments_now(t, &v, &target)))
+        return;
+    if (!t->json) {
+        bytes_printf(&t->out, "Current partition replica assignment\n\n");
+        assignments_print(t, now);
+        bytes_printf(&t->out, "\nSave this to use as the --reassignment-json-file option during rollback\n");
+    }
+    if (flag_given(&t->flags, "dry-run")) {
+        bytes_printf(&t->out, "%s would be copied.\n", text_of_bytes(&t->arena, moves_bytes(&v, &target)));
+        return;
+    }
+    if (!throttles_set(t, &v, &target) ||
+        !moves_start(t, &target, flag_given(&t->flags, "disallow-replication-factor-change")))
+        return;
+    if (t->json)
+        bytes_printf(&t->out, "{\"started\":%d}\n", target.n);
+    else
+        bytes_printf(&t->out, "Successfully started partition reassignment%s for %s\n",
+                     target.n == 1 ? "" : "s", partitions_text(t, &target));
+    if (!dirs_start(t, &target) || !screen_shown(t))
+        return;
+    bytes_printf(&t->out, "Ctrl-C ends this display, not the moves.\n");
+    if (moves_follow(t, &target))
+        bytes_printf(&t->out, "All replicas are in place.\n");
+}
+
+/* ---- --verify and --cancel ---- */
+
+static bool throttles_clear(struct tool *t, const struct view *v, const struct assignments *target)
+{
+    struct bytes brokers, topics;
+    int n_brokers = 0, n_topics = 0;
+
+    if (flag_given(&t->flags, "preserve-throttles"))
+        return true;
+    bytes_init(&brokers, t->heap);
+    bytes_init(&topics, t->heap);
+    for (int i = 0; i < v->n_brokers; i++)
+        if (!v->brokers[i].fenced)
+            bytes_printf(&brokers, "%s%d", n_brokers++ ? "," : "", v->brokers[i].id);
+    for (int i = 0; i < target->n; i++)
+        if (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic))
+            bytes_printf(&topics, "%s%.*s", n_topics++ ? "," : "", (int)target->v[i].topic.len,
+                         target->v[i].topic.p);
+    if (!t->json)
+        bytes_printf(&t->out,
+                     "Clearing broker-level throttles on broker%s %.*s\nClearing topic-level throttles on "
+                     "topic%s %.*s\n",
+                     n_brokers == 1 ? "" : "s", (int)brokers.len, (char *)brokers.p, n_topics == 1 ? "" : "s",
+                     (int)topics.len, (char *)topics.p);
+    bytes_drop(&brokers);
+    bytes_drop(&topics);
+    return moves_unthrottle(t, v, target);
+}
+
+static bool is_moving(const struct view_partition *p)
+{
+    for (int i = 0; p && i < p->n; i++)
+        if (p->v[i].adding || p->v[i].removing)
+            return true;
+    return false;
+}
+
+static void state_print(struct tool *t, const struct view *v, const struct assignment *to)
+{
+    const struct view_partition *p = view_partition(v, to->topic, to->partition);
+    const char *name = arena_printf(&t->arena, "%.*s-%d", (int)to->topic.len, to->topic.p, to->partition);
+    int32_t *now = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*now));
+
+    for (int i = 0; p && i < p->n; i++)
+        now[i] = p->v[i].broker;
+    if (is_moving(p))
+        bytes_printf(&t->out, "Reassignment of partition %s is still in progress.\n", name);
+    else if (p && moves_are_done(p, to))
+        bytes_printf(&t->out, "Reassignment of partition %s is completed.\n", name);
+    else
+        bytes_printf(
+            &t->out,
+            "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", name,
+            ids_text(&t->arena, now, p ? p->n : 0), ids_text(&t->arena, to->replicas, to->n));
+}
+
+static void verify(struct tool *t)
+{
+    struct assignments target;
+    struct view v;
+    struct json j = tool_json(t);
+    bool dirs_moving;
+
+    if (!target_read(t, &target) || !view_read(t, &v))
+        return;
+    if (t->json)
+        json_open(&j, NULL, '[');
+    else
+        bytes_printf(&t->out, "Status of partition reassignment:\n");
+    for (int i = 0; i < target.n; i++) {
+        const struct view_partition *p = view_partition(&v, target.v[i].topic, target.v[i].partition);
+
+        if (!t->json) {
+            state_print(t, &v, &target.v[i]);
+            continue;
+        }
+        json_open(&j, NULL, '{');
+        json_text(&j, "topic", target.v[i].topic);
+        json_int(&j, "partition", target.v[i].partition);
+        json_bool(&j, "moving", is_moving(p));
+        json_bool(&j, "completed", p && moves_are_done(p, &target.v[i]));
+        json_close(&j, '}');
+    }
+    if (t->json) {
+        json_close(&j, ']');
+        bytes_printf(&t->out, "\n");
+    }
+    dirs_moving = dirs_verify(t, &v, &target);
+    if (!v.moving && !dirs_moving)
+        throttles_clear(t, &v, &target);
+}
+
+static void cancel(struct tool *t)
+{
+    struct assignments target, active = {0};
+    struct view v;
+
+    if (!target_read(t, &target) || !view_read(t, &v))
+        return;
+    active.v = arena_alloc(&t->arena, ((size_t)target.n + 1) * sizeof(*active.v));
+    for (int i = 0; i < target.n; i++)
+        if (is_moving(view_partition(&v, target.v[i].topic, target.v[i].partition)))
+            active.v[active.n++] = target.v[i];
+    if (active.n && !moves_cancel(t, &active))
+        return;
+    if (t->json)
+        bytes_printf(&t->out, "{\"cancelled\":%d}\n", active.n);
+    else if (active.n)
+        bytes_printf(&t->out, "Successfully cancelled partition reassignment%s for: %s\n",
+                     active.n == 1 ? "" : "s", partitions_text(t, &active));
+    else
+        bytes_printf(&t->out, "None of the specified partition reassignments are active.\n");
+    if (dirs_cancel(t, &v, &target))
+        throttles_clear(t, &v, &target);
+}
+
+/* ---- check the flags and run the action ---- */
+
+enum { GENERATE = 1, EXECUTE = 2, VERIFY = 4, CANCEL = 8, LIST = 16, BALANCE = 32, FACTOR = 64 };
+
+static const struct {
+    const char *name;
+    int with, needed;
+} belongs[] = {
+    {"reassignment-json-file", EXECUTE | VERIFY | CANCEL, EXECUTE | VERIFY | CANCEL},
+    {"topics-to-move-json-file", GENERATE, GENERATE},
+    {"broker-list", GENERATE, GENERATE},
+    {"disable-rack-aware", GENERATE, 0},
+    {"throttle", EXECUTE | BALANCE | FACTOR, 0},
+    {"replica-alter-log-dirs-throttle", EXECUTE, 0},
+    {"preserve-throttles", VERIFY | CANCEL, 0},
+    {"additional", EXECUTE, 0},
+    {"disallow-replication-factor-change", EXECUTE, 0},
+    {"timeout", EXECUTE | CANCEL, 0},
+    {"rollback-file", BALANCE | FACTOR, 0},
+    {"topic", FACTOR, 0},
+    {"dry-run", EXECUTE | BALANCE | FACTOR, 0},
+    {"bootstrap-controller", LIST | CANCEL, 0},
+};
+
+void cmd_reassign_partitions(struct tool *t)
+{
+    static const struct {
+        const char *name;
+        void (*run)(struct tool *t);
+    } actions[] = {{"generate", generate},
+                   {"execute", execute},
+                   {"verify", verify},
+                   {"cancel", cancel},
+                   {"list", list},
+                   {"balance", reassign_planned},
+                   {"replication-factor", reassign_planned}};
+    int action = -1, n = 0;
+
+    for (int i = 0; i < 7; i++)
+        if (flag_given(&t->flags, actions[i].name)) {
+            action = i;
+            n++;
+        }
+    if (n != 1) {
+        tool_usage(t, "reassign-partitions needs one of --generate, --execute, --verify, --cancel, --list, "
+                      "--balance and --replication-factor");
+        return;
+    }
+    for (size_t i = 0; i < sizeof(belongs) / sizeof(belongs[0]) && !t->ended; i++) {
+        bool given = flag_given(&t->flags, belongs[i].name);
+
+        if (given && !(belongs[i].with & 1 << action))
+            tool_usage(t, "--%s can't be combined with --%s", belongs[i].name, actions[action].name);
+        else if (!given && belongs[i].needed & 1 << action)
+            tool_usage(t, "--%s also needs --%s", actions[action].name, belongs[i].name);
+    }
+    if (!t->ended && session_begin(t))
+        actions[action].run(t);
+}

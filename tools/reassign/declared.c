@@ -1,0 +1,192 @@
+#include "tools/reassign/declared.h"
+#include <jansson.h>
+#include <stdlib.h>
+
+static int declared_order(const void *a, const void *b)
+{
+    return strcmp(((const struct declared_topic *)a)->name, ((const struct declared_topic *)b)->name);
+}
+
+/* ---- the file ---- */
+
+static const char *settings_parse(struct arena *a, struct declared_topic *topic, json_t *configs)
+{
+    const char *name;
+    json_t *value;
+
+    if (configs && !json_is_object(configs))
+        return arena_printf(a, "%s: \"configs\" must look like {\"retention.ms\": \"1000\"}", topic->name);
+    topic->settings.v = arena_alloc(a, (json_object_size(configs) + 1) * sizeof(*topic->settings.v));
+    json_object_foreach(configs, name, value)
+    {
+        struct property *p = &topic->settings.v[topic->settings.n++];
+
+        p->name = arena_str(a, SLICE(name));
+        if (json_is_string(value))
+            p->value = arena_str(a, SLICE(json_string_value(value)));
+        else if (json_is_integer(value))
+            p->value = arena_printf(a, "%lld", (long long)json_integer_value(value));
+        else if (json_is_boolean(value))
+            p->value = json_is_true(value) ? "true" : "false";
+        else
+            return arena_printf(a, "%s: the value of %s is neither text nor a number", topic->name, name);
+    }
+    return NULL;
+}
+
+static const char *topic_parse(struct arena *a, struct declared_topic *topic, json_t *row)
+{
+    const char *name = json_string_value(json_object_get(row, "topic"));
+    json_t *partitions = json_object_get(row, "partitions"),
+           *replicas = json_object_get(row, "replicationFactor");
+
+    if (!name)
+        return "each topic looks like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
+               "\"configs\": {}}";
+    topic->name = arena_str(a, SLICE(name));
+    if (json_is_array(partitions)) {
+        topic->partitions = (int)json_array_size(partitions);
+        topic->replicas = (int)json_array_size(json_object_get(json_array_get(partitions, 0), "replicas"));
+    } else if (partitions) {
+        topic->partitions = (int)json_integer_value(partitions);
+    }
+    if (replicas)
+        topic->replicas = (int)json_integer_value(replicas);
+    if ((partitions && topic->partitions < 1) || (replicas && topic->replicas < 1))
+        return arena_printf(a, "%s: \"partitions\" and \"replicationFactor\" are numbers from 1 on", name);
+    return settings_parse(a, topic, json_object_get(row, "configs"));
+}
+
+static const char *list_parse(struct arena *a, json_t *list, struct declared *out)
+{
+    const char *why = NULL;
+
+    if (!json_is_array(list))
+        return "a list of topics is expected, as `weir topics --describe --json` prints it";
+    out->v = arena_alloc(a, (json_array_size(list) + 1) * sizeof(*out->v));
+    for (size_t i = 0; !why && i < json_array_size(list); i++)
+        why = topic_parse(a, &out->v[out->n++], json_array_get(list, i));
+    if (why)
+        return why;
+    qsort(out->v, (size_t)out->n, sizeof(*out->v), declared_order);
+    for (int i = 1; i < out->n; i++)
+        if (declared_order(&out->v[i - 1], &out->v[i]) == 0)
+            return arena_printf(a, "%s comes twice", out->v[i].name);
+    return NULL;
+}
+
+bool declared_parse(struct arena *a, struct slice json, struct declared *out, const char **why)
+{
+    json_error_t fault;
+    json_t *root = json_loadb((const char *)json.p, json.len, JSON_REJECT_DUPLICATES, &fault);
+
+    *out = (struct declared){0};
+    if (!root) {
+        *why = arena_printf(a, "line %d: this is no JSON: %s", fault.line, fault.text);
+        return false;
+    }
+    *why = list_parse(a, root, out);
+    json_decref(root);
+    return !*why;
+}
+
+/* ---- the differences ---- */
+
+static void add(struct differences *d, struct difference one)
+{
+    d->v[d->n++] = one;
+}
+
+static const struct present_setting *present_of(const struct present_topic *have, const char *name)
+{
+    for (int i = 0; i < have->n_settings; i++)
+        if (strcmp(have->settings[i].name, name) == 0)
+            return &have->settings[i];
+    return NULL;
+}
+
+static void settings_compare(const struct declared_topic *want, const struct present_topic *have,
+                             struct differences *d)
+{
+    for (int i = 0; i < want->settings.n; i++) {
+        const struct property *p = &want->settings.v[i];
+        const struct present_setting *now = present_of(have, p->name);
+
+        if (!now || !now->value || strcmp(now->value, p->value) != 0)
+            add(d, (struct difference){.kind = SETTING_SET,
+                                       .topic = want->name,
+                                       .name = p->name,
+                                       .from = now ? now->value : NULL,
+                                       .to = p->value});
+    }
+    for (int i = 0; i < have->n_settings; i++) {
+        bool wanted = false;
+
+        for (int k = 0; k < want->settings.n; k++)
+            wanted = wanted || strcmp(want->settings.v[k].name, have->settings[i].name) == 0;
+        if (have->settings[i].own && !wanted)
+            add(d, (struct difference){.kind = SETTING_UNSET,
+                                       .topic = want->name,
+                                       .name = have->settings[i].name,
+                                       .from = have->settings[i].value});
+    }
+}
+
+static void topic_compare(struct arena *a, const struct declared_topic *want,
+                          const struct present_topic *have, struct differences *d)
+{
+    if (want->partitions && want->partitions < have->partitions)
+        d->why = arena_printf(a, "%s has %d partitions, and the file says %d: partitions can't be taken away",
+                              want->name, have->partitions, want->partitions);
+    else if (want->replicas && want->replicas != have->replicas)
+        d->why = arena_printf(
+            a,
+            "%s has %d replicas of each partition, and the file says %d: `weir reassign-partitions "
+            "--replication-factor %d --topic %s` changes that",
+            want->name, have->replicas, want->replicas, want->replicas, want->name);
+    else if (want->partitions > have->partitions)
+        add(d, (struct difference){.kind = TOPIC_GROW,
+                                   .topic = want->name,
+                                   .declared = want,
+                                   .from = arena_printf(a, "%d", have->partitions),
+                                   .to = arena_printf(a, "%d", want->partitions)});
+    settings_compare(want, have, d);
+}
+
+static const struct present_topic *present_find(const struct present_topic *have, int n, const char *name)
+{
+    for (int i = 0; i < n; i++)
+        if (strcmp(have[i].name, name) == 0)
+            return &have[i];
+    return NULL;
+}
+
+struct differences differences_find(struct arena *a, const struct declared *want,
+                                    const struct present_topic *have, int n, bool prune)
+{
+    struct differences d = {0};
+    size_t room = (size_t)want->n + (size_t)n + 1;
+
+    for (int i = 0; i < want->n; i++)
+        room += (size_t)want->v[i].settings.n + 1;
+    for (int i = 0; i < n; i++)
+        room += (size_t)have[i].n_settings + 1;
+    d.v = arena_alloc(a, room * sizeof(*d.v));
+    for (int i = 0; i < want->n; i++)
+        if (!present_find(have, n, want->v[i].name))
+            add(&d,
+                (struct difference){.kind = TOPIC_CREATE, .topic = want->v[i].name, .declared = &want->v[i]});
+    for (int i = 0; i < want->n && !d.why; i++) {
+        const struct present_topic *there = present_find(have, n, want->v[i].name);
+
+        if (there)
+            topic_compare(a, &want->v[i], there, &d);
+    }
+    for (int i = 0; i < n && prune; i++) {
+        const struct declared_topic key = {.name = have[i].name};
+
+        if (!want->n || !bsearch(&key, want->v, (size_t)want->n, sizeof(key), declared_order))
+            add(&d, (struct difference){.kind = TOPIC_DELETE, .topic = have[i].name});
+    }
+    return d;
+}

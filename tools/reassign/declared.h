@@ -1,0 +1,53 @@
+/* The topics that a file declares, and the changes that a cluster needs to match the file. `weir apply` uses both.
+ *
+ *     [{"topic": "orders", "partitions": 6, "replicationFactor": 3, "configs": {"retention.ms": "86400000"}}]
+ *
+ * The output of `weir topics --describe --json` is accepted, too. It has a list of partitions instead of their number.
+ *
+ * Loop:   any: functions of their arguments.
+ * Memory: from the arena that is given. */
+#pragma once
+#include "tools/cli/properties.h"
+
+struct declared_topic {
+    const char *name;
+    int partitions; /* 0: the cluster's default */
+    int replicas;   /* 0: the cluster's default */
+    struct properties settings;
+};
+
+struct declared {
+    struct declared_topic *v; /* sorted by name */
+    int n;
+};
+
+/* The topics that a cluster has. */
+struct present_setting {
+    const char *name, *value;
+    bool own; /* set for this topic, not inherited from the broker or the default */
+};
+struct present_topic {
+    const char *name;
+    int partitions, replicas;
+    struct present_setting *settings;
+    int n_settings;
+};
+
+struct difference {
+    enum { TOPIC_CREATE, TOPIC_GROW, SETTING_SET, SETTING_UNSET, TOPIC_DELETE } kind;
+    const char *topic;
+    const struct declared_topic *declared; /* of TOPIC_CREATE, TOPIC_GROW */
+    const char *name;                      /* of SETTING_SET, SETTING_UNSET: the name of the setting */
+    const char *from, *to;                 /* the old and the new value as text; NULL: none */
+};
+
+struct differences {
+    struct difference *v; /* sorted by topic, but new topics come first and deleted ones last */
+    int n;
+    const char *why; /* NULL, or why the cluster can't be changed as the file says */
+};
+
+bool declared_parse(struct arena *a, struct slice json, struct declared *out, const char **why);
+/* prune: delete the topics that the file doesn't name. */
+struct differences differences_find(struct arena *a, const struct declared *want,
+                                    const struct present_topic *have, int n, bool prune);

@@ -1,0 +1,322 @@
+#include "tools/reassign/moves.h"
+#include "tools/cli/screen.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { TIMEOUT_MS = 60000, LOOK_MS = 500, OP_SET = 0, OP_DELETE = 1 };
+
+/* ---- settings ---- */
+
+static struct client_call *change_add(struct tool *t, const struct setting_change *v, int n, bool check)
+{
+    struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
+    /* The settings of a broker are validated by that broker. A controller takes those of all. */
+    struct client_route to = v->type == SETTING_BROKER && !session_is_controller(t)
+                                 ? client_node(atoi(arena_str(&t->arena, v->of)))
+                                 : session_changes(t);
+
+    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->validate_only = check;
+    in->resources.v[0].resource_type = (int8_t)v->type;
+    in->resources.v[0].resource_name = v->of;
+    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, n);
+    for (int i = 0; i < n; i++) {
+        in->resources.v[0].configs.v[i].name = v[i].name;
+        in->resources.v[0].configs.v[i].value = v[i].value;
+        in->resources.v[0].configs.v[i].config_operation = v[i].value.p ? OP_SET : OP_DELETE;
+    }
+    return session_add(t, to, API_IncrementalAlterConfigs, in);
+}
+
+const char *settings_refused(struct tool *t, const struct setting_change *v, int n, bool check)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
+    const char *why = NULL;
+    int n_calls = 0;
+
+    for (int i = 0, next; i < n; i = next) {
+        for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
+            ;
+        calls[n_calls++] = change_add(t, v + i, next - i, check);
+    }
+    session_wait(t);
+    for (int i = 0; i < n_calls && !why; i++) {
+        const struct IncrementalAlterConfigsResponse *out = calls[i]->err ? NULL : calls[i]->out;
+
+        if (!out)
+            why = arena_printf(&t->arena, "the cluster doesn't answer: %s", err_text(calls[i]->err));
+        for (int k = 0; out && k < out->responses.n; k++)
+            if (out->responses.v[k].error_code)
+                why = arena_printf(
+                    &t->arena, "the settings of %s %.*s can't be changed: %s",
+                    out->responses.v[k].resource_type == SETTING_TOPIC ? "topic" : "broker",
+                    (int)out->responses.v[k].resource_name.len, out->responses.v[k].resource_name.p,
+                    tool_error(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
+    }
+    return why;
+}
+
+bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check)
+{
+    const char *why = settings_refused(t, v, n, check);
+
+    if (why)
+        tool_fail(t, "%s", why);
+    return !why;
+}
+
+/* ---- throttles ---- */
+
+struct copy *moves_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n)
+{
+    struct copy *copies = arena_alloc(&t->arena, ((size_t)target->n + 1) * sizeof(*copies));
+
+    *n = 0;
+    for (int i = 0; i < target->n; i++) {
+        const struct assignment *to = &target->v[i];
+        const struct view_partition *p = view_partition(v, to->topic, to->partition);
+        struct copy *c = &copies[(*n)++];
+
+        *c = (struct copy){.topic = to->topic, .partition = to->partition};
+        c->sources = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*c->sources));
+        c->targets = arena_alloc(&t->arena, ((size_t)to->n + 1) * sizeof(*c->targets));
+        for (int k = 0; p && k < p->n; k++)
+            if (!p->v[k].adding)
+                c->sources[c->n_sources++] = p->v[k].broker;
+        for (int k = 0; k < to->n; k++)
+            if (!replicas_contain(c->sources, c->n_sources, to->replicas[k]))
+                c->targets[c->n_targets++] = to->replicas[k];
+    }
+    return copies;
+}
+
+static bool takes_part(const struct copy *v, int n, int32_t broker)
+{
+    for (int i = 0; i < n; i++)
+        if (replicas_contain(v[i].sources, v[i].n_sources, broker) ||
+            replicas_contain(v[i].targets, v[i].n_targets, broker))
+            return true;
+    return false;
+}
+
+static struct slice id_text(struct tool *t, int32_t id)
+{
+    return SLICE(arena_printf(&t->arena, "%d", id));
+}
+
+bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate)
+{
+    int n_copies, n = 0;
+    struct copy *copies = moves_copies(t, v, target, &n_copies);
+    struct setting_change *c =
+        arena_alloc(&t->arena, (size_t)(target->n + v->n_brokers + 1) * 2 * sizeof(*c));
+    struct slice text = SLICE(arena_printf(&t->arena, "%" PRId64, rate));
+
+    for (int i = 0; i < target->n; i++) {
+        struct slice topic = target->v[i].topic;
+
+        if (i && slice_eq(topic, target->v[i - 1].topic))
+            continue;
+        c[n++] =
+            (struct setting_change){SETTING_TOPIC, topic, SLICE("leader.replication.throttled.replicas"),
+                                    SLICE(throttled_replicas(&t->arena, copies, n_copies, topic, false))};
+        c[n++] =
+            (struct setting_change){SETTING_TOPIC, topic, SLICE("follower.replication.throttled.replicas"),
+                                    SLICE(throttled_replicas(&t->arena, copies, n_copies, topic, true))};
+    }
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct slice id = id_text(t, v->brokers[i].id);
+
+        if (v->brokers[i].fenced || !takes_part(copies, n_copies, v->brokers[i].id))
+            continue;
+        c[n++] =
+            (struct setting_change){SETTING_BROKER, id, SLICE("leader.replication.throttled.rate"), text};
+        c[n++] =
+            (struct setting_change){SETTING_BROKER, id, SLICE("follower.replication.throttled.rate"), text};
+    }
+    return settings_change(t, c, n, false);
+}
+
+const char *const throttle_rates[THROTTLE_RATES] = {"leader.replication.throttled.rate",
+                                                    "follower.replication.throttled.rate",
+                                                    "replica.alter.log.dirs.io.max.bytes.per.second"};
+
+bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignments *target)
+{
+    static const char *const of_topic[] = {"leader.replication.throttled.replicas",
+                                           "follower.replication.throttled.replicas"};
+    struct setting_change *c =
+        arena_alloc(&t->arena, (size_t)(target->n + v->n_brokers + 1) * 3 * sizeof(*c));
+    int n = 0;
+
+    for (int i = 0; i < v->n_brokers; i++)
+        for (int k = 0; k < THROTTLE_RATES && !v->brokers[i].fenced; k++)
+            c[n++] = (struct setting_change){SETTING_BROKER, id_text(t, v->brokers[i].id),
+                                             SLICE(throttle_rates[k]), SLICE_NULL};
+    for (int i = 0; i < target->n; i++)
+        for (int k = 0; k < 2 && (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic)); k++)
+            if (session_is_controller(t) || view_partition(v, target->v[i].topic, 0))
+                c[n++] = (struct setting_change){SETTING_TOPIC, target->v[i].topic, SLICE(of_topic[k]),
+                                                 SLICE_NULL};
+    return settings_change(t, c, n, false);
+}
+
+/* ---- moves ---- */
+
+static bool reassign(struct tool *t, const struct assignments *target, bool keep_factor, bool cancel)
+{
+    struct AlterPartitionReassignmentsRequest *in = session_request(t, API_AlterPartitionReassignments);
+    struct bytes failed;
+    int failures = 0;
+
+    in->timeout_ms = TIMEOUT_MS;
+    in->allow_replication_factor_change = !keep_factor;
+    PROTO_ARRAY_NEW(session_arena(t), AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics,
+                    target->n);
+    in->topics.n = 0;
+    for (int i = 0, next; i < target->n; i = next) {
+        struct AlterPartitionReassignmentsRequest_ReassignableTopic *topic = &in->topics.v[in->topics.n++];
+
+        for (next = i; next < target->n && slice_eq(target->v[next].topic, target->v[i].topic); next++)
+            ;
+        topic->name = target->v[i].topic;
+        PROTO_ARRAY_NEW(session_arena(t), AlterPartitionReassignmentsRequest_ReassignablePartition,
+                        topic->partitions, next - i);
+        for (int k = i; k < next; k++) {
+            topic->partitions.v[k - i].partition_index = target->v[k].partition;
+            topic->partitions.v[k - i].replicas.v = target->v[k].replicas;
+            topic->partitions.v[k - i].replicas.n = cancel ? -1 : target->v[k].n;
+        }
+    }
+    const struct AlterPartitionReassignmentsResponse *out =
+        session_ask(t, session_changes(t), API_AlterPartitionReassignments, in);
+    if (!out)
+        return false;
+    if (out->error_code) {
+        tool_fail(t, "no replica was moved: %s", tool_error(t, out->error_code, out->error_message));
+        return false;
+    }
+    bytes_init(&failed, t->heap);
+    for (int i = 0; i < out->responses.n; i++)
+        for (int k = 0; k < out->responses.v[i].partitions.n; k++) {
+            const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *p =
+                &out->responses.v[i].partitions.v[k];
+
+            if (p->error_code && failures++ < 20)
+                bytes_printf(&failed, "\n%.*s-%d: %s", (int)out->responses.v[i].name.len,
+                             out->responses.v[i].name.p, p->partition_index,
+                             tool_error(t, p->error_code, p->error_message));
+        }
+    if (failures)
+        tool_fail(t, "%d of %d partitions %s:%.*s", failures, target->n,
+                  cancel ? "can't be cancelled" : "can't be moved", (int)failed.len, (char *)failed.p);
+    bytes_drop(&failed);
+    return failures == 0;
+}
+
+bool moves_start(struct tool *t, const struct assignments *target, bool keep_factor)
+{
+    struct view v;
+
+    if (reassign(t, target, keep_factor, false))
+        return true;
+    if (flag_number(&t->flags, "throttle") >= 0 && view_read(t, &v) && !v.moving)
+        (void)moves_unthrottle(t, &v, target);
+    return false;
+}
+
+bool moves_cancel(struct tool *t, const struct assignments *target)
+{
+    return reassign(t, target, false, true);
+}
+
+bool moves_are_done(const struct view_partition *p, const struct assignment *target)
+{
+    if (p->n != target->n)
+        return false;
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].broker != target->replicas[i] || p->v[i].adding || p->v[i].removing)
+            return false;
+    return true;
+}
+
+int64_t moves_bytes(const struct view *v, const struct assignments *target)
+{
+    int64_t bytes = 0;
+
+    for (int i = 0; i < target->n; i++) {
+        const struct view_partition *p = view_partition(v, target->v[i].topic, target->v[i].partition);
+
+        for (int k = 0; p && k < target->v[i].n; k++) {
+            const struct view_replica *r = view_replica(p, target->v[i].replicas[k]);
+
+            if (!r || r->adding)
+                bytes += view_partition_size(p) - (r && r->size > 0 ? r->size : 0);
+        }
+    }
+    return bytes;
+}
+
+/* What is left to do. Returns a partition that neither moves nor is where it should be, or NULL. */
+static const struct view_partition *progress_read(const struct view *v, const struct assignments *target,
+                                                  int *left)
+{
+    const struct view_partition *rests = NULL;
+
+    *left = 0;
+    for (int i = 0; i < target->n; i++) {
+        const struct view_partition *p = view_partition(v, target->v[i].topic, target->v[i].partition);
+
+        if (!p || moves_are_done(p, &target->v[i]))
+            continue; /* a topic that was deleted meanwhile has nothing to move */
+        ++*left;
+        if (v->moving == 0)
+            rests = p;
+    }
+    return rests;
+}
+
+bool moves_follow(struct tool *t, const struct assignments *target)
+{
+    int64_t began = session_now(t), first = -1;
+    int left = 1;
+    bool rested = false;
+    struct view v;
+
+    while (left) {
+        session_forget(t);
+        if (!view_read(t, &v)) {
+            if (flag_number(&t->flags, "throttle") >= 0)
+                tool_warn(t,
+                          "The moves go on, and their throttle stays set. `weir status` says how to remove "
+                          "it when they have ended.");
+            return false;
+        }
+        /* The controller reports moves, and a broker the replicas. The broker may be a moment behind, so this needs two looks. */
+        const struct view_partition *rests = progress_read(&v, target, &left);
+        if (rests && rested) {
+            screen_progress_end(t);
+            tool_fail(t, "%.*s-%d has stopped moving before it arrived: somebody has cancelled its move",
+                      (int)rests->topic.len, rests->topic.p, rests->id);
+            (void)moves_unthrottle(t, &v, target);
+            return false;
+        }
+        rested = rests != NULL;
+        int64_t bytes = moves_bytes(&v, target), seconds = (session_now(t) - began) / 1000000000;
+        if (first < 0)
+            first = bytes;
+        const char *rest =
+            bytes > 0 && bytes < first && seconds > 0
+                ? arena_printf(session_arena(t), ", about %s left",
+                               text_of_duration(session_arena(t), bytes * seconds / (first - bytes)))
+                : "";
+        screen_progress(t, "%d of %d partitions are in place; %s left to copy%s", target->n - left, target->n,
+                        text_of_bytes(session_arena(t), bytes), rest);
+        if (left)
+            session_pause(t, LOOK_MS);
+    }
+    screen_progress_end(t);
+    return moves_unthrottle(t, &v, target);
+}

@@ -1,0 +1,40 @@
+/* Starts, throttles and follows moves of replicas on a running cluster. `weir reassign-partitions` and `weir drain` use it.
+ *
+ * Loop:   the main thread, with a session (session.h).
+ * Memory: arguments must be allocated from t->arena, because moves_follow() calls session_forget().
+ * Errors: each function returns false after tool_fail(). */
+#pragma once
+#include "tools/client/view.h"
+#include "tools/reassign/assignment.h"
+
+/* A new value for a setting of a topic or broker. A null value resets the setting to its default. */
+struct setting_change {
+    enum { SETTING_TOPIC = 2, SETTING_BROKER = 4 } type;
+    struct slice of; /* the name of the topic, or the id of the broker */
+    struct slice name, value;
+};
+/* Changes of the same topic or broker must be next to each other. check: only validate the changes. */
+bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check);
+/* The same without tool_fail(). Returns NULL, or a sentence that says which change was refused and why. */
+const char *settings_refused(struct tool *t, const struct setting_change *v, int n, bool check);
+
+/* Which brokers copy which partitions to reach the target. */
+struct copy *moves_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n);
+/* Limits the copying to `rate` bytes per second, by the settings (leader|follower).replication.throttled.(replicas|rate). */
+bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate);
+/* The settings of a broker that limit the copying. */
+enum { THROTTLE_RATES = 3 };
+extern const char *const throttle_rates[THROTTLE_RATES];
+/* Removes these settings from the topics of `target` and from all live brokers. */
+bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignments *target);
+
+/* keep_factor: fail if a move would change the number of replicas. If no move starts, the throttles of --throttle are removed. */
+bool moves_start(struct tool *t, const struct assignments *target, bool keep_factor);
+bool moves_cancel(struct tool *t, const struct assignments *target);
+/* Waits until all replicas are on the brokers that `target` names, and shows the progress. Then it removes the throttles, also if
+ * somebody has cancelled the moves. */
+bool moves_follow(struct tool *t, const struct assignments *target);
+
+/* True if the partition has the replicas of the target in the same order, and none is being moved. */
+bool moves_are_done(const struct view_partition *p, const struct assignment *target);
+int64_t moves_bytes(const struct view *v, const struct assignments *target); /* still to be copied */

@@ -1,0 +1,89 @@
+/* `weir roll`: restarts the nodes of a cluster one at a time, by the command in --exec. */
+#include "tools/cli/commands.h"
+#include "tools/roll/processes.h"
+#include "tools/roll/roll_run.h"
+
+/* clang-format off */
+const struct flag flags_roll[] = {
+    {"exec", 0, FLAG_TEXT, "COMMAND", NULL, NULL, "the command that restarts a node and returns when it has been restarted; {host} and {id} are replaced"},
+    FLAGS_ROLL, FLAGS_CLIENT, {0}};
+/* clang-format on */
+
+/* The host name comes from the cluster and becomes part of a shell command, so it must not contain anything special. */
+static bool is_harmless(struct slice host)
+{
+    for (size_t i = 0; i < host.len; i++)
+        if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:_-", host.p[i]) ||
+            !host.p[i])
+            return false;
+    return host.len > 0 && host.p[0] != '-';
+}
+
+static const char *command_for(struct tool *t, const char *text, const struct roll_node *n)
+{
+    struct bytes out;
+    char *command;
+
+    bytes_init(&out, t->heap);
+    while (*text) {
+        if (strncmp(text, "{host}", 6) == 0) {
+            bytes_add(&out, n->host.p, n->host.len);
+            text += 6;
+        } else if (strncmp(text, "{id}", 4) == 0) {
+            bytes_printf(&out, "%d", n->id);
+            text += 4;
+        } else {
+            bytes_add(&out, text++, 1);
+        }
+    }
+    command = arena_str(&t->arena, bytes_slice(&out));
+    bytes_drop(&out);
+    return command;
+}
+
+static const char *restart(void *arg, const struct roll_node *n)
+{
+    struct tool *t = arg;
+    const char *command = command_for(t, flag_text(&t->flags, "exec"), n);
+    int code;
+
+    if (!is_harmless(n->host))
+        return "its host name has characters that have a special meaning in a shell";
+    code = process_shell(command);
+    return code ? arena_printf(&t->arena, "`%s` ended with %d", command, code) : NULL;
+}
+
+/* Quotes a text for the shell. */
+static const char *quoted(struct tool *t, const char *text)
+{
+    const char *out = "'";
+
+    for (; *text; text++)
+        out = arena_printf(&t->arena, *text == '\'' ? "%s'\\''" : "%s%c", out, *text);
+    return arena_printf(&t->arena, "%s'", out);
+}
+
+void cmd_roll(struct tool *t)
+{
+    const char *exec = flag_text(&t->flags, "exec"), *config = flag_text(&t->flags, "command-config");
+    struct roll_options o;
+
+    t->world->interruptible(t->world->arg);
+    if (!roll_flags(t, &o) || !tool_options(t, "bootstrap-server"))
+        return;
+    if (!exec && !o.dry_run) {
+        tool_usage(
+            t,
+            "roll needs the command that restarts a node: --exec 'ssh {host} sudo systemctl restart weir'; "
+            "--dry-run only prints the order");
+        return;
+    }
+    o.restart = restart;
+    o.arg = t;
+    if (exec)
+        o.again = arena_printf(&t->arena, "weir roll --bootstrap-server %s%s%s%s --timeout %d --exec %s",
+                               t->options.bootstrap, config ? " --command-config " : "", config ? config : "",
+                               o.allow_unavailable ? " --allow-unavailable" : "", (int)(o.timeout_ms / 1000),
+                               quoted(t, exec));
+    roll_run(t, &o);
+}

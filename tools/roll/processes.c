@@ -1,0 +1,120 @@
+#include "tools/roll/processes.h"
+#include "base/io.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+extern char **environ;
+
+enum { EXEC_MS = 10000 };
+
+/* Resets the signals, because io_uv_new() blocks some and ignores SIGPIPE, and the new process would inherit that. */
+static int spawn(char *const *argv, const char *output, pid_t *out)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    sigset_t none, all;
+    int err;
+
+    sigemptyset(&none);
+    sigfillset(&all);
+    posix_spawnattr_init(&how);
+    posix_spawnattr_setsigmask(&how, &none);
+    posix_spawnattr_setsigdefault(&how, &all);
+    posix_spawnattr_setflags(
+        &how, (short)(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | (output ? POSIX_SPAWN_SETSID : 0)));
+    posix_spawn_file_actions_init(&files);
+    if (output) {
+        posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, output, O_WRONLY | O_CREAT | O_APPEND,
+                                         FILE_MODE);
+        posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    }
+    err = posix_spawn(out, argv[0], &files, &how, argv, environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&how);
+    return err;
+}
+
+int process_start(char *const *argv, const char *output, pid_t *out)
+{
+    int err = spawn(argv, output, out);
+
+    while (argv[1])
+        argv++;
+    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_look() takes the process for gone. */
+    for (int ms = 0; !err && ms < EXEC_MS && process_look(*out, *argv) == PROCESS_GONE; ms++) {
+        if (!process_signal(*out, 0))
+            break; /* it has ended */
+        process_pause(1);
+    }
+    return err;
+}
+
+int process_shell(const char *command)
+{
+    char *argv[] = {"/bin/sh", "-c", (char *)command, NULL};
+    int status;
+    pid_t pid;
+
+    if (spawn(argv, NULL, &pid))
+        return 127;
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return 127;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static size_t file_of(pid_t pid, const char *name, char *to, size_t room)
+{
+    char path[64];
+    size_t len;
+    FILE *f;
+
+    snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+    f = fopen(path, "re");
+    if (!f)
+        return 0;
+    len = fread(to, 1, room - 1, f);
+    fclose(f);
+    to[len] = 0;
+    return len;
+}
+
+enum process_state process_look(pid_t pid, const char *word)
+{
+    char text[8192];
+    const char *state;
+    size_t len, at = 0;
+
+    if (pid <= 0)
+        return PROCESS_GONE;
+    (void)waitpid(pid, NULL, WNOHANG); /* a child that has ended stays a zombie until then */
+    len = file_of(pid, "cmdline", text, sizeof(text));
+    while (at < len && strcmp(text + at, word) != 0)
+        at += strlen(text + at) + 1;
+    if (at >= len)
+        return PROCESS_GONE;
+    file_of(pid, "stat", text, sizeof(text)); /* "PID (NAME) STATE …" */
+    state = strrchr(text, ')');
+    return state && (state[2] == 'T' || state[2] == 't') ? PROCESS_PAUSED : PROCESS_RUNS;
+}
+
+bool process_signal(pid_t pid, int signal)
+{
+    return kill(pid, signal) == 0;
+}
+
+void process_pause(int ms)
+{
+    const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l};
+
+    nanosleep(&time, NULL);
+}

@@ -171,7 +171,7 @@ static void on_signal(struct io *io, const struct signalfd_siginfo *info, const 
     io->stop = NULL;
     signals_default(set);
     if (stop)
-        loop_post(loop, stop); /* before io_on_stop() can return */
+        loop_post(loop, stop, stop->run); /* before io_on_stop() can return */
     pthread_mutex_unlock(&io->lock);
     if (!stop)
         ASSERT(raise((int)info->ssi_signo) == 0);
@@ -226,8 +226,10 @@ void io_uv_drop(struct io *io)
     heap_drop(heap);
 }
 
-void io_on_stop(struct io *io, struct loop *loop, struct msg *stop)
+void io_on_stop(struct io *io, struct loop *loop, struct msg *stop, msg_fn run)
 {
+    if (stop)
+        stop->run = run;
     pthread_mutex_lock(&io->lock);
     io->stop_loop = loop;
     io->stop = stop;

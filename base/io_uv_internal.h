@@ -73,7 +73,6 @@ struct loop {
 
     struct msg stop;
     bool stopping;
-    struct loop *tell;
     struct msg *stopped;
 
     /* NET loops only. */

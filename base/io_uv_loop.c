@@ -1,5 +1,6 @@
 /* Event loops on Linux: a thread each, messages between them, timers. A DISK loop sleeps on a futex, a NET loop in
  * libuv. */
+#include "call.h"
 #include "io_uv_internal.h"
 #include <linux/futex.h>
 #include <stdio.h>
@@ -8,8 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { STEP_NS_MAX = 2 * 1000 * 1000 };
-enum { NS_PER_MS = 1000 * 1000, NS_PER_S = 1000 * 1000 * 1000 };
+enum { STEP_NS_MAX = 2 * NS_PER_MS };
 
 extern const char __executable_start[]; /* the linker's */
 
@@ -78,14 +78,16 @@ static bool mail_push(struct loop *to, struct msg *msg, bool wakes)
     return old & ASLEEP;
 }
 
-void loop_post(struct loop *to, struct msg *msg)
+void loop_post(struct loop *to, struct msg *msg, msg_fn run)
 {
+    msg->run = run;
     if (mail_push(to, msg, true))
         wake(to);
 }
 
-void loop_post_quietly(struct loop *to, struct msg *msg)
+void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
 {
+    msg->run = run;
     (void)mail_push(to, msg, false);
 }
 
@@ -221,7 +223,7 @@ static void timers_run(struct loop *loop)
 static void mail_run(struct loop *loop)
 {
     for (struct msg *m = mail_take(loop), *next; m; m = next) {
-        void (*run)(struct msg *) = m->run;
+        msg_fn run = m->run;
 
         next = m->next;
         if (loop->kind == LOOP_DISK)
@@ -259,8 +261,8 @@ static void *loop_run(void *arg)
     }
     if (loop->kind == LOOP_NET)
         net_end(loop);
-    if (loop->tell)
-        loop_post(loop->tell, loop->stopped);
+    if (loop->stopped)
+        loop_return(loop->stopped);
     pthread_mutex_lock(&io->lock);
     if (--io->running == 0) {
         uint64_t one = 1;
@@ -337,11 +339,9 @@ static void stop_run(struct msg *msg)
         net_close_all(loop);
 }
 
-void loop_stop(struct loop *loop, struct loop *tell, struct msg *stopped)
+void loop_stop(struct loop *loop, struct msg *call)
 {
-    ASSERT(tell != loop);
-    loop->tell = tell;
-    loop->stopped = stopped;
-    loop->stop.run = stop_run;
-    loop_post(loop, &loop->stop);
+    ASSERT(!call || call->caller != loop);
+    loop->stopped = call;
+    loop_post(loop, &loop->stop, stop_run);
 }

@@ -40,10 +40,9 @@ static void run_next(struct msg *msg)
     job->began_ns = loop_spent(u->loop);
     job->run(job, u->codecs);
     job->took_ns = unpack_job_spent(job);
-    job->msg.run = job_done;
-    loop_post(job->loop, &job->msg);
+    loop_post(job->loop, &job->msg, job_done);
     if (--u->waiting > 0)
-        loop_post(u->loop, &u->next); /* behind the jobs that have arrived meanwhile */
+        loop_post(u->loop, &u->next, run_next); /* behind the jobs that have arrived meanwhile */
 }
 
 static void check_room(struct timer *timer)
@@ -58,14 +57,13 @@ static void job_arrived(struct msg *msg)
 
     list_add(&u->queues[job->user % QUEUES], &job->link);
     if (u->waiting++ == 0)
-        loop_post(u->loop, &u->next);
+        loop_post(u->loop, &u->next, run_next);
 }
 
 void unpacker_add(struct unpacker *u, struct unpack_job *job)
 {
     job->unpacker = u;
-    job->msg.run = job_arrived;
-    loop_post(u->loop, &job->msg);
+    loop_post(u->loop, &job->msg, job_arrived);
 }
 
 int64_t unpack_job_spent(const struct unpack_job *job)
@@ -91,16 +89,15 @@ struct unpacker *unpacker_start(struct io *io)
     u->codecs = codec_cache_new(u->heap);
     for (int i = 0; i < QUEUES; i++)
         list_init(&u->queues[i]);
-    u->next.run = run_next;
     u->room.fire = check_room;
     list_init(&u->room.link);
     u->loop = loop_start(io, LOOP_DISK, "unpacker");
     return u;
 }
 
-void unpacker_stop(struct unpacker *u, struct loop *tell, struct msg *stopped)
+void unpacker_stop(struct unpacker *u, struct msg *call)
 {
-    loop_stop(u->loop, tell, stopped);
+    loop_stop(u->loop, call);
 }
 
 struct loop *unpacker_loop(const struct unpacker *u)

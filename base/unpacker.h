@@ -26,7 +26,7 @@ struct unpack_job {
 
 struct unpacker *unpacker_start(struct io *io);
 /* All jobs must be done. Posts `stopped` to `tell`; after that the unpacker may be dropped. */
-void unpacker_stop(struct unpacker *u, struct loop *tell, struct msg *stopped);
+void unpacker_stop(struct unpacker *u, struct msg *call);
 void unpacker_drop(struct unpacker *u); /* NULL is fine */
 struct loop *unpacker_loop(const struct unpacker *u);
 

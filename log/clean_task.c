@@ -28,6 +28,8 @@ static void long_batch_run(struct unpack_job *job, struct codec_cache *codecs)
     clean_long_batch(container_of(job, struct clean_task, job)->lent, codecs);
 }
 
+static void step(struct msg *msg);
+
 static void long_batch_done(struct unpack_job *job)
 {
     struct clean_task *t = container_of(job, struct clean_task, job);
@@ -35,7 +37,7 @@ static void long_batch_done(struct unpack_job *job)
     if (!t->clean) /* it was stopped meanwhile */
         clean_drop(t->lent);
     t->lent = NULL;
-    loop_post(t->loop, &t->msg);
+    loop_post(t->loop, &t->msg, step);
 }
 
 static void step(struct msg *msg)
@@ -57,7 +59,7 @@ static void step(struct msg *msg)
             if (t->waiting)
                 timer_set(t->loop, &t->timer, t->free_at);
             else
-                loop_post(t->loop, &t->msg);
+                loop_post(t->loop, &t->msg, step);
             return;
         }
         over(t, err);
@@ -83,10 +85,9 @@ void clean_task_start(struct clean_task *t, struct clean *clean)
     t->bytes = 0;
     t->free_at = 0;
     t->waiting = false;
-    t->msg = (struct msg){.run = step};
     t->timer = (struct timer){.fire = waited};
     list_init(&t->timer.link);
-    loop_post(t->loop, &t->msg);
+    loop_post(t->loop, &t->msg, step);
 }
 
 void clean_task_stop(struct clean_task *t)
@@ -103,6 +104,6 @@ void clean_task_stop(struct clean_task *t)
     if (t->waiting) {
         t->waiting = false;
         timer_stop(&t->timer);
-        loop_post(t->loop, &t->msg);
+        loop_post(t->loop, &t->msg, step);
     }
 }

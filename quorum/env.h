@@ -4,8 +4,6 @@
 #include "base/trace.h"
 #include "quorum/quorum.h"
 
-enum { MS = 1000000 }; /* nanoseconds */
-
 struct quorum_env {
     struct io *io;
     struct heap *heap;

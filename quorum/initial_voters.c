@@ -20,7 +20,7 @@ bool initial_voters_agree(struct initial_voters *v)
         messages_say_disk_is_empty(v->messages, s->voters[i], true);
         len += (size_t)snprintf(missing + len, sizeof(missing) - len, "%s%d", len ? ", " : "", s->voters[i]);
     }
-    if (len > 0 && now - v->warned_ns >= (int64_t)WARN_EVERY_MS * MS) {
+    if (len > 0 && now - v->warned_ns >= (int64_t)WARN_EVERY_MS * NS_PER_MS) {
         TRACE(v->env->io, initial_voters_missing, missing);
         v->warned_ns = now;
     }

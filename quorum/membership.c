@@ -109,7 +109,8 @@ static int32_t successor(const struct membership *m, uint64_t least, bool with_s
 const struct core_event *membership_hand_over(struct membership *m, bool fails)
 {
     int64_t now = loop_now(m->env->control);
-    bool too_soon = m->handed_over_ns > 0 && now - m->handed_over_ns < (int64_t)HAND_OVER_AGAIN_MS * MS;
+    bool too_soon =
+        m->handed_over_ns > 0 && now - m->handed_over_ns < (int64_t)HAND_OVER_AGAIN_MS * NS_PER_MS;
     int32_t to;
 
     if (!core_leads(m->core) || m->transfers || (!fails && too_soon))
@@ -304,7 +305,7 @@ static const struct core_event *await_voter(struct membership *m, struct voters 
         if (m->change)
             snprintf(m->change->why, sizeof(m->change->why), "node %d didn't catch up in time", v->node);
         TRACE(m->env->io, voter_late, v->node);
-        m->disk_replace_ns = loop_now(m->env->control) + (int64_t)REPLACE_AGAIN_MS * MS;
+        m->disk_replace_ns = loop_now(m->env->control) + (int64_t)REPLACE_AGAIN_MS * NS_PER_MS;
         return remove_voter(m, at);
     }
     next.v[at].role = VOTER_VOTES;

@@ -32,7 +32,7 @@ static void pause_ended(struct timer *timer)
 void observer_fetch_later(struct observer *o)
 {
     if (o->running)
-        timer_set(o->env->control, &o->pause, loop_now(o->env->control) + (int64_t)PAUSE_MS * MS);
+        timer_set(o->env->control, &o->pause, loop_now(o->env->control) + (int64_t)PAUSE_MS * NS_PER_MS);
 }
 
 /* A former voter still knows its leader. Its own epoch doesn't count, because it may have raised that one alone. */

@@ -105,7 +105,7 @@ void peers_set_dead(struct peers *p, int32_t node, bool dead)
 
 int64_t peers_patience_ns(const struct peers *p)
 {
-    return (int64_t)PATIENCE_ELECTIONS * p->env->settings.election_ms * MS;
+    return (int64_t)PATIENCE_ELECTIONS * p->env->settings.election_ms * NS_PER_MS;
 }
 
 /* ---- whose messages count ---- */
@@ -242,7 +242,8 @@ bool peers_await_first_answer(const struct peers *p)
 
     for (int i = 0; i < p->core->voters.now.n; i++)
         awaited |= p->v[i].server != p->core->server_id && !p->v[i].dead && p->v[i].answered_ns == 0;
-    return awaited && loop_now(p->env->control) - p->elected_ns < (int64_t)p->env->settings.election_ms * MS;
+    return awaited &&
+           loop_now(p->env->control) - p->elected_ns < (int64_t)p->env->settings.election_ms * NS_PER_MS;
 }
 
 /* The library sends all missing entries, and repeats them with each heartbeat. But a voter gets only one entry while the library doesn't
@@ -261,7 +262,7 @@ uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t
         return first + 1;
     if (now < peer->bulk_until_ns)
         return first; /* a heartbeat is sent instead */
-    peer->bulk_until_ns = now + (int64_t)BULK_WAIT_MS * MS;
+    peer->bulk_until_ns = now + (int64_t)BULK_WAIT_MS * NS_PER_MS;
     return first + 1;
 }
 

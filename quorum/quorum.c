@@ -8,6 +8,7 @@
  *  1. No entry is delivered before it has certainly committed.
  *  2. The broker hears that this node leads only when the barrier of its epoch has been delivered. When this node stops leading, the broker
  *     hears that before anything else. */
+#include "base/call.h"
 #include "quorum/initial_voters.h"
 #include "quorum/membership.h"
 #include "quorum/observer.h"
@@ -51,11 +52,13 @@ struct quorum {
 
 static void advance(struct quorum *q);
 
+static void later_run(struct msg *msg);
+
 /* Lets later_run() continue a long delivery, begin a round of confirmations, or go on with a stop. */
 static void post_later(struct quorum *q)
 {
     if (!q->later_posted)
-        loop_post(q->env.control, &q->later);
+        loop_post(q->env.control, &q->later, later_run);
     q->later_posted = true;
 }
 
@@ -88,7 +91,7 @@ static void gone_run(struct msg *msg)
     delivery_drop(&q->delivery);
     core_close(&q->core);
     entries_drop(&q->core.log);
-    loop_post(q->env.control, q->stopped);
+    loop_return(q->stopped);
     heap_free(q->env.heap, (char *)q->env.settings.dir);
     heap_free(q->env.heap, q);
 }
@@ -112,7 +115,7 @@ static void continue_closing(struct quorum *q)
         storage_open(&q->storage, q->changes);
     } else if (q->stopped && q->posted == 0 && (q->view.failed || !snapshots_take_last(&q->snapshots))) {
         q->storage_stopping = true;
-        storage_stop(&q->storage, &q->gone);
+        storage_stop(&q->storage, call_begin(q->env.control, &q->gone, gone_run));
     }
 }
 
@@ -195,11 +198,11 @@ static void run_core(struct quorum *q, const struct core_event *e)
     struct core_effects fx;
 
     ASSERT(q->phase == RUNNING);
-    core_give(&q->core, e, (struct core_now){now / MS, io_wall_ms(q->env.io)});
+    core_give(&q->core, e, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
     while (core_step(&q->core, &fx))
         carry_out(q, &fx);
-    due = core_deadline(&q->core) * MS;
-    timer_set(q->env.control, &q->core_timer, due > now ? due : now + MS);
+    due = core_deadline(&q->core) * NS_PER_MS;
+    timer_set(q->env.control, &q->core_timer, due > now ? due : now + NS_PER_MS);
 }
 
 static void handle(struct quorum *q, const struct core_event *e)
@@ -329,7 +332,7 @@ static void advance_voter(struct quorum *q)
         timer_stop(&q->commit_timer);
     } else if (committed > q->commit_sent) {
         q->commit_sent = committed;
-        timer_set(q->env.control, &q->commit_timer, loop_now(q->env.control) + MS);
+        timer_set(q->env.control, &q->commit_timer, loop_now(q->env.control) + NS_PER_MS);
     }
     if (!q->stopped)
         snapshots_take_if_due(&q->snapshots, false);
@@ -396,8 +399,9 @@ static bool is_fixed_voter_without_log(const struct quorum *q)
 
 static void tick_voter(struct quorum *q)
 {
-    bool fails = storage_hangs(&q->storage, (int64_t)HANG_ELECTIONS * q->env.settings.election_ms * MS) ||
-                 q->storage.space.is_full;
+    bool fails =
+        storage_hangs(&q->storage, (int64_t)HANG_ELECTIONS * q->env.settings.election_ms * NS_PER_MS) ||
+        q->storage.space.is_full;
 
     peers_tick(&q->peers);
     /* The library asks for no votes if this server isn't in the newest configuration, so nobody would tell it that it was removed. */
@@ -414,7 +418,8 @@ static void ticker_fired(struct timer *timer)
 
     if (q->core.observes && !is_fixed_voter_without_log(q))
         return;
-    timer_set(q->env.control, timer, loop_now(q->env.control) + (int64_t)q->env.settings.heartbeat_ms * MS);
+    timer_set(q->env.control, timer,
+              loop_now(q->env.control) + (int64_t)q->env.settings.heartbeat_ms * NS_PER_MS);
     if (!q->core.observes) {
         tick_voter(q);
     } else if (initial_voters_agree(&q->initial_voters) && !snapshots_busy(&q->snapshots) && !q->stopped) {
@@ -536,8 +541,7 @@ static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
 static void post(struct quorum *q, struct msg *msg, void (*run)(struct msg *msg))
 {
     q->posted++;
-    msg->run = run;
-    loop_post(q->env.control, msg);
+    loop_post(q->env.control, msg, run);
 }
 
 static void refuse_run(struct msg *msg)
@@ -662,8 +666,8 @@ static void opened(struct storage *s)
         return;
     }
     io_random(q->env.io, &settings.chance, sizeof(settings.chance));
-    core_start(&q->core, &settings, &o->disk, (struct core_now){now / MS, io_wall_ms(q->env.io)});
-    timer_set(q->env.control, &q->ticker, now + (int64_t)settings.heartbeat_ms * MS);
+    core_start(&q->core, &settings, &o->disk, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
+    timer_set(q->env.control, &q->ticker, now + (int64_t)settings.heartbeat_ms * NS_PER_MS);
     handle(q, NULL);
 }
 
@@ -685,8 +689,6 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct grave *g
         .snapshots = {env, &q->core, &q->delivery, &q->storage, snapshot_fetched},
         .observer = {env, &q->delivery, &q->core.log, &q->snapshots},
         .view.leader = -1,
-        .later.run = later_run,
-        .gone.run = gone_run,
         .core_timer.fire = core_timer_fired,
         .ticker.fire = ticker_fired,
         .commit_timer.fire = commit_timer_fired};

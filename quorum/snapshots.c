@@ -51,7 +51,7 @@ void snapshots_take_if_due(struct snapshots *s, bool due_now)
     if (uncovered_bytes(s) == 0)
         return;
     if (s->due_ns == 0)
-        s->due_ns = settings->snapshot_ms > 0 ? now + settings->snapshot_ms * MS : INT64_MAX;
+        s->due_ns = settings->snapshot_ms > 0 ? now + settings->snapshot_ms * NS_PER_MS : INT64_MAX;
     if (now >= s->due_ns || (log_is_long && !s->postponed))
         take(s);
 }
@@ -71,7 +71,7 @@ void snapshots_written(struct snapshots *s, bool good)
 
     s->held = NULL;
     s->postponed = !good;
-    s->due_ns = good ? 0 : loop_now(s->env->control) + (int64_t)POSTPONE_MS * MS;
+    s->due_ns = good ? 0 : loop_now(s->env->control) + (int64_t)POSTPONE_MS * NS_PER_MS;
     if (!good)
         s->covered_bytes--; /* keeps uncovered_bytes() above 0, so that it is tried again */
     s->env->ops.released(s->env->ops.arg, image);

@@ -16,7 +16,7 @@ static void report_failure(struct storage *s)
     if (!s->files.err || s->failure_reported)
         return;
     s->failure_reported = true;
-    loop_post(s->env->control, &s->fail);
+    loop_post(s->env->control, &s->fail, fail_run);
 }
 
 /* ---- whether the disk answers and has space ---- */
@@ -27,7 +27,7 @@ static void answered(struct storage *s, struct disk_space space)
     bool changed = space.on_reserve != s->space.on_reserve;
 
     if (s->silence_ns > 0)
-        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->answered_ns) / MS));
+        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->answered_ns) / NS_PER_MS));
     s->silence_ns = 0;
     s->answered_ns = now;
     s->space = space;
@@ -46,7 +46,7 @@ static void watch(struct storage *s)
     if (s->watching || s->ending || !(s->is_full || s->files.on_reserve))
         return;
     s->watching = true;
-    timer_set(s->loop, &s->retry, loop_now(s->loop) + (int64_t)FULL_RETRY_MS * MS);
+    timer_set(s->loop, &s->retry, loop_now(s->loop) + (int64_t)FULL_RETRY_MS * NS_PER_MS);
 }
 
 static void report_back(struct msg *msg)
@@ -62,8 +62,7 @@ static void report_run(struct msg *msg)
     struct storage *s = container_of(msg, struct storage, report);
 
     answered(s, s->space_seen);
-    msg->run = report_back;
-    loop_post(s->loop, msg);
+    loop_post(s->loop, msg, report_back);
 }
 
 bool storage_hangs(struct storage *s, int64_t least_ns)
@@ -74,7 +73,7 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
         return false;
     if (silent >= 2 * s->silence_ns) {
         s->silence_ns = silent;
-        TRACE(s->env->io, metadata_disk_silent, (long long)(silent / MS));
+        TRACE(s->env->io, metadata_disk_silent, (long long)(silent / NS_PER_MS));
     }
     return true;
 }
@@ -109,8 +108,7 @@ static void give_back(struct storage *s, const struct msg *end, enum err err)
         s->first = s->first->next;
         w->err = err;
         w->space = space_now(s);
-        w->msg.run = write_back;
-        loop_post(s->env->control, &w->msg); /* last touch */
+        loop_post(s->env->control, &w->msg, write_back); /* last touch */
     }
     if (!s->first)
         s->last = &s->first;
@@ -160,7 +158,7 @@ static void write_came(struct msg *msg)
     if (s->working)
         return;
     s->working = true;
-    loop_post(s->loop, &s->work);
+    loop_post(s->loop, &s->work, work_run);
 }
 
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
@@ -179,8 +177,7 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
     if (s->writes == 0) /* the time without an answer begins now */
         s->answered_ns = loop_now(s->env->control);
     s->writes++;
-    w->msg.run = write_came;
-    loop_post(s->loop, &w->msg);
+    loop_post(s->loop, &w->msg, write_came);
 }
 
 /* ---- epoch and vote ---- */
@@ -221,22 +218,20 @@ static void put_run(struct msg *msg)
 
     if (!quorum_files_snapshot_step(&s->files, s->snapshot.id, s->image, &s->snapshot.voters, &more) &&
         more) {
-        loop_post(s->loop, msg);
+        loop_post(s->loop, msg, msg->run);
         return;
     }
     s->snapshot_good = !s->files.err && s->files.newest.offset == s->snapshot.id.offset;
     s->snapshot_log_start = s->files.log ? log_start(s->files.log) : 0;
     report_failure(s);
-    msg->run = put_back;
-    loop_post(s->env->control, msg);
+    loop_post(s->env->control, msg, put_back);
 }
 
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place)
 {
     s->image = image;
     s->snapshot = *place;
-    s->put.run = put_run;
-    loop_post(s->loop, &s->put);
+    loop_post(s->loop, &s->put, put_run);
 }
 
 static void piece_back(struct msg *msg)
@@ -260,15 +255,13 @@ static void piece_run(struct msg *msg)
     if (image)
         image_unref(image, &s->files.grave);
     grave_empty(&s->files.grave);
-    msg->run = piece_back;
-    loop_post(s->env->control, msg);
+    loop_post(s->env->control, msg, piece_back);
 }
 
 void storage_piece(struct storage *s, struct storage_piece *p)
 {
     p->storage = s;
-    p->msg.run = piece_run;
-    loop_post(s->loop, &p->msg);
+    loop_post(s->loop, &p->msg, piece_run);
 }
 
 /* ---- reads ---- */
@@ -287,8 +280,7 @@ static void read_run(struct msg *msg)
 
     quorum_files_read(&s->files, r);
     report_failure(s);
-    msg->run = read_back;
-    loop_post(r->back, msg);
+    loop_post(r->back, msg, read_back);
 }
 
 void storage_read(struct storage *s, struct quorum_read *r)
@@ -296,8 +288,7 @@ void storage_read(struct storage *s, struct quorum_read *r)
     r->owner = s;
     r->diverges = false;
     r->range = (struct log_range){0};
-    r->msg.run = read_run;
-    loop_post(s->loop, &r->msg);
+    loop_post(s->loop, &r->msg, read_run);
 }
 
 /* ---- opening ---- */
@@ -336,8 +327,7 @@ static void open_log_dir(struct storage *s)
     TRACE(s->env->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
           (long long)s->files.newest.offset);
     s->space_opened = space_now(s);
-    s->open.run = opened_run;
-    loop_post(s->env->control, &s->open);
+    loop_post(s->env->control, &s->open, opened_run);
 }
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
@@ -372,8 +362,7 @@ void storage_open(struct storage *s, struct storage_changes changes)
 {
     ASSERT(s->writes == 0);
     s->changes = changes;
-    s->open.run = open_run;
-    loop_post(s->loop, &s->open);
+    loop_post(s->loop, &s->open, open_run);
 }
 
 /* ---- waits for room ---- */
@@ -392,8 +381,7 @@ static void retry_fired(struct timer *timer)
     if (s->is_full)
         work(s);
     s->space_seen = space_now(s);
-    s->report.run = report_run;
-    loop_post(s->env->control, &s->report);
+    loop_post(s->env->control, &s->report, report_run);
 }
 
 /* Tries writes that wait for space once more, at once. */
@@ -412,7 +400,7 @@ static void end_waits_run(struct msg *msg)
 void storage_end_waits(struct storage *s)
 {
     if (!s->waits_ended)
-        loop_post(s->loop, &s->end_waits);
+        loop_post(s->loop, &s->end_waits, end_waits_run);
     s->waits_ended = true;
 }
 
@@ -422,7 +410,7 @@ static void closed_run(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
-    loop_stop(s->loop, s->env->control, s->stopped);
+    loop_stop(s->loop, s->stopped);
 }
 
 static void stop_run(struct msg *msg)
@@ -431,24 +419,19 @@ static void stop_run(struct msg *msg)
 
     (void)!quorum_files_close(&s->files); /* an error is in files.err */
     report_failure(s);
-    msg->run = closed_run;
-    loop_post(s->env->control, msg);
+    loop_post(s->env->control, msg, closed_run);
 }
 
 void storage_stop(struct storage *s, struct msg *stopped)
 {
     ASSERT(s->waits_ended && s->writes == 0);
     s->stopped = stopped;
-    loop_post(s->loop, &s->stop);
+    loop_post(s->loop, &s->stop, stop_run);
 }
 
 void storage_start(struct storage *s)
 {
     s->last = &s->first;
-    s->fail.run = fail_run;
-    s->end_waits.run = end_waits_run;
-    s->stop.run = stop_run;
-    s->work.run = work_run;
     s->retry.fire = retry_fired;
     s->loop = loop_start(s->env->io, LOOP_DISK, "quorum");
     storage_open(s, (struct storage_changes){0});

@@ -10,7 +10,7 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-enum { RAISE_AGAIN_MS = 5, NS_A_MS = 1000000 };
+enum { RAISE_AGAIN_MS = 5 };
 
 struct features_call {
     struct control_call call;
@@ -43,7 +43,7 @@ static void upgraded(struct quorum_change *change, enum err err)
     if (err == E_UNSUPPORTED_VERSION) /* it has the version already */
         err = E_OK;
     if (err == E_REQUEST_TIMED_OUT && loop_now(loop) < f->call.deadline) {
-        timer_set(loop, &f->again, loop_now(loop) + (int64_t)RAISE_AGAIN_MS * NS_A_MS);
+        timer_set(loop, &f->again, loop_now(loop) + (int64_t)RAISE_AGAIN_MS * NS_PER_MS);
         return;
     }
     if (err && err != E_NOT_CONTROLLER) {

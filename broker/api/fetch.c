@@ -210,8 +210,7 @@ static void lane_look(struct msg *msg)
         return;
     }
     fl->woke++;
-    fl->wake.run = fetch_woken;
-    loop_post(f->r->net->loop, &fl->wake);
+    loop_post(f->r->net->loop, &fl->wake, fetch_woken);
 }
 
 /* ---- on the NET loop ---- */
@@ -399,8 +398,7 @@ static void fetch_warm(struct msg *msg)
         if (p->len > 0 && !p->warm && !atomic_load(&f->gone) &&
             file_warm(p->range.file, p->range.at, p->len) != E_OK)
             p->item.err = E_KAFKA_STORAGE_ERROR;
-    f->warm.run = fetch_warmed;
-    loop_post(f->r->net->loop, &f->warm);
+    loop_post(f->r->net->loop, &f->warm, fetch_warmed);
 }
 
 /* Divides max.bytes among the ranges in request order. Returns true if all that will be sent is in memory. */
@@ -430,8 +428,7 @@ static void fetch_answer(struct fetch *f)
         fetch_end(f);
         return;
     }
-    f->warm.run = fetch_warm;
-    loop_post(f->r->net->node->reader, &f->warm);
+    loop_post(f->r->net->node->reader, &f->warm, fetch_warm);
 }
 
 static bool lanes_watch(const struct fetch *f)

@@ -183,7 +183,7 @@ static void parts_visited(struct lane *lane)
     struct request *r = lane->scatter->request;
 
     if (lane->holds > 1 && (r->handler->key == API_JoinGroup || r->handler->key == API_SyncGroup))
-        loop_post(r->net->loop, frame_release_message(&g->release, r));
+        request_release_frame(r, &g->release, true);
     lane_release(lane);
 }
 

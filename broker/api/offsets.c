@@ -150,7 +150,7 @@ static void list_step(struct msg *msg)
     else if (l->search.batch.file)
         unpacker_add(lane->disk->node->unpacker, &l->job);
     else
-        loop_post(lane->disk->loop, &l->step);
+        loop_post(lane->disk->loop, &l->step, list_step);
 }
 
 static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
@@ -257,7 +257,6 @@ void list_offsets(struct request *r)
         struct list_lane *l = s->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
 
         l->lane = &s->lanes[i];
-        l->step.run = list_step;
         l->job = (struct unpack_job){
             .run = list_batch, .done = list_batch_done, .loop = l->lane->disk->loop, .user = user};
     }

@@ -252,14 +252,8 @@ static void lane_appended(struct lane *lane)
         return;
     for (struct scatter_item *it = lane->first; it; it = it->next)
         produce_batch_drop(lane->scatter->request, &container_of(it, struct produce_part, item)->batch);
-    if (atomic_fetch_sub(&s->appending, 1) == 1) { /* the wait for the followers needs no records */
-        struct msg *release = frame_release_message(&s->release, r);
-
-        if (r->frame.len >= RELEASED_AT_ONCE_MIN)
-            loop_post(r->net->loop, release);
-        else
-            loop_post_quietly(r->net->loop, release);
-    }
+    if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
+        request_release_frame(r, &s->release, r->frame.len >= RELEASED_AT_ONCE_MIN);
     if (l->flush)
         partitions_commit(lane->disk->partitions, lane, produce_committed);
     else

@@ -249,8 +249,7 @@ static void in_came(struct msg *msg)
 
     in->reads = l->stopping ||
                 l->ops.came(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
-    msg->run = in_taken;
-    loop_post(l->net, msg);
+    loop_post(l->net, msg, in_taken);
 }
 
 void raft_message(struct request *r)
@@ -269,8 +268,7 @@ void raft_message(struct request *r)
     in = arena_alloc(&r->arena, sizeof(*in));
     in->r = r;
     in->peer = binding->peer;
-    in->msg.run = in_came;
-    loop_post(binding->peer->link->control, &in->msg);
+    loop_post(binding->peer->link->control, &in->msg, in_came);
 }
 
 /* ---- snapshots ---- */

@@ -23,8 +23,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-enum { NS_A_MS = 1000000 };
-
 /* A change of the voters. It lasts until it has committed; its request may be answered earlier. */
 struct voter_change {
     struct quorum_change change;
@@ -146,7 +144,7 @@ static struct voter_change *change(struct control_call *call, enum quorum_change
     list_init(&c->late.link);
     timer_set(control_loop(call->node->control), &c->late, call->deadline);
     control_change_voters(call->node->control, &c->change);
-    loop_post(control_loop(call->node->control), &c->begun);
+    loop_post(control_loop(call->node->control), &c->begun, c->begun.run);
     return c;
 }
 
@@ -205,7 +203,7 @@ static void vet(struct control_call *call, const struct AddRaftVoterRequest_List
 {
     struct voter_call *v = container_of(call, struct voter_call, call);
     const struct AddRaftVoterRequest *in = call->in;
-    int64_t left = (call->deadline - loop_now(control_loop(call->node->control))) / NS_A_MS;
+    int64_t left = (call->deadline - loop_now(control_loop(call->node->control))) / NS_PER_MS;
 
     v->vet = (struct voter_check){.node = in->voter_id,
                                   .directory_id = in->voter_directory_id,

@@ -400,7 +400,7 @@ static void list_filter_step(struct msg *msg)
         struct slice id = out->transaction_states.v[f->next].transactional_id;
 
         if (i == IDS_PER_STEP || regex_should_pause(f->matcher)) {
-            loop_post(r->net->loop, &f->step);
+            loop_post(r->net->loop, &f->step, list_filter_step);
             return;
         }
         if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, id) &&
@@ -422,7 +422,7 @@ static void list_filter_start(struct request *r)
     struct list_filter *f = arena_alloc(&r->arena, sizeof(*f));
     struct heap *heap = r->net->node->heap;
 
-    *f = (struct list_filter){.step.run = list_filter_step, .request = r, .matcher = regex_matcher_new(heap)};
+    *f = (struct list_filter){.request = r, .matcher = regex_matcher_new(heap)};
     if (pattern.len > 0 && regex_new(heap, pattern, REGEX_RE2, &f->regex))
         out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
     if (out->error_code)

@@ -4,7 +4,6 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-#define MS INT64_C(1000000)
 enum { CALL_MS = 5000 };
 
 struct auto_join {
@@ -20,7 +19,7 @@ struct auto_join {
 
 static void check_later(struct auto_join *j)
 {
-    timer_set(j->control, &j->timer, loop_now(j->control) + JOIN_REST_MS * MS);
+    timer_set(j->control, &j->timer, loop_now(j->control) + JOIN_REST_MS * NS_PER_MS);
 }
 
 /* ---- answers of the controller ---- */

@@ -1,15 +1,18 @@
+#include "base/call.h"
 #include "broker/controller/control_internal.h"
 #include "broker/peer/leader_apis.h"
 #include "proto_gen.h"
 
 enum { GRAVE_STEP = 1000 }; /* image nodes that are freed in one turn */
 
+static void turn_run(struct msg *msg);
+
 void control_turn(struct control *c)
 {
     if (c->turn_posted)
         return;
     c->turn_posted = true;
-    loop_post(c->loop, &c->turn);
+    loop_post(c->loop, &c->turn, turn_run);
 }
 
 static void turn_run(struct msg *msg)
@@ -120,7 +123,6 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->loop = settings->loop;
     c->settings = *settings;
     c->ops = *ops;
-    c->turn.run = turn_run;
     list_init(&c->decided);
     list_init(&c->held);
     list_init(&c->waiting_for_image);
@@ -199,10 +201,9 @@ static void quorum_stopped(struct msg *msg)
     struct control *c = container_of(msg, struct control, quorum_stopped);
     struct msg *stopped = c->stopped;
     struct heap *heap = c->node->heap;
-    struct loop *loop = c->loop;
 
     if (c->turn_posted) { /* its message is on the way: c must still exist then */
-        loop_post(loop, &c->quorum_stopped);
+        loop_post(c->loop, &c->quorum_stopped, quorum_stopped);
         return;
     }
     if (c->leads)
@@ -221,78 +222,30 @@ static void quorum_stopped(struct msg *msg)
     arena_drop(&c->bootstrap_arena);
     c->node->control = NULL;
     heap_free(heap, c);
-    loop_post(loop, stopped);
+    loop_return(stopped);
 }
 
-static void calls_check(struct control *c)
+void control_end_calls(struct control *c, struct msg *call)
 {
-    if (c->calls_ended && c->n_ended == 4)
-        loop_post(c->loop, c->calls_ended);
-}
+    struct call_group *g = call_group_new(c->node->heap, c->loop, call);
 
-static void on_channel_stopped(struct msg *msg)
-{
-    struct control *c = container_of(msg, struct control, channel_stopped);
-
-    c->n_ended++;
-    calls_check(c);
-}
-
-static void on_forwarding_stopped(struct msg *msg)
-{
-    struct control *c = container_of(msg, struct control, forwarding_stopped);
-
-    c->n_ended++;
-    calls_check(c);
-}
-
-static void on_tasks_stopped(struct msg *msg)
-{
-    struct control *c = container_of(msg, struct control, tasks_stopped);
-
-    c->n_ended++;
-    calls_check(c);
-}
-
-static void on_liveness_client_stopped(struct msg *msg)
-{
-    struct control *c = container_of(msg, struct control, liveness_client_stopped);
-
-    c->n_ended++;
-    calls_check(c);
-}
-
-void control_end_waiting(struct control *c)
-{
     c->ending = true;
     leader_apis_end(c->node->leader_apis);
     if (c->auto_join)
         auto_join_stop(c->auto_join);
-    controller_channel_stop(c->channel);
-    c->channel_stopped.run = on_channel_stopped;
-    controller_channel_await_stop(c->channel, &c->channel_stopped);
-    controller_channel_stop(c->forwarding);
-    c->forwarding_stopped.run = on_forwarding_stopped;
-    controller_channel_await_stop(c->forwarding, &c->forwarding_stopped);
-    c->tasks_stopped.run = on_tasks_stopped;
-    controller_tasks_stop(c->tasks, &c->tasks_stopped);
-    c->liveness_client_stopped.run = on_liveness_client_stopped;
-    liveness_client_stop(c->liveness, &c->liveness_client_stopped);
+    controller_channel_stop(c->channel, call_group_add(g, NULL));
+    controller_channel_stop(c->forwarding, call_group_add(g, NULL));
+    controller_tasks_stop(c->tasks, call_group_add(g, NULL));
+    liveness_client_stop(c->liveness, call_group_add(g, NULL));
     observers_stop(c->node->observers);
     control_release_held(c, E_NOT_CONTROLLER);
     quorum_end_waits(c->quorum);
-}
-
-void control_await_calls(struct control *c, struct msg *ended)
-{
-    c->calls_ended = ended;
     send_waiting_answers(c); /* the connections of their clients close next */
-    calls_check(c);
+    call_group_close(g);
 }
 
-void control_stop(struct control *c, struct msg *stopped)
+void control_stop(struct control *c, struct msg *call)
 {
-    c->stopped = stopped;
-    c->quorum_stopped.run = quorum_stopped;
-    quorum_stop(c->quorum, &c->quorum_stopped);
+    c->stopped = call;
+    quorum_stop(c->quorum, call_begin(c->loop, &c->quorum_stopped, quorum_stopped));
 }

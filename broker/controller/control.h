@@ -136,15 +136,11 @@ struct controller_tasks *control_tasks(const struct control *c);
 struct loop *control_loop(const struct control *c);
 /* The broker in this process has registered with that epoch. */
 void control_registered(struct control *c, int64_t epoch);
-/* Prepares the stop: ends all requests that wait for disk space or for another node. Call it once, before
- * control_stop(). */
-void control_end_waiting(struct control *c);
-/* After that: `ended` is posted to the control loop when no NET loop is needed for calls to other nodes any
- * more. */
-void control_await_calls(struct control *c, struct msg *ended);
-/* Closes the connections to the other voters; nothing commits from then on. No request of theirs may be in
- * progress. net[0] must run until `disconnected` is posted to the control loop. */
-void control_disconnect(struct control *c, struct msg *disconnected);
-/* Closes the log after all submitted records have committed. Then c is freed and `stopped` is posted to the
- * control loop. Every loop with a slot must have stopped before. */
-void control_stop(struct control *c, struct msg *stopped);
+/* The stop has three steps. Each returns `call` when it has finished.
+ * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no NET loop any more. */
+void control_end_calls(struct control *c, struct msg *call);
+/* 2. Closes the connections to the other voters; nothing commits from then on. No request of theirs may be in progress. net[0]
+ * must still run. */
+void control_disconnect(struct control *c, struct msg *call);
+/* 3. Closes the log after all submitted records have committed, and frees c. Every loop with a slot must have stopped before. */
+void control_stop(struct control *c, struct msg *call);

@@ -11,8 +11,7 @@ enum {
     /* How much longer than the request's time an answer is kept: the sender may wait a little longer, and the
      * clock of kept answers moves in steps. */
     KEPT_ANSWER_GRACE_MS = CHANNEL_GRACE_MS + 2 * ANSWER_CLOCK_MS,
-    CALL_WAIT_MAX_MS = REQUEST_KEEP_MAX_MS - KEPT_ANSWER_GRACE_MS,
-    NS_A_MS = 1000000
+    CALL_WAIT_MAX_MS = REQUEST_KEEP_MAX_MS - KEPT_ANSWER_GRACE_MS
 };
 
 static void call_back(struct msg *msg)
@@ -28,8 +27,7 @@ static void call_back(struct msg *msg)
 
 void control_return_call(struct control_call *call)
 {
-    call->msg.run = call_back;
-    loop_post(call->back, &call->msg); /* the call may be freed from now on */
+    loop_post(call->back, &call->msg, call_back); /* the call may be freed from now on */
 }
 
 static void call_answer(struct control_call *call)
@@ -80,7 +78,7 @@ static void call_forward(struct control_call *call)
     }
     forward_call(call);
     call->forwarded.done = call_forwarded;
-    call->forwarded.timeout_ms = (call->deadline - loop_now(c->loop)) / NS_A_MS;
+    call->forwarded.timeout_ms = (call->deadline - loop_now(c->loop)) / NS_PER_MS;
     controller_channel_send(is_of_client(call) ? c->forwarding : c->channel, &call->forwarded);
 }
 
@@ -91,7 +89,7 @@ static void answer_clock_fire(struct timer *timer)
     struct control *c = container_of(timer, struct control, answer_clock);
 
     if (c->leads && !c->stopped) {
-        ctl_elapsed(c->ctl, (loop_now(c->loop) - c->answer_clock_since) / NS_A_MS);
+        ctl_elapsed(c->ctl, (loop_now(c->loop) - c->answer_clock_since) / NS_PER_MS);
         control_turn(c);
     }
     c->answer_clock_since = 0;
@@ -103,7 +101,7 @@ static void answer_clock_start(struct control *c)
     if (c->answer_clock_since || c->stopped || !ctl_keeps(c->ctl))
         return;
     c->answer_clock_since = loop_now(c->loop);
-    timer_set(c->loop, &c->answer_clock, c->answer_clock_since + (int64_t)ANSWER_CLOCK_MS * NS_A_MS);
+    timer_set(c->loop, &c->answer_clock, c->answer_clock_since + (int64_t)ANSWER_CLOCK_MS * NS_PER_MS);
 }
 
 void control_calls_init(struct control *c)
@@ -121,7 +119,8 @@ static void call_keep(struct control_call *call)
         return;
     call->ctl.api = forward_answer_kept(call, &call->ctl.again);
     if (call->ctl.api) /* only then is its time limited */
-        call->ctl.keep_ms = (int32_t)((call->deadline - loop_now(c->loop)) / NS_A_MS) + KEPT_ANSWER_GRACE_MS;
+        call->ctl.keep_ms =
+            (int32_t)((call->deadline - loop_now(c->loop)) / NS_PER_MS) + KEPT_ANSWER_GRACE_MS;
 }
 
 /* A request isn't sent again after its answer has been dropped, so its time is limited. */
@@ -253,7 +252,7 @@ static void call_start(struct msg *msg)
     if (call->request && uuid_is_zero(call->id))
         io_random(call->node->io, call->id.b, sizeof(call->id.b));
     call->timer = (struct timer){.fire = on_call_timeout};
-    call->deadline = loop_now(call->node->control->loop) + call_wait_ms(call) * NS_A_MS;
+    call->deadline = loop_now(call->node->control->loop) + call_wait_ms(call) * NS_PER_MS;
     call_submit(call);
 }
 
@@ -268,16 +267,14 @@ void control_call(struct control_call *c)
         if (c->request->time_left_ms > 0 && (c->timeout_ms <= 0 || c->timeout_ms > c->request->time_left_ms))
             c->timeout_ms = c->request->time_left_ms;
     }
-    c->msg.run = call_start;
     c->err = allowance_exceeded(c->arena->allowance) ? E_NOMEM
              : forward_version_known(c)              ? E_OK
                                                      : E_UNSUPPORTED_VERSION;
     if (!c->err) {
-        loop_post(c->node->control->loop, &c->msg);
+        loop_post(c->node->control->loop, &c->msg, call_start);
         return;
     }
-    c->msg.run = call_back;
-    loop_post(c->back, &c->msg);
+    loop_post(c->back, &c->msg, call_back);
 }
 
 struct control_call control_call_of(struct request *r, ctl_decide_fn decide, const void *in,

@@ -35,9 +35,6 @@ struct control {
     struct auto_join *auto_join;           /* NULL: controller.quorum.auto.join.enable is off */
     struct controller_tasks *tasks;
     struct liveness_client *liveness;
-    struct msg channel_stopped, forwarding_stopped, tasks_stopped, liveness_client_stopped;
-    int n_ended;                                /* how many of these four have stopped */
-    struct msg *calls_ended;                    /* posted when all have */
     struct metadata_fetch_client *fetch_client; /* NULL: this node is a voter */
     struct msg disconnect;                      /* fetch_client has stopped; raft_transport stops next */
     struct msg *disconnected;                   /* posted when both have stopped */
@@ -66,7 +63,7 @@ struct control {
     int64_t answer_clock_since;
     bool leads;      /* this node leads the quorum */
     bool publishing; /* control_publish() was called */
-    bool ending;     /* control_end_waiting() was called */
+    bool ending;     /* control_end_calls() was called */
     struct msg *stopped;
     struct msg quorum_stopped;
 };

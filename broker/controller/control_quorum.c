@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "broker/controller/control_internal.h"
 
 /* Connects the controller to the metadata log: submits its records, and replays what has committed. */
@@ -392,20 +393,19 @@ static void transport_stop(struct msg *msg)
     if (l)
         raft_transport_stop(l, c->disconnected);
     else
-        loop_post(c->loop, c->disconnected);
+        loop_return(c->disconnected);
 }
 
-void control_disconnect(struct control *c, struct msg *disconnected)
+void control_disconnect(struct control *c, struct msg *call)
 {
     struct metadata_fetch_client *f = c->fetch_client;
 
-    c->disconnected = disconnected;
-    c->disconnect.run = transport_stop;
+    c->disconnected = call;
     c->fetch_client = NULL;
     if (f) /* it uses the transport */
-        metadata_fetch_client_stop(f, &c->disconnect);
+        metadata_fetch_client_stop(f, call_begin(c->loop, &c->disconnect, transport_stop));
     else
-        loop_post(c->loop, &c->disconnect);
+        loop_post(c->loop, &c->disconnect, transport_stop);
 }
 
 /* ---- reads from other loops ---- */
@@ -432,15 +432,13 @@ static void query_run(struct msg *msg)
     struct control_query *l = container_of(msg, struct control_query, msg);
 
     l->view = control_quorum(l->control);
-    msg->run = query_deliver;
-    loop_post(l->back, msg);
+    loop_post(l->back, msg, query_deliver);
 }
 
 void control_query(struct control *c, struct control_query *l)
 {
     l->control = c;
-    l->msg.run = query_run;
-    loop_post(c->loop, &l->msg);
+    loop_post(c->loop, &l->msg, query_run);
 }
 
 static void read_run(struct msg *msg)
@@ -454,6 +452,5 @@ static void read_run(struct msg *msg)
 void control_read_log(struct control *c, struct quorum_read *r)
 {
     r->owner = c;
-    r->msg.run = read_run;
-    loop_post(c->loop, &r->msg);
+    loop_post(c->loop, &r->msg, read_run);
 }

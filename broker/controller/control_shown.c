@@ -18,7 +18,7 @@
  * 5. A request is kept while its answer waits. So the limits for requests also limit how many answers wait. */
 #include "broker/controller/control_internal.h"
 
-enum { SHOWN_WAIT_MS = 1000, NS_A_MS = 1000000 };
+enum { SHOWN_WAIT_MS = 1000 };
 
 static bool is_shown(const struct control *c, const struct control_call *call)
 {
@@ -44,9 +44,9 @@ static void on_image_timeout(struct timer *timer)
 bool wait_for_image(struct control_call *call)
 {
     struct control *c = call->node->control;
-    int64_t now = loop_now(c->loop), until = now + (int64_t)SHOWN_WAIT_MS * NS_A_MS;
+    int64_t now = loop_now(c->loop), until = now + (int64_t)SHOWN_WAIT_MS * NS_PER_MS;
 
-    if (!call->request || call->request->listener->controller || call->err || c->calls_ended ||
+    if (!call->request || call->request->listener->controller || call->err || c->ending ||
         now >= call->deadline || is_shown(c, call))
         return false;
     list_add(&c->waiting_for_image, &call->ctl.link);

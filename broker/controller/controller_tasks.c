@@ -8,7 +8,6 @@
 #include "proto_gen.h"
 
 enum {
-    NS_A_MS = 1000000,
     ELECTIONS_MAX = 1000,
     /* after the election of a controller; by then, brokers that died with the previous one have been
      * fenced */
@@ -44,7 +43,7 @@ static void check_brokers(struct controller_tasks *t);
 
 static int64_t now_ms(const struct controller_tasks *t)
 {
-    return loop_now(t->loop) / NS_A_MS;
+    return loop_now(t->loop) / NS_PER_MS;
 }
 
 /* ---- fencing a broker ---- */
@@ -135,7 +134,7 @@ static void check_brokers(struct controller_tasks *t)
     if (again == INT64_MAX)
         timer_stop(&t->check_brokers);
     else
-        timer_set(t->loop, &t->check_brokers, again * NS_A_MS);
+        timer_set(t->loop, &t->check_brokers, again * NS_PER_MS);
 }
 
 static void on_check_timer(struct timer *timer)
@@ -209,7 +208,7 @@ static void connection_change_post(const struct broker_connection *l, bool opene
 
     *n = (struct connection_change){
         .msg.run = connection_change_run, .node = l->node, .id = l->id, .epoch = l->epoch, .opened = opened};
-    loop_post(control_loop(l->node->control), &n->msg);
+    loop_post(control_loop(l->node->control), &n->msg, n->msg.run);
 }
 
 static void broker_connection_closed(struct conn_binding *binding)
@@ -278,7 +277,7 @@ static void on_reconnect(void *arg, int32_t id, int64_t epoch)
 
         *a = (struct close_connections){
             .msg.run = close_connections_run, .net = t->node->net[i], .id = id, .epoch = epoch};
-        loop_post(a->net->loop, &a->msg);
+        loop_post(a->net->loop, &a->msg, a->msg.run);
     }
 }
 
@@ -289,7 +288,7 @@ static void election_schedule(struct periodic_election *r)
     struct controller_tasks *t = r->tasks;
 
     if (t->leads && !t->ended && r->every_ms > 0)
-        timer_set(t->loop, &r->timer, loop_now(t->loop) + r->every_ms * NS_A_MS);
+        timer_set(t->loop, &r->timer, loop_now(t->loop) + r->every_ms * NS_PER_MS);
 }
 
 static void election_done(struct ctl_request *ctl, enum err err)
@@ -350,7 +349,8 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
     election_schedule(&t->preferred);
     election_schedule(&t->unclean);
     if (leads && !t->ended)
-        timer_set(t->loop, &t->leaderless.timer, loop_now(t->loop) + (int64_t)LEADERLESS_CHECK_MS * NS_A_MS);
+        timer_set(t->loop, &t->leaderless.timer,
+                  loop_now(t->loop) + (int64_t)LEADERLESS_CHECK_MS * NS_PER_MS);
 }
 
 void controller_tasks_open(struct controller_tasks *t, struct net_loop *net)

@@ -5,8 +5,7 @@
 enum {
     STEP_BYTES = 256 << 10, /* records that one step of loading replays */
     RECORD_MAX = 128 << 20,
-    LOAD_RETRY_MS = 1000,
-    NS_PER_MS = 1000000
+    LOAD_RETRY_MS = 1000
 };
 
 /* Partitions are loaded one after the other, in steps that post themselves; the loop's other work runs between them. */
@@ -37,7 +36,6 @@ struct coordinators *coordinators_new(struct disk_loop *disk, const struct coord
     cs->disk = disk;
     cs->kind = kind;
     cs->arg = arg;
-    cs->load.run = load_step;
     cs->retry.fire = load_again;
     list_init(&cs->retry.link);
     cs->codecs = codec_cache_new(disk->node->heap);
@@ -74,7 +72,7 @@ static void load_more(struct coordinators *cs)
     if (cs->posted || cs->stopped)
         return;
     cs->posted = true;
-    loop_post(cs->disk->loop, &cs->load);
+    loop_post(cs->disk->loop, &cs->load, load_step);
 }
 
 static void load_again(struct timer *t)

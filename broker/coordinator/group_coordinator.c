@@ -5,7 +5,6 @@
 #include <strings.h>
 
 enum {
-    NS_PER_MS = 1000000,
     MS_PER_MINUTE = 60000,
     RETRY_MS = 1000,          /* after a timer's records couldn't be appended */
     REGEX_REFRESH_MS = 600000 /* how often a subscription's pattern is matched again at least */

@@ -1,11 +1,11 @@
 #include "broker/coordinator/marker_sender.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/peer/dial.h"
 #include "proto_gen.h"
 #include <stdio.h>
 
 enum {
-    NS_PER_MS = 1000000,
     REQUESTS_MAX = 4,   /* under way to one leader */
     MARKERS_MAX = 4000, /* of one request */
     RETRY_FIRST_MS = 2, /* doubled after each failure */
@@ -62,8 +62,7 @@ struct marker_sender {
     struct list requests;
     bool stopping;
     struct msg msg;
-    void (*stopped)(void *arg);
-    void *arg;
+    struct msg *stopped;
 };
 
 /* ---- on the NET loop ---- */
@@ -72,8 +71,7 @@ static void request_answered(struct msg *msg);
 
 static void request_home(struct marker_request *r)
 {
-    r->msg.run = request_answered;
-    loop_post(r->target->sender->disk->loop, &r->msg);
+    loop_post(r->target->sender->disk->loop, &r->msg, request_answered);
 }
 
 static void call_done(struct client_call *call)
@@ -109,12 +107,14 @@ static void request_send(struct msg *msg)
 
 /* ---- sending ---- */
 
+static void fresh_send(struct msg *msg);
+
 static void send_soon(struct marker_sender *s)
 {
     if (s->posted || s->stopping || list_empty(&s->fresh))
         return;
     s->posted = true;
-    loop_post(s->disk->loop, &s->send);
+    loop_post(s->disk->loop, &s->send, fresh_send);
 }
 
 /* Removes a marker from the queue or the request that has it. */
@@ -259,8 +259,7 @@ static void target_send(struct marker_target *t)
         s->net = net_of_disk(s->disk);
     t->requests++;
     list_add(&s->requests, &r->link);
-    r->msg.run = request_send;
-    loop_post(s->net->loop, &r->msg);
+    loop_post(s->net->loop, &r->msg, request_send);
 }
 
 static void fresh_send(struct msg *msg)
@@ -429,7 +428,6 @@ struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(
     list_init(&s->requests);
     list_init(&s->retry.link);
     s->retry.fire = waiting_again;
-    s->send.run = fresh_send;
     return s;
 }
 
@@ -437,15 +435,14 @@ static void stopped_home(struct msg *msg)
 {
     struct marker_sender *s = container_of(msg, struct marker_sender, msg);
 
-    s->stopped(s->arg);
+    loop_return(s->stopped);
 }
 
 static void client_closed(void *arg)
 {
     struct marker_sender *s = arg;
 
-    s->msg.run = stopped_home;
-    loop_post(s->disk->loop, &s->msg);
+    loop_post(s->disk->loop, &s->msg, stopped_home);
 }
 
 /* On the NET loop: calls under way end with E_CANCELED, before the client is gone. */
@@ -459,14 +456,12 @@ static void sender_close(struct msg *msg)
         client_closed(s);
 }
 
-void marker_sender_stop(struct marker_sender *s, void (*stopped)(void *arg), void *arg)
+void marker_sender_stop(struct marker_sender *s, struct msg *call)
 {
     s->stopping = true;
-    s->stopped = stopped;
-    s->arg = arg;
+    s->stopped = call;
     timer_stop(&s->retry);
-    s->msg.run = s->net ? sender_close : stopped_home;
-    loop_post(s->net ? s->net->loop : s->disk->loop, &s->msg);
+    loop_post(s->net ? s->net->loop : s->disk->loop, &s->msg, s->net ? sender_close : stopped_home);
 }
 
 void marker_sender_drop(struct marker_sender *s)

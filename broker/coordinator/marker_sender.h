@@ -47,5 +47,5 @@ void ending_drop(struct ending *e);
 void marker_sender_adopted(struct marker_sender *s);
 /* Stops sending. `stopped` runs on the DISK loop when the connections have closed. The NET loop must run
  * until then. */
-void marker_sender_stop(struct marker_sender *s, void (*stopped)(void *arg), void *arg);
+void marker_sender_stop(struct marker_sender *s, struct msg *call);
 void marker_sender_drop(struct marker_sender *s);

@@ -1,4 +1,5 @@
 #include "broker/coordinator/transaction_check.h"
+#include "base/call.h"
 #include "broker/group/group.h"
 #include "broker/node/node.h"
 #include "broker/peer/dial.h"
@@ -12,8 +13,7 @@ struct transaction_checks {
     struct client *client; /* NULL until the first check */
     char client_id[32];
     bool stopping;
-    void (*stopped)(void *arg);
-    void *arg;
+    struct msg *stopped;
 };
 
 /* ---- the answer ---- */
@@ -34,8 +34,7 @@ static void checks_end(struct transaction_check *first)
     arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
         next = c->next; /* c may be gone as soon as its loop has it */
-        c->msg.run = check_answered;
-        loop_post(c->disk->loop, &c->msg);
+        loop_post(c->disk->loop, &c->msg, check_answered);
     }
 }
 
@@ -178,8 +177,7 @@ static void check_send(struct msg *msg)
 
 void transaction_check_start(struct transaction_check *c)
 {
-    c->msg.run = check_send;
-    loop_post(c->net->loop, &c->msg);
+    loop_post(c->net->loop, &c->msg, check_send);
 }
 
 /* ---- beginning and end ---- */
@@ -212,21 +210,20 @@ static void client_closed(void *arg)
 {
     struct transaction_checks *cs = arg;
 
-    cs->stopped(cs->arg);
+    loop_return(cs->stopped);
 }
 
-void transaction_checks_stop(struct transaction_checks *cs, void (*stopped)(void *arg), void *arg)
+void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 {
     struct client *client = cs->client;
 
     cs->stopping = true;
-    cs->stopped = stopped;
-    cs->arg = arg;
+    cs->stopped = call;
     cs->client = NULL;
     if (client)
         client_close(client, client_closed, cs);
     else
-        stopped(arg);
+        loop_return(call);
 }
 
 void transaction_checks_drop(struct transaction_checks *cs)

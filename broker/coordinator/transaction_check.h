@@ -60,5 +60,5 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net);
 /* Call this after a new image. Checks that wait for a broker that is gone end. */
 void transaction_checks_adopted(struct transaction_checks *cs, const struct published *old);
 /* Checks under way end with E_NETWORK_EXCEPTION, and so do all that are started from now on. Then `stopped` runs. */
-void transaction_checks_stop(struct transaction_checks *cs, void (*stopped)(void *arg), void *arg);
+void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
 void transaction_checks_drop(struct transaction_checks *cs);

@@ -2,8 +2,6 @@
 #include "broker/coordinator/marker_sender.h"
 #include "metadata/features.h"
 
-enum { NS_PER_MS = 1000000 };
-
 struct transaction_coordinator {
     struct disk_loop *disk;
     struct coordinators *partitions;
@@ -288,10 +286,10 @@ void transaction_coordinator_adopted(struct transaction_coordinator *tc, const s
     marker_sender_adopted(tc->markers);
 }
 
-void transaction_coordinator_stop(struct transaction_coordinator *tc, void (*stopped)(void *arg), void *arg)
+void transaction_coordinator_stop(struct transaction_coordinator *tc, struct msg *call)
 {
     coordinators_stop(tc->partitions);
-    marker_sender_stop(tc->markers, stopped, arg);
+    marker_sender_stop(tc->markers, call);
 }
 
 void transaction_coordinator_drop(struct transaction_coordinator *tc)

@@ -15,7 +15,7 @@ void transaction_coordinator_adopted(struct transaction_coordinator *tc, const s
                                      const struct published *now);
 /* Requests that wait, and all later ones, are answered NOT_COORDINATOR. `stopped` runs on this loop when the
  * NET loops have finished their part. They must run until then. */
-void transaction_coordinator_stop(struct transaction_coordinator *tc, void (*stopped)(void *arg), void *arg);
+void transaction_coordinator_stop(struct transaction_coordinator *tc, struct msg *call);
 void transaction_coordinator_drop(struct transaction_coordinator *tc); /* after its loop has stopped */
 
 /* The part of a request that goes to one partition of __transaction_state. */

@@ -1,4 +1,5 @@
 #include "broker/liveness/liveness_client.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/peer/client.h"
 #include "broker/peer/controller_channel.h"
@@ -8,7 +9,6 @@
 #include "proto_gen.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
 enum { CALL_MS = 2000 };
 _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
                "control.dead has room for all voters that are reported dead");
@@ -78,7 +78,7 @@ static void status_post(struct voter_connection *at, bool dead)
     t = heap_alloc(at->liveness->node->heap, sizeof(*t));
     *t = (struct voter_status){
         .msg = {.run = status_arrived}, .liveness = at->liveness, .node = at->node, .dead = dead};
-    loop_post(at->liveness->control, &t->msg);
+    loop_post(at->liveness->control, &t->msg, t->msg.run);
 }
 
 /* ---- one connection ---- */
@@ -98,7 +98,7 @@ static void wait_and_retry(struct voter_connection *at)
     struct loop *loop = at->liveness->net->loop;
 
     at->waiting = true;
-    timer_set(loop, &at->again, loop_now(loop) + at->retry_ms * MS);
+    timer_set(loop, &at->again, loop_now(loop) + at->retry_ms * NS_PER_MS);
     at->retry_ms = 2 * at->retry_ms < LIVENESS_RETRY_MAX_MS ? 2 * at->retry_ms : LIVENESS_RETRY_MAX_MS;
 }
 
@@ -258,7 +258,7 @@ static void update_post(struct liveness_client *p)
     news->epoch = p->epoch;
     news->n = p->n_voters;
     memcpy(news->voters, p->voters, sizeof(news->voters));
-    loop_post(p->net->loop, &news->msg);
+    loop_post(p->net->loop, &news->msg, news->msg.run);
 }
 
 void liveness_client_open(struct liveness_client *p, struct net_loop *net)
@@ -297,7 +297,7 @@ struct liveness_client *liveness_client_new(struct node *node, struct loop *cont
 
 static void all_closed(struct liveness_client *p)
 {
-    loop_post(p->control, p->ended_msg);
+    loop_return(p->ended_msg);
 }
 
 static void client_closed(void *arg)
@@ -329,11 +329,10 @@ void liveness_client_stop(struct liveness_client *p, struct msg *ended)
     ASSERT(!p->ended);
     p->ended = true;
     p->ended_msg = ended;
-    p->end.run = end_run;
     if (p->net)
-        loop_post(p->net->loop, &p->end);
+        loop_post(p->net->loop, &p->end, end_run);
     else
-        loop_post(p->control, ended);
+        loop_return(ended);
 }
 
 void liveness_client_drop(struct liveness_client *p)

@@ -11,7 +11,6 @@
 enum {
     STEP_ROWS = 400, /* how many rows another loop fills in before it does other work */
     FRESH_MS = 250,  /* a request within this time after a collection gets the same numbers */
-    NS_PER_MS = 1000000
 };
 
 /* The numbers of one loop. */
@@ -101,8 +100,7 @@ static void share_back(struct msg *msg);
 
 static void share_return(struct share *s)
 {
-    s->msg.run = share_back;
-    loop_post(s->of->loop, &s->msg);
+    loop_post(s->of->loop, &s->msg, share_back);
 }
 
 static void share_began(struct share *s)
@@ -139,7 +137,7 @@ static void net_fill_topics(struct msg *msg)
         s->reads[s->n_reads++] = *t;
     }
     if (t)
-        loop_post(s->loop, &s->msg);
+        loop_post(s->loop, &s->msg, s->msg.run);
     else
         share_return(s);
 }
@@ -258,7 +256,7 @@ static void disk_fill_partitions(struct msg *msg)
     for (int i = 0; i < STEP_ROWS && (r = map_next(&s->disk->partitions->resting, &s->at)); i++)
         partition_add(s, r);
     if (r)
-        loop_post(s->loop, &s->msg);
+        loop_post(s->loop, &s->msg, s->msg.run);
     else
         share_return(s);
 }
@@ -684,20 +682,20 @@ static void loops_known(struct share *control)
     for (int i = 0; i < control->n_nets; i++) {
         s = share_send(c, control->nets[i]->loop, control->nets[i]->name, -1, net_fill);
         s->net = control->nets[i];
-        loop_post(s->loop, &s->msg);
+        loop_post(s->loop, &s->msg, s->msg.run);
     }
     if (!c->of->slot)
         return;
     for (int i = 0; control->disks && i < control->disks->n; i++) {
         s = share_send(c, control->disks->v[i]->loop, "disk", i, disk_fill);
         s->disk = control->disks->v[i];
-        loop_post(s->loop, &s->msg);
+        loop_post(s->loop, &s->msg, s->msg.run);
     }
     if (control->disks && c->held && !c->of->finds_lag)
         groups_ask(c);
     if (control->reader) {
         s = share_send(c, control->reader, "reader", -1, reader_fill);
-        loop_post(s->loop, &s->msg);
+        loop_post(s->loop, &s->msg, s->msg.run);
     }
 }
 
@@ -724,7 +722,7 @@ static struct collection *collection_new(struct collector *of)
                                   .controls = config_controls(node->config)};
     s = share_send(c, control_loop(node->control), "control", -1, control_fill);
     s->returned = loops_known;
-    loop_post(s->loop, &s->msg);
+    loop_post(s->loop, &s->msg, s->msg.run);
     return c;
 }
 
@@ -740,7 +738,7 @@ static void again_run(struct msg *msg)
 static void again_post(struct collector *c)
 {
     if (!c->posted)
-        loop_post(c->loop, &c->again);
+        loop_post(c->loop, &c->again, again_run);
     c->posted = true;
 }
 
@@ -765,7 +763,6 @@ struct collector *collector_new(struct net_loop *net, struct image_slot *slot)
     c->loop = net->loop;
     c->net = net;
     c->slot = slot;
-    c->again.run = again_run;
     list_init(&c->served);
     return c;
 }

@@ -143,7 +143,7 @@ static void sum_step(struct msg *msg)
     }
     copy_sum(l, &l->copies[l->summed]);
     arena_drop(&l->copies[l->summed++].arena);
-    loop_post(l->net->loop, &l->step);
+    loop_post(l->net->loop, &l->step, sum_step);
 }
 
 static void ends_answered(void *arg)
@@ -157,8 +157,7 @@ static void ends_answered(void *arg)
     for (int i = 0; i < l->n_copies; i++)
         series += (size_t)l->copies[i].series;
     l->groups = arena_alloc(l->arena, series * sizeof(*l->groups));
-    l->step.run = sum_step;
-    loop_post(l->net->loop, &l->step);
+    loop_post(l->net->loop, &l->step, sum_step);
 }
 
 /* ---- the second step: where the partitions end ---- */
@@ -276,9 +275,8 @@ static void copy_note(struct msg *msg)
                 t->state[p->v[i].partition] = END_WANTED;
     }
     c->noted = c->last;
-    c->msg.run = copy_step;
     if (!c->complete)
-        loop_post(c->disk->loop, &c->msg);
+        loop_post(c->disk->loop, &c->msg, copy_step);
     else if (--l->copying == 0)
         ends_ask(l);
 }
@@ -320,8 +318,7 @@ static void copy_step(struct msg *msg)
             c->complete = true;
         cost += PIECE_COST + got.seen;
     }
-    c->msg.run = copy_note;
-    loop_post(c->lag->net->loop, &c->msg);
+    loop_post(c->lag->net->loop, &c->msg, copy_note);
 }
 
 void group_lag_start(struct group_lag *l)
@@ -337,17 +334,14 @@ void group_lag_start(struct group_lag *l)
         const struct image_partition *p = image_partition(offsets, i);
 
         if (p && p->leader == node->id)
-            l->copies[l->n_copies++] =
-                (struct offsets_copy){.msg.run = copy_step,
-                                      .lag = l,
-                                      .disk = disk_of(node, disk_key(offsets->name, i)),
-                                      .partition = i};
+            l->copies[l->n_copies++] = (struct offsets_copy){
+                .lag = l, .disk = disk_of(node, disk_key(offsets->name, i)), .partition = i};
     }
     l->copying = l->n_copies;
     for (int i = 0; i < l->n_copies; i++) {
         l->copies[i].series_max = GROUP_LAG_SERIES_MAX / l->n_copies;
         arena_init(&l->copies[i].arena, node->heap, SIZE_MAX);
-        loop_post(l->copies[i].disk->loop, &l->copies[i].msg);
+        loop_post(l->copies[i].disk->loop, &l->copies[i].msg, copy_step);
     }
     if (l->n_copies == 0)
         ends_ask(l);

@@ -3,7 +3,7 @@
 #include "base/list.h"
 #include <strings.h>
 
-enum { NS_PER_MS = 1000000, CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
+enum { CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
 
 enum state {
     READING,   /* the request */

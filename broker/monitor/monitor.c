@@ -1,4 +1,5 @@
 #include "broker/monitor/monitor.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/ip.h"
 #include "base/text.h"
@@ -18,7 +19,6 @@
 #define TEXT_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
 enum {
-    NS_PER_MS = 1000000,
     NODE_STATUS_MS = 2000, /* how long another node may take */
     HEALTH_MS = 500        /* after a change of the metadata, until its partitions are counted again */
 };
@@ -327,8 +327,7 @@ static void status_reply(struct msg *msg)
 
 static void status_return(struct status_call *c)
 {
-    c->msg.run = status_reply;
-    loop_post(c->request->net->loop, &c->msg);
+    loop_post(c->request->net->loop, &c->msg, status_reply);
 }
 
 static void call_collected(struct collect_wait *w, struct collection *collection)
@@ -360,8 +359,7 @@ static void status_answer(struct request *r)
 
     c->request = r;
     bytes_init(&c->text, r->arena.heap);
-    c->msg.run = call_run;
-    loop_post(r->net->node->monitor->loop, &c->msg);
+    loop_post(r->net->node->monitor->loop, &c->msg, call_run);
 }
 
 /* ---- the page itself ---- */
@@ -461,9 +459,8 @@ static void monitor_open(struct msg *msg)
     struct monitor *m = container_of(msg, struct monitor, open);
 
     m->listen_err = http_listen(m->http, &m->at);
-    m->open.run = open_failed;
     if (m->listen_err)
-        loop_post(m->control, &m->open);
+        loop_post(m->control, &m->open, open_failed);
 }
 
 static void health_recount(struct timer *timer)
@@ -490,8 +487,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
     node->status_answer = status_answer;
-    m->open.run = monitor_open;
-    loop_post(m->loop, &m->open);
+    loop_post(m->loop, &m->open, monitor_open);
     return m;
 }
 
@@ -519,7 +515,7 @@ static void pulse_stopped(void *arg)
     collector_drop(m->collector);
     collector_drop(m->pulse);
     http_drop(m->http);
-    loop_post(m->control, m->stopped);
+    loop_return(m->stopped);
 }
 
 static void collector_stopped(void *arg)
@@ -553,13 +549,12 @@ void monitor_set_quorum_lost(struct monitor *m, bool is)
 void monitor_stop(struct monitor *m, struct msg *stopped)
 {
     m->stopped = stopped;
-    m->stop.run = monitor_close;
-    loop_post(m->loop, &m->stop);
+    loop_post(m->loop, &m->stop, monitor_close);
 }
 
 void monitor_end(struct monitor *m, struct msg *ended)
 {
-    loop_stop(m->loop, m->control, ended);
+    loop_stop(m->loop, ended);
 }
 
 void monitor_drop(struct monitor *m)

@@ -8,6 +8,7 @@
  * 1. A frame is read only after its length has arrived and admission.c has admitted it.
  * 2. A connection waits for memory only between a frame's length and its body.
  * 3. Answers are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
+#include "base/call.h"
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -447,8 +448,7 @@ static void conn_closed(struct sock *s, enum err why)
     listener_security_unref(c->security);
     nodes_conn_closed(c);
     conn_unlink(c);
-    c->msg.run = listener_conn_closed;
-    loop_post(net->shared->loop, &c->msg);
+    loop_post(net->shared->loop, &c->msg, listener_conn_closed);
     net_check_stopped(net);
 }
 
@@ -559,23 +559,20 @@ void net_check_stopped(struct net *net)
 {
     if (!net->stopping || net->n_conns || net->n_requests || net->n_fetches || !net->stopped)
         return;
-    void (*stopped)(void *arg) = net->stopped;
-
     timer_stop(&net->grace);
     timer_stop(&net->slow);
     timer_stop(&net->retry);
     timer_stop(&net->answer_queue.retry);
     client_log_flush(&net->log);
+    loop_return(net->stopped);
     net->stopped = NULL;
-    stopped(net->stopped_arg);
 }
 
-void net_stop(struct net *net, int64_t grace_ns, void (*done)(void *arg), void *arg)
+void net_stop(struct net *net, int64_t grace_ns, struct msg *call)
 {
     ASSERT(!net->stopping);
     net->stopping = true;
-    net->stopped = done;
-    net->stopped_arg = arg;
+    net->stopped = call;
     list_each_safe (it, &net->conns) {
         struct conn *c = container_of(it, struct conn, link);
 

@@ -107,8 +107,7 @@ struct net {
     size_t kept_bytes;
     struct net_counts counts;
     bool stopping;
-    void (*stopped)(void *arg);
-    void *stopped_arg;
+    struct msg *stopped;
     struct stream_buffers tls_buffers;
     struct guests guests;       /* connections that haven't logged in yet */
     struct guests trials;       /* connections on trial: nodes.c */

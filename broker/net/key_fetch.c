@@ -15,10 +15,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND        INT64_C(1000000000)
-#define FIRST_KEYS_NS (1 * SECOND)  /* between two attempts while there are no keys */
-#define LOOK_NS       (10 * SECOND) /* how often the timer checks whether newer keys are needed */
-#define ANSWER_NS     (10 * SECOND) /* how long one address may take to answer */
+#define FIRST_KEYS_NS (1 * NS_PER_S)  /* between two attempts while there are no keys */
+#define LOOK_NS       (10 * NS_PER_S) /* how often the timer checks whether newer keys are needed */
+#define ANSWER_NS     (10 * NS_PER_S) /* how long one address may take to answer */
 /* Replaced keys are kept until KEPT newer sets have come, because another loop may be using them in a callback. */
 enum { KEPT = 16, ADDRS_MAX = 8, ANSWER_MAX = 256 * 1024 };
 
@@ -81,7 +80,7 @@ enum err token_keys_new(struct io *io, const struct security_settings *settings,
     k->refs = 1;
     k->text = heap_str(k->heap, SLICE(url));
     k->login = heap_str(k->heap, login ? SLICE(login) : SLICE(""));
-    k->refresh_ns = (refresh ? strtoll(refresh, NULL, 10) : 3600000) * (SECOND / 1000);
+    k->refresh_ns = (refresh ? strtoll(refresh, NULL, 10) : 3600000) * (NS_PER_S / 1000);
     if (!http_url_parse(k->text, &k->url) ||
         (login && !jaas_parse(login, &a, &module, reason, sizeof(reason))))
         err = E_INVALID_CONFIG;

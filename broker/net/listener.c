@@ -16,7 +16,7 @@
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
-enum { SECOND = 1000000000, CONTROLLER_FILES_PART = 16 };
+enum { CONTROLLER_FILES_PART = 16 };
 
 /* ---- Rates ---- */
 
@@ -35,9 +35,9 @@ static void rate_take(struct rate *r, int64_t now)
 {
     if (r->per_second == INT32_MAX)
         return;
-    if (r->next < now - SECOND)
-        r->next = now - SECOND; /* an unused allowance lasts for a second */
-    r->next += SECOND / (r->per_second > 0 ? r->per_second : 1);
+    if (r->next < now - NS_PER_S)
+        r->next = now - NS_PER_S; /* an unused allowance lasts for a second */
+    r->next += NS_PER_S / (r->per_second > 0 ? r->per_second : 1);
 }
 
 /* ---- Counts ---- */
@@ -195,8 +195,7 @@ static void admit(struct conn *c)
     c->net = target_of(c);
     c->net->n_admitted++;
     c->security = listener_security_ref(c->net_listener->security);
-    c->msg.run = conn_adopt;
-    loop_post(c->net->loop, &c->msg);
+    loop_post(c->net->loop, &c->msg, conn_adopt);
 }
 
 /* Accepts waiting connections and sets the timer for the next one that only a rate limit delays. */

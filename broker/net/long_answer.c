@@ -230,12 +230,14 @@ size_t long_part(const struct long_answer *a, int i, struct part *out)
 
 /* ---- the queue of a loop ---- */
 
+static void queue_msg(struct msg *msg);
+
 static void queue_post(struct answer_queue *l)
 {
     if (l->posted)
         return;
     l->posted = true;
-    loop_post(l->net->loop, &l->msg);
+    loop_post(l->net->loop, &l->msg, queue_msg);
 }
 
 static void image_release(struct net_request *q)
@@ -501,7 +503,6 @@ bool request_reply_listed(struct request *r)
 void answer_queue_init(struct answer_queue *l, struct net *net)
 {
     l->net = net;
-    l->msg.run = queue_msg;
     list_init(&l->small);
     list_init(&l->large);
     list_init(&l->waiting);

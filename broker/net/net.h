@@ -75,7 +75,7 @@ void net_free(struct net *net); /* after it has stopped */
 
 /* On its own loop. Reads no more requests. Each connection closes when its answers have been sent, or after
  * grace_ns, which ends waiting handlers by `gone`. `done` runs when no connection and no request is left. */
-void net_stop(struct net *net, int64_t grace_ns, void (*done)(void *arg), void *arg);
+void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* metrics/net_counts.h */
 void net_adopt(struct net *net);                /* the loop has adopted an image or settings */

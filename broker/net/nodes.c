@@ -110,8 +110,7 @@ static void move_leave(struct timer *timer)
     c->net->n_admitted--;
     c->net = c->net_listener->cluster->net;
     c->net->n_admitted++;
-    c->msg.run = move_arrive;
-    loop_post(c->net->loop, &c->msg);
+    loop_post(c->net->loop, &c->msg, move_arrive);
 }
 
 static void move_begin(struct conn *c, struct slice frame)

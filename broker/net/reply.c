@@ -114,10 +114,10 @@ static void frame_release(struct msg *msg)
     request_count_waiting(q);
 }
 
-struct msg *frame_release_message(struct frame_release *m, struct request *r)
+void request_release_frame(struct request *r, struct frame_release *m, bool at_once)
 {
-    *m = (struct frame_release){.msg.run = frame_release, .request = r};
-    return &m->msg;
+    m->request = r;
+    (at_once ? loop_post : loop_post_quietly)(r->net->loop, &m->msg, frame_release);
 }
 
 void request_drop(struct net_request *q)

@@ -97,13 +97,13 @@ void sasl_handshake(struct request *r);
 void sasl_authenticate(struct request *r);
 
 void request_reply(struct request *r); /* encodes r->out */
-/* A message that frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may post it to
- * the request's loop, but must do so before it posts the message that ends the request. */
+/* Frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may call it, but must do
+ * so before it posts the message that ends the request. at_once false: it may wait until the request's loop has other work. */
 struct frame_release {
     struct msg msg;
     struct request *request;
 };
-struct msg *frame_release_message(struct frame_release *m, struct request *r);
+void request_release_frame(struct request *r, struct frame_release *m, bool at_once);
 /* For a handler that can choose whether to wait for an event. False: its user holds too much memory; answer at once. */
 bool request_may_wait(struct request *r);
 /* For a handler that goes on later and must not be overtaken: the connection's next requests aren't read until

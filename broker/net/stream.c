@@ -95,8 +95,7 @@ static void file_warm_run(struct msg *msg)
 
     if (file_warm(p->file, p->at + (int64_t)l->off, p->len - l->off) != E_OK)
         l->reader = NULL;
-    msg->run = file_warmed;
-    loop_post(l->stream->sock.loop, msg);
+    loop_post(l->stream->sock.loop, msg, file_warmed);
 }
 
 /* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
@@ -114,8 +113,7 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
         return n;
     if (err == E_COLD && l->reader && *l->reader) {
         l->warming = true;
-        l->warm.run = file_warm_run;
-        loop_post(*l->reader, &l->warm);
+        loop_post(*l->reader, &l->warm, file_warm_run);
     } else {
         link_fail(l, E_IO);
     }

@@ -42,14 +42,12 @@ static void work_begin(struct host_lookups *threads, struct slow_work *w)
 
     w->no_thread = !t;
     if (!t) {
-        w->msg.run = work_failed;
-        loop_post(threads->net, &w->msg);
+        loop_post(threads->net, &w->msg, work_failed);
         return;
     }
     threads->n++;
     w->thread = t;
-    w->msg.run = work_run;
-    loop_post(t->loop, &w->msg);
+    loop_post(t->loop, &w->msg, work_run);
 }
 
 static void work_done(struct msg *msg)
@@ -73,8 +71,7 @@ static void work_run(struct msg *msg)
     struct slow_work *w = container_of(msg, struct slow_work, msg);
 
     w->run(w);
-    w->msg.run = work_done;
-    loop_post(w->threads->net, &w->msg);
+    loop_post(w->threads->net, &w->msg, work_done);
 }
 
 void slow_work_start(struct host_lookups *threads, struct slow_work *w)
@@ -121,7 +118,7 @@ void host_lookup_stop(struct host_lookups *lookups)
 
     while ((t = lookups->idle)) {
         lookups->idle = t->next;
-        loop_stop(t->loop, NULL, NULL);
+        loop_stop(t->loop, NULL);
         heap_free(io_heap(lookups->io), t);
     }
 }

@@ -119,8 +119,6 @@ struct net_loop {
     struct topic_rules_cache *rules;               /* api/topic_rules.h */
     struct producer_ids *producer_ids;             /* api/init_producer_id.c: the rest of this loop's block */
     struct transaction_checks *transaction_checks; /* coordinator/transaction_check.h */
-    struct msg stopping;                           /* used by server/stop.c */
-    struct msg alive;                              /* used by server/service.c */
 };
 
 struct disk_loop {
@@ -134,7 +132,6 @@ struct disk_loop {
     struct partitions *partitions;                /* partition/partitions.h */
     struct group_coordinator *groups;             /* coordinator/group_coordinator.h */
     struct transaction_coordinator *transactions; /* coordinator/transaction_coordinator.h */
-    struct msg stopping;                          /* used by server/stop.c */
 };
 
 /* The stage between start and end that /health/ready reports. */

@@ -5,7 +5,6 @@
 /* A loop needn't wake for each image, because a request is posted after the image that it may need. Work that
  * a loop starts by itself is delayed by this much at most. */
 enum { WAKE_MS = 5 };
-enum { NS_A_MS = 1000000 };
 
 /* Settings in force, shared by images that don't change them. */
 struct shared_config {
@@ -52,7 +51,7 @@ struct publisher *publisher_new(struct node *node, struct loop *control, struct 
     p->base = base;
     p->config = heap_alloc(node->heap, sizeof(*p->config));
     p->config->refs = 1;
-    p->woken = -(int64_t)WAKE_MS * NS_A_MS;
+    p->woken = -(int64_t)WAKE_MS * NS_PER_MS;
     return p;
 }
 
@@ -97,15 +96,13 @@ static void adopted_run(struct msg *msg)
 
 static void copy_leave(struct copy *c)
 {
-    c->back.run = copy_back;
-    loop_post_quietly(c->publisher->control, &c->back);
+    loop_post_quietly(c->publisher->control, &c->back, copy_back);
 }
 
 static void report_adopted(struct copy *c)
 {
-    c->adopted_msg.run = adopted_run;
     if (c->slot->kind == LOOP_NET)
-        loop_post(c->publisher->control, &c->adopted_msg);
+        loop_post(c->publisher->control, &c->adopted_msg, adopted_run);
 }
 
 struct published *slot_hold(struct image_slot *s)
@@ -198,7 +195,7 @@ static void slot_put(struct publisher *p, struct image_slot *slot, struct image 
     if (stale)
         copy_free(container_of(stale, struct copy, pub));
     else
-        loop_post_quietly(slot->loop, &slot->adopt);
+        loop_post_quietly(slot->loop, &slot->adopt, slot_adopt);
 }
 
 static void wake_from(struct publisher *p, int first)
@@ -218,7 +215,7 @@ static void wake_all(struct timer *timer)
 
 static void wake_in_time(struct publisher *p)
 {
-    int64_t due = p->woken + (int64_t)WAKE_MS * NS_A_MS;
+    int64_t due = p->woken + (int64_t)WAKE_MS * NS_PER_MS;
 
     p->wake.fire = wake_all;
     if (loop_now(p->control) >= due)
@@ -246,7 +243,6 @@ void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *l
     slot->kind = kind;
     slot->shown = -1;
     slot->adopted = adopted;
-    slot->adopt.run = slot_adopt;
     if (p->last) {
         slot_put(p, slot, p->last);
         loop_wake(loop);

@@ -1,9 +1,10 @@
 #include "broker/partition/checkpoint_rounds.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/partition/partitions.h"
 
-enum { NS_PER_MS = 1000000, ROUND_FILES = 16, ROUND_LOOKS = 256 };
+enum { ROUND_FILES = 16, ROUND_LOOKS = 256 };
 
 struct rounds {
     struct node *node;
@@ -21,7 +22,6 @@ struct rounds {
     bool unsaved; /* a full disk kept the last checkpoints from being saved */
     bool running;
     bool stopping;
-    struct loop *tell;
     struct msg *stopped;
 };
 
@@ -62,8 +62,7 @@ static void round_begin(struct timer *t)
     r->loop = 0;
     r->at = 0;
     rows_init(r);
-    r->msg.run = round_find;
-    loop_post(r->home->loop, &r->msg);
+    loop_post(r->home->loop, &r->msg, round_find);
 }
 
 /* Runs on the flusher. If it fails, the later sync of the file returns the error. */
@@ -77,8 +76,7 @@ static void round_write_back(struct msg *msg)
         (void)!file_write_back(f);
         file_unref(f);
     }
-    r->msg.run = round_find;
-    loop_post(r->node->disks->v[r->loop]->loop, &r->msg);
+    loop_post(r->node->disks->v[r->loop]->loop, &r->msg, round_find);
 }
 
 /* Looks for large files that were appended to, and has them written back; then the loop syncs. */
@@ -93,15 +91,13 @@ static void round_find(struct msg *msg)
          i++)
         r->n_files += log_large_unsynced(p->log, r->files + r->n_files, ROUND_FILES - r->n_files);
     if (r->n_files > 0) {
-        r->msg.run = round_write_back;
-        loop_post(r->flusher, &r->msg);
+        loop_post(r->flusher, &r->msg, round_write_back);
         return;
     }
     if (!p) {
         r->at = 0;
-        r->msg.run = round_visit;
     }
-    loop_post(disk->loop, &r->msg);
+    loop_post(disk->loop, &r->msg, round_visit);
 }
 
 /* true: there are more logs to look at. */
@@ -129,7 +125,7 @@ static void round_visit(struct msg *msg)
     struct partitions *ps = disk->partitions;
 
     if (sync_some(r, ps)) {
-        loop_post(disk->loop, &r->msg);
+        loop_post(disk->loop, &r->msg, round_visit);
         return;
     }
     for (int i = 0; i < r->boot->n; i++)
@@ -139,11 +135,9 @@ static void round_visit(struct msg *msg)
     r->at = 0;
     r->loop++;
     if (r->loop < r->node->disks->n) {
-        r->msg.run = round_find;
-        loop_post(r->node->disks->v[r->loop]->loop, &r->msg);
+        loop_post(r->node->disks->v[r->loop]->loop, &r->msg, round_find);
     } else {
-        r->msg.run = round_home;
-        loop_post(r->home->loop, &r->msg);
+        loop_post(r->home->loop, &r->msg, round_home);
     }
 }
 
@@ -178,7 +172,7 @@ static void round_home(struct msg *msg)
     rows_drop(r);
     r->running = false;
     if (r->stopping)
-        loop_post(r->tell, r->stopped);
+        loop_return(r->stopped);
     else
         timer_again(r);
 }
@@ -202,19 +196,18 @@ void rounds_run(struct rounds *r)
         timer_again(r);
 }
 
-void rounds_stop(struct rounds *r, struct loop *tell, struct msg *stopped)
+void rounds_stop(struct rounds *r, struct msg *call)
 {
     r->stopping = true;
-    r->tell = tell;
-    r->stopped = stopped;
+    r->stopped = call;
     timer_stop(&r->timer);
     if (!r->running)
-        loop_post(tell, stopped);
+        loop_return(call);
 }
 
 void rounds_drop(struct rounds *r)
 {
     ASSERT(!r->running);
-    loop_stop(r->flusher, NULL, NULL);
+    loop_stop(r->flusher, NULL);
     heap_free(r->node->heap, r);
 }

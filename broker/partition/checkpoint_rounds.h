@@ -20,5 +20,5 @@ struct rounds;
 struct rounds *rounds_new(struct node *node, struct boot *boot);
 void rounds_run(struct rounds *r); /* on the first DISK loop */
 /* Begins no more rounds. Posts `stopped` to `tell` when the current one has ended. */
-void rounds_stop(struct rounds *r, struct loop *tell, struct msg *stopped);
+void rounds_stop(struct rounds *r, struct msg *call);
 void rounds_drop(struct rounds *r);

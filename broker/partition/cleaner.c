@@ -4,7 +4,6 @@
 #include "log/clean_task.h"
 #include <float.h>
 
-enum { NS_PER_MS = 1000000 };
 enum { MAPS_SHARE = 8 }; /* the maps of all loops may take this part of the node's memory */
 
 /* How far a compacted partition is clean. */

@@ -90,6 +90,5 @@ void partitions_flush(struct partitions *ps)
     if (ps->commit_posted)
         return;
     ps->commit_posted = true;
-    ps->commit.run = commit_run;
-    loop_post(ps->disk->loop, &ps->commit);
+    loop_post(ps->disk->loop, &ps->commit, commit_run);
 }

@@ -7,7 +7,6 @@ enum {
     RETRY_MS = 1000, /* after an error, such as a full disk */
     SYNC_BYTES = 16 << 20
 };
-static const int64_t A_MS = 1000000;
 
 struct directory_moves {
     struct partitions *ps;
@@ -26,13 +25,15 @@ struct found_copy {
     char name[];
 };
 
+static void step_run(struct msg *msg);
+
 static void step_soon(struct directory_moves *m)
 {
     if (m->stepping || m->stopped || list_empty(&m->all))
         return;
     timer_stop(&m->timer);
     m->stepping = true;
-    loop_post(m->ps->disk->loop, &m->step);
+    loop_post(m->ps->disk->loop, &m->step, step_run);
 }
 
 static void step_after(struct directory_moves *m, int64_t ns)
@@ -209,7 +210,7 @@ static void move_failed(struct directory_moves *all, struct directory_move *m, e
     struct partitions *ps = all->ps;
 
     if (err == E_FULL) {
-        step_after(all, RETRY_MS * A_MS);
+        step_after(all, RETRY_MS * NS_PER_MS);
         return;
     }
     TRACE(ps->io, replica_not_moved, log_name(m->partition->log), ps->dirs[m->dir]->path, err_text(err));
@@ -248,7 +249,7 @@ static void step_run(struct msg *msg)
     if (all->stopped || !m)
         return;
     if (wait > 0) { /* at most RETRY_MS, because the rate may be raised meanwhile */
-        step_after(all, wait < RETRY_MS * A_MS ? wait : RETRY_MS * A_MS);
+        step_after(all, wait < RETRY_MS * NS_PER_MS ? wait : RETRY_MS * NS_PER_MS);
         return;
     }
     list_remove(&m->link); /* moves take turns */
@@ -404,7 +405,6 @@ struct directory_moves *directory_moves_new(struct partitions *ps)
     list_init(&m->found);
     list_init(&m->timer.link);
     m->timer.fire = timer_fired;
-    m->step.run = step_run;
     return m;
 }
 

@@ -1,4 +1,5 @@
 #include "broker/partition/fetcher.h"
+#include "base/call.h"
 #include "broker/liveness/lost_brokers.h"
 #include "broker/partition/partitions_internal.h"
 #include "broker/partition/throttle.h"
@@ -7,7 +8,6 @@
 #include <stdio.h>
 
 enum {
-    NS_PER_MS = 1000000,
     FRESH_WAIT_MS = 10, /* how long a partition that begins may wait behind others that began before it */
     REST_MS = 2,        /* after an error; doubled with each, up to replica.fetch.backoff.ms */
     VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
@@ -54,8 +54,7 @@ struct fetchers {
     bool stopping;
     int closing; /* clients, on the NET loop */
     struct msg msg;
-    void (*stopped)(void *arg);
-    void *arg;
+    struct msg *stopped;
 };
 
 static void stream_go(struct fetch_stream *s);
@@ -66,8 +65,7 @@ static void stream_answered(struct msg *msg);
 
 static void call_home(struct fetch_stream *s)
 {
-    s->msg.run = stream_answered;
-    loop_post(s->fetchers->ps->disk->loop, &s->msg);
+    loop_post(s->fetchers->ps->disk->loop, &s->msg, stream_answered);
 }
 
 static void call_done(struct client_call *call)
@@ -317,8 +315,7 @@ static void stream_go(struct fetch_stream *s)
     call_make(s);
     s->busy = true;
     f->busy++;
-    s->msg.run = stream_send;
-    loop_post(f->net->loop, &s->msg);
+    loop_post(f->net->loop, &s->msg, stream_send);
 }
 
 /* ---- what the leader says ---- */
@@ -614,7 +611,7 @@ static void stopped_home(struct msg *msg)
 {
     struct fetchers *f = container_of(msg, struct fetchers, msg);
 
-    f->stopped(f->arg);
+    loop_return(f->stopped);
 }
 
 static void client_closed(void *arg)
@@ -623,8 +620,7 @@ static void client_closed(void *arg)
 
     if (--f->closing > 0)
         return;
-    f->msg.run = stopped_home;
-    loop_post(f->ps->disk->loop, &f->msg);
+    loop_post(f->ps->disk->loop, &f->msg, stopped_home);
 }
 
 /* On the NET loop: calls under way end with E_CANCELED, before a client is gone. */
@@ -642,15 +638,13 @@ static void clients_close(struct msg *msg)
     client_closed(f);
 }
 
-void fetchers_stop(struct fetchers *f, void (*stopped)(void *arg), void *arg)
+void fetchers_stop(struct fetchers *f, struct msg *call)
 {
     f->stopping = true;
-    f->stopped = stopped;
-    f->arg = arg;
+    f->stopped = call;
     list_each (it, &f->streams)
         timer_stop(&container_of(it, struct fetch_stream, link)->rest);
-    f->msg.run = f->net ? clients_close : stopped_home;
-    loop_post(f->net ? f->net->loop : f->ps->disk->loop, &f->msg);
+    loop_post(f->net ? f->net->loop : f->ps->disk->loop, &f->msg, f->net ? clients_close : stopped_home);
 }
 
 void fetchers_drop(struct fetchers *f)

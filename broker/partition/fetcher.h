@@ -22,6 +22,7 @@
  * Always: a partition is in one stream at most. An answer for a partition counts only if the leader epoch and the
  *         end of the log are still those of the request. */
 #pragma once
+#include "base/io.h"
 #include "base/list.h"
 #include <stdint.h>
 
@@ -49,5 +50,5 @@ void fetchers_update(struct fetchers *f, struct partition *p);
 /* It isn't followed any more: before it is freed. */
 void fetchers_forget(struct partition *p);
 /* Nothing more is asked; `stopped` runs on the DISK loop when nothing is left on the NET loop, which runs until then. */
-void fetchers_stop(struct fetchers *f, void (*stopped)(void *arg), void *arg);
+void fetchers_stop(struct fetchers *f, struct msg *call);
 void fetchers_drop(struct fetchers *f);

@@ -5,7 +5,7 @@
 #include "broker/partition/partitions_internal.h"
 #include "broker/registration/isr_changes.h"
 
-enum { NS_PER_MS = 1000000, REFUSED_REST_MS = 500, RISEN_MS = 5 };
+enum { REFUSED_REST_MS = 500, RISEN_MS = 5 };
 
 int64_t partitions_now_ms(const struct partitions *ps)
 {

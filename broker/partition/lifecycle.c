@@ -1,5 +1,6 @@
 /* Creates and closes the partitions of one DISK loop, handles a failed log directory, and collects the rows
  * of the checkpoint files. */
+#include "base/call.h"
 #include "broker/partition/partitions_internal.h"
 #include "log/reserve.h"
 
@@ -35,7 +36,7 @@ static void dir_failed(void *arg, struct log_dir *dir)
     for (int i = 0; i < t->n; i++) {
         struct dir_down *d = &t->v[i]->partitions->down[index];
         if (!atomic_flag_test_and_set(&d->told))
-            loop_post(t->v[i]->loop, &d->msg);
+            loop_post(t->v[i]->loop, &d->msg, dir_down_run);
     }
     map_each (struct partition, p, &ps->loaded)
         if (log_directory(p->log) == dir) {
@@ -95,8 +96,7 @@ struct partitions *partitions_new(struct disk_loop *disk, const struct dir_told 
         ps->past[i] = dirs[i].past;
         ps->dir_ids[i] = dirs[i].id;
         ps->dirs[i] = log_env_dir(ps->env, config_log_dirs(node->config).v[i]);
-        ps->down[i] =
-            (struct dir_down){.partitions = ps, .dir = i, .msg.run = dir_down_run, .told = ATOMIC_FLAG_INIT};
+        ps->down[i] = (struct dir_down){.partitions = ps, .dir = i, .told = ATOMIC_FLAG_INIT};
     }
     return ps;
 }
@@ -239,7 +239,7 @@ static void close_run(struct msg *msg)
 
     if (!upkeep_stopped(ps->upkeep) || !cleaner_stopped(ps->cleaner) || !directory_moves_stopped(ps->moves) ||
         ps->commit_posted) {
-        loop_post(ps->disk->loop, &ps->close);
+        loop_post(ps->disk->loop, &ps->close, close_run);
         return;
     }
     map_each (struct resting, r, &ps->resting) /* after a crash, loading a partition scans it */
@@ -247,20 +247,18 @@ static void close_run(struct msg *msg)
             ps->dir_ok[r->dir] = false;
     map_each (struct partition, p, &ps->loaded)
         close_one(ps, p, ps->dir_ok);
-    ps->closed(ps->closed_arg);
+    loop_return(ps->closed);
 }
 
-void partitions_close(struct partitions *ps, bool *dir_ok, void (*closed)(void *arg), void *arg)
+void partitions_close(struct partitions *ps, bool *dir_ok, struct msg *call)
 {
     ps->dir_ok = dir_ok;
-    ps->closed = closed;
-    ps->closed_arg = arg;
+    ps->closed = call;
     leader_stop(ps);
     upkeep_stop(ps->upkeep);
     cleaner_stop(ps->cleaner);
     directory_moves_stop(ps->moves);
-    ps->close.run = close_run;
-    loop_post(ps->disk->loop, &ps->close);
+    loop_post(ps->disk->loop, &ps->close, close_run);
 }
 
 void partitions_drop(struct partitions *ps)

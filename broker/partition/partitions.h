@@ -121,8 +121,7 @@ struct partitions {
     int stale_rows;  /* how many checkpoints to wait until the files have no row of a replica that is gone */
     struct msg close;
     bool *dir_ok;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct msg *closed;
 };
 
 /* The checkpoint files may have rows of replicas that aren't here. */
@@ -154,7 +153,7 @@ void partitions_run(struct partitions *ps); /* upkeep begins */
 void partitions_end_waits(struct partitions *ps);
 /* Syncs and closes all logs, then calls `closed` on this loop. dir_ok[i] becomes false if the next start has to scan that
  * directory. partitions_checkpoint() works until partitions_drop(). */
-void partitions_close(struct partitions *ps, bool *dir_ok, void (*closed)(void *arg), void *arg);
+void partitions_close(struct partitions *ps, bool *dir_ok, struct msg *call);
 void partitions_drop(struct partitions *ps); /* after its loop has stopped */
 
 /* Applies a new metadata image. */

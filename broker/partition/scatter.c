@@ -78,14 +78,14 @@ static void lane_step(struct msg *msg)
         if (lane->current && loop_spent(lane->disk->loop) > until) {
             if (list_empty(&lane->link))
                 list_add(&lane->disk->long_lanes, &lane->link);
-            loop_post(lane->disk->loop, msg);
+            loop_post(lane->disk->loop, msg, msg->run);
             return;
         }
     }
     if (!list_empty(&lane->link)) {
         list_remove(&lane->link);
         if ((behind = long_lane_of(lane->disk, s->sender)))
-            loop_post(lane->disk->loop, &behind->msg);
+            loop_post(lane->disk->loop, &behind->msg, behind->msg.run);
     }
     s->visit(lane);
 }
@@ -150,15 +150,13 @@ void scatter_go(struct scatter *s)
         s->pending += s->lanes[i].wanted;
     if (s->pending == 0 || has_failed(s)) {
         s->pending = 0;
-        s->empty.run = nothing_visited;
-        loop_post(s->request->net->loop, &s->empty);
+        loop_post(s->request->net->loop, &s->empty, nothing_visited);
         return;
     }
     for (int i = 0; i < s->n_lanes; i++) {
         if (!s->lanes[i].wanted)
             continue;
-        s->lanes[i].msg.run = lane_arrived;
-        loop_post(s->lanes[i].disk->loop, &s->lanes[i].msg);
+        loop_post(s->lanes[i].disk->loop, &s->lanes[i].msg, lane_arrived);
     }
 }
 
@@ -166,8 +164,7 @@ void scatter_go(struct scatter *s)
 
 void lane_answer(struct lane *lane)
 {
-    lane->msg.run = lane_answered;
-    loop_post(lane->scatter->request->net->loop, &lane->msg);
+    loop_post(lane->scatter->request->net->loop, &lane->msg, lane_answered);
 }
 
 void lane_hold(struct lane *lane)
@@ -184,6 +181,5 @@ void lane_release(struct lane *lane)
 
 void lane_answer_quietly(struct lane *lane)
 {
-    lane->msg.run = lane_answered;
-    loop_post_quietly(lane->scatter->request->net->loop, &lane->msg);
+    loop_post_quietly(lane->scatter->request->net->loop, &lane->msg, lane_answered);
 }

@@ -1,7 +1,5 @@
 #include "broker/partition/throttle.h"
 
-static const int64_t SECOND_NS = 1000000000;
-
 struct throttle_rate throttle_rate(const struct config *c, enum config_id rate)
 {
     bool directories = rate == C_replica_alter_log_dirs_io_max_bytes_per_second;
@@ -9,8 +7,8 @@ struct throttle_rate throttle_rate(const struct config *c, enum config_id rate)
     return (struct throttle_rate){
         .bytes = config_int(c, rate),
         .window_ns =
-            SECOND_NS * config_int(c, directories ? C_alter_log_dirs_replication_quota_window_size_seconds
-                                                  : C_replication_quota_window_size_seconds),
+            NS_PER_S * config_int(c, directories ? C_alter_log_dirs_replication_quota_window_size_seconds
+                                                 : C_replication_quota_window_size_seconds),
         .windows = (int)config_int(c, directories ? C_alter_log_dirs_replication_quota_window_num
                                                   : C_replication_quota_window_num)};
 }
@@ -22,7 +20,7 @@ static int64_t debt_max(const struct throttle_rate *rate)
 
 static int64_t price(const struct throttle_rate *rate, int64_t bytes)
 {
-    double ns = (double)bytes * (double)SECOND_NS / (double)(rate->bytes > 0 ? rate->bytes : 1);
+    double ns = (double)bytes * (double)NS_PER_S / (double)(rate->bytes > 0 ? rate->bytes : 1);
     int64_t max = debt_max(rate);
 
     return ns < (double)max ? (int64_t)ns : max;

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 
-enum { NS_PER_MS = 1000000, STEP_NS = 5 * NS_PER_MS };
+enum { STEP_NS = 5 * NS_PER_MS };
 
 struct upkeep {
     struct partitions *ps;
@@ -127,7 +127,7 @@ static void retain_one(struct upkeep *u, const struct resting *r)
 }
 
 /* One step of a walk over all partitions. Returns false if the walk has ended, or upkeep was stopped. */
-static bool walk_step(struct upkeep *u, void (*each)(struct upkeep *, const struct resting *))
+static bool walk_step(struct upkeep *u, msg_fn run, void (*each)(struct upkeep *, const struct resting *))
 {
     int64_t until = loop_spent(u->ps->disk->loop) + STEP_NS;
     const struct resting *r = NULL;
@@ -141,24 +141,23 @@ static bool walk_step(struct upkeep *u, void (*each)(struct upkeep *, const stru
     if (!r || u->stopped)
         return false;
     u->stepping = true;
-    loop_post(u->ps->disk->loop, &u->step);
+    loop_post(u->ps->disk->loop, &u->step, run);
     return true;
 }
 
-static void walk_begin(struct upkeep *u, void (*run)(struct msg *))
+static void walk_begin(struct upkeep *u, msg_fn run)
 {
     ASSERT(!u->stepping);
     u->at = 0;
     u->stepping = true;
-    u->step.run = run;
-    loop_post(u->ps->disk->loop, &u->step);
+    loop_post(u->ps->disk->loop, &u->step, run);
 }
 
 static void retain_step(struct msg *msg)
 {
     struct upkeep *u = container_of(msg, struct upkeep, step);
 
-    if (walk_step(u, retain_one) || u->stopped)
+    if (walk_step(u, retain_step, retain_one) || u->stopped)
         return;
     u->retain_due = ms_from_now(u, config_int(u->ps->disk->config, C_log_retention_check_interval_ms));
     timer_for(u, u->retain_due);
@@ -218,7 +217,7 @@ static void recover_step(struct msg *msg)
 {
     struct upkeep *u = container_of(msg, struct upkeep, step);
 
-    if (walk_step(u, recover_one))
+    if (walk_step(u, recover_step, recover_one))
         return;
     if (!u->stopped)
         u->recovered(u->arg);

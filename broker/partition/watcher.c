@@ -36,7 +36,7 @@ static void watcher_tell(struct watcher *w)
 {
     watcher_clear(w);
     w->told = true;
-    loop_post(w->disk, &w->wake);
+    loop_post(w->disk, &w->wake, w->wake.run);
 }
 
 static bool watcher_has_enough(struct watcher *w, int64_t bytes)

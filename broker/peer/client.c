@@ -288,12 +288,14 @@ void client_call_init(struct client_call *call, int16_t api_key, struct client_r
                                  .arena = arena};
 }
 
+static void client_work(struct msg *msg);
+
 static void work_post(struct client *c)
 {
     if (c->work_posted)
         return;
     c->work_posted = true;
-    loop_post(c->o.net, &c->work);
+    loop_post(c->o.net, &c->work, client_work);
 }
 
 void client_send(struct client *c, struct client_call *call)
@@ -518,7 +520,6 @@ enum err client_new(const struct client_options *options, struct client **out)
     list_init(&c->all);
     list_init(&c->fresh);
     list_init(&c->unrouted);
-    c->work.run = client_work;
     c->timer.fire = client_fire;
     c->timer_due = c->retry_at = INT64_MAX;
     c->controller = -1;

@@ -1,11 +1,10 @@
 #include "broker/peer/controller_channel.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/peer/dial.h"
 #include "broker/peer/leader_apis.h"
 #include "proto_gen.h"
 #include <stdio.h>
-
-enum { NS_A_MS = 1000000 };
 
 struct controller_channel {
     struct node *node;
@@ -30,8 +29,7 @@ static void call_returned(struct msg *msg);
 
 static void call_return(struct channel_call *c)
 {
-    c->msg.run = call_returned;
-    loop_post(c->channel->control, &c->msg);
+    loop_post(c->channel->control, &c->msg, call_returned);
 }
 
 static void call_answered(struct client_call *call)
@@ -88,7 +86,7 @@ bool controller_address_find(const struct net_loop *net, int32_t id, struct slic
 /* At least 1: 0 means that the request has no time limit. */
 static int32_t time_left_ms(const struct channel_call *c)
 {
-    int64_t ms = (c->deadline - loop_now(c->channel->net->loop)) / NS_A_MS;
+    int64_t ms = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS;
 
     return ms < 1 ? 1 : ms > INT32_MAX ? INT32_MAX : (int32_t)ms;
 }
@@ -96,12 +94,12 @@ static int32_t time_left_ms(const struct channel_call *c)
 /* The timeout of one attempt. After it the call is sent again, to the leader of that time. */
 static int64_t try_ns(const struct channel_call *c)
 {
-    int64_t left = c->deadline - loop_now(c->channel->net->loop) + (int64_t)CHANNEL_GRACE_MS * NS_A_MS;
-    int64_t most = config_int(c->channel->node->config, C_controller_socket_timeout_ms) * NS_A_MS;
+    int64_t left = c->deadline - loop_now(c->channel->net->loop) + (int64_t)CHANNEL_GRACE_MS * NS_PER_MS;
+    int64_t most = config_int(c->channel->node->config, C_controller_socket_timeout_ms) * NS_PER_MS;
 
     if (most > 0 && left > most)
         left = most;
-    return left > NS_A_MS ? left : NS_A_MS;
+    return left > NS_PER_MS ? left : NS_PER_MS;
 }
 
 static void call_send(struct msg *msg)
@@ -149,8 +147,7 @@ static void call_end(struct channel_call *c, enum err err)
     list_remove(&c->link);
     timer_stop(&c->timer);
     c->err = err;
-    c->msg.run = call_ended;
-    loop_post(c->channel->control, &c->msg);
+    loop_post(c->channel->control, &c->msg, call_ended);
 }
 
 static void call_try(struct channel_call *c);
@@ -191,8 +188,7 @@ static void call_try(struct channel_call *c)
         list_remove(&c->link);
         list_add(&u->sent, &c->link);
         c->to = u->leader;
-        c->msg.run = call_send;
-        loop_post(u->net->loop, &c->msg);
+        loop_post(u->net->loop, &c->msg, call_send);
     }
 }
 
@@ -215,7 +211,7 @@ static void call_returned(struct msg *msg)
     if (c->tries < 5 && CHANNEL_RETRY_MS << c->tries < CHANNEL_RETRY_MAX_MS)
         retry_ms = CHANNEL_RETRY_MS << c->tries;
     c->tries++;
-    c->retry_at = loop_now(c->channel->control) + retry_ms * NS_A_MS;
+    c->retry_at = loop_now(c->channel->control) + retry_ms * NS_PER_MS;
     call_try(c);
 }
 
@@ -223,7 +219,7 @@ void controller_channel_send(struct controller_channel *u, struct channel_call *
 {
     ASSERT(c->done && c->arena->max == SIZE_MAX);
     c->channel = u;
-    c->deadline = loop_now(u->control) + c->timeout_ms * NS_A_MS;
+    c->deadline = loop_now(u->control) + c->timeout_ms * NS_PER_MS;
     c->timer = (struct timer){.fire = call_due};
     list_init(&c->timer.link);
     c->to = -1;
@@ -256,8 +252,8 @@ static void disconnect(struct controller_channel *u, int32_t node)
 {
     struct disconnect_message *h = heap_alloc(u->node->heap, sizeof(*h));
 
-    *h = (struct disconnect_message){.msg = {.run = disconnect_run}, .channel = u, .node = node};
-    loop_post(u->net->loop, &h->msg);
+    *h = (struct disconnect_message){.channel = u, .node = node};
+    loop_post(u->net->loop, &h->msg, disconnect_run);
 }
 
 /* A former leader that doesn't answer is disconnected after FORMER_LEADER_WAIT_MS. */
@@ -300,26 +296,16 @@ void controller_channel_set_leader(struct controller_channel *u, int32_t leader)
     try_waiting(u);
     if (!list_empty(&u->sent))
         timer_set(u->control, &u->former_leader_timer,
-                  loop_now(u->control) + (int64_t)FORMER_LEADER_WAIT_MS * NS_A_MS);
+                  loop_now(u->control) + (int64_t)FORMER_LEADER_WAIT_MS * NS_PER_MS);
 }
 
 /* ---- start and stop ---- */
-
-static void close_finished(struct msg *msg)
-{
-    struct controller_channel *u = container_of(msg, struct controller_channel, close);
-
-    u->closed = true;
-    if (u->ended)
-        loop_post(u->control, u->ended);
-}
 
 static void client_closed(void *arg)
 {
     struct controller_channel *u = arg;
 
-    u->close.run = close_finished;
-    loop_post(u->control, &u->close);
+    loop_return(&u->close);
 }
 
 static void close_run(struct msg *msg)
@@ -333,25 +319,25 @@ static void close_run(struct msg *msg)
         client_closed(u);
 }
 
-void controller_channel_stop(struct controller_channel *u)
+static void close_finished(struct msg *msg)
+{
+    struct controller_channel *u = container_of(msg, struct controller_channel, close);
+
+    u->closed = true;
+    loop_return(u->ended);
+}
+
+void controller_channel_stop(struct controller_channel *u, struct msg *call)
 {
     ASSERT(!u->ending);
     u->ending = true;
+    u->ended = call;
     timer_stop(&u->former_leader_timer);
     try_waiting(u);
-    u->close.run = close_run;
     if (u->net)
-        loop_post(u->net->loop, &u->close);
+        loop_call(u->control, u->net->loop, &u->close, close_run, close_finished);
     else
-        u->closed = true;
-}
-
-void controller_channel_await_stop(struct controller_channel *u, struct msg *ended)
-{
-    ASSERT(u->ending);
-    u->ended = ended;
-    if (u->closed)
-        loop_post(u->control, ended);
+        close_finished(&u->close);
 }
 
 struct controller_channel *controller_channel_new(struct node *node, struct loop *control)

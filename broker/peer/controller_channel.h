@@ -64,11 +64,8 @@ void controller_channel_open(struct controller_channel *u, struct net_loop *net)
 /* The leader according to the quorum; -1: unknown. Also informs node->leader_apis. */
 void controller_channel_set_leader(struct controller_channel *u, int32_t leader);
 void controller_channel_send(struct controller_channel *u, struct channel_call *c);
-/* Ends all calls, also later ones, with E_NOT_CONTROLLER. Call it once. */
-void controller_channel_stop(struct controller_channel *u);
-/* After controller_channel_stop(): `ended` is posted to the control loop when the NET loop isn't used any
- * more. */
-void controller_channel_await_stop(struct controller_channel *u, struct msg *ended);
+/* Ends all calls, also later ones, with E_NOT_CONTROLLER. Returns `call` when the NET loop isn't used any more. */
+void controller_channel_stop(struct controller_channel *u, struct msg *call);
 void controller_channel_drop(struct controller_channel *u);
 /* On a NET loop: the address of a controller, from controller.quorum.voters or its registration. Lent for
  * this callback. False: unknown. */

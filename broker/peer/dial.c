@@ -6,8 +6,6 @@
 #include "broker/peer/client_security.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
-
 static enum err security_read(struct node *node, const struct config_peers *to, char *why, size_t room,
                               struct client_security **out)
 {
@@ -63,9 +61,9 @@ struct client_options dial_options(struct net_loop *net, enum dial_to to, const 
         .client_id = client_id,
         .software_version = WEIR_VERSION_TEXT,
         .security = to == DIAL_BROKERS ? net->node->to_brokers : net->node->to_controllers,
-        .timeout_ns = timeout_ms * MS,
-        .setup_ns = config_int(config, C_socket_connection_setup_timeout_ms) * MS,
-        .setup_max_ns = config_int(config, C_socket_connection_setup_timeout_max_ms) * MS};
+        .timeout_ns = timeout_ms * NS_PER_MS,
+        .setup_ns = config_int(config, C_socket_connection_setup_timeout_ms) * NS_PER_MS,
+        .setup_max_ns = config_int(config, C_socket_connection_setup_timeout_max_ms) * NS_PER_MS};
 }
 
 void dial_text(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)

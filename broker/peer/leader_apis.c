@@ -71,7 +71,7 @@ static void update_post(struct leader_apis *r, const struct api_ranges *has)
         struct update *update = heap_alloc(n->heap, sizeof(*update));
 
         *update = (struct update){.msg = {.run = update_run}, .to = n->net[i], .has = *has};
-        loop_post(n->net[i]->loop, &update->msg);
+        loop_post(n->net[i]->loop, &update->msg, update->msg.run);
     }
 }
 
@@ -139,7 +139,7 @@ void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsRe
         if (h && (h->traits & FORWARDED) && !range_of(c, v->api_key))
             c->v[c->n++] = (struct api_range){v->api_key, v->min_version, v->max_version};
     }
-    loop_post(r->control, &learned->msg);
+    loop_post(r->control, &learned->msg, learned->msg.run);
 }
 
 /* ---- start and stop ---- */

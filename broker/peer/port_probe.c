@@ -1,7 +1,6 @@
 #include "broker/peer/port_probe.h"
+#include "base/call.h"
 #include "base/check.h"
-
-enum { NS_A_MS = 1000000 };
 
 struct port_prober {
     struct node *node;
@@ -21,7 +20,7 @@ struct port_prober {
 static void check_stopped(struct port_prober *k)
 {
     if (k->ended && k->n_running == 0)
-        loop_post(k->control, k->ended);
+        loop_return(k->ended);
 }
 
 static void probe_finished(struct msg *msg)
@@ -36,8 +35,7 @@ static void probe_finished(struct msg *msg)
 
 static void probe_post_result(struct port_probe *probe)
 {
-    probe->msg.run = probe_finished;
-    loop_post(probe->prober->control, &probe->msg);
+    loop_post(probe->prober->control, &probe->msg, probe_finished);
 }
 
 /* ---- on the NET loop ---- */
@@ -90,7 +88,7 @@ static void dial(struct lookup *l)
     }
     list_add(&k->dialling, &probe->link);
     probe->timer.fire = on_timeout;
-    timer_set(k->net, &probe->timer, loop_now(k->net) + probe->timeout_ms * NS_A_MS);
+    timer_set(k->net, &probe->timer, loop_now(k->net) + probe->timeout_ms * NS_PER_MS);
     sock_dial(k->net, &probe->sock, &ops, &probe->at);
 }
 
@@ -118,8 +116,7 @@ static void close_all(struct msg *msg)
     k->closing = true;
     list_each_safe (it, &k->dialling)
         socket_close(&container_of(it, struct port_probe, link)->sock);
-    k->close.run = all_closed;
-    loop_post(k->control, &k->close);
+    loop_post(k->control, &k->close, all_closed);
 }
 
 /* ---- on the control loop ---- */
@@ -130,8 +127,7 @@ void port_prober_start(struct port_prober *k, struct port_probe *probe)
     probe->prober = k;
     probe->refused = false;
     k->n_running++;
-    probe->msg.run = lookup_run;
-    loop_post(k->net, &probe->msg);
+    loop_post(k->net, &probe->msg, lookup_run);
 }
 
 void port_prober_stop(struct port_prober *k, struct msg *ended)
@@ -140,8 +136,7 @@ void port_prober_stop(struct port_prober *k, struct msg *ended)
     k->ended = ended;
     if (k->net) {
         k->n_running++;
-        k->close.run = close_all;
-        loop_post(k->net, &k->close);
+        loop_post(k->net, &k->close, close_all);
     }
     check_stopped(k);
 }

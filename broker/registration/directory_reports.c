@@ -3,8 +3,6 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-enum { NS_A_MS = 1000000 };
-
 /* A chosen or failed directory. It goes to the control loop and waits there in a list. */
 struct directory_report {
     struct msg msg;
@@ -199,7 +197,8 @@ static void report_timer_start(struct directory_reports *d)
 {
     if (list_empty(&d->failures) && !d->stopped)
         timer_set(d->control, &d->report_timer,
-                  loop_now(d->control) + config_int(d->node->config, C_log_dir_failure_timeout_ms) * NS_A_MS);
+                  loop_now(d->control) +
+                      config_int(d->node->config, C_log_dir_failure_timeout_ms) * NS_PER_MS);
 }
 
 static void report_arrived(struct msg *msg)
@@ -219,8 +218,7 @@ static void report_post(struct directory_reports *d, const struct uuid *dir, con
     struct directory_report *t = heap_alloc(d->node->heap, sizeof(*t));
 
     *t = (struct directory_report){.dirs = d, .dir = *dir, .topic = *topic, .partition = partition};
-    t->msg.run = report_arrived;
-    loop_post(d->control, &t->msg);
+    loop_post(d->control, &t->msg, report_arrived);
 }
 
 void report_directory_chosen(struct directory_reports *d, const struct uuid *topic, int32_t partition,

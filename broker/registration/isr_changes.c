@@ -3,7 +3,7 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-enum { NS_PER_MS = 1000000, REST_MS = 100 };
+enum { REST_MS = 100 };
 
 struct isr_changes {
     struct node *node;
@@ -30,8 +30,7 @@ static void change_end(struct isr_change *c, bool refused)
 {
     list_remove(&c->link);
     c->refused = refused;
-    c->msg.run = answered_home;
-    loop_post(c->back, &c->msg);
+    loop_post(c->back, &c->msg, answered_home);
 }
 
 /* Other errors mean that a newer state of the partition is on its way here with the image. */
@@ -140,8 +139,7 @@ static void change_came(struct msg *msg)
 void isr_changes_ask(struct isr_changes *s, struct isr_change *c)
 {
     c->to = s;
-    c->msg.run = change_came;
-    loop_post(s->control, &c->msg);
+    loop_post(s->control, &c->msg, change_came);
 }
 
 /* ---- beginning and end ---- */

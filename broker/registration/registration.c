@@ -3,7 +3,7 @@
 #include "broker/registration/broker_session.h"
 #include "proto_gen.h"
 
-enum { NS_A_MS = 1000000, BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1000 };
+enum { BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1000 };
 
 /* Registers this node's controller until the image has the registration. */
 struct controller_registration {
@@ -131,7 +131,7 @@ static void step(struct registration *r, struct broker_session_event ev)
 
     if (r->stopped)
         return;
-    ev.now_ms = loop_now(r->loop) / NS_A_MS;
+    ev.now_ms = loop_now(r->loop) / NS_PER_MS;
     broker_session_step(&r->session, &ev, &fx);
     if (fx.send_registration)
         register_broker(r);
@@ -140,11 +140,11 @@ static void step(struct registration *r, struct broker_session_event ev)
     if (fx.tick_ms == SESSION_NEVER)
         timer_stop(&r->tick);
     else
-        timer_set(r->loop, &r->tick, fx.tick_ms * NS_A_MS);
+        timer_set(r->loop, &r->tick, fx.tick_ms * NS_PER_MS);
     if (fx.ready)
-        loop_post(r->loop, &r->up);
+        loop_post(r->loop, &r->up, up_run);
     if (fx.left)
-        loop_post(r->loop, &r->left);
+        loop_post(r->loop, &r->left, left_run);
     if (fx.failed)
         r->ops.failed(r->ops.arg, fx.failed, "this broker could not register");
 }
@@ -165,7 +165,7 @@ static void register_controller_done(struct control_call *c)
     if (r->stopped)
         return;
     t->waiting = true; /* also after a success: the image with it is on its way */
-    timer_set(r->loop, &t->retry, loop_now(r->loop) + (int64_t)CONTROLLER_RETRY_MS * NS_A_MS);
+    timer_set(r->loop, &t->retry, loop_now(r->loop) + (int64_t)CONTROLLER_RETRY_MS * NS_PER_MS);
 }
 
 static bool controller_registered(const struct registration *r, const struct image *image)
@@ -270,8 +270,6 @@ struct registration *registration_new(struct node *node, struct loop *control,
     r->only_broker = true;
     r->tick.fire = tick_fire;
     r->controller_registration.retry.fire = on_retry;
-    r->up.run = up_run;
-    r->left.run = left_run;
     arena_init(&r->arena, node->heap, SIZE_MAX);
     arena_init(&r->controller_registration.arena, node->heap, SIZE_MAX);
     broker_session_init(&r->session, config_int(node->config, C_broker_heartbeat_interval_ms),

@@ -1,8 +1,6 @@
 #include "broker/security/authentication.h"
 #include "base/check.h"
 
-#define MS INT64_C(1000000)
-
 enum { AGAIN_MS = 1000 }; /* a client may authenticate again once in this time, as in Kafka */
 
 struct auth_exchange {
@@ -62,7 +60,7 @@ enum err authentication_handshake(struct authentication *a, const struct sasl_ru
     enum sasl_mechanism m;
 
     if (!rules || a->state == AUTH_TOKENS || a->state == AUTH_FAILED ||
-        (again && (!a->ends_ns || now_ns - a->begun_ns < AGAIN_MS * MS)))
+        (again && (!a->ends_ns || now_ns - a->begun_ns < AGAIN_MS * NS_PER_MS)))
         return E_ILLEGAL_SASL_STATE;
     if (!sasl_find(mechanism, &m) || !sasl_is_enabled(rules, m) || (again && m != a->mechanism))
         return E_UNSUPPORTED_SASL_MECHANISM;
@@ -99,7 +97,7 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
     if (max_ms > SASL_SESSION_MS_MAX)
         max_ms = SASL_SESSION_MS_MAX;
     out->lifetime_ms = max_ms;
-    a->ends_ns = max_ms ? now_ns + max_ms * MS : 0;
+    a->ends_ns = max_ms ? now_ns + max_ms * NS_PER_MS : 0;
     a->state = AUTH_READY;
 }
 

@@ -3,7 +3,7 @@
 #include "base/map.h"
 #include <stdatomic.h>
 
-enum { ACCOUNTS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_MS = 1000000, NS_A_PERCENT = 10000000 };
+enum { ACCOUNTS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
 
 /* A sample has the number of its window and the amount used in it in one word, so that both change atomically. */
 #define AMOUNT_BITS 40
@@ -115,7 +115,7 @@ static uint64_t key_of(const struct quotas *q, const char *name, struct slice us
 static int32_t take(struct quotas *q, uint64_t key, double per_second, double amount, enum quota_use how,
                     int64_t now_ns)
 {
-    int64_t now_ms = now_ns / NS_A_MS, window = now_ms / q->window_ms;
+    int64_t now_ms = now_ns / NS_PER_MS, window = now_ms / q->window_ms;
     int64_t elapsed_ms = (q->windows - 1) * q->window_ms + now_ms % q->window_ms;
     struct account *a = account_of(q, key, window);
     double before = (double)used(q, a, window);

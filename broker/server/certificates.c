@@ -31,8 +31,7 @@ static void renewal_pass(struct msg *msg)
         heap_free(r->server->node.heap, r);
         return;
     }
-    r->msg.run = listener_renew;
-    loop_post(r->server->node.net[ACCEPTOR_LOOP]->loop, &r->msg);
+    loop_post(r->server->node.net[ACCEPTOR_LOOP]->loop, &r->msg, listener_renew);
 }
 
 static void listener_check(struct server *s, int i)
@@ -57,8 +56,8 @@ static void listener_check(struct server *s, int i)
     }
     TRACE(s->node.io, net_certificates_new, l->name);
     r = heap_alloc(s->node.heap, sizeof(*r));
-    *r = (struct renewal){.msg.run = renewal_pass, .server = s, .listener = l, .security = changed};
-    loop_post(s->control_loop, &r->msg);
+    *r = (struct renewal){.server = s, .listener = l, .security = changed};
+    loop_post(s->control_loop, &r->msg, renewal_pass);
 }
 
 /* How this node itself connects to brokers or controllers. It may have no such listener. */

@@ -1,13 +1,13 @@
 /* Implements forming.h: sends NodeIdentity requests to the other
  * machines, and answers theirs on the controller listener. */
 #include "broker/server/forming.h"
+#include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/peer/client_security.h"
 #include "broker/peer/dial.h"
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
 enum { ASK_AGAIN_MS = 300, ANSWER_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
 
 struct asked {
@@ -37,7 +37,7 @@ struct forming {
     struct timer timer;
     int64_t quiet_until, remind;
     char said[sizeof(((struct forming_decision *)0)->why)];
-    struct msg begin, signal, cancel, end;
+    struct msg begin, signal, cancel, end, net_stop;
     int open;      /* clients and the network, which must close before the end */
     bool ending;   /* the NET loop's */
     bool canceled; /* the control loop's */
@@ -74,7 +74,7 @@ static void signals_ended(struct msg *msg)
     arena_drop(&f->arena);
     heap_free(heap, f);
     o.done(o.arg, err, cluster_id);
-    loop_stop(control, NULL, NULL);
+    loop_stop(control, NULL);
 }
 
 /* On the control loop. If a signal has come, its message runs before this one comes back. */
@@ -82,9 +82,8 @@ static void finished(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
 
-    io_on_stop(f->node.io, NULL, NULL);
-    f->end.run = signals_ended;
-    loop_post(f->control, &f->end);
+    io_on_stop(f->node.io, NULL, NULL, NULL);
+    loop_post(f->control, &f->end, signals_ended);
 }
 
 /* On the control loop. */
@@ -93,8 +92,7 @@ static void network_closed(struct msg *msg)
     struct forming *f = container_of(msg, struct forming, end);
 
     f->closed = true;
-    f->end.run = finished;
-    loop_stop(f->net.loop, f->control, &f->end);
+    loop_stop(f->net.loop, call_begin(f->control, &f->end, finished));
 }
 
 static void part_closed(void *arg)
@@ -104,8 +102,12 @@ static void part_closed(void *arg)
     if (--f->open > 0)
         return;
     host_lookup_stop(&f->net.names);
-    f->end.run = network_closed;
-    loop_post(f->control, &f->end);
+    loop_post(f->control, &f->end, network_closed);
+}
+
+static void net_stopped(struct msg *call)
+{
+    part_closed(container_of(call, struct forming, net_stop));
 }
 
 /* On the NET loop. Later calls have no effect: the first result counts. */
@@ -124,7 +126,7 @@ static void finish(struct forming *f, enum err err, const char *cluster_id)
             f->open++;
             client_close(f->v[i].client, part_closed, f);
         }
-    net_stop(f->net.net, 0, part_closed, f);
+    net_stop(f->net.net, 0, call_begin(f->net.loop, &f->net_stop, net_stopped));
 }
 
 static void cancel(struct msg *msg)
@@ -137,9 +139,8 @@ static void signal_came(struct msg *msg)
     struct forming *f = container_of(msg, struct forming, signal);
 
     f->canceled = true;
-    f->cancel.run = cancel;
     if (f->net.loop && !f->closed)
-        loop_post(f->net.loop, &f->cancel);
+        loop_post(f->net.loop, &f->cancel, cancel);
 }
 
 /* ---- decisions ---- */
@@ -157,7 +158,7 @@ static void report(struct forming *f, const char *why)
     if (now < f->quiet_until || (strcmp(f->said, why) == 0 && now < f->remind))
         return;
     snprintf(f->said, sizeof(f->said), "%s", why);
-    f->remind = now + REMIND_MS * MS;
+    f->remind = now + REMIND_MS * NS_PER_MS;
     TRACE(f->node.io, forming_waits, why);
 }
 
@@ -260,7 +261,7 @@ static void ask(struct asked *a)
 {
     arena_reset(&a->arena);
     client_call_init(&a->call, API_NodeIdentity, client_any(), &a->in, &a->arena);
-    a->call.timeout_ns = ANSWER_MS * MS;
+    a->call.timeout_ns = ANSWER_MS * NS_PER_MS;
     a->call.done = answered;
     a->call.arg = a;
     a->asking = true;
@@ -276,7 +277,7 @@ static void ask_all(struct timer *timer)
             ask(&f->v[i]);
     look(f);
     if (!f->ending)
-        timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + ASK_AGAIN_MS * MS);
+        timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + ASK_AGAIN_MS * NS_PER_MS);
 }
 
 /* ---- the beginning ---- */
@@ -315,7 +316,7 @@ static void begin_network(struct msg *msg)
         return;
     }
     f->timer.fire = ask_all;
-    f->quiet_until = loop_now(f->net.loop) + QUIET_MS * MS;
+    f->quiet_until = loop_now(f->net.loop) + QUIET_MS * NS_PER_MS;
     ask_all(&f->timer);
 }
 
@@ -400,8 +401,7 @@ static void begin(struct msg *msg)
     f->net.loop = loop_start(f->node.io, LOOP_NET, "net-0");
     f->net.names = (struct host_lookups){.io = f->node.io, .net = f->net.loop};
     f->net.net = net_new(f->node.net_shared, &f->net);
-    f->begin.run = begin_network;
-    loop_post(f->net.loop, &f->begin);
+    loop_post(f->net.loop, &f->begin, begin_network);
 }
 
 void forming_start(struct io *io, const struct forming_options *options)
@@ -417,8 +417,6 @@ void forming_start(struct io *io, const struct forming_options *options)
     arena_init(&f->arena, f->node.heap, SIZE_MAX);
     f->voters = config_voters_text(options->config, &f->arena);
     f->control = loop_start(io, LOOP_DISK, "forming");
-    f->signal.run = signal_came;
-    io_on_stop(io, f->control, &f->signal);
-    f->begin.run = begin;
-    loop_post(f->control, &f->begin);
+    io_on_stop(io, f->control, &f->signal, signal_came);
+    loop_post(f->control, &f->begin, begin);
 }

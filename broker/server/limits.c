@@ -36,8 +36,7 @@ static void limits_pass(struct msg *msg)
         change_free(c);
         return;
     }
-    c->msg.run = limits_set;
-    loop_post(c->server->node.net[ACCEPTOR_LOOP]->loop, &c->msg);
+    loop_post(c->server->node.net[ACCEPTOR_LOOP]->loop, &c->msg, limits_set);
 }
 
 void limits_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
@@ -52,6 +51,5 @@ void limits_adopted(struct image_slot *slot, const struct published *old, const 
     c = heap_alloc(s->node.heap, sizeof(*c));
     c->server = s;
     net_limits_of(s->node.io, s->node.heap, now->config, &c->limits);
-    c->msg.run = limits_pass;
-    loop_post(s->control_loop, &c->msg);
+    loop_post(s->control_loop, &c->msg, limits_pass);
 }

@@ -105,28 +105,12 @@ static void on_joined(void *arg, int64_t broker_epoch)
         directory_reports_set_epoch(s->node.directory_reports, broker_epoch);
 }
 
-static void connections_let_in(struct msg *msg)
+static void may_serve(struct server *s)
 {
-    struct server *s = container_of(msg, struct server, open);
-
-    listeners_spread(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
-}
-
-/* Accepts the connections that have waited in the listeners. */
-static void started(struct server *s, const char *as_what)
-{
-    struct addr bound[LISTENERS_MAX];
-
     s->phase = RUNNING;
     atomic_store(&s->node.stage, NODE_SERVES);
     server_recovered(s);
-    s->open.run = connections_let_in;
-    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->open);
-    for (int i = 0; i < s->n_listeners; i++)
-        bound[i] = s->listeners[i].at;
-    TRACE(s->node.io, server_started, s->node.id, s->node.cluster_id, as_what);
-    service_ready(s);
-    s->options.ready(s->options.arg, bound, s->n_listeners);
+    stage_resume(s);
 }
 
 static void on_ready(void *arg)
@@ -136,12 +120,12 @@ static void on_ready(void *arg)
     if (s->phase != STARTING)
         return;
     directory_reports_set_epoch(s->node.directory_reports, s->broker_epoch);
-    started(s, "ready for clients");
+    may_serve(s);
 }
 
 static void on_left(void *arg)
 {
-    stop_begin(arg, "asked to");
+    server_stop(arg, "asked to");
 }
 
 static void on_refused(void *arg, enum err err, const char *what)
@@ -157,10 +141,11 @@ void server_registration_new(struct server *s)
     s->registration = registration_new(&s->node, s->control_loop, &ops);
 }
 
-void server_register(struct server *s)
+void server_register(struct server *s, struct msg *call)
 {
     const bool controls = config_controls(s->node.config);
 
+    s->waiting_stage = call;
     if (s->serves)
         broker_make(s);
     if (controls)
@@ -168,7 +153,7 @@ void server_register(struct server *s)
     registration_start(s->registration, s->serves ? &s->broker_request : NULL,
                        controls ? &s->controller_request : NULL);
     if (!s->serves) /* a controller needs no permission to start */
-        started(s, "ready as a controller");
+        may_serve(s);
 }
 
 void server_leave(struct server *s)
@@ -179,7 +164,7 @@ void server_leave(struct server *s)
     s->leaving = true;
     atomic_store(&s->node.stage, NODE_LEAVES);
     if (s->phase == STARTING || !s->serves || !config_bool(s->node.config, C_controlled_shutdown_enable))
-        stop_begin(s, "asked to");
+        server_stop(s, "asked to");
     else
         registration_leave(s->registration);
 }

@@ -1,7 +1,9 @@
-/* Shared by the files that start and stop a node: server.c starts it, register.c registers it, stop.c stops
- * it, threads.c creates its loops, limits.c updates its network limits, service.c tells the service manager.
- * Loop: the control loop, except for messages that name another one. */
+/* Shared by the files that start and stop a node. start.c and stop.c each have a table of stages, which stages.c runs.
+ * register.c registers the node, threads.c creates its loops, limits.c and certificates.c apply changed settings, and service.c
+ * reports to the service manager.
+ * Loop: the control loop, unless a stage or a comment names another one. */
 #pragma once
+#include "base/call.h"
 #include "base/crypto.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
@@ -29,6 +31,18 @@ enum {
 
 enum phase { STARTING, RUNNING, STOPPING };
 
+struct server;
+
+/* One stage of the start or the stop. Exactly one field is set, and says where the function runs. The next stage begins when
+ * `call` has been returned on each of these loops. A table ends with an empty row. */
+struct stage {
+    void (*control)(struct server *s, struct msg *call);
+    void (*acceptor)(struct server *s, struct msg *call);
+    void (*each_net)(struct net_loop *l, struct msg *call);
+    void (*each_disk)(struct disk_loop *d, struct msg *call);
+};
+extern const struct stage STOP_STAGES[];
+
 struct server {
     struct node node;
     struct server_options options;
@@ -39,8 +53,13 @@ struct server {
     struct net_limits limits;
     struct listener_open listeners[LISTENERS_MAX];
     int n_listeners;
-    enum err early_err, open_err;
-    const struct config_listener *opening; /* the last one that was tried */
+    const struct stage *stages; /* the table that runs, or ran last */
+    const struct stage *stage;  /* its current row; NULL: the start is complete */
+    struct msg stage_call;
+    struct msg *waiting_stage; /* the call of a stage that waits for an event: see stage_resume() */
+    enum err start_err; /* set by a stage on the acceptor's loop: the node stops when that stage has ended */
+    char start_why[400];
+    bool loaded; /* the metadata has been loaded */
     struct registration *registration;
     struct BrokerRegistrationRequest broker_request;
     struct ControllerRegistrationRequest controller_request;
@@ -51,9 +70,7 @@ struct server {
     bool leaving;                /* a controlled shutdown is in progress */
     bool restarts;               /* the node stops to start again */
     bool serves;                 /* it has the broker role */
-    struct net_loop *acceptor;   /* for use on that loop, because the array node.net grows during the start */
     int io_threads, net_threads; /* as set now; a change takes effect at the next start */
-    int pending;                 /* loops that have not finished the current step of the stop */
     bool *dir_ok;                /* for each DISK loop, one value for each directory */
     enum err why;                /* the reason for the stop */
     char why_text[800];
@@ -68,9 +85,8 @@ struct server {
     bool certificates_known;
     struct timer certificates_tick;
     struct addr monitor_at; /* metrics.listener; port 0: there is none */
-    int unanswered;         /* NET loops that the watchdog waits for */
-    struct msg reader_stopping;
-    struct msg begin, early, open, opened, signal, step, calls, recovered, monitor_ended;
+    bool watchdog_waits;    /* for the NET loops */
+    struct msg watchdog, signal, recovered;
 };
 
 static inline struct server *server_of(struct node *node)
@@ -78,9 +94,15 @@ static inline struct server *server_of(struct node *node)
     return container_of(node, struct server, node);
 }
 
-/* advice: what the operator can do; NULL: `what` says it. */
+/* stages.c */
+void stages_run(struct server *s, const struct stage *stages);
+void stage_resume(struct server *s); /* returns s->waiting_stage, if there is one */
+/* stop.c */
+void server_stop(struct server *s, const char *why);
+/* Stops the node after an error. advice: what the operator can do; NULL: `what` says it. */
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
-void stop_begin(struct server *s, const char *why);
+void server_free(struct server *s); /* after the last stage of the stop */
+/* start.c */
 /* After a power cut: calls boot_recovered() once all partitions are scanned and this node is registered. */
 void server_recovered(struct server *s);
 /* Resolves the listener's host to its first address, and reads the listener's certificates. On a DISK loop. */
@@ -95,7 +117,8 @@ struct slice advertised_host_of(const struct config_listener *l);
 void server_registration_new(struct server *s);
 /* Reports the cordoned log directories to the controller if they differ from those in the image. */
 void server_report_cordoned(struct server *s, const struct image *image);
-void server_register(struct server *s); /* the listeners are open; `ready` follows */
+void server_register(struct server *s,
+                     struct msg *call); /* a stage: returns `call` once the node may serve */
 /* Controlled shutdown: other brokers take over this one's partitions, then it stops. */
 void server_leave(struct server *s);
 /* threads.c */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 /* The unit's watchdog ends a process that says nothing for 60 s. */
-enum { TICK_NS = 10000000000 };
+#define TICK_NS (10 * NS_PER_S)
 /* A start may take this much longer, each time it is heard of. */
 enum { START_MORE_S = 60 };
 
@@ -26,7 +26,7 @@ static int others_count(const struct server *s, const struct image *image)
     return voters > n ? voters : n; /* a new cluster's other voters may not have registered yet */
 }
 
-static void status_tell(struct server *s)
+static void status_report(struct server *s)
 {
     int unscanned = atomic_load(&s->node.partitions_unscanned);
     char text[256], scanning[80] = "";
@@ -52,32 +52,32 @@ static void status_tell(struct server *s)
 
 /* ---- the watchdog: each NET loop answers the control loop. A DISK loop may wait for a slow disk, and a restart wouldn't help. */
 
-static void net_answered(struct msg *msg)
+static void net_loops_alive(struct msg *call)
 {
-    struct server *s = server_of(container_of(msg, struct net_loop, alive)->node);
+    struct server *s = container_of(call, struct server, watchdog);
 
-    if (--s->unanswered == 0)
-        (void)io_notify(s->node.io, "WATCHDOG=1");
+    s->watchdog_waits = false;
+    (void)io_notify(s->node.io, "WATCHDOG=1");
 }
 
-static void net_answer(struct msg *msg)
+static void watchdog_check(struct server *s)
 {
-    msg->run = net_answered;
-    loop_post(server_of(container_of(msg, struct net_loop, alive)->node)->control_loop, msg);
+    struct call_group *g = call_group_new(s->node.heap, s->control_loop,
+                                          call_begin(s->control_loop, &s->watchdog, net_loops_alive));
+
+    s->watchdog_waits = true;
+    for (int i = 0; i < s->node.n_net; i++)
+        loop_post(s->node.net[i]->loop, call_group_add(g, NULL), loop_return);
+    call_group_close(g);
 }
 
 static void tick(struct timer *timer)
 {
     struct server *s = container_of(timer, struct server, service_tick);
 
-    status_tell(s);
-    if (s->unanswered == 0) {
-        s->unanswered = s->node.n_net;
-        for (int i = 0; i < s->node.n_net; i++) {
-            s->node.net[i]->alive.run = net_answer;
-            loop_post(s->node.net[i]->loop, &s->node.net[i]->alive);
-        }
-    }
+    status_report(s);
+    if (!s->watchdog_waits)
+        watchdog_check(s);
     timer_set(s->control_loop, timer, loop_now(s->control_loop) + TICK_NS);
 }
 
@@ -91,7 +91,7 @@ void service_starts(struct server *s)
 void service_ready(struct server *s)
 {
     if (io_notify(s->node.io, "READY=1"))
-        status_tell(s);
+        status_report(s);
 }
 
 void service_stops(struct server *s)

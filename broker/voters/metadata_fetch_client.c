@@ -11,6 +11,7 @@
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
  *    from the other voters, or removed from the quorum without knowing it. */
 #include "broker/voters/metadata_fetch_client.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/peer/client.h"
@@ -21,7 +22,6 @@
 #include "proto_gen.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
 enum {
     SOURCES_MAX = 64,
     SOURCE_SKIP_MS = 1000,
@@ -217,8 +217,7 @@ static void fetch_deliver(struct msg *msg)
 
 static void fetch_return(struct metadata_fetch_client *f)
 {
-    f->log_fetch.msg.run = fetch_deliver;
-    loop_post(f->control, &f->log_fetch.msg);
+    loop_post(f->control, &f->log_fetch.msg, fetch_deliver);
 }
 
 static struct metadata_reader reader_of(const struct metadata_fetch_client *f)
@@ -255,7 +254,7 @@ static void fetch_send(struct metadata_fetch_client *f)
         sources_from_metadata(f);
         for (int i = 0; i < f->n; i++)
             f->sources[i].skip_until = 0;
-        timer_set(f->net, &f->retry, loop_now(f->net) + f->wait_ms * MS);
+        timer_set(f->net, &f->retry, loop_now(f->net) + f->wait_ms * NS_PER_MS);
         f->wait_ms = 2 * f->wait_ms < RETRY_MAX_MS ? 2 * f->wait_ms : RETRY_MAX_MS;
         return;
     }
@@ -275,7 +274,7 @@ static void source_skip(struct metadata_fetch_client *f)
 {
     f->logged = -1;
     f->leaderless_since = 0;
-    f->sources[f->at].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * MS;
+    f->sources[f->at].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * NS_PER_MS;
     f->at = (f->at + 1) % f->n;
 }
 
@@ -336,7 +335,7 @@ static void check_leaderless(struct metadata_fetch_client *f)
         f->leaderless_since = 0;
     else if (f->leaderless_since == 0)
         f->leaderless_since = now;
-    else if (now - f->leaderless_since >= LEADERLESS_MS * MS)
+    else if (now - f->leaderless_since >= LEADERLESS_MS * NS_PER_MS)
         source_skip(f);
 }
 
@@ -380,8 +379,7 @@ void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t
         return;
     f->log_fetch.offset = offset;
     f->log_fetch.epoch = epoch;
-    f->log_fetch.msg.run = fetch_run;
-    loop_post(f->net, &f->log_fetch.msg);
+    loop_post(f->net, &f->log_fetch.msg, fetch_run);
 }
 
 /* ---- pieces of a snapshot ---- */
@@ -400,8 +398,7 @@ static void snapshot_deliver(struct msg *msg)
 static void snapshot_return(struct snapshot_fetch *p, enum err err)
 {
     p->err = err;
-    p->msg.run = snapshot_deliver;
-    loop_post(p->fetch_client->control, &p->msg);
+    loop_post(p->fetch_client->control, &p->msg, snapshot_deliver);
 }
 
 static void snapshot_answered(struct client_call *call)
@@ -443,13 +440,12 @@ void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, stru
     if (f->stopping)
         return;
     p = heap_alloc(f->node->heap, sizeof(*p));
-    p->msg.run = snapshot_run;
     p->fetch_client = f;
     p->from = from;
     p->id = id;
     p->at = at;
     arena_init(&p->arena, f->node->heap, SIZE_MAX);
-    loop_post(f->net, &p->msg);
+    loop_post(f->net, &p->msg, snapshot_run);
 }
 
 /* ---- start and stop ---- */
@@ -482,19 +478,17 @@ static void fetch_client_free(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, stop);
     struct msg *stopped = f->stopped;
-    struct loop *control = f->control;
 
     for (int i = 0; i < f->n; i++)
         heap_free(f->node->heap, f->sources[i].at);
     arena_drop(&f->log_fetch.arena);
     heap_free(f->node->heap, f);
-    loop_post(control, stopped);
+    loop_return(stopped);
 }
 
 static void all_closed(struct metadata_fetch_client *f)
 {
-    f->stop.run = fetch_client_free;
-    loop_post(f->control, &f->stop);
+    loop_post(f->control, &f->stop, fetch_client_free);
 }
 
 static void client_closed(void *arg)
@@ -527,6 +521,5 @@ void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *sto
 {
     f->stopping = true;
     f->stopped = stopped;
-    f->stop.run = stop_run;
-    loop_post(f->net, &f->stop);
+    loop_post(f->net, &f->stop, stop_run);
 }

@@ -1,8 +1,6 @@
 #include "broker/voters/metadata_fetch_server.h"
 #include "base/check.h"
 
-#define MS INT64_C(1000000)
-
 struct known {
     struct known_observer who;
     int32_t sent_leader, sent_epoch; /* as in the last answer; a change is reported at once */
@@ -94,8 +92,7 @@ static void answer(struct observers *f, struct observer_fetch *x)
         k->sent_leader = v.leader;
         k->sent_epoch = v.epoch;
     }
-    x->msg.run = fetch_deliver;
-    loop_post(x->back, &x->msg); /* x may be freed from now on */
+    loop_post(x->back, &x->msg, fetch_deliver); /* x may be freed from now on */
 }
 
 /* Answers what can be answered without reading the log. */
@@ -197,7 +194,7 @@ static void fetch_run(struct msg *msg)
         return;
     }
     if (ms > 0)
-        timer_set(f->control, &x->timer, loop_now(f->control) + ms * MS);
+        timer_set(f->control, &x->timer, loop_now(f->control) + ms * NS_PER_MS);
     if (f->quorum && v.n_voters > 0) /* its files are open */
         read_log(f, x);
     else if (x->last_look)
@@ -210,8 +207,7 @@ void observers_fetch(struct observer_fetch *x)
 {
     x->read.range = (struct log_range){0};
     x->begins_later = false;
-    x->msg.run = fetch_run;
-    loop_post(x->node->observers->control, &x->msg);
+    loop_post(x->node->observers->control, &x->msg, fetch_run);
 }
 
 /* ---- commits and leader changes ---- */

@@ -6,8 +6,6 @@
 #include "metadata/features.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
-
 static void check_deliver(struct msg *msg)
 {
     struct voter_check *v = container_of(msg, struct voter_check, msg);
@@ -18,8 +16,7 @@ static void check_deliver(struct msg *msg)
 static void check_end(struct voter_check *v)
 {
     arena_drop(&v->arena);
-    v->msg.run = check_deliver;
-    loop_post(v->link->control, &v->msg);
+    loop_post(v->link->control, &v->msg, check_deliver);
 }
 
 static void check_client_closed(void *arg)
@@ -117,7 +114,7 @@ static enum err check_dial(struct voter_check *v)
     list_add(&l->checks, &v->in_checks);
     raft_hello_fill(l, -1, &v->hello);
     client_call_init(&v->call, API_RaftHello, client_any(), &v->hello, &v->arena);
-    v->call.timeout_ns = v->timeout_ms * MS;
+    v->call.timeout_ns = v->timeout_ms * NS_PER_MS;
     v->call.done = check_answered;
     v->call.arg = v;
     client_send(v->client, &v->call);
@@ -144,8 +141,7 @@ void voter_check(struct raft_transport *l, struct voter_check *v)
     v->closing = v->kraft_known = false;
     list_init(&v->in_checks);
     arena_init(&v->arena, l->node->heap, SIZE_MAX);
-    v->msg.run = check_run;
-    loop_post(l->net, &v->msg);
+    loop_post(l->net, &v->msg, check_run);
 }
 
 void voter_checks_stop(struct raft_transport *l)

@@ -11,7 +11,6 @@
 #include "broker/voters/raft_transport_internal.h"
 #include <stdio.h>
 
-#define MS INT64_C(1000000)
 enum { SEARCH_RETRY_MAX_MS = 2000 };
 
 /* ---- the table ---- */
@@ -28,7 +27,7 @@ int64_t raft_retry_ns(const struct raft_transport *l)
 {
     int64_t ms = config_int(l->node->config, C_controller_quorum_retry_backoff_ms);
 
-    return (ms > 0 ? ms : 1) * MS;
+    return (ms > 0 ? ms : 1) * NS_PER_MS;
 }
 
 struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node)
@@ -303,7 +302,8 @@ static void search_fire(struct timer *timer)
     q->timed = false;
     if (!voters_missing(l) || !search_next(l))
         return;
-    q->wait_ns = q->wait_ns * 2 < SEARCH_RETRY_MAX_MS * MS ? q->wait_ns * 2 : SEARCH_RETRY_MAX_MS * MS;
+    q->wait_ns =
+        q->wait_ns * 2 < SEARCH_RETRY_MAX_MS * NS_PER_MS ? q->wait_ns * 2 : SEARCH_RETRY_MAX_MS * NS_PER_MS;
     o = dial_options(l->first, DIAL_CONTROLLERS, "raft", timeout_ms > 0 ? timeout_ms : 1);
     o.bootstrap = q->at;
     err = client_new(&o, &q->client);

@@ -18,12 +18,12 @@
  * 5. A hello from a new process of the same directory closes the connections of the process before it.
  * 6. Each message that raft_transport_send() accepted returns to the control loop once, which then lowers its
  *    count of waiting messages. */
+#include "base/call.h"
 #include "broker/peer/dial.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport_internal.h"
 #include <strings.h>
 
-#define MS INT64_C(1000000)
 enum { RETRY_MAX_MS = 1000, REFUSED_MS = 5000 };
 
 static int64_t setting_ms(const struct raft_transport *l, enum config_id id)
@@ -80,7 +80,7 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
     t->peer = p;
     t->event = event;
     t->directory_id = p->directory_id;
-    loop_post(p->link->control, &t->msg);
+    loop_post(p->link->control, &t->msg, t->msg.run);
 }
 
 static void directory_set(struct transport_peer *p, const struct uuid *directory_id)
@@ -119,7 +119,7 @@ static void on_retry(struct timer *timer)
 static void retry_in(struct transport_peer *p, int64_t ms)
 {
     p->again.fire = on_retry;
-    timer_set(p->link->net, &p->again, loop_now(p->link->net) + ms * MS);
+    timer_set(p->link->net, &p->again, loop_now(p->link->net) + ms * NS_PER_MS);
 }
 
 static void wait_and_retry(struct transport_peer *p, int64_t ms)
@@ -155,8 +155,8 @@ static void hello_done(struct client_call *call)
     if (call->err) {
         check_dead(p);
         p->tries++;
-        wait_and_retry(p, p->wanted || p->n_inbound > 0 ? p->wait_ns / MS : RAFT_PROBE_MS);
-        p->wait_ns = p->wait_ns * 2 < RETRY_MAX_MS * MS ? p->wait_ns * 2 : RETRY_MAX_MS * MS;
+        wait_and_retry(p, p->wanted || p->n_inbound > 0 ? p->wait_ns / NS_PER_MS : RAFT_PROBE_MS);
+        p->wait_ns = p->wait_ns * 2 < RETRY_MAX_MS * NS_PER_MS ? p->wait_ns * 2 : RETRY_MAX_MS * NS_PER_MS;
         return;
     }
     p->dead = false;
@@ -206,7 +206,7 @@ static void connection_lost(struct transport_peer *p)
     p->state = TRANSPORT_PEER_IDLE;
     event_post(p, EVENT_DOWN);
     if (again && !l->ending)
-        wait_and_retry(p, raft_retry_ns(l) / MS);
+        wait_and_retry(p, raft_retry_ns(l) / NS_PER_MS);
     else
         transport_peer_connect(p);
 }
@@ -331,7 +331,7 @@ void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, i
     v->link = l;
     v->n = n;
     memcpy(v->nodes, nodes, (size_t)n * sizeof(*nodes));
-    loop_post(l->net, &v->msg);
+    loop_post(l->net, &v->msg, v->msg.run);
 }
 
 struct address_message {
@@ -365,7 +365,7 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
     at->port = port;
     at->len = host.len;
     memcpy(at->host, host.p, host.len);
-    loop_post(l->net, &at->msg);
+    loop_post(l->net, &at->msg, at->msg.run);
 }
 
 /* ---- messages ---- */
@@ -394,8 +394,7 @@ static void send_finished(struct msg *msg)
 
 static void send_return(struct raft_send *s)
 {
-    s->msg.run = send_finished;
-    loop_post(s->peer->link->control, &s->msg);
+    loop_post(s->peer->link->control, &s->msg, send_finished);
 }
 
 /* The peer answered a message, but doesn't know this connection: say hello again. */
@@ -449,7 +448,7 @@ bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice by
     memcpy(s->bytes, bytes.p, bytes.len);
     p->n_waiting++;
     p->bytes_waiting += bytes.len;
-    loop_post(l->net, &s->msg);
+    loop_post(l->net, &s->msg, s->msg.run);
     return true;
 }
 
@@ -501,8 +500,7 @@ struct raft_transport *raft_transport_start(struct node *node, struct loop *cont
         (void)peer_address_set(p, ADDRESS_FROM_SETTINGS, SLICE(v->host), v->port);
         p->wanted = true;
     }
-    l->begin.run = begin;
-    loop_post(l->net, &l->begin);
+    loop_post(l->net, &l->begin, begin);
     return l;
 }
 
@@ -511,17 +509,15 @@ static void transport_free(struct msg *msg)
 {
     struct raft_transport *l = container_of(msg, struct raft_transport, stop);
     struct msg *stopped = l->stopped;
-    struct loop *control = l->control;
 
     transport_peers_drop(l);
     heap_free(l->node->heap, l);
-    loop_post(control, stopped);
+    loop_return(stopped);
 }
 
 static void all_closed(struct raft_transport *l)
 {
-    l->stop.run = transport_free;
-    loop_post(l->control, &l->stop);
+    loop_post(l->control, &l->stop, transport_free);
 }
 
 void raft_client_closed(void *link)
@@ -556,6 +552,5 @@ void raft_transport_stop(struct raft_transport *l, struct msg *stopped)
 {
     l->stopping = true;
     l->stopped = stopped;
-    l->stop.run = stop_run;
-    loop_post(l->net, &l->stop);
+    loop_post(l->net, &l->stop, stop_run);
 }

@@ -9,6 +9,7 @@
  *
  * Several voters are a lower bound of what a cluster takes: their messages are posted from one to the other without a
  * network, and all of them share one control loop and one disk. Records are agreed on, not decided or replayed. */
+#include "base/call.h"
 #include "base/check.h"
 #include "base/io_uv.h"
 #include "meta_node.h"
@@ -92,6 +93,8 @@ static void *sync_run(void *arg)
     return NULL;
 }
 
+static void synced_run(struct msg *msg);
+
 /* The rate of the slowest thread: each voter has its own. */
 static void *syncs_run(void *arg)
 {
@@ -103,7 +106,7 @@ static void *syncs_run(void *arg)
     }
     for (int i = 0; i < g.n; i++)
         (void)pthread_join(threads[i], NULL);
-    loop_post(g.control, &g.synced);
+    loop_post(g.control, &g.synced, synced_run);
     return NULL;
 }
 
@@ -208,10 +211,12 @@ static void synced_run(struct msg *msg)
     commits_begin(1, 1, TURN_US);
 }
 
+static void stopped_run(struct msg *msg);
+
 static void stop_all(void)
 {
     for (int i = 0; i < g.n; i++)
-        quorum_stop(g.v[i].quorum, &g.v[i].stopped);
+        quorum_stop(g.v[i].quorum, call_begin(g.control, &g.v[i].stopped, stopped_run));
 }
 
 static int by_size(const void *a, const void *b)
@@ -317,12 +322,11 @@ static bool on_send(void *arg, int32_t node, struct slice bytes)
 {
     struct mail *m = heap_alloc(io_heap(g.io), sizeof(*m));
 
-    m->msg.run = mail_run;
     m->to = &g.v[node - 1];
     m->from = ((struct bench_voter *)arg)->node;
     m->bytes = heap_copy(io_heap(g.io), bytes);
     g.posted++;
-    loop_post(g.control, &m->msg);
+    loop_post(g.control, &m->msg, mail_run);
     return true;
 }
 
@@ -342,7 +346,7 @@ static void stopped_run(struct msg *msg)
         return;
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_drop(&g.flight[i].bytes);
-    loop_stop(g.control, NULL, NULL); /* mail that was posted has its turn before */
+    loop_stop(g.control, NULL); /* mail that was posted has its turn before */
 }
 
 static void voter_start(struct bench_voter *v, const struct quorum_settings *settings)
@@ -365,7 +369,6 @@ static void voter_start(struct bench_voter *v, const struct quorum_settings *set
     s.node_id = v->node;
     s.directory_id = (struct uuid){.b = {(uint8_t)v->node}};
     grave_init(&v->grave, io_heap(g.io));
-    v->stopped.run = stopped_run;
     v->quorum = quorum_start(g.io, g.control, &v->grave, &s, &ops);
 }
 
@@ -400,12 +403,11 @@ int main(int argc, char **argv)
     g.dir = argv[1];
     g.started_us = now_us();
     say("commits: voters in one process", g.n, "");
-    g.synced.run = synced_run;
     g.io = io_uv_new();
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_init(&g.flight[i].bytes, io_heap(g.io));
     g.control = loop_start(g.io, LOOP_DISK, "control");
-    loop_post(g.control, &start);
+    loop_post(g.control, &start, start.run);
     io_uv_run(g.io);
     io_uv_drop(g.io);
     return 0;

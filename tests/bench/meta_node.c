@@ -1,4 +1,5 @@
 #include "meta_node.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/io_uv.h"
 #include "base/trace.h"
@@ -114,12 +115,14 @@ static void longest(int64_t *at, int64_t from)
 
 /* ---- turns ---- */
 
+static void turn_run(struct msg *msg);
+
 static void turn_post(void)
 {
     if (n.turn_posted)
         return;
     n.turn_posted = true;
-    loop_post(n.control, &n.turn);
+    loop_post(n.control, &n.turn, turn_run);
 }
 
 static void turn_run(struct msg *msg)
@@ -275,10 +278,10 @@ static void call_run(struct msg *msg)
 
 static void call(void (*fn)(void *arg), void *arg)
 {
-    struct call c = {.msg.run = call_run, .fn = fn, .arg = arg};
+    struct call c = {.fn = fn, .arg = arg};
 
     (void)sem_init(&c.done, 0, 0);
-    loop_post(n.control, &c.msg);
+    loop_post(n.control, &c.msg, call_run);
     while (sem_wait(&c.done))
         ;
     (void)sem_destroy(&c.done);
@@ -314,7 +317,6 @@ static void start_fn(void *arg)
                                  .fallback = rules_fallback,
                                  .topic_config = rules_topic_config};
     n.stopping = n.turn_posted = false;
-    n.turn.run = turn_run;
     n.ctl = ctl_new(io_heap(n.io), &n.rules, &CTL_OPS, NULL);
     n.quorum = quorum_start(n.io, n.control, ctl_grave(n.ctl), &settings, &ops);
 }
@@ -329,8 +331,7 @@ void node_start(void)
 static void stop_fn(void *arg)
 {
     n.stopping = true;
-    n.stopped.run = stopped_run;
-    quorum_stop(n.quorum, &n.stopped);
+    quorum_stop(n.quorum, call_begin(n.control, &n.stopped, stopped_run));
 }
 
 static void nothing_fn(void *arg)
@@ -381,8 +382,7 @@ void node_submit(struct node_ask *a, ctl_decide_fn decide, const void *in, void 
     (void)sem_init(&a->done, 0, 0);
     a->req = (struct ctl_request){
         .decide = decide, .in = in, .out = out, .version = version, .arena = arena, .done = ask_done};
-    a->msg.run = ask_run;
-    loop_post(n.control, &a->msg);
+    loop_post(n.control, &a->msg, ask_run);
 }
 
 void node_wait(struct node_ask *a)
@@ -467,7 +467,7 @@ struct io *node_io(void)
 
 static void end_fn(void *arg)
 {
-    loop_stop(n.control, NULL, NULL);
+    loop_stop(n.control, NULL);
 }
 
 static void *body_run(void *arg)

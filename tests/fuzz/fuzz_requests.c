@@ -19,7 +19,6 @@
 #include <stdlib.h>
 
 enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };
-static const int64_t MS = 1000000;
 
 /* Steps that aren't requests, numbered below the APIs' keys. */
 enum { WAIT = -1, RESTART = -2, RECORDS = -3, DISCONNECT = -4, ANY_API = -5, END = -6 };
@@ -219,9 +218,9 @@ static void exchange(struct world *w, struct wire *wire, void (*send)(struct loo
     w->wire = wire;
     w->ask = NULL;
     ASSERT(sim_call(w->s, w->io, LOOP_NET, dial, w));
-    (void)sim_run(w->s, dial_ended, wire, 100 * MS);
+    (void)sim_run(w->s, dial_ended, wire, 100 * NS_PER_MS);
     ASSERT(sim_call(w->s, w->io, LOOP_NET, send, w));
-    (void)sim_run(w->s, is_answered, w, 100 * MS);
+    (void)sim_run(w->s, is_answered, w, 100 * NS_PER_MS);
 }
 
 static void request(struct world *w, const struct handler *h, const struct step *step)
@@ -288,11 +287,8 @@ static void write_odd_records(struct world *w, const struct step *step)
         if (!c || !c->leads)
             continue;
         x = heap_alloc(c->node->heap, sizeof(*x));
-        *x = (struct odd_records){.msg.run = odd_records_submit,
-                                  .control = c,
-                                  .step = *step,
-                                  .left = 1 + step->version % 16,
-                                  .print = w->print};
+        *x = (struct odd_records){
+            .control = c, .step = *step, .left = 1 + step->version % 16, .print = w->print};
         arena_init(&x->arena, c->node->heap, SIZE_MAX);
         x->maker = (struct maker){.known = &w->known,
                                   .client = step->client % CLIENTS,
@@ -301,10 +297,10 @@ static void write_odd_records(struct world *w, const struct step *step)
                                   .codecs = w->codecs,
                                   .resource = CONFIG_TOPIC};
         memcpy(&x->maker.random.state, step->seed, sizeof(step->seed));
-        loop_post(control_loop(c), &x->msg);
+        loop_post(control_loop(c), &x->msg, odd_records_submit);
         w->has_odd_records = true;
     }
-    (void)sim_run(w->s, NULL, NULL, 50 * MS);
+    (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
 }
 
 /* ---- Nodes ---- */
@@ -317,15 +313,15 @@ static void restart(struct world *w, uint8_t how)
         printf("restart\n");
     if (how % 3 == 0 && node->io) {
         whole_stop(node);
-        (void)sim_run(w->s, whole_over, node, 5000 * MS);
+        (void)sim_run(w->s, whole_over, node, 5000 * NS_PER_MS);
     }
     whole_crash(node, how % 3 == 1 ? SIM_POWER : SIM_PROCESS);
     whole_start(node);
-    (void)sim_run(w->s, whole_up, node, 15000 * MS);
+    (void)sim_run(w->s, whole_up, node, 15000 * NS_PER_MS);
     if (node->stopped && !w->has_odd_records &&
         w->nodes_n == 1) /* in a cluster, a voter that lies may leave a log that it refuses */
         check_failed(__FILE__, __LINE__, node->text);
-    (void)sim_run(w->s, NULL, NULL, 50 * MS);
+    (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
 }
 
 /* One input in eight has three voters. The clients take the place of the third. */
@@ -354,12 +350,12 @@ static void world_start(struct world *w, const struct step *first)
     for (int i = 0; i < w->nodes_n; i++)
         whole_start(w->nodes[i] = whole_new(w->s, NODE + i, 2, sets, n));
     for (int i = 0; i < w->nodes_n; i++)
-        ASSERT(sim_run(w->s, whole_ready, w->nodes[i], 60000 * MS));
+        ASSERT(sim_run(w->s, whole_ready, w->nodes[i], 60000 * NS_PER_MS));
     w->io = sim_node(w->s, CLIENTS_MACHINE);
     ASSERT(sim_call(w->s, w->io, LOOP_NET, clients_init, w));
     for (int i = 0; i < 2; i++) {
         exchange(w, &w->wires[0], send_metadata);
-        (void)sim_run(w->s, NULL, NULL, 50 * MS);
+        (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
     }
     if (w->nodes_n > 1)
         whole_crash(w->nodes[FAKE_VOTER - 1], SIM_PROCESS);
@@ -373,7 +369,7 @@ static void run_step(struct world *w, const struct step *step)
     struct wire *controller = &w->wires[CLIENTS];
 
     if (kind == WAIT) {
-        (void)sim_run(w->s, NULL, NULL, (step->version < 240 ? step->version * 4 : 11000) * MS);
+        (void)sim_run(w->s, NULL, NULL, (step->version < 240 ? step->version * 4 : 11000) * NS_PER_MS);
     } else if (kind == RESTART) {
         restart(w, step->version);
     } else if (kind == RECORDS) {
@@ -404,9 +400,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     world_start(w, &steps[0]);
     for (size_t i = 1; i < len / sizeof(*steps); i++)
         run_step(w, &steps[i]);
-    (void)sim_run(w->s, NULL, NULL, 2000 * MS); /* compaction */
+    (void)sim_run(w->s, NULL, NULL, 2000 * NS_PER_MS); /* compaction */
     restart(w, steps[0].kind);
-    (void)sim_run(w->s, NULL, NULL, 600 * MS);
+    (void)sim_run(w->s, NULL, NULL, 600 * NS_PER_MS);
     for (int i = 0; i < w->nodes_n; i++)
         whole_drop(w->nodes[i]);
     codec_cache_drop(w->codecs);

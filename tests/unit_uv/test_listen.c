@@ -37,7 +37,7 @@ static void buffers_open(void *arg)
     CHECK(getsockopt(listening_fd(), SOL_SOCKET, SO_SNDBUF, &sent, &len) == 0 && sent == 80000);
     CHECK(getsockopt(listening_fd(), SOL_SOCKET, SO_RCVBUF, &received, &len) == 0 && received == 100000);
     listener_close(&l);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 /* Buffers of a fixed size are asked of the kernel, which takes twice of it; connections inherit them. */
@@ -55,7 +55,7 @@ TEST(listen, a_listener_has_buffers_as_asked)
 static void unwatched_closed(struct sock *s, enum err why)
 {
     CHECK_EQ(why, E_RESET);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static void unwatched_adopt(void *arg)

@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "base/trace.h"
 #include "world.h"
 #include <fcntl.h>
@@ -7,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SENDERS = 3, EACH = 20000, MS = 1000000 };
+enum { SENDERS = 3, EACH = 20000 };
 
 static struct io *io;
 static struct loop *loop, *others[SENDERS];
@@ -27,7 +28,7 @@ static void numbered_run(struct msg *msg)
 
     CHECK_EQ(m->number, next_of[m->sender]++);
     if (++arrived == SENDERS * EACH)
-        loop_stop(loop, NULL, NULL);
+        loop_stop(loop, NULL);
 }
 
 static void send_all(void *arg)
@@ -36,9 +37,9 @@ static void send_all(void *arg)
 
     for (int j = 0; j < EACH; j++) {
         sent[k][j] = (struct numbered){.msg.run = numbered_run, .sender = k, .number = j};
-        loop_post(loop, &sent[k][j].msg);
+        loop_post(loop, &sent[k][j].msg, sent[k][j].msg.run);
     }
-    loop_stop(others[k], NULL, NULL);
+    loop_stop(others[k], NULL);
 }
 
 static const enum loop_kind kinds[] = {LOOP_NET, LOOP_DISK};
@@ -69,10 +70,10 @@ static void post_mixed(void *arg)
 
     for (int j = 0; j < EACH; j++) {
         sent[k][j] = (struct numbered){.msg.run = numbered_run, .sender = k, .number = j};
-        (j % 3 ? loop_post_quietly : loop_post)(loop, &sent[k][j].msg);
+        (j % 3 ? loop_post_quietly : loop_post)(loop, &sent[k][j].msg, numbered_run);
     }
     loop_wake(loop);
-    loop_stop(others[k], NULL, NULL);
+    loop_stop(others[k], NULL);
 }
 
 /* Those posted quietly keep their place among the others, and the last ones run when the loop is woken. */
@@ -83,13 +84,13 @@ TEST_EACH(loop, quiet_messages_keep_their_place, kinds)
 
 static void quiet_run(struct msg *msg)
 {
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static void wake_for_quiet(void *arg)
 {
-    loop_stop(others[0], NULL, NULL);
-    loop_post_quietly(loop, &calls[1].msg);
+    loop_stop(others[0], NULL);
+    loop_post_quietly(loop, &calls[1].msg, calls[1].msg.run);
     loop_wake(loop);
 }
 
@@ -119,7 +120,7 @@ static void timer_fired(struct timer *t)
     if (t == &timers[0])
         timer_stop(&timers[5]);
     if (t == &timers[3])
-        loop_stop(loop, NULL, NULL);
+        loop_stop(loop, NULL);
 }
 
 static void set_timers(void *arg)
@@ -128,9 +129,9 @@ static void set_timers(void *arg)
 
     for (int k = 0; k < 7; k++) {
         timers[k].fire = timer_fired;
-        timer_set(loop, &timers[k], loop_now(loop) + ms[k] * MS);
+        timer_set(loop, &timers[k], loop_now(loop) + ms[k] * NS_PER_MS);
     }
-    timer_set(loop, &timers[2], loop_now(loop) + 20 * MS); /* moved */
+    timer_set(loop, &timers[2], loop_now(loop) + 20 * NS_PER_MS); /* moved */
 }
 
 /* Timers fire in the order of their times, not before them, not after timer_stop(), and where they were moved
@@ -152,7 +153,7 @@ static void pong(void *arg)
 
 static void other_stopped(void *arg)
 {
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static void ping(void *arg)
@@ -160,7 +161,7 @@ static void ping(void *arg)
     if (rounds-- > 0)
         call_post(others[0], &again, pong, NULL);
     else
-        loop_stop(others[0], loop, &calls[1].msg);
+        loop_stop(others[0], call_begin(loop, &calls[1].msg, call_run));
 }
 
 static void hop(int n)
@@ -185,14 +186,14 @@ static void stop_asked(void *arg)
 {
     printf("stop\n");
     fflush(stdout);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static void await_signal(void *arg)
 {
     calls[0] = (struct call){.msg.run = call_run, .fn = stop_asked};
     if (arg == NULL)
-        io_on_stop(io, loop, &calls[0].msg);
+        io_on_stop(io, loop, &calls[0].msg, call_run);
     CHECK(kill(getpid(), SIGTERM) == 0);
 }
 
@@ -294,7 +295,7 @@ TEST(loop, outside_facts)
 
 static void work(void *arg)
 {
-    struct timespec until = {.tv_nsec = (intptr_t)arg * MS};
+    struct timespec until = {.tv_nsec = (intptr_t)arg * NS_PER_MS};
 
     (void)nanosleep(&until, NULL);
 }
@@ -308,7 +309,7 @@ static uint64_t stalls_told(enum loop_kind kind)
     call_post(loop, &calls[0], work, (void *)0);
     call_post(loop, &calls[1], work, (void *)5);
     call_post(loop, &calls[2], work, (void *)0);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
     io_uv_run(io);
     told = trace_count(io_trace(io), TR_loop_stalled);
     io_uv_drop(io);

@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/net/net.h"
 #include "world.h"
@@ -22,21 +23,14 @@ static void all_closed(struct msg *msg)
     (void)msg;
     net_free(net_loop.net);
     net_shared_drop(shared);
-    loop_stop(net_loop.loop, NULL, NULL);
-}
-
-static void net_stopped(void *arg)
-{
-    (void)arg;
-    back.run = all_closed; /* behind the connections that come back to the acceptor */
-    loop_post(net_loop.loop, &back);
+    loop_stop(net_loop.loop, NULL);
 }
 
 static void stop(void *arg)
 {
     (void)arg;
     listeners_close(shared);
-    net_stop(net_loop.net, 100000000, net_stopped, NULL);
+    net_stop(net_loop.net, 100 * NS_PER_MS, call_begin(net_loop.loop, &back, all_closed));
 }
 
 static void *ask(void *arg)

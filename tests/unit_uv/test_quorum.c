@@ -1,4 +1,5 @@
 /* The quorum of one on real threads and a real disk: what thread sanitizer should see. */
+#include "base/call.h"
 #include "metadata/batches.h"
 #include "quorum/quorum.h"
 #include "world.h"
@@ -34,6 +35,8 @@ static void record_of(struct meta_record *r, int i, char name[16])
 
 static void propose(struct proposal *p);
 
+static void stopped_run(struct msg *msg);
+
 static void proposal_done(struct quorum_entry *e, enum err err)
 {
     struct proposal *p = container_of(e, struct proposal, entry);
@@ -53,7 +56,7 @@ static void proposal_done(struct quorum_entry *e, enum err err)
     if (g.sent < TOPICS)
         propose(p);
     else if (g.done == TOPICS)
-        quorum_stop(g.quorum, &g.stopped);
+        quorum_stop(g.quorum, call_begin(g.loop, &g.stopped, stopped_run));
 }
 
 static void propose(struct proposal *p)
@@ -117,7 +120,7 @@ static void stopped_run(struct msg *msg)
     CHECK(g.held == g.released && g.held > 0);
     image_unref(g.image, &g.grave);
     grave_empty(&g.grave);
-    loop_stop(g.loop, NULL, NULL);
+    loop_stop(g.loop, NULL);
 }
 
 static void start(void *arg)
@@ -138,7 +141,6 @@ static void start(void *arg)
                                    .failed = on_failed};
 
     grave_init(&g.grave, io_heap(g.io));
-    g.stopped.run = stopped_run;
     g.quorum = quorum_start(g.io, g.loop, &g.grave, &settings, &ops);
 }
 

@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "world.h"
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -109,7 +110,7 @@ static void stop_when_both_ended(struct peer *p)
 {
     if (client.closed && server.closed) {
         listener_close(&listener);
-        loop_stop(loop, NULL, NULL);
+        loop_stop(loop, NULL);
     }
 }
 
@@ -282,7 +283,7 @@ static void dial_nobody(void *arg)
 
 static void stop_alone(struct peer *p)
 {
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 /* Where nobody listens, the dialler is told so, later and once. */
@@ -384,7 +385,7 @@ static void keep_ticket(struct listener *l, int ticket, const struct addr *peer)
 static void stop_at_both(struct peer *p)
 {
     if (client.closed && server.closed)
-        loop_stop(loop, NULL, NULL);
+        loop_stop(loop, NULL);
 }
 
 /* A ticket that wasn't adopted when its listener closed is refused: both sides learn it. */
@@ -403,7 +404,7 @@ TEST(sock, closed_listener_refuses_tickets)
 static void stop_now(struct peer *p)
 {
     send(p, &whole, 1);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 /* A loop that stops ends its connections, and tells each, before it tells that it has stopped. */
@@ -463,14 +464,14 @@ static struct call on_other;
 static void other_done(void *arg)
 {
     listener_close(&listener);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static void server_ended(struct peer *p)
 {
     CHECK(p->s.loop == other && memcmp(p->buf, pattern, 100000) == 0);
     first = (struct call){.msg.run = call_run, .fn = other_done};
-    loop_stop(other, loop, &first.msg);
+    loop_stop(other, call_begin(loop, &first.msg, call_run));
 }
 
 static void adopt_there(void *arg)

@@ -51,7 +51,7 @@ static void on_came(struct sock *s, size_t len)
 static void on_closed(struct sock *s, enum err why)
 {
     listener_close(&listener);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 static const struct sock_ops ops = {.open = on_open, .room = on_room, .came = on_came, .closed = on_closed};

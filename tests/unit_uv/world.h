@@ -21,8 +21,8 @@ static inline void call_run(struct msg *msg)
 
 static inline void call_post(struct loop *to, struct call *c, void (*fn)(void *), void *arg)
 {
-    *c = (struct call){.msg.run = call_run, .fn = fn, .arg = arg};
-    loop_post(to, &c->msg);
+    *c = (struct call){.fn = fn, .arg = arg};
+    loop_post(to, &c->msg, call_run);
 }
 
 /* Runs fn on a new loop; it, or what it starts, must end in loop_stop(). */

@@ -74,8 +74,7 @@ void caller_start(struct caller *c, struct sim *s, struct io *io, struct loop *l
     c->loop = loop;
     c->n = nodes;
     c->run = run;
-    c->start.run = begin;
-    loop_post(loop, &c->start);
+    loop_post(loop, &c->start, begin);
 }
 
 void caller_drop(struct caller *c)

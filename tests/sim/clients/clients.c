@@ -234,8 +234,7 @@ void clients_rest(struct clients *c)
 
 void clients_start(struct clients *c)
 {
-    c->start.run = start_run;
-    loop_post(c->loop, &c->start);
+    loop_post(c->loop, &c->start, start_run);
 }
 
 void clients_goal(struct clients *c, int n)

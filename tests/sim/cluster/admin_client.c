@@ -360,8 +360,7 @@ struct cclients *cclients_new(struct sim *s, int node, int voters, uint32_t brok
 
 void cclients_start(struct cclients *c)
 {
-    c->start.run = start_run;
-    loop_post(c->loop, &c->start);
+    loop_post(c->loop, &c->start, start_run);
 }
 
 void cclients_spare(struct cclients *c, int broker)

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 enum { HEAD = 8, AWAITED_MAX = 64, SLACK_MS = 2 };
-static const int64_t MS = 1000000;
 
 /* A frame that comes in pieces: its head tells whether the rest is kept. */
 struct half {
@@ -292,7 +291,7 @@ static void fenced(struct cwire *w, int by, int broker, int64_t epoch, bool sess
 {
     const struct heard *heard = &w->hosts[by].heard[broker];
     const struct host *h = &w->hosts[broker];
-    int64_t silent_ms = (sim_now(w->sim) - heard->sent) / MS;
+    int64_t silent_ms = (sim_now(w->sim) - heard->sent) / NS_PER_MS;
 
     if (session) {
         w->seen.fenced_by_session++;

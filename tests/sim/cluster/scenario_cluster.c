@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 enum { ACTS = 2, GOAL = 2 };
-static const int64_t MS = 1000000, ACT_NS = 18000000000, LAST_ACT_NS = 50000000000, ROUND_NS = 2000000000,
+static const int64_t ACT_NS = 18000000000, LAST_ACT_NS = 50000000000, ROUND_NS = 2000000000,
                      LIVENESS_NS = 90000000000, STOP_NS = 90000000000, REVIVE_NS = 3000000000,
                      SEED_NS = 60000000000, SETTLE_NS = 3000000000, KILLED_NS = 400000000,
                      KILLED_LEADER_NS = 800000000;
@@ -66,7 +66,7 @@ static void say(struct world *w)
                 : t->brokers[i].fenced      ? "fenced"
                                             : "unfenced");
     JUDGE(false, "%d nodes healed, and within %lld s all isn't well", w->n,
-          (long long)(LIVENESS_NS / 1000 / MS));
+          (long long)(LIVENESS_NS / 1000 / NS_PER_MS));
 }
 
 /* Restarts nodes that random faults have ended meanwhile. Random faults go on at first. But a network that often stalls for longer than
@@ -87,7 +87,7 @@ static void liveness(struct world *w)
             cworld_start(w, i);
     }
     cbook_judge_kept(w->book);
-    tally_add(TALLY_cluster_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / MS / 1000));
+    tally_add(TALLY_cluster_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / NS_PER_MS / 1000));
     cclients_rest(w->clients);
     if (w->records)
         clients_rest(w->records);
@@ -138,7 +138,7 @@ static void kill_one(struct world *w)
     JUDGE(sim_run(w->s, everybody_knows, &k, bound), "%d brokers don't know that node %d%s is dead",
           __builtin_popcount(w->brokers), k.i, led ? ", which led," : "");
     tally_add(TALLY_cluster_kills_known, 1);
-    tally_add(TALLY_cluster_kills_known_in_ms, (uint64_t)((sim_now(w->s) - began) / MS));
+    tally_add(TALLY_cluster_kills_known_in_ms, (uint64_t)((sim_now(w->s) - began) / NS_PER_MS));
     cworld_start(w, k.i);
 }
 
@@ -207,7 +207,7 @@ static void tell(const struct world *w)
         tally_add(TALLY_cluster_batches_refused, clients_tally(w->records)->refused);
         tally_add(TALLY_cluster_records_read, clients_tally(w->records)->records);
     }
-    tally_add(TALLY_cluster_virtual_seconds, (uint64_t)(sim_now(w->s) / MS / 1000));
+    tally_add(TALLY_cluster_virtual_seconds, (uint64_t)(sim_now(w->s) / NS_PER_MS / 1000));
     tally_add(TALLY_cluster_elections, (uint64_t)seen->elections);
     tally_add(TALLY_cluster_images, (uint64_t)seen->images);
     tally_add(TALLY_cluster_snapshots_written, (uint64_t)seen->snapshots);

@@ -565,8 +565,7 @@ struct members *members_new(struct clients *c, const char *topic, int partitions
     for (int g = 0; g < GROUPS; g++)
         for (int p = 0; p < PARTS_MAX; p++)
             ms->books[g][p].loose = NEVER_NS;
-    ms->start.run = start;
-    loop_post(c->loop, &ms->start);
+    loop_post(c->loop, &ms->start, start);
     return ms;
 }
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum { NODES = 3, CLIENTS = 20, PARTITIONS = 4, ACTS = 2, ROUNDS = 15 };
-static const int64_t SECOND_NS = 1000000000, ROUND_NS = 3000000000, SETTLED_S = 150, HEARD_NS = 12000000000;
+static const int64_t ROUND_NS = 3000000000, SETTLED_S = 150, HEARD_NS = 12000000000;
 
 struct world {
     struct sim *s;
@@ -111,7 +111,7 @@ static void heal(struct world *w, bool all)
 
 static void settle(struct world *w)
 {
-    int64_t end = sim_now(w->s) + SETTLED_S * SECOND_NS;
+    int64_t end = sim_now(w->s) + SETTLED_S * NS_PER_S;
 
     members_rest(w->members, true);
     do {
@@ -120,7 +120,7 @@ static void settle(struct world *w)
             members_say(w->members);
             JUDGE(false, "all is healed, and groups don't become stable");
         }
-    } while (!sim_run(w->s, members_settled, w->members, 3 * SECOND_NS));
+    } while (!sim_run(w->s, members_settled, w->members, 3 * NS_PER_S));
 }
 
 /* Kills a group's coordinator. Another broker must take over without a rebalance. */
@@ -128,7 +128,7 @@ static void outlive(struct world *w, int group)
 {
     int i;
 
-    (void)sim_run(w->s, NULL, NULL, 20 * SECOND_NS); /* replicas come into sync */
+    (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S); /* replicas come into sync */
     settle(w);
     i = members_coordinator(w->members, group);
     members_note_generations(w->members);
@@ -137,7 +137,7 @@ static void outlive(struct world *w, int group)
         members_say(w->members);
         JUDGE(false, "the coordinator died, and members hear from no other");
     }
-    (void)sim_run(w->s, NULL, NULL, 20 * SECOND_NS);
+    (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S);
     members_judge_generations(w->members);
     start(w, i);
 }

@@ -49,7 +49,7 @@ static int64_t call_cost(struct sim *s, const struct host *h, enum cost cost)
 }
 
 /* can_fail: the call may return E_IO and E_FULL. */
-static struct fate call_begin(struct io *io, const char *what, enum cost cost, bool can_fail)
+static struct fate disk_call_begin(struct io *io, const char *what, enum cost cost, bool can_fail)
 {
     struct loop *l = disk_loop(io);
     struct sim *s = io->s;
@@ -89,7 +89,7 @@ static bool is_broken(struct io *io, const char *path)
 
 static struct fate call_on(struct io *io, const char *path, const char *what, enum cost cost)
 {
-    struct fate fate = call_begin(io, what, cost, true);
+    struct fate fate = disk_call_begin(io, what, cost, true);
 
     if (!fate.crash && is_broken(io, path))
         fate.err = E_IO;
@@ -318,7 +318,7 @@ enum err file_sync(struct file *const *v, int n)
         ASSERT(v[i]->refs > 0 && v[i]->io == io && v[i]->writable);
         marks[i] = inode_mark(v[i]->ino);
     }
-    struct fate fate = call_begin(io, "sync", COST_DISK, true);
+    struct fate fate = disk_call_begin(io, "sync", COST_DISK, true);
     for (int i = 0; i < n; i++)
         if (!fate.crash && is_broken(io, v[i]->path))
             fate.err = E_IO;

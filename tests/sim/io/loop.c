@@ -1,6 +1,7 @@
 /* base/io.h's loops on the virtual clock. A loop with something to do has one event, its next turn; a turn runs one
  * callback. Which of a due timer, a message and a socket's callback comes first is drawn: the contract orders only
  * what one sender posts and what one socket does. */
+#include "base/call.h"
 #include "sim_impl.h"
 #include <stdlib.h>
 
@@ -66,8 +67,8 @@ static void stop_begin(struct loop *l)
 static void stop_end(struct loop *l)
 {
     world_event(l->io->s, "stop", l->io->node, l->id, 0);
-    if (l->tell_msg)
-        loop_post(l->tell, l->tell_msg);
+    if (l->stop_call)
+        loop_return(l->stop_call);
     l->stopped = true;
 }
 
@@ -257,14 +258,15 @@ struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
     return l;
 }
 
-void loop_post_quietly(struct loop *to, struct msg *msg)
+void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
 {
     ASSERT(!to->stopped && !to->io->dead); /* the sender must know that the loop still runs */
-    ASSERT(msg->run || msg == &to->stop_mark);
+    ASSERT(run || msg == &to->stop_mark);
     if (to->n_msgs < 64) /* lent until it runs: not a second time */
         for (struct msg *m = to->first; m; m = m->next)
             ASSERT(m != msg);
     msg->next = NULL;
+    msg->run = run;
     *to->last = msg;
     to->last = &msg->next;
     to->n_msgs++;
@@ -275,18 +277,17 @@ void loop_wake(struct loop *l)
     wake(l, world_draw(l->io->s, l->io->s->opt.post));
 }
 
-void loop_post(struct loop *to, struct msg *msg)
+void loop_post(struct loop *to, struct msg *msg, msg_fn run)
 {
-    loop_post_quietly(to, msg);
+    loop_post_quietly(to, msg, run);
     loop_wake(to);
 }
 
-void loop_stop(struct loop *l, struct loop *tell, struct msg *stopped)
+void loop_stop(struct loop *l, struct msg *call)
 {
-    ASSERT(tell != l && (tell == NULL) == (stopped == NULL) && !l->tell_msg && !l->stopping);
-    loop_post(l, &l->stop_mark);
-    l->tell = tell;
-    l->tell_msg = stopped;
+    ASSERT((!call || call->caller != l) && !l->stop_call && !l->stopping);
+    loop_post(l, &l->stop_mark, NULL);
+    l->stop_call = call;
 }
 
 int64_t loop_spent(const struct loop *l)

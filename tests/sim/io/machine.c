@@ -387,9 +387,11 @@ void sim_ear_set(struct sim *s, sim_ear ear, void *arg)
     s->ear_arg = arg;
 }
 
-void io_on_stop(struct io *io, struct loop *loop, struct msg *stop)
+void io_on_stop(struct io *io, struct loop *loop, struct msg *stop, msg_fn run)
 {
     ASSERT(!io->stop_msg || !stop);
+    if (stop)
+        stop->run = run;
     io->stop_loop = loop;
     io->stop_msg = stop;
 }
@@ -403,5 +405,5 @@ void sim_signal(struct sim *s, int node)
         return;
     struct msg *m = io->stop_msg;
     io->stop_msg = NULL;
-    loop_post(io->stop_loop, m);
+    loop_post(io->stop_loop, m, m->run);
 }

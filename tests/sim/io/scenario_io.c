@@ -70,8 +70,7 @@ static void server_start(struct msg *msg)
 
     if (server_open(sv))
         sim_crash(sv->w->s, sv->node, SIM_PROCESS);
-    sv->start.run = server_listen;
-    loop_post(sv->net, &sv->start);
+    loop_post(sv->net, &sv->start, server_listen);
 }
 
 static void peer_store(struct msg *msg)
@@ -82,7 +81,7 @@ static void peer_store(struct msg *msg)
 
     if (file_write(sv->file, (int64_t)p->frame.number * SLOT, v, 2) || file_sync(&sv->file, 1))
         sim_crash(sv->w->s, sv->node, SIM_PROCESS);
-    loop_post(sv->net, &p->back);
+    loop_post(sv->net, &p->back, p->back.run);
 }
 
 /* ---- server, NET ---- */
@@ -141,7 +140,7 @@ static void peer_came(struct sock *sock, size_t len)
     p->busy = true;
     p->store.run = peer_store;
     p->back.run = peer_back;
-    loop_post(p->sv->disk, &p->store);
+    loop_post(p->sv->disk, &p->store, p->store.run);
 }
 
 static void peer_closed(struct sock *sock, enum err why)
@@ -181,7 +180,7 @@ static void server_boot(struct world *w, int node)
     *sv = (struct server){.w = w, .io = io, .node = node, .start.run = server_start};
     sv->disk = loop_start(io, LOOP_DISK, "disk");
     sv->net = loop_start(io, LOOP_NET, "net");
-    loop_post(sv->disk, &sv->start);
+    loop_post(sv->disk, &sv->start, sv->start.run);
 }
 
 /* ---- client ---- */
@@ -287,7 +286,7 @@ static void client_boot(struct world *w)
         *d = (struct dial){
             .w = w, .node = node, .loop = loop, .again.fire = dial_again, .start.run = dial_start};
         d->out = (struct out){.v = &d->part, .n = 1, .done = dial_sent};
-        loop_post(loop, &d->start);
+        loop_post(loop, &d->start, d->start.run);
     }
 }
 

@@ -116,8 +116,7 @@ struct loop {
     int n_socks;       /* sockets and listeners that are open */
     struct fiber *fiber;
     struct task *running; /* what the fiber is to run */
-    struct loop *tell;
-    struct msg *tell_msg;
+    struct msg *stop_call;
     struct msg stop_mark;
 };
 

@@ -2,7 +2,6 @@
 #include "log/reserve.h"
 
 enum { WALL_MS_MAX = 3600000 };
-static const int64_t MS = 1000000;
 
 bool fault_cut(struct sim *s, int i, int n)
 {
@@ -24,7 +23,7 @@ void fault_link_slow(struct sim *s, int i, int n)
 {
     struct sim_link link = sim_link_plain(s);
 
-    link.net.max += (int64_t)sim_below(s, 500) * MS;
+    link.net.max += (int64_t)sim_below(s, 500) * NS_PER_MS;
     if (sim_below(s, 2))
         link.bytes_per_s = 20000 + (int64_t)sim_below(s, 1000000);
     for (int k = 1; k <= n; k++)
@@ -41,7 +40,7 @@ void fault_resets(struct sim *s, int i, int n)
 
 void fault_disk_slow(struct sim *s, int i)
 {
-    int64_t max = (int64_t)(20 + sim_below(s, 400)) * MS;
+    int64_t max = (int64_t)(20 + sim_below(s, 400)) * NS_PER_MS;
     struct sim_range speed = {max / 4, max};
 
     sim_disk_speed(s, i, &speed);
@@ -49,7 +48,7 @@ void fault_disk_slow(struct sim *s, int i)
 
 void fault_disk_stall(struct sim *s, int i)
 {
-    sim_disk_stall(s, i, sim_now(s) + (int64_t)sim_below(s, 1500) * MS);
+    sim_disk_stall(s, i, sim_now(s) + (int64_t)sim_below(s, 1500) * NS_PER_MS);
 }
 
 void fault_disk_fill(struct sim *s, int i)

@@ -225,8 +225,7 @@ void scenario_requests(struct sim *s)
         c->pipeline.wire.lost = on_lost;
         c->pipeline.arg = c->pipeline.wire.arg = c;
     }
-    w->start.run = start;
-    loop_post(w->loop, &w->start);
+    loop_post(w->loop, &w->start, start);
     JUDGE(sim_run(s, have_sent, w, ALL_NS), "no progress");
     JUDGE(node->ready, "the node has stopped: %s", node->text);
     tally_add(TALLY_requests_seeds, 1);

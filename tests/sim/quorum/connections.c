@@ -64,8 +64,7 @@ bool qnet_send(struct qnet *net, int to, int kind, struct slice head, struct sli
     if (body.len)
         memcpy(f->bytes + sizeof(h) + head.len, body.p, body.len);
     l->waiting += len;
-    f->msg.run = frame_run;
-    loop_post(net->loop, &f->msg);
+    loop_post(net->loop, &f->msg, frame_run);
     return true;
 }
 
@@ -109,8 +108,8 @@ static void link_dead(struct qlink *l)
 {
     struct death *d = heap_alloc(io_heap(l->net->io), sizeof(*d));
 
-    *d = (struct death){.msg.run = death_run, .net = l->net, .node = l->to};
-    loop_post(l->net->control, &d->msg);
+    *d = (struct death){.net = l->net, .node = l->to};
+    loop_post(l->net->control, &d->msg, death_run);
 }
 
 /* A connection that ended is dialled again at once: a refusal then says that the process is dead. */
@@ -218,8 +217,7 @@ static void peer_came(struct sock *sock, size_t len)
     if (!p->body || p->got < sizeof(p->head) + p->head.len)
         return;
     p->got = 0;
-    p->body->msg.run = came_run;
-    loop_post(p->net->control, &p->body->msg);
+    loop_post(p->net->control, &p->body->msg, came_run);
     p->body = NULL;
 }
 
@@ -268,12 +266,11 @@ void qnet_start(struct qnet *net)
 {
     list_init(&net->peers);
     net->loop = loop_start(net->io, LOOP_NET, "voters");
-    net->start.run = start_run;
-    loop_post(net->loop, &net->start);
+    loop_post(net->loop, &net->start, start_run);
 }
 
 void qnet_stop(struct qnet *net, struct msg *gone)
 {
     net->stopping = true;
-    loop_stop(net->loop, net->control, gone);
+    loop_stop(net->loop, gone);
 }

@@ -4,11 +4,11 @@
 #include "tests/sim/tally.h"
 #include "voter_changes.h"
 
-static const int64_t MS = 1000000, SOON_NS = 2000000000, PEACE_NS = 20000000000;
+static const int64_t SOON_NS = 2000000000, PEACE_NS = 20000000000;
 
 static void run_up_to(struct qworld *w, int64_t ms)
 {
-    (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)(ms * MS)));
+    (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)(ms * NS_PER_MS)));
 }
 
 /* Cuts nodes a and b off from all others; one node if both are the same. */
@@ -53,7 +53,7 @@ static void mutter(struct qworld *w, int a, int b)
 
 static int64_t election_ns(const struct qworld *w)
 {
-    return (int64_t)w->nodes[1].settings.election_ms * MS;
+    return (int64_t)w->nodes[1].settings.election_ms * NS_PER_MS;
 }
 
 /* A node other than these three; 0: none is left. */
@@ -88,10 +88,10 @@ static void figure_8(struct qworld *w)
     d = qfault_rises(w);
     if (d == 0)
         return;
-    sim_disk_stall(w->s, d, sim_now(w->s) + 1000 * MS);
+    sim_disk_stall(w->s, d, sim_now(w->s) + 1000 * NS_PER_MS);
     if (sim_below(w->s, 4)) /* the other of the first two keeps what it had */
         cut_between(w, d, d == a ? b : a);
-    (void)sim_run(w->s, NULL, NULL, 50 * MS);
+    (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
     run_up_to(w, 200);
     qfault_either(w, d);
     qfault_well(w, d);
@@ -141,7 +141,7 @@ static void first_word(struct qworld *w, int c, int f)
     if (sim_below(w->s, 2))
         sim_disk_stall(w->s, f,
                        0); /* what has begun isn't over yet; else its epoch waits for that disk, too */
-    (void)sim_run(w->s, it_follows, &x, (int64_t)w->nodes[c].settings.heartbeat_ms * MS * 8 / 10);
+    (void)sim_run(w->s, it_follows, &x, (int64_t)w->nodes[c].settings.heartbeat_ms * NS_PER_MS * 8 / 10);
     sim_partition(w->s, c, f, true);
 }
 
@@ -171,7 +171,7 @@ static void old_write(struct qworld *w)
     first_word(w, c, f);
     tally_add(TALLY_quorum_old_writes, 1);
     x.n = &w->nodes[c];
-    (void)sim_run(w->s, it_leads, &x, ends - sim_now(w->s) + 300 * MS);
+    (void)sim_run(w->s, it_leads, &x, ends - sim_now(w->s) + 300 * NS_PER_MS);
     cut_off(w, c, d);
     sim_partition(w->s, a, e, false);
     sim_partition(w->s, e, a, false);
@@ -214,7 +214,7 @@ static void lets_vote(struct qworld *w, int from, int to)
     struct standing x = standing_now(w, 0, 0);
 
     sim_partition(w->s, from, to, false);
-    (void)sim_run(w->s, a_vote, &x, 100 * MS);
+    (void)sim_run(w->s, a_vote, &x, 100 * NS_PER_MS);
 }
 
 /* y stands for election in the same epoch as x, because a asked it to. a hears of both late, when it doesn't lead any
@@ -227,7 +227,7 @@ static void votes_twice(struct qworld *w, int a, int x, int y)
     for (int i = 1; i <= w->cluster.n; i++)
         if (i != y)
             sim_partition(w->s, i, y, true);
-    (void)sim_run(w->s, a_vote, &votes, 100 * MS);
+    (void)sim_run(w->s, a_vote, &votes, 100 * NS_PER_MS);
     sim_partition(w->s, a, z, false); /* what it says is of an epoch that is over */
     sim_partition(w->s, z, a, false);
     run_up_to(w, 50);
@@ -244,7 +244,7 @@ static void two_heirs(struct qworld *w)
 
     w->cluster.quiet = true;
     if (a > 0 && sim_run(w->s, all_follow, w, PEACE_NS) && w->nodes[1].leader == a) {
-        (void)sim_run(w->s, NULL, NULL, 300 * MS);
+        (void)sim_run(w->s, NULL, NULL, 300 * NS_PER_MS);
         cut_off(w, a, heir);
         x = standing_now(w, a, heir);
         (void)sim_run(w->s, NULL, NULL, election_ns(w) * (5 + (int64_t)sim_below(w->s, 5)) / 10);
@@ -269,7 +269,7 @@ static void stale_end(struct qworld *w)
     if (a == 0)
         return;
     if (b != a)
-        sim_disk_stall(w->s, b, sim_now(w->s) + (int64_t)(500 + sim_below(w->s, 2500)) * MS);
+        sim_disk_stall(w->s, b, sim_now(w->s) + (int64_t)(500 + sim_below(w->s, 2500)) * NS_PER_MS);
     mutter(w, a, b);
     cut_off(w, a, b);
     c = qfault_rises(w);
@@ -303,14 +303,14 @@ static void hang_up(struct qworld *w, int a)
 {
     struct sim_link slow = sim_link_plain(w->s);
 
-    slow.net = (struct sim_range){30 * MS, 30 * MS};
+    slow.net = (struct sim_range){30 * NS_PER_MS, 30 * NS_PER_MS};
     for (int i = 1; i <= w->cluster.n; i++)
         if (i != a) {
             sim_link(w->s, a, i, &slow);
             sim_link(w->s, i, a, &slow);
             sim_reset(w->s, a, i);
         }
-    (void)sim_run(w->s, NULL, NULL, 40 * MS);
+    (void)sim_run(w->s, NULL, NULL, 40 * NS_PER_MS);
 }
 
 /* A stale end of a log, and a leader that has more to send to it than fits into one message. Its messages name a
@@ -371,8 +371,8 @@ void qschedule_first(struct qworld *w)
         w->cluster.quiet = false;
         return;
     }
-    slow.net.min += 50 * MS;
-    slow.net.max += 150 * MS;
+    slow.net.min += 50 * NS_PER_MS;
+    slow.net.max += 150 * NS_PER_MS;
     sim_link(w->s, a, x.node, &slow);
     sim_partition(w->s, x.node, a, true);
     w->cluster.quiet = false;

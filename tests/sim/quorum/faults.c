@@ -3,7 +3,7 @@
 #include "tests/sim/node/faults.h"
 #include "tests/sim/tally.h"
 
-static const int64_t MS = 1000000, HUNT_NS = 3000000000;
+static const int64_t HUNT_NS = 3000000000;
 
 static int n_of(const struct qworld *w)
 {
@@ -136,7 +136,7 @@ static void disk_stall(struct qworld *w, int i)
 {
     tally_add(TALLY_quorum_stalls, 1);
     if (sim_below(w->s, 2)) /* as long as a leader doesn't wait for it */
-        sim_disk_stall(w->s, i, sim_now(w->s) + (int64_t)(2000 + sim_below(w->s, 8000)) * MS);
+        sim_disk_stall(w->s, i, sim_now(w->s) + (int64_t)(2000 + sim_below(w->s, 8000)) * NS_PER_MS);
     else
         fault_disk_stall(w->s, i);
 }
@@ -291,7 +291,7 @@ void qfault_hunt(struct qworld *w)
     tally_add(TALLY_quorum_hunts, 1);
     prey = seen->led > x.led ? seen->leader : seen->candidate;
     if (sim_below(w->s, 2))
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)(60 * MS)));
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)(60 * NS_PER_MS)));
     switch (sim_below(w->s, 6)) {
     case 0:
         qfault_either(w, prey);

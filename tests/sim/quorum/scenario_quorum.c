@@ -13,7 +13,7 @@
 #include "voter_changes.h"
 
 enum { ACTS = 3, GOAL = 10 };
-static const int64_t MS = 1000000, ACT_NS = 20000000000, ROUND_NS = 2000000000, LIVENESS_NS = 60000000000,
+static const int64_t ACT_NS = 20000000000, ROUND_NS = 2000000000, LIVENESS_NS = 60000000000,
                      STOP_NS = 60000000000, REVIVE_NS = 3000000000,
                      BEGUN_NS = 13000000000; /* more than the longest stalls of a disk, one after another */
 
@@ -81,7 +81,7 @@ static void say(struct qworld *w, const char *what)
                  n->in_flight);
     }
     JUDGE(false, "%d nodes healed, and within %lld s they don't %s", n_of(w),
-          (long long)(LIVENESS_NS / 1000 / MS), what);
+          (long long)(LIVENESS_NS / 1000 / NS_PER_MS), what);
 }
 
 /* Repairs what random faults break meanwhile. */
@@ -95,7 +95,7 @@ static void reach(struct qworld *w, bool (*until)(void *arg), const char *what)
         for (int i = 1; i <= n_of(w) && !w->calm; i++)
             qfault_revive(w, i);
     }
-    tally_add(TALLY_quorum_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / MS / 1000));
+    tally_add(TALLY_quorum_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / NS_PER_MS / 1000));
 }
 
 static void liveness(struct qworld *w)
@@ -171,7 +171,7 @@ static void tell(const struct qworld *w)
     const struct qwire_seen *seen = qwire_seen(qbook_wire(w->cluster.book));
 
     tally_add(TALLY_quorum_seeds, 1);
-    tally_add(TALLY_quorum_virtual_seconds, (uint64_t)(sim_now(w->s) / MS / 1000));
+    tally_add(TALLY_quorum_virtual_seconds, (uint64_t)(sim_now(w->s) / NS_PER_MS / 1000));
     tally_add(TALLY_quorum_elections, (uint64_t)qbook_elections(w->cluster.book));
     tally_add(TALLY_quorum_leaders_that_fell_early, (uint64_t)(seen->led - qbook_elections(w->cluster.book)));
     tally_add(TALLY_quorum_candidates, (uint64_t)seen->stood);

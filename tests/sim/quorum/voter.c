@@ -1,4 +1,5 @@
 #include "voter.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "observer_fetch.h"
@@ -295,7 +296,7 @@ static void gone_run(struct msg *msg)
 {
     struct qnode *n = container_of(msg, struct qnode, gone);
 
-    loop_stop(n->control, NULL, NULL);
+    loop_stop(n->control, NULL);
     n->over = true;
     n->over_at = sim_now(n->sim);
 }
@@ -312,7 +313,7 @@ static void stopped_run(struct msg *msg)
         image_unref(n->committed, &n->grave);
     n->committed = NULL;
     grave_empty(&n->grave);
-    qnet_stop(&n->net, &n->gone);
+    qnet_stop(&n->net, call_begin(n->net.control, &n->gone, gone_run));
 }
 
 static void stop_step(struct qnode *n)
@@ -320,7 +321,7 @@ static void stop_step(struct qnode *n)
     if (!n->stopping || n->ending || n->reading > 0)
         return;
     n->ending = true;
-    quorum_stop(n->quorum, &n->stopped);
+    quorum_stop(n->quorum, call_begin(n->net.control, &n->stopped, stopped_run));
 }
 
 static void stop_run(struct msg *msg)
@@ -371,11 +372,7 @@ void qnode_start(struct qnode *n)
                           .cluster = n->cluster,
                           .book = n->cluster->book,
                           .node = n->node,
-                          .settings = n->settings,
-                          .start.run = start_run,
-                          .stop.run = stop_run,
-                          .stopped.run = stopped_run,
-                          .gone.run = gone_run};
+                          .settings = n->settings};
 
     ASSERT(!n->io);
     *n = fresh;
@@ -391,14 +388,14 @@ void qnode_start(struct qnode *n)
                            .dead = on_dead,
                            .arg = n};
     qbook_start(n->book, n->node);
-    loop_post(n->control, &n->start);
+    loop_post(n->control, &n->start, start_run);
 }
 
 void qnode_stop(struct qnode *n)
 {
     ASSERT(n->io && !n->told_to_stop);
     n->told_to_stop = true;
-    loop_post(n->control, &n->stop);
+    loop_post(n->control, &n->stop, stop_run);
 }
 
 void qnode_crash(struct qnode *n, enum sim_crash how)

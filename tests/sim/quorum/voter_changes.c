@@ -161,8 +161,7 @@ void qmoves_yield(struct qnode *n)
     if (!n->io || !sim_up(n->sim, n->node) || n->yielding)
         return;
     n->yielding = true;
-    n->yield.run = yield_run;
-    loop_post(n->control, &n->yield);
+    loop_post(n->control, &n->yield, yield_run);
 }
 
 void qmoves_tick(struct qnode *n)

@@ -29,7 +29,7 @@ enum {
 };
 enum { OFFSETS_MAX = 1 << 16 };
 static const int64_t ROUND_NS = 2500000000, LIVENESS_NS = 90000000000, STOP_NS = 60000000000, EQUAL_S = 240,
-                     SECOND_NS = 1000000000, FLUSHED_NS = 10000000000;
+                     FLUSHED_NS = 10000000000;
 
 struct world {
     struct sim *s;
@@ -143,7 +143,7 @@ static void roll(struct world *w)
 
         stop(w, i);
         start(w, i);
-        (void)sim_run(w->s, one_up, &x, 4 * SECOND_NS);
+        (void)sim_run(w->s, one_up, &x, 4 * NS_PER_S);
     }
 }
 
@@ -153,12 +153,12 @@ static void all_die(struct world *w)
     tally_add(TALLY_replicas_crashes_of_all, 1);
     for (int i = 1 + (int)sim_below(w->s, 3), k = 0; k < w->n; k++, i = 1 + i % w->n) {
         crash(w, i);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)SECOND_NS));
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)NS_PER_S));
     }
     for (int i = 1 + (int)sim_below(w->s, 3), k = 0, by = 1 + (int)sim_below(w->s, 2); k < w->n;
          k++, i = 1 + (i + by - 1) % w->n) {
         start(w, i);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 3 * (uint64_t)SECOND_NS));
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 3 * (uint64_t)NS_PER_S));
     }
 }
 
@@ -256,7 +256,7 @@ static void liveness(struct world *w)
 
     heal(w);
     clients_goal(w->clients, GOAL);
-    while (!sim_run(w->s, reached, w, 3 * SECOND_NS)) {
+    while (!sim_run(w->s, reached, w, 3 * NS_PER_S)) {
         if (sim_now(w->s) > began + LIVENESS_NS) {
             clients_say(w->clients);
             for (int i = 1; i <= w->n; i++)
@@ -267,7 +267,7 @@ static void liveness(struct world *w)
         for (int i = 1; i <= w->n; i++)
             start(w, i);
     }
-    tally_add(TALLY_replicas_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / SECOND_NS));
+    tally_add(TALLY_replicas_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / NS_PER_S));
 }
 
 /* ---- what lies on the disks ---- */
@@ -447,7 +447,7 @@ static void copies_judge(struct world *w)
             same = copies_agree(w, &books[i], why);
         if (same)
             return;
-        (void)sim_run(w->s, NULL, NULL, SECOND_NS);
+        (void)sim_run(w->s, NULL, NULL, NS_PER_S);
     }
     JUDGE(false, "replicas don't become equal: %s", why);
 }
@@ -468,7 +468,7 @@ static void all_lose_power(struct world *w)
             if (i != gone)
                 start(w, i);
         (void)sim_run(w->s, NULL, NULL,
-                      cut == POWER_CUTS - 1 ? FLUSHED_NS : (int64_t)sim_below(w->s, 2 * (uint64_t)SECOND_NS));
+                      cut == POWER_CUTS - 1 ? FLUSHED_NS : (int64_t)sim_below(w->s, 2 * (uint64_t)NS_PER_S));
     }
     n = clients_books(w->clients, &books);
     for (int b = 0; b < n; b++) {
@@ -521,7 +521,7 @@ static void tell(const struct world *w)
     const struct clients_tally *t = clients_tally(w->clients);
 
     tally_add(TALLY_replicas_seeds, 1);
-    tally_add(TALLY_replicas_virtual_seconds, (uint64_t)(sim_now(w->s) / SECOND_NS));
+    tally_add(TALLY_replicas_virtual_seconds, (uint64_t)(sim_now(w->s) / NS_PER_S));
     tally_add(TALLY_replicas_batches_answered, t->answered);
     tally_add(TALLY_replicas_batches_refused, t->refused);
     tally_add(TALLY_replicas_batches_retried, t->retried);

@@ -13,7 +13,6 @@ enum {
     BATCH_MAX = 5
 };
 static const char pipe_id[] = "pipe", group[] = "pipe";
-static const int64_t MS = 1000000, SECOND_NS = 1000000000;
 
 #define IS(code, err) ((code) == err_wire(err))
 
@@ -74,7 +73,7 @@ static bool write_one(struct writer *w, struct tproducer *p)
         how = tproducer_send(p, MADE, part, v, n);
         txn->n[part] = (uint16_t)(txn->n[part] + n);
         if (sim_below(t->s, 4) == 0)
-            caller_sleep(p->c, (int64_t)sim_below(t->s, 500) * MS);
+            caller_sleep(p->c, (int64_t)sim_below(t->s, 500) * NS_PER_MS);
     }
     if (how == WELL && sim_below(t->s, 15) == 0) { /* dies with an open transaction */
         t->tally.left_open++;
@@ -108,7 +107,7 @@ static void write_all(struct caller *c)
         bool well = true;
 
         while (!t->made)
-            caller_sleep(c, SECOND_NS);
+            caller_sleep(c, NS_PER_S);
         tproducer_begin(&p);
         while (well) {
             if (!t->rest) {
@@ -118,7 +117,7 @@ static void write_all(struct caller *c)
                 w->idle = true;
                 w->since = loop_now(c->loop);
             }
-            caller_sleep(c, 1 + (int64_t)sim_below(t->s, 100) * MS);
+            caller_sleep(c, 1 + (int64_t)sim_below(t->s, 100) * NS_PER_MS);
         }
     }
 }
@@ -165,9 +164,9 @@ static void copy_all(struct caller *c)
         bool well = true;
 
         memset(x->at_end, 0, sizeof(x->at_end));
-        caller_sleep(c, (int64_t)sim_below(t->s, 20) * SECOND_NS);
+        caller_sleep(c, (int64_t)sim_below(t->s, 20) * NS_PER_S);
         while (!t->made)
-            caller_sleep(c, SECOND_NS);
+            caller_sleep(c, NS_PER_S);
         tproducer_begin(&p);
         offsets_read(c, group, position);
         while (well) {
@@ -175,7 +174,7 @@ static void copy_all(struct caller *c)
             well = copy_some(x, &p, part, &position[part]);
             if (well && sim_below(t->s, 32) == 0) /* as if the group had given it its partitions anew */
                 offsets_read(c, group, position);
-            caller_sleep(c, 1 + (int64_t)sim_below(t->s, 50) * MS);
+            caller_sleep(c, 1 + (int64_t)sim_below(t->s, 50) * NS_PER_MS);
         }
     }
 }
@@ -204,7 +203,7 @@ static void topics_make(struct tclients *t)
         if (out && (!out->topics.v[0].error_code || IS(out->topics.v[0].error_code, E_TOPIC_ALREADY_EXISTS)))
             i++;
         else
-            caller_sleep(c, SECOND_NS);
+            caller_sleep(c, NS_PER_S);
     }
     t->made = true;
 }

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 15000, IMPATIENT_MS = 200, ITEM_BYTES = 8 };
-static const int64_t MS = 1000000;
 const char *const topic_names[TOPICS] = {"made", "copied"};
 
 #define IS(code, err) ((code) == err_wire(err))
@@ -105,7 +104,7 @@ void committed_read(struct caller *c, enum topic topic, int part, int64_t *posit
                   IS(p->error_code, E_KAFKA_STORAGE_ERROR) || IS(p->error_code, E_OFFSET_NOT_AVAILABLE),
               "%s-%d: a fetch from %lld is answered with error %d", topic_names[topic], part,
               (long long)*position, p->error_code);
-        caller_sleep(c, 50 * MS);
+        caller_sleep(c, 50 * NS_PER_MS);
     }
 }
 
@@ -182,7 +181,7 @@ void tproducer_begin(struct tproducer *p)
         }
         JUDGE(is_passing(out->error_code), "InitProducerId is answered with error %d", out->error_code);
         forget_coordinator(p, out->error_code);
-        caller_sleep(p->c, 20 * MS);
+        caller_sleep(p->c, 20 * NS_PER_MS);
     }
 }
 
@@ -212,7 +211,7 @@ static enum went partition_add(struct tproducer *p, enum topic topic, int part)
         code = out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code;
         if (is_passing(code)) {
             forget_coordinator(p, code);
-            caller_sleep(p->c, 20 * MS);
+            caller_sleep(p->c, 20 * NS_PER_MS);
             continue;
         }
         p->added[topic][part] = !code;
@@ -271,7 +270,7 @@ enum went tproducer_send(struct tproducer *p, enum topic topic, int part, const 
                         in->topic_data.v[0].partition_data, 1);
         in->topic_data.v[0].partition_data.v[0].index = part;
         in->topic_data.v[0].partition_data.v[0].records = batch_of(p, topic, part, v, n);
-        p->c->ask.patience = p->gives_up && sim_below(p->c->s, 2) ? IMPATIENT_MS * MS : 0;
+        p->c->ask.patience = p->gives_up && sim_below(p->c->s, 2) ? IMPATIENT_MS * NS_PER_MS : 0;
         out = caller_ask(p->c, p->leader[topic][part], p->v2 ? 12 : 11, in);
         p->c->ask.patience = 0;
         if (!out && p->gives_up && sim_below(p->c->s, 2) == 0)
@@ -285,7 +284,7 @@ enum went tproducer_send(struct tproducer *p, enum topic topic, int part, const 
             return went(p, "Produce", code);
         }
         p->leader[topic][part] = 0;
-        caller_sleep(p->c, 30 * MS);
+        caller_sleep(p->c, 30 * NS_PER_MS);
     }
 }
 
@@ -309,7 +308,7 @@ enum went tproducer_end(struct tproducer *p, bool commit)
         }
         if (is_passing(out->error_code)) {
             forget_coordinator(p, out->error_code);
-            caller_sleep(p->c, 20 * MS);
+            caller_sleep(p->c, 20 * NS_PER_MS);
             continue;
         }
         if (!out->error_code && p->v2)
@@ -362,7 +361,7 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
                      (long long)position[1]);
             return;
         }
-        caller_sleep(c, 50 * MS);
+        caller_sleep(c, 50 * NS_PER_MS);
     }
 }
 
@@ -385,7 +384,7 @@ static enum went group_add(struct tproducer *p, const char *group)
         if (!is_passing(out->error_code))
             return went(p, "AddOffsetsToTxn", out->error_code);
         forget_coordinator(p, out->error_code);
-        caller_sleep(p->c, 20 * MS);
+        caller_sleep(p->c, 20 * NS_PER_MS);
     }
 }
 
@@ -418,7 +417,7 @@ enum went tproducer_commit_offset(struct tproducer *p, const char *group, int pa
                  (long long)p->producer_id, p->epoch, (long long)offset, part, code);
         if (!is_passing(code))
             return went(p, "TxnOffsetCommit", code);
-        caller_sleep(p->c, 30 * MS);
+        caller_sleep(p->c, 30 * NS_PER_MS);
     }
     return how;
 }

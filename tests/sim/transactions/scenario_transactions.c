@@ -6,7 +6,7 @@
 #include "tests/sim/tally.h"
 
 enum { CLIENTS = 20, ACTS = 2, ROUNDS = 15 };
-static const int64_t SECOND_NS = 1000000000, ROUND_NS = 3000000000, SETTLED_S = 35, JUDGED_S = 120;
+static const int64_t ROUND_NS = 3000000000, SETTLED_S = 35, JUDGED_S = 120;
 
 struct world {
     struct sim *s;
@@ -17,7 +17,7 @@ struct world {
 /* Runs until `reached`, and restarts nodes that are down. */
 static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, const char *what)
 {
-    int64_t end = sim_now(w->s) + seconds * SECOND_NS;
+    int64_t end = sim_now(w->s) + seconds * NS_PER_S;
 
     do {
         three_heal(&w->nodes, true);
@@ -25,7 +25,7 @@ static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, 
             tclients_say(w->clients);
             JUDGE(false, "all is healed, and %s", what);
         }
-    } while (!sim_run(w->s, reached, w->clients, 3 * SECOND_NS));
+    } while (!sim_run(w->s, reached, w->clients, 3 * NS_PER_S));
 }
 
 static void tell(const struct world *w)

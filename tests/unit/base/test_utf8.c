@@ -1,7 +1,7 @@
 #include "base/crypto.h"
 #include "base/utf8.h"
 #include "tests/check.h"
-#include "tools/table.h"
+#include "tools/cli/table.h"
 
 static const struct utf8_row {
     const char *bytes;

@@ -350,7 +350,7 @@ static void other_turn(struct msg *msg)
     if (t->done)
         return;
     t->others++;
-    loop_post(t->loop, &t->other);
+    loop_post(t->loop, &t->other, other_turn);
 }
 
 static void task_done(struct clean_task *task, enum err err)
@@ -375,9 +375,8 @@ static void task_begin(struct loop *loop, void *arg)
     t->task.io = t->w.io;
     t->task.done = task_done;
     t->began = loop_now(loop);
-    t->other = (struct msg){.run = other_turn};
     clean_task_start(&t->task, clean_new(t->w.log, &range, MAP_BYTES, t->w.now_ms));
-    loop_post(loop, &t->other);
+    loop_post(loop, &t->other, other_turn);
 }
 
 static void task_end(struct loop *loop, void *arg)
@@ -420,7 +419,6 @@ TEST(clean_task, keeps_to_its_rate)
     clean_world_init(&t.w, model, 22);
     t.w.io = sim_node(s, 1);
     CHECK(sim_call(s, t.w.io, LOOP_DISK, task_begin, &t));
-    t.other.run = other_turn;
     CHECK(sim_run(s, is_done, &t, (int64_t)600e9));
     int64_t bytes = t.task.progress.bytes_read + t.task.progress.bytes_written;
     CHECK_OK(t.err);

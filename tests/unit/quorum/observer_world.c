@@ -1,4 +1,5 @@
 #include "tests/unit/quorum/observer_world.h"
+#include "base/call.h"
 #include "proto/batch.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -376,9 +377,8 @@ static void stop_run(struct loop *loop, void *arg)
 {
     struct observer_world *w = arg;
 
-    w->stopped.run = stopped_run;
     w->stopping = true;
-    quorum_stop(w->quorum, &w->stopped);
+    quorum_stop(w->quorum, call_begin(w->control, &w->stopped, stopped_run));
 }
 
 static bool stopped(void *arg)
@@ -396,7 +396,7 @@ static void free_run(struct loop *loop, void *arg)
     grave_empty(&w->grave);
     CHECK_EQ(w->held, w->given_back);
     CHECK_EQ(sim_files_open(w->voter.sim, OBSERVER_NODE), 0);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 bool oworld_stop(struct observer_world *w)

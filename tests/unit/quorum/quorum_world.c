@@ -1,4 +1,5 @@
 #include "tests/unit/quorum/quorum_world.h"
+#include "base/call.h"
 #include "proto/batch.h"
 #include <stdio.h>
 
@@ -276,8 +277,7 @@ static void stop_run(struct loop *loop, void *arg)
 {
     struct quorum_world *w = arg;
 
-    w->stopped.run = stopped_run;
-    quorum_stop(w->quorum, &w->stopped);
+    quorum_stop(w->quorum, call_begin(w->control, &w->stopped, stopped_run));
 }
 
 static bool stopped(void *arg)
@@ -296,7 +296,7 @@ static void free_run(struct loop *loop, void *arg)
     CHECK_EQ(w->in_flight, 0);
     CHECK_EQ(w->held, w->given_back);
     CHECK_EQ(sim_files_open(w->sim, WORLD_NODE), 0);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 bool qworld_stop(struct quorum_world *w)

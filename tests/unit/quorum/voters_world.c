@@ -1,4 +1,5 @@
 #include "tests/unit/quorum/voters_world.h"
+#include "base/call.h"
 #include "proto/batch.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -516,8 +517,7 @@ static void stop_run(struct loop *loop, void *arg)
 {
     struct vnode *n = arg;
 
-    n->stopped.run = stopped_run;
-    quorum_stop(n->quorum, &n->stopped);
+    quorum_stop(n->quorum, call_begin(n->control, &n->stopped, stopped_run));
 }
 
 static bool is_stopped(void *arg)
@@ -535,7 +535,7 @@ static void free_run(struct loop *loop, void *arg)
     grave_empty(&n->grave);
     CHECK(n->in_flight == 0 && n->held == 0);
     CHECK_EQ(sim_files_open(n->world->sim, n->id), 0);
-    loop_stop(loop, NULL, NULL);
+    loop_stop(loop, NULL);
 }
 
 void vworld_crash(struct vworld *w, int i, enum sim_crash how)

@@ -299,7 +299,7 @@ TEST(sim, crash_is_of_the_kind_its_call_began_with)
         c.io = sim_node(t.s, 1);
         sim_disk_stall(t.s, 1, sim_now(t.s) + 500000000);
         sim_fail_at(t.s, 1, 1, power ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
-        loop_post(loop_start(c.io, LOOP_DISK, "disk"), &c.msg);
+        loop_post(loop_start(c.io, LOOP_DISK, "disk"), &c.msg, call_late);
         (void)sim_run(t.s, NULL, NULL, 100000000);
         CHECK(sim_up(t.s, 1));
         sim_fail_at(t.s, 1, 1, power ? SIM_CRASH_PROCESS : SIM_CRASH_POWER);
@@ -314,12 +314,12 @@ TEST(sim, crash_is_of_the_kind_its_call_began_with)
 TEST(sim, a_call_under_way_stays_delayed)
 {
     struct disk_test t = begin(1);
-    struct late_call c = {.msg.run = call_late, .io = t.io};
+    struct late_call c = {.io = t.io};
     int64_t stalled = sim_now(t.s) + 500000000, until;
 
     CHECK_EQ(sim_delayed_until(t.s), sim_now(t.s));
     sim_disk_stall(t.s, 1, stalled);
-    loop_post(loop_start(c.io, LOOP_DISK, "disk"), &c.msg);
+    loop_post(loop_start(c.io, LOOP_DISK, "disk"), &c.msg, call_late);
     (void)sim_run(t.s, NULL, NULL, 100000000);
     sim_disk_stall(t.s, 1, 0);
     until = sim_delayed_until(t.s);

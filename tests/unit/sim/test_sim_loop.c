@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "base/check.h"
 #include "base/io_uv.h"
 #include "tests/check.h"
@@ -27,8 +28,7 @@ static void order_send(struct loop *loop, void *arg)
     struct order *o = arg;
 
     for (int i = 0; i < 50; i++) {
-        o->msgs[i].run = order_came;
-        loop_post(o->to, &o->msgs[i]);
+        loop_post(o->to, &o->msgs[i], order_came);
         CHECK_EQ(o->came, 0); /* never inside the call that asked for it; our own cost isn't over */
     }
 }
@@ -54,13 +54,13 @@ static void quiet_send(struct loop *loop, void *arg)
     for (int i = 0; i < 50; i++) {
         o->msgs[i].run = order_came;
         if (i < 49)
-            loop_post_quietly(o->to, &o->msgs[i]);
+            loop_post_quietly(o->to, &o->msgs[i], o->msgs[i].run);
     }
 }
 
 static void loud_send(struct loop *loop, void *arg)
 {
-    loop_post(order_of->to, &order_of->msgs[49]);
+    loop_post(order_of->to, &order_of->msgs[49], order_of->msgs[49].run);
 }
 
 /* What is posted quietly to a loop that rests lies there until there is something else for it, and runs before that. */
@@ -169,7 +169,7 @@ TEST(sim, disk_stall_leaves_net_loops_alone)
     struct ticks t = {.net = loop_start(io, LOOP_NET, "net"), .start.run = ticks_start};
 
     ticks_io = io;
-    loop_post(t.net, &t.start);
+    loop_post(t.net, &t.start, t.start.run);
     sim_disk_stall(s, 1, 500000000);
     CHECK(sim_call(s, io, LOOP_DISK, slow_call, &t));
     CHECK(t.n_during > 400);
@@ -186,8 +186,7 @@ static void stop_loops(struct loop *loop, void *arg)
 {
     struct ticks *t = arg;
 
-    t->start.run = stopped;
-    loop_stop(t->net, loop, &t->start);
+    loop_stop(t->net, call_begin(loop, &t->start, stopped));
 }
 
 /* A loop that was stopped says so once, and a node whose loops have stopped can exit. */
@@ -213,7 +212,7 @@ static uint64_t hash_of_run(uint64_t seed, size_t junk)
     struct ticks t = {.net = loop_start(io, LOOP_NET, "net"), .start.run = ticks_start};
 
     ticks_io = io;
-    loop_post(t.net, &t.start);
+    loop_post(t.net, &t.start, t.start.run);
     CHECK(sim_call(s, io, LOOP_DISK, slow_call, &t));
     (void)sim_run(s, NULL, NULL, 1000000000);
     uint64_t hash = sim_trace_hash(s);
@@ -247,8 +246,8 @@ static void misuse_post_twice(struct loop *loop, void *arg)
 {
     static struct msg m = {.run = stopped};
 
-    loop_post(loop, &m);
-    loop_post(loop, &m);
+    loop_post(loop, &m, m.run);
+    loop_post(loop, &m, m.run);
 }
 
 static const struct misuse {

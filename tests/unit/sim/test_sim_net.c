@@ -1,3 +1,4 @@
+#include "base/call.h"
 #include "pair.h"
 
 /* All bytes come in order, then the end; a close sends first what was given to it. */
@@ -102,15 +103,15 @@ TEST(sim, peers_see_crashes)
     pair_end(&p);
 }
 
-static void stop_reader(struct loop *loop, void *arg)
-{
-    loop_stop(pair_of->loop[2], loop, arg);
-}
-
 static void loop_gone(struct msg *msg)
 {
     CHECK(pair_of->reader_closed); /* first the sockets, then the loop */
     msg->run = NULL;
+}
+
+static void stop_reader(struct loop *loop, void *arg)
+{
+    loop_stop(pair_of->loop[2], call_begin(loop, arg, loop_gone));
 }
 
 /* A loop that stops ends its sockets first, and its listener refuses from then on. */

@@ -105,7 +105,7 @@ TEST(sim, a_file_call_waits_for_a_paused_process)
         struct loop *loop = loop_start(y.io, LOOP_DISK, "disk");
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));
-        loop_post(loop, &y.msg);
+        loop_post(loop, &y.msg, sync_one);
         (void)sim_run(s, NULL, NULL, 20000); /* it is in the sync */
         sim_pause(s, 1, true);
         (void)sim_run(s, NULL, NULL, 1000000000);
@@ -132,7 +132,7 @@ TEST(sim, a_slow_disk_is_slow)
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));
         sim_disk_speed(s, told ? 1 : 2, &slow);
-        loop_post(loop, &y.msg);
+        loop_post(loop, &y.msg, sync_one);
         (void)sim_run(s, NULL, NULL, 49000000);
         CHECK_EQ(y.n, !told);
         (void)sim_run(s, NULL, NULL, 12000000);

@@ -121,6 +121,7 @@ TEST(read_committed, ends_where_a_transaction_is_open)
     produce_one(&b, false, 0);
     node_run(b.w, 10);
     produce_one(&b, true, 1);
+    node_run(b.w, 10); /* each record gets a timestamp of its own */
     produce_one(&b, false, 2);
     p = fetched(&b, 0, false);
     CHECK(batches(p) == 3 && p->high_watermark == 3 && p->last_stable_offset == 1);
@@ -130,7 +131,7 @@ TEST(read_committed, ends_where_a_transaction_is_open)
     CHECK_EQ(p->aborted_transactions.n, 0);
     CHECK_EQ(batches(fetched(&b, 1, true)), 0);
     CHECK(listed(&b, -1, false) == 3 && listed(&b, -1, true) == 1);
-    CHECK(listed(&b, -3, false) == 1 && listed(&b, -3, true) == 0);
+    CHECK(listed(&b, -3, false) == 2 && listed(&b, -3, true) == 0);
     end_txn(&b, false);
     node_run(b.w, 100);
     p = fetched(&b, 0, true);

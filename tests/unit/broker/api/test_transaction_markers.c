@@ -125,7 +125,7 @@ TEST(txn_markers, wait_for_the_replicas_in_sync)
         for (int i = 0; i < N; i++) {
             if (paused && i != leader)
                 continue;
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[i], 20000 * A_MS));
+            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[i], 20000 * NS_PER_MS));
             err[i] = error_of(w.asks[i].out, 0, 0);
             if (!paused && !err[i])
                 leader = i;

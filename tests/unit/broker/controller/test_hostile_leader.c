@@ -45,8 +45,7 @@ static void forge(struct trio *w, int i, int64_t offset, const struct meta_recor
                                      .base_offset = offset,
                                      .last_offset = offset + n - 1,
                                      .done = forged_done};
-    f->msg.run = forged_submit;
-    loop_post(control_loop(c), &f->msg);
+    loop_post(control_loop(c), &f->msg, forged_submit);
 }
 
 static bool has_stopped(void *arg)
@@ -56,7 +55,7 @@ static bool has_stopped(void *arg)
 
 static void check_stops_with(struct trio *w, int i, const char *text)
 {
-    CHECK(sim_run(w->sim, has_stopped, w->v[i], 20000 * A_MS));
+    CHECK(sim_run(w->sim, has_stopped, w->v[i], 20000 * NS_PER_MS));
     if (!strstr(w->v[i]->text, text))
         test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, w->v[i]->text);
 }
@@ -82,7 +81,7 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
 
     trio_init(&w, 1);
     bad.partition.topic = trio_topic(&w, 1, 3, "retention.ms", "-1");
-    CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+    CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
     leader = trio_leader(&w);
     follower = (leader + 1) % N;
     offset = trio_offset(&w, leader) + 1;
@@ -137,12 +136,12 @@ static int forge_and_crash(struct trio *w, const struct meta_record *v, int n)
     struct takeover t = {w, trio_leader(w)};
     struct reaching r = {w, (t.former + 1) % N, 0};
 
-    CHECK(sim_run(w->sim, trio_all_equal, w, 5000 * A_MS));
+    CHECK(sim_run(w->sim, trio_all_equal, w, 5000 * NS_PER_MS));
     r.offset = trio_offset(w, t.former) + n;
     forge(w, t.former, r.offset - n + 1, v, n);
-    CHECK(sim_run(w->sim, has_reached, &r, 5000 * A_MS));
+    CHECK(sim_run(w->sim, has_reached, &r, 5000 * NS_PER_MS));
     whole_crash(w->v[t.former], SIM_PROCESS);
-    CHECK(sim_run(w->sim, has_next_leader, &t, 20000 * A_MS));
+    CHECK(sim_run(w->sim, has_next_leader, &t, 20000 * NS_PER_MS));
     return trio_leader(w);
 }
 

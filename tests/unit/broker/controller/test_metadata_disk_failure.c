@@ -14,7 +14,7 @@ static void creates(struct trio *w, int i)
 static void starts(struct trio *w, int i)
 {
     whole_start(w->v[i]);
-    CHECK(sim_run(w->sim, trio_is_voter, w->v[i], 20000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_voter, w->v[i], 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, i + 1);
     trio_run(w, 10);
     trio_dial(w);
@@ -28,7 +28,7 @@ static void votes_again(struct trio *w, int i)
     whole_crash(next, SIM_PROCESS);
     creates(w, i);
     whole_start(next);
-    CHECK(sim_run(w->sim, trio_is_voter, next, 20000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_voter, next, 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, next->id);
     trio_run(w, 10);
     trio_dial(w);
@@ -59,7 +59,7 @@ TEST(metadata_disk, a_node_stops_and_comes_back)
             }
             starts(&w, i);
             votes_again(&w, i);
-            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
         }
         trio_drop(&w);
     }
@@ -95,8 +95,8 @@ TEST(metadata_disk, the_next_leader_is_there_at_once)
         f.i = trio_leader(&w);
         sim_disk_break(w.sim, f.i + 1, "/meta");
         trio_create_begin(&w, (f.i + 1) % N);
-        CHECK(sim_run(w.sim, has_failed, &f, 5000 * A_MS));
-        CHECK(sim_run(w.sim, led_elsewhere, &f, 100 * A_MS));
+        CHECK(sim_run(w.sim, has_failed, &f, 5000 * NS_PER_MS));
+        CHECK(sim_run(w.sim, led_elsewhere, &f, 100 * NS_PER_MS));
         trio_created(&w, (f.i + 1) % N, 5000);
         trio_check_stopped(&w, f.i, LOG);
         sim_disk_break(w.sim, f.i + 1, NULL);
@@ -125,11 +125,11 @@ TEST(metadata_disk, disks_break_at_any_moment)
             trio_created(&w, at, 20000);
             trio_run(&w, 1000);
             if (w.v[i]->stopped) {
-                CHECK(sim_run(w.sim, whole_over, w.v[i], 10000 * A_MS));
+                CHECK(sim_run(w.sim, whole_over, w.v[i], 10000 * NS_PER_MS));
                 starts(&w, i);
                 stops++;
             }
-            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
         }
         trio_drop(&w);
     }
@@ -155,7 +155,7 @@ TEST(metadata_disk, a_single_node_stops_too)
         for (int k = 0; k < 2; k++) {
             whole_dir(w.v[k], "/meta", 0x20);
             whole_start(w.v[k]);
-            CHECK(sim_run(w.sim, whole_ready, w.v[k], 20000 * A_MS));
+            CHECK(sim_run(w.sim, whole_ready, w.v[k], 20000 * NS_PER_MS));
         }
         sim_disk_break(w.sim, i + 1, "/meta");
         w.client = sim_node(w.sim, CLIENT);
@@ -166,11 +166,11 @@ TEST(metadata_disk, a_single_node_stops_too)
         trio_check_stopped(&w, i, LOG);
         sim_disk_break(w.sim, i + 1, NULL);
         whole_start(w.v[i]);
-        CHECK(sim_run(w.sim, whole_ready, w.v[i], 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_ready, w.v[i], 20000 * NS_PER_MS));
         sim_crash(w.sim, CLIENT, SIM_PROCESS);
         for (int k = 1; k >= 0; k--) {
             whole_stop(w.v[k]);
-            CHECK(sim_run(w.sim, whole_over, w.v[k], 30000 * A_MS));
+            CHECK(sim_run(w.sim, whole_over, w.v[k], 30000 * NS_PER_MS));
             CHECK_OK(w.v[k]->why);
             whole_drop(w.v[k]);
         }
@@ -203,7 +203,7 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
             trio_format(w.sim, v, 1);
             if (k > 2) { /* these come with the first start */
                 whole_start(v);
-                CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+                CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
                 whole_crash(v, SIM_PROCESS);
             }
             if (rotten)
@@ -215,7 +215,7 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
                 trio_check_stopped(&w, 0, files[k].words);
                 CHECK(!strstr(v->text, "damaged"));
             } else if (k < 3) {
-                CHECK(sim_run(w.sim, whole_up, v, 10000 * A_MS));
+                CHECK(sim_run(w.sim, whole_up, v, 10000 * NS_PER_MS));
                 CHECK(!v->ready && strstr(v->text, "damaged") && !strstr(v->text, "replace the disk"));
             }
             whole_drop(v);
@@ -242,19 +242,19 @@ static int errors(enum sim_fault fault, bool formatted)
             trio_format(w.sim, v, 1);
         if (nth % 2) { /* else it is its very first start */
             whole_start(v);
-            CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+            CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
             whole_crash(v, nth % 4 == 1 ? SIM_PROCESS : SIM_POWER);
         }
         sim_fail_at(w.sim, 1, nth, fault);
         whole_start(v);
-        CHECK(sim_run(w.sim, whole_up, v, 60000 * A_MS));
+        CHECK(sim_run(w.sim, whole_up, v, 60000 * NS_PER_MS));
         sim_fail_at(w.sim, 1, 0, SIM_EIO);
         if (v->stopped) {
             CHECK(strstr(v->text, "/meta") || strstr(v->text, "could not register"));
             CHECK(!strstr(v->text, LOG) || strstr(v->text, "replace the disk")); /* it waits for room */
-            CHECK(sim_run(w.sim, whole_over, v, 10000 * A_MS));
+            CHECK(sim_run(w.sim, whole_over, v, 10000 * NS_PER_MS));
             whole_start(v);
-            CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+            CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
             stops++;
         }
         w.client = sim_node(w.sim, CLIENT);
@@ -264,11 +264,11 @@ static int errors(enum sim_fault fault, bool formatted)
         creates(&w, 0);
         whole_crash(v, SIM_POWER);
         whole_start(v);
-        CHECK(sim_run(w.sim, whole_ready, v, 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
         CHECK(image_topic_by_name(control_image(v->node->control), SLICE("t0")));
         sim_crash(w.sim, CLIENT, SIM_PROCESS);
         whole_stop(v);
-        CHECK(sim_run(w.sim, whole_over, v, 10000 * A_MS));
+        CHECK(sim_run(w.sim, whole_over, v, 10000 * NS_PER_MS));
         whole_drop(v);
         sim_drop(w.sim);
     }

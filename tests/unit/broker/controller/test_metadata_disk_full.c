@@ -29,7 +29,7 @@ static bool is_tight(const struct trio *w, int i)
  * much meanwhile. */
 static void fill_later(struct trio *w, int i, int asked)
 {
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[asked], 35000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[asked], 35000 * NS_PER_MS));
     limit(w, i, ROOM);
 }
 
@@ -41,7 +41,7 @@ static void fill(struct trio *w, int i, int asked)
     for (int n = 0; !is_tight(w, i); n++) {
         CHECK(n < 2000);
         trio_create_begin(w, asked);
-        if (sim_run(w->sim, trio_is_answered, &w->answered[asked], 3000 * A_MS)) {
+        if (sim_run(w->sim, trio_is_answered, &w->answered[asked], 3000 * NS_PER_MS)) {
             trio_created(w, asked, 0);
             trio_run(w, 5);
         } else if (!is_tight(w, i)) {
@@ -137,7 +137,7 @@ TEST(metadata_room, a_leader_without_room_hands_over)
         trio_run(&w, 40000);
         trio_create_begin(&w, i);
         trio_created(&w, i, 5000);
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * A_MS));
+        CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
         CHECK(w.v[i]->ready && !w.v[i]->stopped);
         CHECK(control_quorum(w.v[i]->node->control).failed == E_OK);
         trio_drop(&w);
@@ -168,12 +168,12 @@ TEST(metadata_room, a_start_of_one_of_three_waits)
         trio_create_begin(&w, other);
         trio_created(&w, other, 1000);
         limit(&w, i, -1);
-        CHECK(sim_run(w.sim, trio_is_voter, w.v[i], 5000 * A_MS));
+        CHECK(sim_run(w.sim, trio_is_voter, w.v[i], 5000 * NS_PER_MS));
         whole_crash(w.v[other], SIM_PROCESS); /* its vote is needed now */
         trio_create_begin(&w, (i + 2) % N);
         trio_created(&w, (i + 2) % N, 5000);
         whole_start(w.v[other]);
-        CHECK(sim_run(w.sim, trio_is_voter, w.v[other], 20000 * A_MS));
+        CHECK(sim_run(w.sim, trio_is_voter, w.v[other], 20000 * NS_PER_MS));
         trio_drop(&w);
     }
 }
@@ -190,20 +190,20 @@ TEST(metadata_room, a_start_of_the_only_voter_waits)
         whole_dir(v, "/meta", 0x20);
         if (seed % 3) {
             whole_start(v);
-            CHECK(sim_run(sim, whole_ready, v, 20000 * A_MS));
+            CHECK(sim_run(sim, whole_ready, v, 20000 * NS_PER_MS));
             whole_crash(v, seed % 3 == 1 ? SIM_PROCESS : SIM_POWER);
         }
         for (int again = 0; again < 2; again++) {
             sim_disk_limit(sim, 1, 0);
             whole_start(v);
-            (void)sim_run(sim, NULL, NULL, 9000 * A_MS);
+            (void)sim_run(sim, NULL, NULL, 9000 * NS_PER_MS);
             CHECK(!v->ready && !v->stopped);
             if (again) {
                 sim_disk_limit(sim, 1, -1);
-                CHECK(sim_run(sim, trio_is_voter, v, 5000 * A_MS));
+                CHECK(sim_run(sim, trio_is_voter, v, 5000 * NS_PER_MS));
             }
             whole_stop(v);
-            CHECK(sim_run(sim, whole_over, v, 10000 * A_MS));
+            CHECK(sim_run(sim, whole_over, v, 10000 * NS_PER_MS));
             CHECK_OK(v->why);
         }
         whole_drop(v);
@@ -236,14 +236,14 @@ TEST(metadata_room, a_leaders_disk_hangs)
         trio_init(&w, seed);
         i = f.i = trio_leader(&w);
         other = (i + 1) % N;
-        sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 20000 * A_MS);
+        sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 20000 * NS_PER_MS);
         trio_create_begin(&w, other);
-        CHECK(sim_run(w.sim, leads_no_more, &f, 5000 * A_MS));
+        CHECK(sim_run(w.sim, leads_no_more, &f, 5000 * NS_PER_MS));
         trio_created(&w, other, 1000);
         trio_run(&w, 16000);
         CHECK_EQ(trio_log_count(&w, i, TR_metadata_disk_silent), 1);
         CHECK(w.v[i]->ready && !w.v[i]->stopped);
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 10000 * A_MS));
+        CHECK(sim_run(w.sim, trio_all_equal, &w, 10000 * NS_PER_MS));
         trio_create_begin(&w, i);
         trio_created(&w, i, 2000);
         trio_drop(&w);
@@ -258,7 +258,7 @@ TEST(metadata_room, all_disks_hang)
 
         trio_init(&w, seed);
         for (int i = 0; i < N; i++)
-            sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 9000 * A_MS);
+            sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 9000 * NS_PER_MS);
         trio_create_begin(&w, 0);
         trio_created(&w, 0, 15000);
         for (int i = 0; i < N; i++) {
@@ -266,7 +266,7 @@ TEST(metadata_room, all_disks_hang)
             CHECK_EQ(trio_log_count(&w, i, TR_metadata_disk_answers), 1);
             CHECK_EQ(trio_log_count(&w, i, TR_server_failed), 0);
         }
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 2000 * A_MS));
+        CHECK(sim_run(w.sim, trio_all_equal, &w, 2000 * NS_PER_MS));
         trio_drop(&w);
     }
 }

@@ -21,7 +21,7 @@ static bool shows(const struct trio *w, int i)
 
 static void stall(struct trio *w, int i, int64_t ms)
 {
-    sim_disk_stall(w->sim, i + 1, sim_now(w->sim) + ms * A_MS);
+    sim_disk_stall(w->sim, i + 1, sim_now(w->sim) + ms * NS_PER_MS);
 }
 
 static int follower(const struct trio *w)
@@ -95,7 +95,7 @@ TEST(visible_changes, errors_dont_wait)
     trio_created(&w, (f + 1) % N, 1000);
     w.topics -= 2;
     trio_create_begin(&w, f);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 50 * A_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 50 * NS_PER_MS));
     out = w.asks[f].out;
     CHECK_EQ(out->topics.v[0].error_code, err_wire(E_TOPIC_ALREADY_EXISTS));
     trio_run(&w, NEVER_MS);
@@ -115,7 +115,7 @@ TEST(visible_changes, busy_loops_show_it_too)
     const struct node *n;
     struct msg work[BUSY];
 
-    o.cost = (struct sim_range){A_MS, A_MS};
+    o.cost = (struct sim_range){NS_PER_MS, NS_PER_MS};
     w = node_world_with(&o, 1, sets, 1);
     n = w->whole->node;
     for (int l = 0; l < n->n_net; l++) {
@@ -130,7 +130,7 @@ TEST(visible_changes, busy_loops_show_it_too)
         node_send(w, 0, -1, in);
         for (int i = 0; i < BUSY; i++) {
             work[i] = (struct msg){.run = idle};
-            loop_post(n->net[l]->loop, &work[i]);
+            loop_post(n->net[l]->loop, &work[i], work[i].run);
         }
         (void)node_wait(w, 0, 1000);
         for (int i = 0; i < n->n_net; i++)

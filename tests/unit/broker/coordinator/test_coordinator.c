@@ -91,7 +91,7 @@ static void send(struct trio *w, int i, int version, const void *in)
 
 static const void *answer(struct trio *w, int i)
 {
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     return w->asks[i].out;
 }
@@ -175,7 +175,7 @@ TEST(coordinator, committed_offsets_survive_the_death_of_the_coordinator)
     next = coordinator(&w, other, at);
     CHECK_EQ(offset_at(&w, next), 42);
     whole_start(w.v[at]);
-    CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
     trio_drop(&w);
 }
 

@@ -47,6 +47,6 @@ TEST(coordinator_topics, begin_for_a_client_that_may_not_create_topics)
     in->coordinator_keys.v = &group;
     in->coordinator_keys.n = 1;
     (void)trio_ask(&w, node, in);
-    CHECK(sim_run(w.sim, has_topic, &w, 2000 * A_MS));
+    CHECK(sim_run(w.sim, has_topic, &w, 2000 * NS_PER_MS));
     trio_drop(&w);
 }

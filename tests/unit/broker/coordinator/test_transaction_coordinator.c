@@ -81,10 +81,10 @@ static int64_t state_comes(struct node_world *w, const char *state, int64_t with
     int64_t began = sim_now(w->sim);
 
     while (!is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), state)) {
-        CHECK(sim_now(w->sim) - began < within_ms * A_MS);
+        CHECK(sim_now(w->sim) - began < within_ms * NS_PER_MS);
         node_run(w, 1);
     }
-    return (sim_now(w->sim) - began) / A_MS;
+    return (sim_now(w->sim) - began) / NS_PER_MS;
 }
 
 /* A transaction that its producer has committed or aborted gets its markers at once, and the next one begins. */
@@ -231,7 +231,7 @@ static const void *ask(struct trio *w, int i, int version, const void *in)
     struct asking a = {w, i, version, in};
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &a));
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     return w->asks[i].out;
 }
@@ -270,7 +270,7 @@ static void trio_state_comes(struct trio *w, int at, const char *state, int64_t 
     int64_t began = sim_now(w->sim);
 
     while (!is_in_state(ask(w, at, 0, describe_of(&w->asks[at])), state)) {
-        CHECK(sim_now(w->sim) - began < within_ms * A_MS);
+        CHECK(sim_now(w->sim) - began < within_ms * NS_PER_MS);
         trio_run(w, 50);
     }
 }
@@ -346,7 +346,7 @@ TEST(transaction_coordinator, the_next_coordinator_goes_on)
         whole_crash(w.v[at], SIM_PROCESS);
         next = coordinator(&w, (at + 1) % N, at);
         whole_start(w.v[at]); /* it may have the only replica of t0-0 */
-        CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
         trio_state_comes(&w, next, "CompleteCommit", 5000);
         trio_drop(&w);
     }
@@ -396,7 +396,7 @@ TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
     (void)node_ask(w, 0, ADD_VERSION, in);
     m.used = heap_used(m.heap);
     node_send(w, 0, END, end_of(&w->asks[0], p, true));
-    (void)sim_run(w->sim, note_memory, &m, 5000 * A_MS);
+    (void)sim_run(w->sim, note_memory, &m, 5000 * NS_PER_MS);
     CHECK_EQ(node_offset(w, "t1499", 0, -1), 1);
     if (m.largest_rise > 2000 * TOPICS)
         test_fail(__FILE__, __LINE__, "one step took %zu bytes", m.largest_rise);

@@ -8,7 +8,6 @@
 
 #define VOTERS "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093"
 enum { NODES = 4, VOTING = 3, CLIENT = 9 };
-static const int64_t A_MS = 1000000;
 
 struct lives {
     struct sim *sim;
@@ -76,9 +75,9 @@ static bool agreed(void *arg)
 
 static bool agree(struct lives *t)
 {
-    bool is = sim_run(t->sim, agreed, t, 20000 * A_MS);
+    bool is = sim_run(t->sim, agreed, t, 20000 * NS_PER_MS);
 
-    (void)sim_run(t->sim, NULL, NULL, 300 * A_MS);
+    (void)sim_run(t->sim, NULL, NULL, 300 * NS_PER_MS);
     return is;
 }
 
@@ -135,7 +134,7 @@ TEST(dead_brokers, old_connections_keep_no_leader)
         CHECK(agree(&t));
         first_leads(&t);
         whole_crash(t.v[1], SIM_PROCESS);
-        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * A_MS));
+        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         lives_drop(&t);
     }
 }
@@ -156,11 +155,11 @@ TEST(dead_brokers, old_connections_block_no_new_disk)
 
         lives_init(&t, seed);
         CHECK(agree(&t));
-        (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
         whole_crash(t.v[2], SIM_POWER);
         whole_new_disk(t.v[2]);
         whole_start(t.v[2]);
-        CHECK(sim_run(t.sim, second_linked, &t, 700 * A_MS));
+        CHECK(sim_run(t.sim, second_linked, &t, 700 * NS_PER_MS));
         CHECK(agree(&t));
         lives_drop(&t);
     }
@@ -175,14 +174,14 @@ TEST(dead_brokers, a_broker_registers_at_once_after_a_power_failure)
 
         lives_init(&t, seed);
         CHECK(agree(&t));
-        (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
         whole_crash(t.v[NODES], SIM_POWER);
         if (seed % 2) {
             whole_crash(t.v[leader(&t)], SIM_PROCESS);
-            CHECK(sim_run(t.sim, somebody_leads, &t, 20 * A_MS));
+            CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         }
         whole_start(t.v[NODES]);
-        CHECK(sim_run(t.sim, agreed, &t, 1000 * A_MS));
+        CHECK(sim_run(t.sim, agreed, &t, 1000 * NS_PER_MS));
         lives_drop(&t);
     }
 }
@@ -227,7 +226,7 @@ static void double_begins(struct loop *loop, void *arg)
 
     wire_init(&d->wire, d->wire.io, loop);
     wire_ask_init(&d->ask, d->wire.io);
-    d->wire.patience = d->ask.patience = 20000 * A_MS;
+    d->wire.patience = d->ask.patience = 20000 * NS_PER_MS;
     d->ask.done = double_answered;
     d->ask.arg = d;
     double_dials(loop, d);
@@ -264,23 +263,23 @@ static void copy_asks(uint64_t seed)
 
     lives_init(&t, seed);
     CHECK(agree(&t));
-    (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+    (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     d.at = leader(&t);
     d.of = image_broker(control_image(control_of(&t, d.at)), NODES);
     epoch = d.of->reg.epoch;
     d.wire.io = sim_node(t.sim, CLIENT);
     CHECK(sim_call(t.sim, d.wire.io, LOOP_NET, double_begins, &d));
-    CHECK(sim_run(t.sim, double_open, &d, 1000 * A_MS));
+    CHECK(sim_run(t.sim, double_open, &d, 1000 * NS_PER_MS));
     for (int i = 0; i < 100; i++) {
         const struct BrokerRegistrationResponse *out;
 
         d.of = image_broker(control_image(control_of(&t, d.at)), NODES);
         CHECK(d.of->reg.epoch == epoch && !d.of->reg.fenced);
         CHECK(sim_call(t.sim, d.wire.io, LOOP_NET, double_asks, &d));
-        CHECK(sim_run(t.sim, double_told, &d, 1000 * A_MS));
+        CHECK(sim_run(t.sim, double_told, &d, 1000 * NS_PER_MS));
         out = d.ask.out;
         CHECK_EQ(out->error_code, err_wire(E_DUPLICATE_BROKER_REGISTRATION));
-        (void)sim_run(t.sim, NULL, NULL, 100 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 100 * NS_PER_MS);
     }
     CHECK(sim_call(t.sim, d.wire.io, LOOP_NET, double_ends, &d));
     sim_crash(t.sim, CLIENT, SIM_PROCESS);
@@ -310,12 +309,12 @@ TEST(dead_brokers, the_next_leader_fences_dead_brokers)
             whole_start(t.v[i]);
             CHECK(agree(&t));
         }
-        (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
         old = leader(&t);
         whole_crash(t.v[old], SIM_PROCESS);
         whole_crash(t.v[NODES], SIM_PROCESS);
-        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * A_MS));
-        CHECK(sim_run(t.sim, dead_fenced, &t, 20 * A_MS));
+        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
+        CHECK(sim_run(t.sim, dead_fenced, &t, 20 * NS_PER_MS));
         lives_drop(&t);
     }
 }
@@ -345,10 +344,10 @@ TEST_EACH(dead_brokers, the_last_node_stops_at_once, lasts)
             else
                 whole_crash(t.v[i], SIM_PROCESS);
         }
-        (void)sim_run(t.sim, NULL, NULL, 300 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 300 * NS_PER_MS);
         whole_stop(t.v[last]);
-        CHECK_EQ(sim_run(t.sim, is_over, t.v[last], 2500 * A_MS), !silent);
-        CHECK(sim_run(t.sim, is_over, t.v[last], 20000 * A_MS));
+        CHECK_EQ(sim_run(t.sim, is_over, t.v[last], 2500 * NS_PER_MS), !silent);
+        CHECK(sim_run(t.sim, is_over, t.v[last], 20000 * NS_PER_MS));
         for (int i = 1; i <= VOTING; i++)
             if (silent && i != last)
                 sim_pause(t.sim, i, false);

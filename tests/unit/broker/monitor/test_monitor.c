@@ -6,7 +6,7 @@
 #include <proto_gen.h>
 #include <stdlib.h>
 
-enum { PORT = 9404, MS = 1000000, WAIT_MS = 10000 };
+enum { PORT = 9404, WAIT_MS = 10000 };
 
 static const char *const sets[] = {"metrics.listener=:9404", "metrics.partitions=true", "num.io.threads=2"};
 
@@ -95,7 +95,7 @@ static void get_end(struct getter *g)
 /* Waits until the node has closed the connection, and returns the whole response as text. It lives until get_end(). */
 static const char *get_wait(struct getter *g, int64_t ms)
 {
-    CHECK(sim_run(g->w->sim, is_closed, g, ms * MS));
+    CHECK(sim_run(g->w->sim, is_closed, g, ms * NS_PER_MS));
     bytes_add(&g->got, "", 1);
     return (const char *)g->got.p;
 }
@@ -244,7 +244,7 @@ TEST(monitor, keeps_connections_for_health_checks)
     struct node_world *w = node_world_new(3, 1, sets, 3);
     struct getter *v[HTTP_CONNS_MAX];
 
-    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)COLLECT_MS * MS);
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)COLLECT_MS * NS_PER_MS);
     for (int i = 0; i < HTTP_CONNS_MAX; i++)
         v[i] = get_begin(w, i % 2 ? GET("/metrics") : GET("/status.json"));
     node_run(w, 100);
@@ -321,7 +321,7 @@ TEST(monitor, does_not_wait_for_a_loop_that_hangs)
     struct getter *g, *live;
     const char *text;
 
-    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)(COLLECT_MS + 2000) * MS);
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)(COLLECT_MS + 2000) * NS_PER_MS);
     g = get_begin(w, GET("/metrics"));
     live = get_begin(w, GET("/health/live"));
     text = get_wait(g, COLLECT_MS + 500);
@@ -344,7 +344,7 @@ TEST(monitor, stops_while_it_is_asked)
         struct node_world *w = node_world_new(5, 1, sets, 3);
         struct getter *g = get_begin(w, GET("/metrics"));
 
-        sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)ms * 100 * MS);
+        sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)ms * 100 * NS_PER_MS);
         node_run(w, ms * 10);
         node_world_drop(w);
         g->got.p = NULL; /* it was freed with the heap of the world */

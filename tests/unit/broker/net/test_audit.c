@@ -174,9 +174,9 @@ static void flood_run(struct msg *msg)
 TEST(audit, one_address_hides_no_other)
 {
     struct node_world *w = begin(NULL);
-    struct flooding f = {.msg.run = flood_run, .on = w->whole->node->net[0]};
+    struct flooding f = {.on = w->whole->node->net[0]};
 
-    loop_post(f.on->loop, &f.msg);
+    loop_post(f.on->loop, &f.msg, flood_run);
     node_run(w, 10);
     CHECK(f.done);
     end(w);

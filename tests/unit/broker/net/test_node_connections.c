@@ -206,7 +206,7 @@ TEST(nodes, followers_get_past_max_connections)
     for (int i = 1; i < N; i++)
         CHECK(trio_replica_size(&w, i, 0) > 0);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, latecomer_dial, &l));
-    CHECK(sim_run(w.sim, trio_is_answered, &l.done, 1000 * A_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &l.done, 1000 * NS_PER_MS));
     CHECK(l.ask.err != E_OK);
     wire_ask_drop(&l.ask);
     trio_drop(&w);

@@ -38,7 +38,7 @@ static void end(struct trio *w)
         if (!w->v[i]->io)
             whole_start(w->v[i]);
     for (int i = 0; i < N; i++)
-        CHECK(sim_run(w->sim, whole_ready, w->v[i], 2 * LONG_MS * A_MS)); /* a lookup may be under way */
+        CHECK(sim_run(w->sim, whole_ready, w->v[i], 2 * LONG_MS * NS_PER_MS)); /* a lookup may be under way */
     trio_dial(w);
     trio_drop(w);
 }
@@ -50,7 +50,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
     struct trio w;
 
     begin(&w, 1, row->formatted);
-    sim_name(w.sim, 3, row->found, row->takes_ms * A_MS);
+    sim_name(w.sim, 3, row->found, row->takes_ms * NS_PER_MS);
     for (int i = 0; i < N; i++)
         whole_crash(w.v[i], SIM_POWER);
     for (int round = 0; round < 2; round++) { /* in the second one the other one runs already */
@@ -58,7 +58,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
             if (!w.v[i]->io)
                 whole_start(w.v[i]);
         for (int i = 0; i < 2; i++)
-            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * A_MS));
+            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * NS_PER_MS));
         if (round == 0)
             whole_crash(w.v[trio_leader(&w)], SIM_PROCESS);
     }
@@ -73,7 +73,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
 
     begin(&w, 2, row->formatted);
     dead = trio_leader(&w);
-    sim_name(w.sim, dead + 1, row->found, row->takes_ms * A_MS);
+    sim_name(w.sim, dead + 1, row->found, row->takes_ms * NS_PER_MS);
     whole_crash(w.v[dead], SIM_PROCESS);
     create_at(&w, (dead + 1) % N);
     create_at(&w, (dead + 2) % N);
@@ -98,7 +98,7 @@ TEST(host_lookup, names_are_resolved_later)
         for (int i = 0; i < N; i++)
             sim_name(w.sim, i + 1, E_OK, 0);
         for (int i = 0; i < N; i++)
-            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * A_MS));
+            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * NS_PER_MS));
         end(&w);
     }
 }

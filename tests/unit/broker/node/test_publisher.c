@@ -46,9 +46,9 @@ static void made(struct control_call *call)
     CHECK(image_topic_by_name(a->net->image, SLICE(a->name)));
     for (int i = 0; i < n->n_net + n->disks->n; i++) {
         struct look *l = &a->looks[a->n_looks++];
-        *l = (struct look){.msg.run = look, .asked = a};
+        *l = (struct look){.asked = a};
         l->image = i < n->n_net ? &n->net[i]->image : &n->disks->v[i - n->n_net]->image;
-        loop_post(i < n->n_net ? n->net[i]->loop : n->disks->v[i - n->n_net]->loop, &l->msg);
+        loop_post(i < n->n_net ? n->net[i]->loop : n->disks->v[i - n->n_net]->loop, &l->msg, look);
     }
 }
 
@@ -93,10 +93,10 @@ TEST(publisher, images_come_before_answers)
         struct node *n = w->whole->node;
 
         for (int i = 0; i < n->n_net; i++) {
-            struct asked a = {.go.run = make, .net = n->net[i]};
+            struct asked a = {.net = n->net[i]};
             snprintf(a.name, sizeof(a.name), "t-%d", i);
             arena_init(&a.arena, n->heap, SIZE_MAX);
-            loop_post(a.net->loop, &a.go);
+            loop_post(a.net->loop, &a.go, make);
             node_run(w, 1000);
             CHECK(a.n_looks == n->n_net + n->disks->n && a.n_looked == a.n_looks);
             CHECK_EQ(a.n_found, a.n_looks);
@@ -149,10 +149,10 @@ TEST(publisher, idle_loops_are_not_woken_for_each_image)
 
     CHECK(sim_call(w->sim, n->io, LOOP_DISK, rester_begin, &r));
     for (int i = 0; i < MADE; i++) {
-        struct asked a = {.go.run = make, .net = n->net[0]};
+        struct asked a = {.net = n->net[0]};
         snprintf(a.name, sizeof(a.name), "t-%d", i);
         arena_init(&a.arena, n->heap, SIZE_MAX);
-        loop_post(a.net->loop, &a.go);
+        loop_post(a.net->loop, &a.go, make);
         CHECK(sim_run(w->sim, is_made, &a, 1000000000));
         arena_drop(&a.arena);
     }

@@ -85,7 +85,6 @@ TEST(bootstrap, says_where_a_cluster_begins)
 /* ---- three nodes that start for the first time ---- */
 
 enum { N = 3 };
-static const int64_t A_MS = 1000000;
 
 static int first_leader(struct whole *const *v)
 {
@@ -113,14 +112,14 @@ TEST(bootstrap, a_first_leader_that_dies_at_once)
 
         for (int i = 0; i < N; i++)
             whole_start(v[i] = whole_new(sim, i + 1, 1, &voters, 1));
-        CHECK(sim_run(sim, is_led, v, 5000 * A_MS));
+        CHECK(sim_run(sim, is_led, v, 5000 * NS_PER_MS));
         leader = first_leader(v);
-        (void)sim_run(sim, NULL, NULL, (int64_t)(seed % 4) * A_MS / 20);
+        (void)sim_run(sim, NULL, NULL, (int64_t)(seed % 4) * NS_PER_MS / 20);
         whole_crash(v[leader], seed % 2 ? SIM_PROCESS : SIM_POWER);
-        (void)sim_run(sim, NULL, NULL, 2000 * A_MS); /* another one leads */
+        (void)sim_run(sim, NULL, NULL, 2000 * NS_PER_MS); /* another one leads */
         whole_start(v[leader]);
         for (int i = 0; i < N; i++) {
-            CHECK(sim_run(sim, whole_ready, v[i], 20000 * A_MS));
+            CHECK(sim_run(sim, whole_ready, v[i], 20000 * NS_PER_MS));
             CHECK_EQ(image_feature(control_image(v[i]->node->control), FEATURE_METADATA), METADATA_VERSION);
         }
         for (int i = 0; i < N; i++)

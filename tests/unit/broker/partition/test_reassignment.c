@@ -113,7 +113,7 @@ TEST(replica_moves, a_cancelled_reassignment_leaves_nothing)
     trio_reassigned(&w, 0);
     CHECK_EQ(trio_reassign(&w, 0, NONE), err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
     whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
     trio_run(&w, 2000);
     CHECK_EQ(trio_replica_size(&w, 1, 0), -1);
     CHECK(trio_replica_size(&w, 0, 0) > 0 && trio_replica_size(&w, 2, 0) > 0);
@@ -147,7 +147,7 @@ TEST_EACH(replica_moves, a_throttle_holds, SIDES)
     CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
     CHECK_EQ(trio_reassign(&w, 1, BROKERS(1, 3)), 0);
     trio_reassigned(&w, 1);
-    CHECK(sim_now(w.sim) - began < 1000 * A_MS);
+    CHECK(sim_now(w.sim) - began < 1000 * NS_PER_MS);
     trio_reassigned(&w, 0);
     seconds = (double)(sim_now(w.sim) - began) / 1e9;
     if ((double)size / seconds < 90000 || (double)size / seconds > 110000)
@@ -299,7 +299,7 @@ TEST(replica_moves, a_replica_that_came_back_survives_a_power_cut)
         trio_reassigned(&w, 0);
         whole_crash(w.v[1], SIM_POWER);
         whole_start(w.v[1]);
-        CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
         trio_run(&w, 5000);
         CHECK_EQ(trio_log_count(&w, 1, TR_log_damaged), 0);
         CHECK_EQ(trio_replica_size(&w, 1, 0), trio_replica_size(&w, 0, 0));

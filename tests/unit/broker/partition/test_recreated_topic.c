@@ -204,8 +204,8 @@ TEST(recreate, both_topics_in_one_image)
             trio_run(&w, 200);
             deletion_begin(&w);
             creation_begin(&w, PARTITIONS);
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * A_MS));
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * A_MS));
+            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * NS_PER_MS));
+            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * NS_PER_MS));
             out = w.asks[1].out;
             if (out->topics.v[0].error_code) /* it came before the deletion */
                 (void)trio_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");

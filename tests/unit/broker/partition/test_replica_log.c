@@ -39,7 +39,7 @@ TEST(replica_log, recovery_point_covers_only_what_has_committed)
     trio_run(&w, 2000);
     CHECK_EQ(recovery_point(&w), 1);
     whole_start(w.v[2]);
-    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
     trio_run(&w, 5000);
     CHECK_EQ(recovery_point(&w), 2);
     trio_drop(&w);
@@ -66,8 +66,8 @@ TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
         trio_produce(&w, 0, topic, 0, 5000); /* 550 KB */
     trio_set(&w, "max.message.bytes", "1000");
     whole_start(w.v[2]);
-    CHECK(sim_run(w.sim, has_all_records, &w, 20000 * A_MS));
-    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * A_MS));
+    CHECK(sim_run(w.sim, has_all_records, &w, 20000 * NS_PER_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
     trio_drop(&w);
 }
 
@@ -199,7 +199,7 @@ TEST(replica_log, counts_what_lies_in_front_of_damage)
     trio_produce(&w, 0, topic, 0, 1);
     CHECK_OK(sim_file_flip(w.sim, 1, segment, sim_file_size(w.sim, 1, segment) - 1, 1));
     whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
     trio_run(&w, 2000);
     whole_crash(w.v[0], SIM_PROCESS);
     trio_run(&w, 5000);
@@ -207,7 +207,7 @@ TEST(replica_log, counts_what_lies_in_front_of_damage)
     trio_run(&w, 1000);
     CHECK_EQ(end_told(&w), 1);
     whole_start(w.v[0]);
-    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
     trio_drop(&w);
 }
 
@@ -228,7 +228,7 @@ TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
     trio_run(&w, 2000);
     CHECK(sim_file_size(w.sim, 3, segment) > 0);
     whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
     trio_run(&w, 2000);
     CHECK_EQ(trio_log_count(&w, 1, TR_partition_set_aside), 1);
     CHECK(sim_file_size(w.sim, 2, segment) <= 0);
@@ -252,11 +252,11 @@ TEST(replica_log, doesnt_wait_for_replicas_when_its_leader_stops)
     trio_run(&w, 100);
     CHECK(!w.answered[0]);
     whole_stop(w.v[0]);
-    CHECK(sim_run(w.sim, whole_over, w.v[0], 10000 * A_MS));
+    CHECK(sim_run(w.sim, whole_over, w.v[0], 10000 * NS_PER_MS));
     for (int i = 0; i < N; i++)
         whole_start(w.v[i]);
     for (int i = 0; i < N; i++)
-        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
     trio_drop(&w);
 }
 
@@ -280,7 +280,7 @@ TEST(replica_log, a_follower_wakes_consumers)
     trio_run(&w, 100);
     CHECK(!w.answered[1]);
     trio_produce(&w, 0, topic, 0, 1);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 1000 * A_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 1000 * NS_PER_MS));
     out = w.asks[1].out;
     CHECK(out->responses.v[0].partitions.v[0].records.len > 0);
     trio_drop(&w);
@@ -303,12 +303,12 @@ TEST(replica_log, survives_a_power_cut_if_the_leader_is_gone)
     for (int i = 1; i < N; i++)
         whole_start(w.v[i]);
     for (int i = 1; i < N; i++)
-        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * A_MS));
+        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
     trio_run(&w, 20000);
     CHECK(trio_replica_size(&w, 1, 0) > 0);
     CHECK(trio_replica_size(&w, 2, 0) > 0);
     whole_start(w.v[0]);
-    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
     trio_drop(&w);
 }
 
@@ -343,16 +343,16 @@ TEST(replica_log, records_after_a_truncation_are_compacted_again)
         trio_produce(&w, 0, topic, 0, 1);
         trio_run(&w, 2000);
     }
-    CHECK(sim_run(w.sim, has_compacted, &w, 10000 * A_MS));
+    CHECK(sim_run(w.sim, has_compacted, &w, 10000 * NS_PER_MS));
     whole_crash(w.v[0], SIM_PROCESS);
     whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * A_MS));
+    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
     trio_run(&w, 30000);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
     trio_run(&w, 100);
     trio_produce(&w, 1, topic, 0, 20);
     whole_start(w.v[0]);
-    CHECK(sim_run(w.sim, has_truncated, &w, 20000 * A_MS));
+    CHECK(sim_run(w.sim, has_truncated, &w, 20000 * NS_PER_MS));
     trio_run(&w, 1000);
     CHECK(checkpoint_of(&w, "/data/0/cleaner-offset-checkpoint") <= 1);
     trio_drop(&w);

@@ -22,7 +22,7 @@ TEST(scatter, a_produce_that_waits_holds_no_records)
     CHECK(!w.answered[0]);
     CHECK(net_budget_used(w.v[0]->node->net_shared) < BYTES / 4);
     sim_pause(w.sim, 2, false);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * A_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * NS_PER_MS));
     out = w.asks[0].out;
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
     trio_drop(&w);
@@ -65,7 +65,7 @@ TEST(scatter, a_long_request_is_not_overtaken)
     for (int i = 0; i < BATCHES; i++)
         first->topic_data.v[0].partition_data.v[i] = batch;
     CHECK(sim_call(w.sim, w.client, LOOP_NET, send_both, &two));
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * A_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * NS_PER_MS));
     second = w.asks[1].out;
     CHECK_EQ(second->responses.v[0].partition_responses.v[0].base_offset, BATCHES);
     trio_drop(&w);

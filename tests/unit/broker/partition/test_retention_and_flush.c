@@ -61,7 +61,7 @@ TEST(upkeep, many_segments_are_deleted_in_steps)
     static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
                                                    {"file.delete.delay.ms", "0"}};
     struct node_world *w = begin();
-    struct observer o = {.start.run = observer_start, .timer.fire = observe, .w = w};
+    struct observer o = {.timer.fire = observe, .w = w};
     struct arena *a = &w->asks[0].arena;
 
     CHECK_EQ(node_topic(w, "t", 1, settings, 2), 0);
@@ -69,7 +69,7 @@ TEST(upkeep, many_segments_are_deleted_in_steps)
         CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
     CHECK(files(w) > 3 * SEGMENTS);
     list_init(&o.timer.link);
-    loop_post(w->whole->node->disks->v[0]->loop, &o.start);
+    loop_post(w->whole->node->disks->v[0]->loop, &o.start, observer_start);
 
     struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);

@@ -137,8 +137,7 @@ static void disk_post(struct loop *loop, void *arg)
     struct at_partition *a = arg;
 
     (void)loop;
-    a->msg.run = disk_run;
-    loop_post(a->w->whole->node->disks->v[0]->loop, &a->msg);
+    loop_post(a->w->whole->node->disks->v[0]->loop, &a->msg, disk_run);
 }
 
 static bool disk_done(void *arg)
@@ -150,7 +149,7 @@ static void on_disk(struct at_partition *a)
 {
     a->done = false;
     CHECK(sim_call(a->w->sim, a->w->whole->io, LOOP_NET, disk_post, a));
-    CHECK(sim_run(a->w->sim, disk_done, a, A_MS * 1000));
+    CHECK(sim_run(a->w->sim, disk_done, a, NS_PER_MS * 1000));
 }
 
 static void verify(struct at_partition *a, struct node_world *w, int16_t epoch, int32_t sequence)
@@ -265,8 +264,8 @@ TEST(verification, invented_producers_take_limited_memory)
 
     verify(&v, w, 5, 0);
     struct at_partition flood = {.w = w, .topic = v.topic, .msg.run = invent_producers};
-    loop_post(w->whole->node->disks->v[0]->loop, &flood.msg);
-    CHECK(sim_run(w->sim, disk_done, &flood, A_MS * 1000));
+    loop_post(w->whole->node->disks->v[0]->loop, &flood.msg, invent_producers);
+    CHECK(sim_run(w->sim, disk_done, &flood, NS_PER_MS * 1000));
     CHECK(!v.ended);
     answer(&v, E_OK);
     CHECK(v.ended == 1 && v.err == E_OK);
@@ -295,7 +294,7 @@ static void late_wait_begin(struct verification_wait *v, enum err err)
     (void)err;
     CHECK(p != NULL);
     l->hw.last_offset = INT64_MAX;
-    l->hw.deadline = loop_now(disk->loop) + 1000 * A_MS;
+    l->hw.deadline = loop_now(disk->loop) + 1000 * NS_PER_MS;
     l->hw.done = late_wait_ended;
     partition_wait(disk->partitions, p, &l->hw);
 }
@@ -507,7 +506,7 @@ TEST(verification, five_requests_in_flight_keep_their_order)
     trio_run(&a.w, 500);
     CHECK_EQ(a.answered, 0);
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * A_MS));
+    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
@@ -536,7 +535,7 @@ TEST(verification, a_client_that_goes_away_may_come_again)
     produces_go(&a);
     trio_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * A_MS));
+    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
@@ -556,19 +555,19 @@ TEST(verification, outlives_the_coordinator)
     trio_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
     whole_crash(a.w.v[a.coordinator], SIM_PROCESS);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * A_MS));
+    CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     do {
         trio_run(&a.w, 100);
         produces_go(&a);
-        CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * A_MS));
+        CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
     } while (produced(&a, 0)->error_code == err_wire(E_NOT_ENOUGH_REPLICAS) && ++tries < 100);
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
     }
     whole_start(a.w.v[a.coordinator]);
-    CHECK(sim_run(a.w.sim, whole_up, a.w.v[a.coordinator], 20000 * A_MS));
+    CHECK(sim_run(a.w.sim, whole_up, a.w.v[a.coordinator], 20000 * NS_PER_MS));
     apart_end(&a);
 }
 
@@ -580,7 +579,7 @@ TEST(verification, does_not_wait_for_a_coordinator_that_is_gone)
     apart_begin(&a, 4);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 15000 * A_MS));
+    CHECK(sim_run(a.w.sim, all_answered, &a, 15000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     sim_pause(a.w.sim, a.coordinator + 1, false);
     trio_run(&a.w, 10000);

@@ -1,5 +1,6 @@
 /* controller_channel: requests to the active controller on another node. The node of net_world stands for all
  * controllers. */
+#include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/net/net.h"
 #include "broker/peer/controller_channel.h"
@@ -157,10 +158,8 @@ static void end_run(struct loop *loop, void *arg)
 {
     struct climber *c = arg;
 
-    c->ended_msg.run = end_came;
     leader_apis_end(c->node.leader_apis);
-    controller_channel_stop(c->channel);
-    controller_channel_await_stop(c->channel, &c->ended_msg);
+    controller_channel_stop(c->channel, call_begin(loop, &c->ended_msg, end_came));
 }
 
 static bool is_ended(void *arg)

@@ -6,8 +6,6 @@
 #include "tests/unit/broker/support/certificates.h"
 #include <stdlib.h>
 
-#define MS INT64_C(1000000)
-
 static struct slice part(const char *s)
 {
     return SLICE(s);
@@ -207,14 +205,15 @@ TEST(sasl, a_session_ends_unless_the_client_logs_in_again)
     struct exchange *x = exchange_new();
 
     CHECK_OK(login(x, SASL_PLAIN, "alice", "secret", 5000, 1));
-    CHECK(authentication_allows(&x->auth, AUTH_OTHER, 4999 * MS));
-    CHECK(!authentication_allows(&x->auth, AUTH_OTHER, 5001 * MS));
-    CHECK(authentication_allows(&x->auth, AUTH_HANDSHAKE, 5001 * MS));
-    CHECK_OK(login(x, SASL_PLAIN, "alice", "secret", 5000, 5001 * MS));
-    CHECK(authentication_allows(&x->auth, AUTH_OTHER, 9000 * MS));
-    CHECK_EQ(login(x, SASL_SCRAM_SHA_256, "alice", "secret", 5000, 9000 * MS), E_UNSUPPORTED_SASL_MECHANISM);
-    CHECK_EQ(login(x, SASL_PLAIN, "bob", "other", 5000, 9000 * MS), E_SASL_AUTHENTICATION_FAILED);
-    CHECK(!authentication_allows(&x->auth, AUTH_HANDSHAKE, 9000 * MS));
+    CHECK(authentication_allows(&x->auth, AUTH_OTHER, 4999 * NS_PER_MS));
+    CHECK(!authentication_allows(&x->auth, AUTH_OTHER, 5001 * NS_PER_MS));
+    CHECK(authentication_allows(&x->auth, AUTH_HANDSHAKE, 5001 * NS_PER_MS));
+    CHECK_OK(login(x, SASL_PLAIN, "alice", "secret", 5000, 5001 * NS_PER_MS));
+    CHECK(authentication_allows(&x->auth, AUTH_OTHER, 9000 * NS_PER_MS));
+    CHECK_EQ(login(x, SASL_SCRAM_SHA_256, "alice", "secret", 5000, 9000 * NS_PER_MS),
+             E_UNSUPPORTED_SASL_MECHANISM);
+    CHECK_EQ(login(x, SASL_PLAIN, "bob", "other", 5000, 9000 * NS_PER_MS), E_SASL_AUTHENTICATION_FAILED);
+    CHECK(!authentication_allows(&x->auth, AUTH_HANDSHAKE, 9000 * NS_PER_MS));
     exchange_drop(x);
 }
 
@@ -225,7 +224,7 @@ TEST(sasl, a_session_may_be_very_long)
     struct exchange *x = exchange_new();
 
     CHECK_OK(login(x, SASL_PLAIN, "alice", "secret", eight_thousand_years, 1));
-    CHECK(authentication_allows(&x->auth, AUTH_OTHER, INT64_C(365) * 24 * 3600 * 1000 * MS));
+    CHECK(authentication_allows(&x->auth, AUTH_OTHER, INT64_C(365) * 24 * 3600 * 1000 * NS_PER_MS));
     exchange_drop(x);
 }
 

@@ -1,4 +1,5 @@
 #include "net_world.h"
+#include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/liveness/lost_brokers.h"
 #include "proto/bigend.h"
@@ -193,26 +194,25 @@ struct stop {
     struct net *net;
 };
 
-static void stopped(void *arg)
+static void stopped(struct msg *call)
 {
-    ((struct net_world *)arg)->n_stopped++;
+    container_of(call, struct stop, msg)->w->n_stopped++;
 }
 
 static void stop_run(struct msg *msg)
 {
     struct stop *s = container_of(msg, struct stop, msg);
 
-    net_stop(s->net, INT64_C(500) * 1000000, stopped, s->w);
+    net_stop(s->net, 500 * NS_PER_MS, msg);
 }
 
 static void drop_begin(struct loop *loop, void *arg)
 {
     struct stop *s = arg;
 
-    (void)loop;
     listeners_close(s->w->shared);
     for (int i = 0; i < NW_LOOPS; i++)
-        loop_post(s->w->loops[i].loop, &s[i].msg);
+        loop_call(loop, s->w->loops[i].loop, &s[i].msg, stop_run, stopped);
 }
 
 static void drop_end(struct loop *loop, void *arg)
@@ -238,7 +238,7 @@ void nw_stop(struct net_world *w)
     struct stop s[NW_LOOPS];
 
     for (int i = 0; i < NW_LOOPS; i++)
-        s[i] = (struct stop){.msg.run = stop_run, .w = w, .net = w->loops[i].net};
+        s[i] = (struct stop){.w = w, .net = w->loops[i].net};
     CHECK(sim_call(w->sim, w->io, LOOP_NET, drop_begin, s));
     CHECK(sim_run(w->sim, all_stopped, w, INT64_C(5) * 1000000000));
     nw_run(w, 10); /* the closed come back to the acceptor */

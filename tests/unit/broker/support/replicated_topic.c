@@ -135,6 +135,6 @@ void trio_reassigned(struct trio *w, int32_t partition)
 {
     struct reassigning r = {w, partition};
 
-    CHECK(sim_run(w->sim, is_reassigned, &r, 30000 * A_MS));
+    CHECK(sim_run(w->sim, is_reassigned, &r, 30000 * NS_PER_MS));
     trio_run(w, 100); /* the loops of the partitions get the new metadata a little later */
 }

@@ -17,7 +17,7 @@ void trio_client_begin(struct loop *loop, void *arg)
     for (int i = 0; i < N; i++) {
         wire_init(&w->wires[i], w->client, loop);
         wire_ask_init(&w->asks[i], w->client);
-        w->wires[i].patience = w->asks[i].patience = 60000 * A_MS;
+        w->wires[i].patience = w->asks[i].patience = 60000 * NS_PER_MS;
         w->asks[i].done = ask_done;
         w->asks[i].arg = &w->answered[i];
     }
@@ -55,12 +55,12 @@ static bool client_open(void *arg)
 void trio_dial(struct trio *w)
 {
     CHECK(sim_call(w->sim, w->client, LOOP_NET, trio_client_dial, w));
-    CHECK(sim_run(w->sim, client_open, w, 5000 * A_MS));
+    CHECK(sim_run(w->sim, client_open, w, 5000 * NS_PER_MS));
 }
 
 void trio_run(struct trio *w, int64_t ms)
 {
-    (void)sim_run(w->sim, NULL, NULL, ms * A_MS);
+    (void)sim_run(w->sim, NULL, NULL, ms * NS_PER_MS);
 }
 
 int64_t trio_log_count(const struct trio *w, int i, enum trace_id id)
@@ -146,7 +146,7 @@ static void begin(struct trio *w, uint64_t seed, const char *const *more, int n,
         whole_start(w->v[i]);
     }
     for (int i = 0; i < N; i++) {
-        CHECK(sim_run(w->sim, whole_up, w->v[i], 20000 * A_MS));
+        CHECK(sim_run(w->sim, whole_up, w->v[i], 20000 * NS_PER_MS));
         if (!w->v[i]->ready)
             test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, w->v[i]->text);
     }
@@ -174,7 +174,7 @@ void trio_drop(struct trio *w)
     trio_run(w, 100);
     for (int i = N - 1; i >= 0; i--) {
         whole_stop(w->v[i]);
-        CHECK(sim_run(w->sim, whole_over, w->v[i], 30000 * A_MS));
+        CHECK(sim_run(w->sim, whole_over, w->v[i], 30000 * NS_PER_MS));
         if (w->v[i]->why)
             test_fail(__FILE__, __LINE__, "node %d stops: %s", i + 1, w->v[i]->text);
         whole_drop(w->v[i]);
@@ -213,7 +213,7 @@ void trio_ask_begin(struct trio *w, int i, const void *in)
 const void *trio_ask(struct trio *w, int i, const void *in)
 {
     trio_ask_begin(w, i, in);
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 5000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 5000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     return w->asks[i].out;
 }
@@ -238,7 +238,7 @@ void trio_created(struct trio *w, int i, int64_t ms)
 {
     const struct CreateTopicsResponse *out;
 
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], ms * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], ms * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     out = w->asks[i].out;
     CHECK_EQ(out->topics.v[0].error_code, 0);
@@ -275,11 +275,11 @@ void trio_check_stopped(const struct trio *w, int i, const char *file)
 {
     struct whole *v = w->v[i];
 
-    CHECK(sim_run(w->sim, has_stopped, v, 10000 * A_MS));
+    CHECK(sim_run(w->sim, has_stopped, v, 10000 * NS_PER_MS));
     if (v->why != E_IO || !strstr(v->text, file) || !strstr(v->text, "(input or output error)") ||
         !strstr(v->text, "replace the disk, or set metadata.log.dir to another one"))
         test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, v->text);
-    CHECK(sim_run(w->sim, whole_over, v, 1000 * A_MS));
+    CHECK(sim_run(w->sim, whole_over, v, 1000 * NS_PER_MS));
 }
 
 void trio_deleted(struct trio *w, int i, int topic)
@@ -294,7 +294,7 @@ void trio_deleted(struct trio *w, int i, int topic)
     in->topics.v[0].name = SLICE(arena_printf(a, "t%d", topic));
     w->answered[i] = false;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &asking));
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * A_MS));
+    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     out = w->asks[i].out;
     if (out->responses.v[0].error_code != 3) /* it had committed before it was asked of the next leader */

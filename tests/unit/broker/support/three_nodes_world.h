@@ -8,7 +8,6 @@
 #include "tests/sim/node/weir_node.h"
 
 enum { N = 3, CLIENT = 9 };
-static const int64_t A_MS = 1000000;
 
 struct trio {
     struct sim *sim;

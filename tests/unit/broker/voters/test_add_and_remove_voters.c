@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 enum { N = 3, CLIENT = 9 };
-static const int64_t A_MS = 1000000;
 
 struct voting {
     struct sim *sim;
@@ -70,7 +69,7 @@ static void voting_init(struct voting *w, uint64_t seed, const char *extra)
 static void start(struct voting *w, int id)
 {
     whole_start(w->v[id - 1]);
-    CHECK(sim_run(w->sim, whole_ready, w->v[id - 1], 20000 * A_MS));
+    CHECK(sim_run(w->sim, whole_ready, w->v[id - 1], 20000 * NS_PER_MS));
 }
 
 static void voting_drop(struct voting *w)
@@ -101,7 +100,7 @@ static void ask_begin(struct loop *loop, void *arg)
 
     wire_init(&w->wire, w->client, loop);
     wire_ask_init(&w->ask, w->client);
-    w->wire.patience = w->ask.patience = 60000 * A_MS;
+    w->wire.patience = w->ask.patience = 60000 * NS_PER_MS;
     w->ask.done = ask_done;
     w->ask.arg = w;
     wire_dial(&w->wire, &w->to);
@@ -119,7 +118,7 @@ static void dial(struct voting *w, int id, uint16_t port)
     w->client = sim_node(w->sim, CLIENT);
     w->to = sim_addr(id, port);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_begin, w));
-    CHECK(sim_run(w->sim, ask_open, w, 1000 * A_MS));
+    CHECK(sim_run(w->sim, ask_open, w, 1000 * NS_PER_MS));
 }
 
 static void ask_run(struct loop *loop, void *arg)
@@ -139,7 +138,7 @@ static const void *asks(struct voting *w, const void *in)
     w->answered = false;
     w->in = in;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, w));
-    CHECK(sim_run(w->sim, ask_over, w, 60000 * A_MS));
+    CHECK(sim_run(w->sim, ask_over, w, 60000 * NS_PER_MS));
     CHECK_OK(w->ask.err);
     return w->ask.out;
 }
@@ -206,7 +205,7 @@ static bool becomes(struct voting *w, int at, int n_voters, bool observes)
 {
     struct expects e = {w, at, n_voters, observes};
 
-    return sim_run(w->sim, as_expected, &e, 20000 * A_MS);
+    return sim_run(w->sim, as_expected, &e, 20000 * NS_PER_MS);
 }
 
 /* The quorum grows from one controller to three, by requests to any broker. A node whose role changes
@@ -234,7 +233,7 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
         CHECK_EQ(removed(&w, 1, directory_of(1)), 0);
         CHECK(becomes(&w, 1, 2, true) && becomes(&w, 3, 2, false));
         CHECK_EQ(told(w.v[0], TR_quorum_removed), 1);
-        CHECK(sim_run(w.sim, whole_ready, w.v[0], 5000 * A_MS));
+        CHECK(sim_run(w.sim, whole_ready, w.v[0], 5000 * NS_PER_MS));
         whole_crash(w.v[0], SIM_POWER);
         start(&w, 1);
         CHECK(becomes(&w, 1, 2, true));
@@ -324,7 +323,7 @@ TEST(raft_voters, auto_join)
     CHECK(becomes(&w, 2, 2, true));
     whole_crash(w.v[1], SIM_PROCESS);
     start(&w, 2);
-    (void)sim_run(w.sim, NULL, NULL, 10000 * A_MS);
+    (void)sim_run(w.sim, NULL, NULL, 10000 * NS_PER_MS);
     CHECK(becomes(&w, 2, 2, true) && told(w.v[1], TR_quorum_joins) == 0);
     CHECK_EQ(added(&w, add_in(&w, 2)), 0);
     CHECK(becomes(&w, 2, 3, false));
@@ -391,14 +390,14 @@ TEST(raft_voters, levels_change_together)
         w.answered = false;
         w.in = levels_in(&w);
         CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
-        (void)sim_run(w.sim, NULL, NULL, at * A_MS / 10);
+        (void)sim_run(w.sim, NULL, NULL, at * NS_PER_MS / 10);
         CHECK(!w.answered || (kraft_raised(&w) && elr_removed(&w)));
         both += w.answered;
         none += !elr_removed(&w) && !kraft_raised(&w);
         whole_crash(w.v[0], SIM_POWER);
         start(&w, 1);
-        CHECK(sim_run(w.sim, both_or_none, &w, 1000 * A_MS));
-        (void)sim_run(w.sim, NULL, NULL, 1000 * A_MS);
+        CHECK(sim_run(w.sim, both_or_none, &w, 1000 * NS_PER_MS));
+        (void)sim_run(w.sim, NULL, NULL, 1000 * NS_PER_MS);
         CHECK(both_or_none(&w) && (!both || kraft_raised(&w)));
         voting_drop(&w);
     }
@@ -430,12 +429,12 @@ TEST(raft_voters, a_raised_level_is_visible)
         w.answered = false;
         w.in = in;
         CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
-        CHECK(sim_run(w.sim, image_raised, &w, 1000 * A_MS));
+        CHECK(sim_run(w.sim, image_raised, &w, 1000 * NS_PER_MS));
         CHECK(!w.answered && atomic_load(&w.v[1]->node->kraft_version) == 0);
-        sim_disk_stall(w.sim, 2, sim_now(w.sim) + 400 * A_MS);
-        (void)sim_run(w.sim, NULL, NULL, 390 * A_MS);
+        sim_disk_stall(w.sim, 2, sim_now(w.sim) + 400 * NS_PER_MS);
+        (void)sim_run(w.sim, NULL, NULL, 390 * NS_PER_MS);
         CHECK(!w.answered && kraft_raised(&w));
-        CHECK(sim_run(w.sim, ask_over, &w, 100 * A_MS));
+        CHECK(sim_run(w.sim, ask_over, &w, 100 * NS_PER_MS));
         CHECK_EQ(((const struct UpdateFeaturesResponse *)w.ask.out)->error_code, 0);
         CHECK_EQ(atomic_load(&w.v[1]->node->kraft_version), 1);
         CHECK(told(w.v[1], TR_answer_before_image) == 0);
@@ -479,8 +478,8 @@ TEST(raft_voters, an_unreachable_voter_is_refused)
         in->timeout_ms = 1000;
         began = sim_now(w.sim);
         CHECK_EQ(refused(&w, in, "node 2 can't be reached at 10.0.0.2:9093"), E_REQUEST_TIMED_OUT);
-        CHECK((by == 0 || sim_now(w.sim) - began >= 990 * A_MS) &&
-              sim_now(w.sim) - began < (by ? 1500 : 500) * A_MS);
+        CHECK((by == 0 || sim_now(w.sim) - began >= 990 * NS_PER_MS) &&
+              sim_now(w.sim) - began < (by ? 1500 : 500) * NS_PER_MS);
         CHECK(becomes(&w, 1, 1, false));
     }
     sim_partition(w.sim, 2, 1, false);
@@ -541,7 +540,7 @@ TEST(raft_voters, a_refused_voter_is_forgotten)
     start(&w, 1);
     whole_start(w.v[1]);
     whole_start(w.v[2]);
-    (void)sim_run(w.sim, NULL, NULL, 1000 * A_MS);
+    (void)sim_run(w.sim, NULL, NULL, 1000 * NS_PER_MS);
     CHECK(!is_known(&w, 2) && !is_known(&w, 3));
     dial(&w, 1, WHOLE_PORT);
     in = add_in(&w, 2);
@@ -550,7 +549,7 @@ TEST(raft_voters, a_refused_voter_is_forgotten)
     out = asks(&w, add_in(&w, 3));
     CHECK_EQ(out->error_code, err_wire(E_REQUEST_TIMED_OUT));
     CHECK(slice_eq(out->error_message, SLICE("another change of the voters is under way")));
-    (void)sim_run(w.sim, NULL, NULL, 100 * A_MS);
+    (void)sim_run(w.sim, NULL, NULL, 100 * NS_PER_MS);
     CHECK(is_known(&w, 2) && !is_known(&w, 3));
     voting_drop(&w);
 }

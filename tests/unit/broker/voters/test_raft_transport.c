@@ -11,7 +11,6 @@
 #define VOTERS_TWO   "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093"
 #define VOTERS_THREE "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093"
 enum { CONTROLLER_PORT = 9093, STRANGER = 8 };
-static const int64_t A_MS = 1000000;
 
 static int64_t told(const struct whole *w, enum trace_id id)
 {
@@ -78,7 +77,7 @@ static bool agreed(void *arg)
 
 static bool agree(struct three *t, int64_t ms)
 {
-    return sim_run(t->sim, agreed, t, ms * A_MS);
+    return sim_run(t->sim, agreed, t, ms * NS_PER_MS);
 }
 
 static bool has_stopped(void *arg)
@@ -89,8 +88,8 @@ static bool has_stopped(void *arg)
 static void whole_ends(struct sim *s, struct whole *w)
 {
     whole_stop(w);
-    CHECK(sim_run(s, has_stopped, w, 20000 * A_MS));
-    (void)sim_run(s, NULL, NULL, 200 * A_MS); /* its last loop */
+    CHECK(sim_run(s, has_stopped, w, 20000 * NS_PER_MS));
+    (void)sim_run(s, NULL, NULL, 200 * NS_PER_MS); /* its last loop */
     CHECK(whole_over(w));
     CHECK_OK(w->why);
 }
@@ -114,7 +113,7 @@ TEST(raft_transport, three_nodes_form_a_quorum)
 
         three_init(&t, seed);
         CHECK(agree(&t, 5000));
-        CHECK(sim_run(t.sim, whole_ready, t.v[leader(&t)], 5000 * A_MS));
+        CHECK(sim_run(t.sim, whole_ready, t.v[leader(&t)], 5000 * NS_PER_MS));
         three_drop(&t);
     }
 }
@@ -136,7 +135,7 @@ TEST(raft_transport, a_killed_leader_is_replaced_at_once)
         int old = leader(&t);
 
         whole_crash(t.v[old], SIM_PROCESS);
-        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * A_MS));
+        CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         CHECK(agree(&t, 300));
         CHECK(leader(&t) != old);
         CHECK_EQ(told(t.v[(old + 1) % 3], TR_quorum_leader_dead) +
@@ -179,7 +178,7 @@ TEST(raft_transport, a_voter_that_fell_behind_gets_a_snapshot)
     for (int n = 0; n < 4; n++) { /* who starts again holds no more in memory than what its snapshot lacks */
         int i = n % 2;
 
-        (void)sim_run(t.sim, NULL, NULL, 1000 * A_MS);
+        (void)sim_run(t.sim, NULL, NULL, 1000 * NS_PER_MS);
         whole_ends(t.sim, t.v[i]);
         whole_start(t.v[i]);
         CHECK(agree(&t, 10000));
@@ -216,7 +215,7 @@ TEST(raft_transport, a_lone_voter_ends_in_order)
     three_init(&t, 4);
     whole_crash(t.v[1], SIM_PROCESS);
     whole_crash(t.v[2], SIM_PROCESS);
-    (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+    (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     CHECK_EQ(leader(&t), -1);
     three_drop(&t);
 }
@@ -259,7 +258,7 @@ static void stranger_comes(struct stranger *s)
 {
     s->io = sim_node(s->sim, STRANGER);
     CHECK(sim_call(s->sim, s->io, LOOP_NET, stranger_begin, s));
-    CHECK(sim_run(s->sim, stranger_open, s, 1000 * A_MS));
+    CHECK(sim_run(s->sim, stranger_open, s, 1000 * NS_PER_MS));
 }
 
 static void stranger_init(struct stranger *s, uint64_t seed)
@@ -269,7 +268,7 @@ static void stranger_init(struct stranger *s, uint64_t seed)
     *s = (struct stranger){.sim = sim_new(seed)};
     s->whole = whole_new(s->sim, 1, 1, sets, 1);
     whole_start(s->whole);
-    (void)sim_run(s->sim, NULL, NULL, 500 * A_MS);
+    (void)sim_run(s->sim, NULL, NULL, 500 * NS_PER_MS);
     stranger_comes(s);
 }
 
@@ -305,7 +304,7 @@ static const void *stranger_asks(struct stranger *s, const void *in)
 
     s->answered = false;
     CHECK(sim_call(s->sim, s->io, LOOP_NET, stranger_ask_run, &a));
-    CHECK(sim_run(s->sim, stranger_done, s, 5000 * A_MS));
+    CHECK(sim_run(s->sim, stranger_done, s, 5000 * NS_PER_MS));
     return s->ask.err ? NULL : s->ask.out;
 }
 
@@ -396,7 +395,7 @@ TEST(raft_transport, old_connections_keep_no_directory)
     sim_crash(s.sim, STRANGER, SIM_POWER);
     stranger_comes(&s);
     CHECK_EQ(says_hello(&s, &other), err_wire(E_INVALID_VOTER_KEY));
-    (void)sim_run(s.sim, NULL, NULL, 11000 * A_MS);
+    (void)sim_run(s.sim, NULL, NULL, 11000 * NS_PER_MS);
     CHECK_EQ(says_hello(&s, &other), 0);
     CHECK_EQ(says_hello(&s, &good), err_wire(E_INVALID_VOTER_KEY));
     stranger_drop(&s);
@@ -508,8 +507,8 @@ TEST(raft_transport, the_leader_describes_the_quorum)
     s = (struct stranger){.sim = t.sim, .whole = t.v[l]};
 
     stranger_comes(&s);
-    CHECK(sim_run(t.sim, whole_ready, t.v[l], 5000 * A_MS));
-    (void)sim_run(t.sim, NULL, NULL, 3000 * A_MS);
+    CHECK(sim_run(t.sim, whole_ready, t.v[l], 5000 * NS_PER_MS));
+    (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     out = describes(&s);
     CHECK_EQ(out->error_code, 0);
     p = &out->topics.v[0].partitions.v[0];
@@ -529,7 +528,7 @@ TEST(raft_transport, the_leader_describes_the_quorum)
     CHECK_EQ(describes(&s)->error_code, err_wire(E_NOT_LEADER_OR_FOLLOWER));
     sim_crash(t.sim, STRANGER, SIM_PROCESS);
     s.port = WHOLE_PORT;
-    CHECK(sim_run(t.sim, whole_ready, s.whole, 5000 * A_MS));
+    CHECK(sim_run(t.sim, whole_ready, s.whole, 5000 * NS_PER_MS));
     stranger_comes(&s);
     out = describes(&s);
     CHECK(!out->error_code && out->topics.v[0].partitions.v[0].leader_id == l + 1);
@@ -551,7 +550,7 @@ TEST(raft_transport, each_controller_names_the_active_one)
         struct DescribeClusterRequest *in;
         const struct DescribeClusterResponse *out;
 
-        CHECK(sim_run(t.sim, whole_ready, t.v[i], 5000 * A_MS));
+        CHECK(sim_run(t.sim, whole_ready, t.v[i], 5000 * NS_PER_MS));
         s = (struct stranger){.sim = t.sim, .whole = t.v[i]};
         stranger_comes(&s);
         in = wire_in(&s.ask, API_DescribeCluster);
@@ -581,7 +580,7 @@ TEST(raft_transport, a_leader_that_is_cut_off_doesnt_answer)
         t.but = leader(&t);
         s = (struct stranger){.sim = t.sim, .whole = t.v[t.but]};
         stranger_comes(&s);
-        CHECK(sim_run(t.sim, whole_ready, t.v[t.but], 5000 * A_MS));
+        CHECK(sim_run(t.sim, whole_ready, t.v[t.but], 5000 * NS_PER_MS));
         CHECK_EQ(describes(&s)->error_code, 0);
         for (int i = 0; i < 3; i++) {
             sim_partition(t.sim, t.but + 1, i + 1, i != t.but);

@@ -1,4 +1,5 @@
 /* A raft_transport without a quorum, as voter 2, and a whole node that it connects to. */
+#include "base/call.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
 #include "broker/voters/metadata_fetch_client.h"
@@ -12,7 +13,6 @@
 #define VOTERS_TWO "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093"
 #define PIECES     "controller.quorum.fetch.snapshot.max.bytes=100"
 enum { SECOND = 2 };
-static const int64_t A_MS = 1000000;
 
 struct lone {
     struct sim *sim;
@@ -127,16 +127,14 @@ static void lone_unlinks(struct msg *msg)
 {
     struct lone *l = container_of(msg, struct lone, fetch_stopped);
 
-    l->stopped_msg.run = lone_stopped;
-    raft_transport_stop(l->link, &l->stopped_msg);
+    raft_transport_stop(l->link, call_begin(l->control, &l->stopped_msg, lone_stopped));
 }
 
 static void lone_end(struct loop *loop, void *arg)
 {
     struct lone *l = arg;
 
-    l->fetch_stopped.run = lone_unlinks;
-    metadata_fetch_client_stop(l->fetch, &l->fetch_stopped);
+    metadata_fetch_client_stop(l->fetch, call_begin(loop, &l->fetch_stopped, lone_unlinks));
 }
 
 static bool lone_over(void *arg)
@@ -147,7 +145,7 @@ static bool lone_over(void *arg)
 static void lone_drop(struct lone *l)
 {
     CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_end, l));
-    CHECK(sim_run(l->sim, lone_over, l, 1000 * A_MS));
+    CHECK(sim_run(l->sim, lone_over, l, 1000 * NS_PER_MS));
     whole_crash(l->whole, SIM_PROCESS);
     whole_drop(l->whole);
     heap_drop(l->settings.heap);
@@ -163,7 +161,7 @@ static bool lone_up(void *arg)
 static void lone_wait(struct lone *l)
 {
     l->n_alive = 0;
-    CHECK(sim_run(l->sim, lone_up, l, 20000 * A_MS));
+    CHECK(sim_run(l->sim, lone_up, l, 20000 * NS_PER_MS));
 }
 
 /* As many messages as it takes, in one turn. */
@@ -223,7 +221,7 @@ TEST(raft_transport_alone, a_voter_is_found_by_a_bootstrap_server)
 
     lone_init_of(&l, 3, two, 1, own, 6);
     whole_start(l.whole);
-    (void)sim_run(l.sim, NULL, NULL, 1000 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     CHECK_EQ(l.n_alive, 0);
     CHECK(sim_call(l.sim, l.io, LOOP_DISK, lone_learns, &l));
     lone_wait(&l);
@@ -239,24 +237,24 @@ TEST(raft_transport_alone, a_refusing_port_means_dead)
     struct lone l;
 
     lone_init(&l, 2, two, 1);
-    (void)sim_run(l.sim, NULL, NULL, 5000 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 5000 * NS_PER_MS);
     int before = l.n_dead; /* its machine isn't on */
 
     whole_start(l.whole);
     lone_wait(&l);
     whole_crash(l.whole, SIM_PROCESS);
-    (void)sim_run(l.sim, NULL, NULL, 20 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 20 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
-    (void)sim_run(l.sim, NULL, NULL, 5000 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 5000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
     whole_start(l.whole);
     lone_wait(&l);
     sim_pause(l.sim, 1, true);
-    (void)sim_run(l.sim, NULL, NULL, 10000 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 10000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
     sim_pause(l.sim, 1, false);
     whole_crash(l.whole, SIM_PROCESS);
-    (void)sim_run(l.sim, NULL, NULL, 3000 * A_MS);
+    (void)sim_run(l.sim, NULL, NULL, 3000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 2);
     lone_drop(&l);
 }
@@ -281,7 +279,7 @@ static enum err lone_fetches(struct lone *l, int64_t at)
     l->at = at;
     l->size = -1;
     CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_asks, l));
-    CHECK(sim_run(l->sim, lone_answered, l, 40000 * A_MS));
+    CHECK(sim_run(l->sim, lone_answered, l, 40000 * NS_PER_MS));
     return l->err;
 }
 
@@ -301,8 +299,8 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
 
     lone_init(&l, 3, sets, 1);
     whole_start(l.whole);
-    CHECK(sim_run(l.sim, has_checkpoint, &l, 20000 * A_MS));
-    (void)sim_run(l.sim, NULL, NULL, 1000 * A_MS);
+    CHECK(sim_run(l.sim, has_checkpoint, &l, 20000 * NS_PER_MS));
+    (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     v = control_quorum(l.whole->node->control);
     l.id = (struct snapshot_id){v.snapshot, v.epoch};
     CHECK_OK(lone_fetches(&l, 0));

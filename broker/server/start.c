@@ -1,16 +1,8 @@
-/* Starts a node.
+/* Starts a node. START_STAGES has the order.
  *
- * 1. The control loop reads the directories.
- * 2. The NET loops of the cluster and of the acceptor start, and the controller listener opens. The quorum loads its
- *    log. If there are several voters, they talk to each other over that listener.
- * 3. The other loops start and find their partitions. The first metadata image is published to all loops.
- * 4. The other listeners open. The broker registers and is unfenced.
- * 5. When every loop has an image in which the broker is unfenced, waiting connections are accepted and
- *    `ready` is called.
- *
- * So no client sees the state of a previous run. A node without the broker role has no partitions. It is ready in
- * step 4 and doesn't wait for its registration. A node without the controller role has no controller listener and
- * fetches the metadata log from the voters. */
+ * Connections are accepted only when every loop has an image in which this broker is registered and unfenced, so no client sees
+ * the state of a previous run. A node without the broker role has no partitions and doesn't wait for its registration. A node
+ * without the controller role has no controller listener, and fetches the metadata log from the voters. */
 #include "base/check.h"
 #include "base/ip.h"
 #include "base/unpacker.h"
@@ -44,8 +36,7 @@ void server_recovered(struct server *s)
 {
     if (!s->scanned || s->phase != RUNNING)
         return;
-    s->recovered.run = all_recovered;
-    loop_post(s->node.disks->v[0]->loop, &s->recovered);
+    loop_post(s->node.disks->v[0]->loop, &s->recovered, all_recovered);
 }
 
 static void on_disk_recovered(struct msg *msg)
@@ -61,8 +52,7 @@ static void disk_recovered(void *arg)
     struct server *s = server_of(((struct disk_loop *)arg)->node);
 
     if (atomic_fetch_sub(&s->recovering, 1) == 1)
-        loop_post(s->control_loop,
-                  &s->recovered); /* this message knows whether the first DISK loop still exists */
+        loop_post(s->control_loop, &s->recovered, on_disk_recovered);
 }
 
 static void disk_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
@@ -123,7 +113,6 @@ static void net_first_start(struct server *s)
     n->net = heap_alloc(n->heap, FIRST_CLIENT_LOOP * sizeof(struct net_loop *));
     for (; n->n_net < FIRST_CLIENT_LOOP; n->n_net++)
         n->net[n->n_net] = net_loop_start(s, n->n_net);
-    s->acceptor = n->net[ACCEPTOR_LOOP];
     for (int i = 0; i < s->n_listeners; i++)
         if (s->listeners[i].config->controller)
             s->listeners[i].cluster = n->net[CLUSTER_LOOP];
@@ -139,68 +128,7 @@ static void net_loops_start(struct server *s)
         n->net[n->n_net] = net_loop_start(s, n->n_net);
 }
 
-/* ---- start ---- */
-
-static void listener_failed(struct server *s, enum err err)
-{
-    const struct config_listener *l = s->opening;
-
-    snprintf(s->boot.why, sizeof(s->boot.why), "listener %s://%s:%u could not be opened", l->name, l->host,
-             l->port);
-    server_fail(s, err, s->boot.why, NULL);
-}
-
-static void listeners_opened(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, opened);
-
-    if (s->phase == STOPPING)
-        return;
-    if (s->open_err) {
-        listener_failed(s, s->open_err);
-        return;
-    }
-    server_register(s);
-}
-
-/* Opens the listeners of controllers, or all others, on the acceptor's loop. */
-static enum err listeners_of(struct server *s, bool controllers)
-{
-    enum err err = E_OK;
-
-    for (int i = 0; i < s->n_listeners && !err; i++)
-        if (s->listeners[i].config->controller == controllers) {
-            s->opening = s->listeners[i].config;
-            err = listeners_open(s->node.net_shared, s->acceptor, &s->listeners[i], 1);
-        }
-    return err;
-}
-
-static void listeners_run(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, open);
-
-    s->open_err = listeners_of(s, false);
-    s->opened.run = listeners_opened;
-    loop_post(s->control_loop, &s->opened);
-}
-
-static void early_opened(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, early);
-
-    if (s->phase != STOPPING && s->early_err)
-        listener_failed(s, s->early_err);
-}
-
-static void early_run(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, early);
-
-    s->early_err = listeners_of(s, true);
-    s->early.run = early_opened;
-    loop_post(s->control_loop, &s->early);
-}
+/* ---- listeners ---- */
 
 /* Sets buffer sizes only if the settings name them; the kernel chooses better ones. */
 static int32_t buffer_bytes(const struct config *c, enum config_id id)
@@ -296,46 +224,33 @@ static enum err listeners_resolve(struct server *s)
 }
 
 /* Finds the partitions and starts their maintenance, on a broker. */
-static void partitions_start(struct server *s, const struct image *image)
+static enum err partitions_start(struct server *s, const struct image *image)
 {
     struct node *n = &s->node;
+    enum err err = boot_begins(&s->boot, image);
 
+    if (err || (err = boot_running(&s->boot)) != E_OK)
+        return err;
     disk_loops_start(s);
     s->rounds = rounds_new(n, &s->boot);
+    s->dir_ok = heap_alloc(n->heap, (size_t)(s->boot.n * n->disks->n));
+    memset(s->dir_ok, true, (size_t)(s->boot.n * n->disks->n));
     s->recovering = n->disks->n;
-    s->recovered.run = on_disk_recovered;
     s->kept_epoch = boot_kept_epoch(&s->boot, image_broker(image, n->id));
     boot_find(&s->boot, n, image);
     for (int i = 0; i < n->disks->n; i++)
         control_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK, disk_adopted);
+    return E_OK;
 }
+
+/* ---- events of the control loop ---- */
 
 static void on_loaded(void *arg, const struct image *image)
 {
     struct server *s = arg;
-    struct node *n = &s->node;
-    enum err err;
 
-    if (s->phase == STOPPING)
-        return;
-    if (s->serves &&
-        ((err = boot_begins(&s->boot, image)) != E_OK || (err = boot_running(&s->boot)) != E_OK)) {
-        server_fail(s, err, s->boot.why, NULL);
-        return;
-    }
-    if (s->serves)
-        partitions_start(s, image);
-    n->reader = loop_start(n->io, LOOP_DISK, "reader");
-    net_loops_start(s);
-    control_slot(n->control, &s->limits_slot, n->reader, LOOP_DISK, limits_adopted);
-    for (int i = 0; i < n->n_net; i++)
-        control_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_adopted);
-    if (s->node.monitor)
-        monitor_adopt(s->node.monitor);
-    control_publish(n->control);
-    atomic_store(&n->stage, NODE_REGISTERS);
-    s->open.run = listeners_run;
-    loop_post(n->net[ACCEPTOR_LOOP]->loop, &s->open);
+    s->loaded = true;
+    stage_resume(s);
 }
 
 static void on_leader(void *arg, bool self)
@@ -377,12 +292,43 @@ static void on_restart(void *arg, const char *why)
     struct server *s = arg;
 
     s->restarts |= s->phase != STOPPING;
-    stop_begin(s, why);
+    server_stop(s, why);
 }
 
-static void server_begin(struct msg *msg)
+/* ---- the stages ---- */
+
+/* Returns true if the start may go on. */
+static bool prepare(struct server *s)
 {
-    struct server *s = container_of(msg, struct server, begin);
+    enum err err = files_enough(s) ? E_OK : E_FILES;
+
+    if (!err && (err = boot_open(&s->boot, s->node.io, s->node.config)) != E_OK) {
+        on_failed(s, err, s->boot.why);
+        return false;
+    }
+    if (!err)
+        err = listeners_resolve(s);
+    if (!err)
+        err = dial_security(&s->node, s->boot.why, sizeof(s->boot.why));
+    if (err)
+        server_fail(s, err, s->boot.why, NULL);
+    return !err;
+}
+
+static void read_directories_and_certificates(struct server *s, struct msg *call)
+{
+    service_starts(s);
+    if (prepare(s)) {
+        net_limits_of(s->node.io, s->node.heap, s->node.config, &s->limits);
+        boot_reserve(&s->boot);
+        snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->boot.metadata.meta.cluster_id);
+        io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
+    }
+    loop_return(call);
+}
+
+static void start_quorum(struct server *s, struct msg *call)
+{
     const struct control_ops ops = {.loaded = on_loaded,
                                     .leader = on_leader,
                                     .quorum_lost = on_quorum_lost,
@@ -391,42 +337,116 @@ static void server_begin(struct msg *msg)
                                     .failed = on_failed,
                                     .restart = on_restart,
                                     .arg = s};
-    struct control_settings settings = {.loop = s->control_loop, .config = s->node.config};
-    enum err err;
+    const struct control_settings settings = {.loop = s->control_loop,
+                                              .config = s->node.config,
+                                              .metadata_dir_id = s->boot.metadata.meta.directory_id,
+                                              .features = s->boot.features,
+                                              .users = s->boot.users,
+                                              .formatted = &s->boot.formatted};
 
-    service_starts(s);
-    if (!files_enough(s)) {
-        server_fail(s, E_FILES, s->boot.why, NULL);
-        return;
-    }
-    err = boot_open(&s->boot, s->node.io, s->node.config);
-    if (err) {
-        on_failed(s, err, s->boot.why);
-        return;
-    }
-    err = listeners_resolve(s);
-    if (!err)
-        err = dial_security(&s->node, s->boot.why, sizeof(s->boot.why));
-    if (err) {
-        server_fail(s, err, s->boot.why, NULL);
-        return;
-    }
-    net_limits_of(s->node.io, s->node.heap, s->node.config, &s->limits);
-    boot_reserve(&s->boot);
-    snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->boot.metadata.meta.cluster_id);
-    io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
-    settings.metadata_dir_id = s->boot.metadata.meta.directory_id;
-    settings.features = s->boot.features;
-    settings.users = s->boot.users;
-    settings.formatted = &s->boot.formatted;
     net_first_start(s);
     s->node.control = control_start(&s->node, &settings, &ops);
     const char *monitor_host = monitor_resolve(s);
     if (s->monitor_at.port)
         s->node.monitor =
             monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, monitor_failed, s);
-    s->early.run = early_run;
-    loop_post(s->node.net[ACCEPTOR_LOOP]->loop, &s->early);
+    loop_return(call);
+}
+
+static void open_listeners(struct server *s, bool of_controllers)
+{
+    for (int i = 0; i < s->n_listeners && !s->start_err; i++) {
+        const struct config_listener *l = s->listeners[i].config;
+
+        if (l->controller != of_controllers)
+            continue;
+        s->start_err = listeners_open(s->node.net_shared, s->node.net[ACCEPTOR_LOOP], &s->listeners[i], 1);
+        if (s->start_err)
+            snprintf(s->start_why, sizeof(s->start_why), "listener %s://%s:%u could not be opened", l->name,
+                     l->host, l->port);
+    }
+}
+
+static void open_controller_listeners(struct server *s, struct msg *call)
+{
+    open_listeners(s, true);
+    loop_return(call);
+}
+
+static void await_metadata(struct server *s, struct msg *call)
+{
+    s->waiting_stage = call;
+    if (s->loaded)
+        stage_resume(s);
+}
+
+static void start_loops_and_publish(struct server *s, struct msg *call)
+{
+    struct node *n = &s->node;
+    enum err err = s->serves ? partitions_start(s, control_image(n->control)) : E_OK;
+
+    if (err) {
+        server_fail(s, err, s->boot.why, NULL);
+        loop_return(call);
+        return;
+    }
+    n->reader = loop_start(n->io, LOOP_DISK, "reader");
+    net_loops_start(s);
+    control_slot(n->control, &s->limits_slot, n->reader, LOOP_DISK, limits_adopted);
+    for (int i = 0; i < n->n_net; i++)
+        control_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_adopted);
+    if (n->monitor)
+        monitor_adopt(n->monitor);
+    control_publish(n->control);
+    atomic_store(&n->stage, NODE_REGISTERS);
+    loop_return(call);
+}
+
+static void open_client_listeners(struct server *s, struct msg *call)
+{
+    open_listeners(s, false);
+    loop_return(call);
+}
+
+/* Until now, connections of clients have waited in the kernel. */
+static void accept_clients(struct server *s, struct msg *call)
+{
+    listeners_spread(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
+    loop_return(call);
+}
+
+static void announce_ready(struct server *s, struct msg *call)
+{
+    struct addr bound[LISTENERS_MAX];
+
+    for (int i = 0; i < s->n_listeners; i++)
+        bound[i] = s->listeners[i].at;
+    TRACE(s->node.io, server_started, s->node.id, s->node.cluster_id,
+          s->serves ? "ready for clients" : "ready as a controller");
+    service_ready(s);
+    s->options.ready(s->options.arg, bound, s->n_listeners);
+    loop_return(call);
+}
+
+static const struct stage START_STAGES[] = {
+    {.control = read_directories_and_certificates},
+    /* Load the metadata. Several voters need each other's controller listeners for that. */
+    {.control = start_quorum},
+    {.acceptor = open_controller_listeners},
+    {.control = await_metadata},
+    /* Start the loops of partitions and clients, and send each of them the first image. */
+    {.control = start_loops_and_publish},
+    /* Join the cluster. The registration names the ports, so they are opened first. */
+    {.acceptor = open_client_listeners},
+    {.control = server_register},
+    {.acceptor = accept_clients},
+    {.control = announce_ready},
+    {0},
+};
+
+static void start_begin(struct msg *msg)
+{
+    stages_run(container_of(msg, struct server, stage_call), START_STAGES);
 }
 
 static void signal_came(struct msg *msg)
@@ -459,9 +479,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     n->isr_changes = isr_changes_new(n, s->control_loop);
     server_registration_new(s);
     n->observers = observers_new(n, s->control_loop);
-    s->begin.run = server_begin;
-    s->signal.run = signal_came;
-    io_on_stop(io, s->control_loop, &s->signal);
-    loop_post(s->control_loop, &s->begin);
+    loop_post(s->control_loop, &s->stage_call, start_begin);
+    io_on_stop(io, s->control_loop, &s->signal, signal_came);
     return n;
 }

@@ -1,0 +1,7 @@
+/* Units of time. Loops count in nanoseconds (io.h), Kafka's protocol and settings in milliseconds. */
+#pragma once
+#include <stdint.h>
+
+#define NS_PER_US INT64_C(1000)
+#define NS_PER_MS INT64_C(1000000)
+#define NS_PER_S  INT64_C(1000000000)

@@ -1,0 +1,39 @@
+/* An array that grows at its end. A zeroed vector is empty.
+ *
+ *     VECTOR(struct row) rows = {0};
+ *
+ *     *vector_add(heap, &rows) = row;
+ *     for (int i = 0; i < rows.n; i++)
+ *         use(&rows.v[i]);
+ *     vector_drop(heap, &rows);
+ *
+ * Adding may move all elements, so keep indexes and no pointers. The macros evaluate their arguments more than once. */
+#pragma once
+#include "mem.h"
+
+#define VECTOR(type)                                                                                         \
+    struct {                                                                                                 \
+        type *v;                                                                                             \
+        int n, capacity;                                                                                     \
+    }
+
+/* Adds a zeroed element at the end, and returns its address. */
+#define vector_add(heap, vec) vector_insert(heap, vec, (vec)->n)
+
+/* Adds a zeroed element at index `at`, and returns its address. The elements from there on move up by one. */
+#define vector_insert(heap, vec, at)                                                                         \
+    ({                                                                                                       \
+        int at_ = (at);                                                                                      \
+        (vec)->v = vector_open_gap(heap, (vec)->v, sizeof(*(vec)->v), &(vec)->n, &(vec)->capacity, at_);     \
+        &(vec)->v[at_];                                                                                      \
+    })
+
+/* Removes `count` elements from index `at` on. The others keep their order. */
+#define vector_remove(vec, at, count) vector_close_gap((vec)->v, sizeof(*(vec)->v), &(vec)->n, at, count)
+
+/* Frees the elements. The vector is empty afterwards. */
+#define vector_drop(heap, vec) (heap_free(heap, (vec)->v), (vec)->v = NULL, (vec)->n = (vec)->capacity = 0)
+
+/* For the macros above. */
+void *vector_open_gap(struct heap *heap, void *v, size_t size, int *n, int *capacity, int at);
+void vector_close_gap(void *v, size_t size, int *n, int at, int count);

@@ -1,0 +1,87 @@
+/* Runs the stages of the start (start.c) and of the stop (stop.c), one after the other. A stop that is asked for during the start
+ * begins when the current stage has ended. */
+#include "broker/server/server_internal.h"
+
+static void run_on_control(struct msg *call)
+{
+    struct server *s = call_arg(call);
+
+    if (s->phase == STOPPING && s->stages != STOP_STAGES)
+        loop_return(call);
+    else
+        s->stage->control(s, call);
+}
+
+static void run_on_acceptor(struct msg *call)
+{
+    struct server *s = call_arg(call);
+
+    s->stage->acceptor(s, call);
+}
+
+static void run_on_net(struct msg *call)
+{
+    struct net_loop *l = call_arg(call);
+
+    server_of(l->node)->stage->each_net(l, call);
+}
+
+static void run_on_disk(struct msg *call)
+{
+    struct disk_loop *d = call_arg(call);
+
+    server_of(d->node)->stage->each_disk(d, call);
+}
+
+static void stage_ended(struct msg *call);
+
+/* A stage does nothing on loops that don't exist: the node may be no broker, or may stop before it has started them. */
+static void stage_run(struct server *s, const struct stage *stage)
+{
+    const struct node *n = &s->node;
+    struct call_group *g =
+        call_group_new(n->heap, s->control_loop, call_begin(s->control_loop, &s->stage_call, stage_ended));
+
+    s->stage = stage;
+    if (stage->control)
+        loop_post(s->control_loop, call_group_add(g, s), run_on_control);
+    if (stage->acceptor && n->n_net > 0)
+        loop_post(n->net[ACCEPTOR_LOOP]->loop, call_group_add(g, s), run_on_acceptor);
+    for (int i = 0; stage->each_net && i < n->n_net; i++)
+        loop_post(n->net[i]->loop, call_group_add(g, n->net[i]), run_on_net);
+    for (int i = 0; stage->each_disk && n->disks && i < n->disks->n; i++)
+        loop_post(n->disks->v[i]->loop, call_group_add(g, n->disks->v[i]), run_on_disk);
+    call_group_close(g);
+}
+
+static void stage_ended(struct msg *call)
+{
+    struct server *s = container_of(call, struct server, stage_call);
+    const struct stage *next = s->stage + 1;
+
+    if (s->start_err && s->phase != STOPPING)
+        server_fail(s, s->start_err, s->start_why, NULL);
+    if (s->phase == STOPPING && s->stages != STOP_STAGES)
+        stages_run(s, STOP_STAGES);
+    else if (next->control || next->acceptor || next->each_net || next->each_disk)
+        stage_run(s, next);
+    else if (s->stages == STOP_STAGES)
+        server_free(s);
+    else
+        s->stage = NULL;
+}
+
+void stages_run(struct server *s, const struct stage *stages)
+{
+    s->stages = stages;
+    stage_run(s, stages);
+}
+
+void stage_resume(struct server *s)
+{
+    struct msg *call = s->waiting_stage;
+
+    s->waiting_stage = NULL;
+    if (call)
+        loop_return(call);
+}

@@ -3,20 +3,34 @@
 #include <limits.h>
 
 /* The capacity begins at one element and doubles, because each of many partitions has vectors that stay short. */
-void *vector_open_gap(struct heap *heap, void *v, size_t size, int *n, int *capacity, int at)
+static size_t capacity_double(int *capacity)
+{
+    ASSERT(*capacity <= INT_MAX / 2);
+    *capacity = *capacity ? 2 * *capacity : 1;
+    return (size_t)*capacity;
+}
+
+void *vector_grow_in_heap(struct heap *heap, void *v, size_t size, int *capacity)
+{
+    return heap_resize(heap, v, capacity_double(capacity) * size);
+}
+
+void *vector_grow_in_arena(struct arena *arena, void *v, size_t size, int *capacity)
+{
+    size_t used = (size_t)*capacity * size;
+    void *grown = arena_alloc(arena, capacity_double(capacity) * size);
+
+    return used ? memcpy(grown, v, used) : grown;
+}
+
+void vector_open_gap(void *v, size_t size, int *n, int at)
 {
     ASSERT(at >= 0 && at <= *n);
-    if (*n == *capacity) {
-        ASSERT(*capacity <= INT_MAX / 2);
-        *capacity = *capacity ? 2 * *capacity : 1;
-        v = heap_resize(heap, v, (size_t)*capacity * size);
-    }
     char *gap = (char *)v + (size_t)at * size;
 
     memmove(gap + size, gap, (size_t)(*n - at) * size);
     memset(gap, 0, size);
     ++*n;
-    return v;
 }
 
 void vector_close_gap(void *v, size_t size, int *n, int at, int count)

@@ -7,6 +7,7 @@
  *         use(&rows.v[i]);
  *     vector_drop(heap, &rows);
  *
+ * The memory comes from a heap or from an arena; in an arena nothing has to be dropped.
  * Adding may move all elements, so keep indexes and no pointers. The macros evaluate their arguments more than once. */
 #pragma once
 #include "mem.h"
@@ -18,13 +19,15 @@
     }
 
 /* Adds a zeroed element at the end, and returns its address. */
-#define vector_add(heap, vec) vector_insert(heap, vec, (vec)->n)
+#define vector_add(memory, vec) vector_insert(memory, vec, (vec)->n)
 
 /* Adds a zeroed element at index `at`, and returns its address. The elements from there on move up by one. */
-#define vector_insert(heap, vec, at)                                                                         \
+#define vector_insert(memory, vec, at)                                                                       \
     ({                                                                                                       \
         int at_ = (at);                                                                                      \
-        (vec)->v = vector_open_gap(heap, (vec)->v, sizeof(*(vec)->v), &(vec)->n, &(vec)->capacity, at_);     \
+        if ((vec)->n == (vec)->capacity)                                                                     \
+            (vec)->v = VECTOR_GROW(memory)(memory, (vec)->v, sizeof(*(vec)->v), &(vec)->capacity);           \
+        vector_open_gap((vec)->v, sizeof(*(vec)->v), &(vec)->n, at_);                                        \
         &(vec)->v[at_];                                                                                      \
     })
 
@@ -35,5 +38,9 @@
 #define vector_drop(heap, vec) (heap_free(heap, (vec)->v), (vec)->v = NULL, (vec)->n = (vec)->capacity = 0)
 
 /* For the macros above. */
-void *vector_open_gap(struct heap *heap, void *v, size_t size, int *n, int *capacity, int at);
+#define VECTOR_GROW(memory)                                                                                  \
+    _Generic(memory, struct heap * : vector_grow_in_heap, struct arena * : vector_grow_in_arena)
+void *vector_grow_in_heap(struct heap *heap, void *v, size_t size, int *capacity);
+void *vector_grow_in_arena(struct arena *arena, void *v, size_t size, int *capacity);
+void vector_open_gap(void *v, size_t size, int *n, int at);
 void vector_close_gap(void *v, size_t size, int *n, int at, int count);

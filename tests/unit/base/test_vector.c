@@ -17,3 +17,19 @@ TEST(vector, keeps_the_order_of_its_elements)
     CHECK(numbers.n == 0 && heap_used(heap) == 0);
     heap_drop(heap);
 }
+
+/* A vector in an arena keeps its elements when it grows. */
+TEST(vector, grows_in_an_arena)
+{
+    struct heap *heap = heap_new(false);
+    VECTOR(int) numbers = {0};
+    struct arena arena;
+
+    arena_init(&arena, heap, SIZE_MAX);
+    for (int i = 0; i < 100; i++)
+        *vector_add(&arena, &numbers) = i;
+    for (int i = 0; i < 100; i++)
+        CHECK_EQ(numbers.v[i], i);
+    arena_drop(&arena);
+    heap_drop(heap);
+}

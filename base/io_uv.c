@@ -241,7 +241,7 @@ int64_t io_wall_ms(struct io *io)
     struct timespec ts;
 
     clock_gettime(CLOCK_REALTIME, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / NS_PER_MS;
 }
 
 void io_random(struct io *io, void *to, size_t len)

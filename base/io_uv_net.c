@@ -60,8 +60,8 @@ void net_wait(struct loop *loop, int64_t until)
     }
     uv_update_time(&loop->uv);
     if (until != INT64_MAX)
-        ASSERT(uv_timer_start(&loop->wake_timer, on_time, left > 0 ? (uint64_t)(left + 999999) / 1000000 : 0,
-                              0) == 0);
+        ASSERT(uv_timer_start(&loop->wake_timer, on_time,
+                              left > 0 ? (uint64_t)(left + NS_PER_MS - 1) / NS_PER_MS : 0, 0) == 0);
     (void)uv_run(&loop->uv, UV_RUN_ONCE);
     ASSERT(uv_timer_stop(&loop->wake_timer) == 0);
 }
@@ -215,7 +215,7 @@ void connection_refused_log(struct loop *loop, int error)
         trace_silently(loop->io, TR_accept_failed);
         return;
     }
-    loop->quiet_until = loop->now + 1000000000;
+    loop->quiet_until = loop->now + NS_PER_S;
     TRACE(loop->io, accept_failed,
           error == ENOSPC ? "fs.epoll.max_user_watches is reached" : strerror(error));
 }

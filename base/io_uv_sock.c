@@ -24,7 +24,7 @@ enum { LINGER_BYTES = 1024 * 1024 };
  * acknowledges each probe of its window. A peer has vanished if it hasn't answered VANISHED_TRIES transmissions in a row,
  * nor anything for VANISHED_MS. */
 enum { KEEP_IDLE_S = 60, KEEP_INTERVAL_S = 15, KEEP_COUNT = 4 };
-enum { VANISHED_MS = 30000, VANISHED_TRIES = 3, WATCH_NS = 5000000000 };
+enum { VANISHED_MS = 30000, VANISHED_TRIES = 3, WATCH_NS = 5 * NS_PER_S };
 
 struct conn {
     struct sock *sock;

@@ -51,29 +51,21 @@ static bool describe_step(struct long_answer *answer, struct request *r, void *s
     struct describing *d = state;
     const struct image_acl *first = d->next, *a = first;
     struct DescribeAclsResponse_DescribeAclsResource one = {0};
-    int room = 0;
+    VECTOR(struct DescribeAclsResponse_AclDescription) acls = {0};
 
     if (!first)
         return false;
     one.resource_type = first->acl.resource_type;
     one.resource_name = first->acl.resource_name;
     one.pattern_type = first->acl.pattern_type;
-    for (; a && same_resource(&a->acl, &first->acl); a = next_match(d)) {
-        if (one.acls.n == room) {
-            struct DescribeAclsResponse_AclDescription *v =
-                arena_alloc(long_scratch(answer), (size_t)(2 * room + 4) * sizeof(*v));
-
-            if (room)
-                memcpy(v, one.acls.v, (size_t)room * sizeof(*v));
-            one.acls.v = v;
-            room = 2 * room + 4;
-        }
-        one.acls.v[one.acls.n++] =
+    for (; a && same_resource(&a->acl, &first->acl); a = next_match(d))
+        *vector_add(long_scratch(answer), &acls) =
             (struct DescribeAclsResponse_AclDescription){.principal = a->acl.principal,
                                                          .host = a->acl.host,
                                                          .operation = a->acl.operation,
                                                          .permission_type = a->acl.permission_type};
-    }
+    one.acls.v = acls.v;
+    one.acls.n = acls.n;
     long_work(answer, one.acls.n);
     long_add(answer, &DescribeAclsResponse_DescribeAclsResource_type, &one);
     d->next = a;

@@ -6,6 +6,7 @@
  * below 4 fail on a feature whose minimum is 0, so their answer omits such features. The answer's header always
  * has version 0, because the client doesn't know our versions yet. */
 #include "broker/api/handlers.h"
+#include "broker/controller/control.h"
 #include "broker/net/net.h"
 #include "broker/peer/leader_apis.h"
 #include <proto_gen.h>
@@ -68,7 +69,7 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
     out->supported_features.n = n;
     if (!image)
         return;
-    kraft = atomic_load(&r->net->node->kraft_version);
+    kraft = control_kraft_version(r->net->node->control);
     n = 1;
     for (struct image_features it = image_features_all(image); image_features_next(&it);)
         n++;

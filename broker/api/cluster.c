@@ -270,12 +270,13 @@ static void add_operations(struct request *r)
                                                  : 0;
 }
 
-static void leader_known(struct control_query *l)
+static void leader_known(struct msg *call)
 {
-    struct request *r = l->arg;
+    const struct control_query *q = container_of(call, struct control_query, call);
+    struct request *r = q->request;
     struct DescribeClusterResponse *out = r->out;
 
-    out->controller_id = l->view.leader;
+    out->controller_id = q->view.leader;
     out->cluster_id = SLICE(r->net->node->cluster_id);
     if (r->version >= 1)
         out->endpoint_type = ENDPOINT_CONTROLLER;
@@ -291,16 +292,6 @@ static void describe_failed(struct request *r, enum err err)
     out->error_code = err_wire(err);
     out->error_message =
         SLICE("Controllers describe the cluster only with the permission ALTER on the cluster.");
-}
-
-static void controllers_describe(struct request *r)
-{
-    struct control_query *l = arena_alloc(&r->arena, sizeof(*l));
-
-    l->back = r->net->loop;
-    l->done = leader_known;
-    l->arg = r;
-    control_query(r->net->node->control, l);
 }
 
 static void brokers_describe(struct request *r)
@@ -332,7 +323,7 @@ void describe_cluster(struct request *r)
         endpoint_refuse(r, here, in->endpoint_type);
         request_reply(r);
     } else if (here == ENDPOINT_CONTROLLER) {
-        controllers_describe(r);
+        control_query(r, leader_known);
     } else {
         brokers_describe(r);
     }

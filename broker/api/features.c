@@ -63,7 +63,7 @@ static bool upgrade_wanted(const struct control_call *call)
 /* Does this node show the new version in ApiVersions? */
 static bool upgrade_shown(const struct control_call *call)
 {
-    return !upgrade_wanted(call) || atomic_load(&call->node->kraft_version) > 0;
+    return !upgrade_wanted(call) || control_kraft_version(call->node->control) > 0;
 }
 
 static void upgrade_again(struct timer *timer)

@@ -3,6 +3,7 @@
 #include "broker/api/node_status.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/monitor/monitor.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
@@ -23,7 +24,7 @@ static int32_t limits_reached(const struct net_loop *net)
     int32_t reached = 0;
 
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++)
-        if (last[i].at && loop_now(net->loop) - last[i].at < LIMITS_RECENT_MINUTES * INT64_C(60000000000))
+        if (last[i].at && loop_now(net->loop) - last[i].at < LIMITS_RECENT_MINUTES * 60 * NS_PER_S)
             reached |= (int32_t)last[i].limit;
     return reached;
 }
@@ -38,10 +39,10 @@ void node_status(struct request *r)
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
     else if (in->limits_only)
         out->limits_reached = limits_reached(r->net);
-    else if (!r->net->node->status_answer)
+    else if (!r->net->node->monitor)
         out->error_code = err_wire(E_UNSUPPORTED_VERSION); /* metrics.listener isn't set here */
     else {
-        r->net->node->status_answer(r);
+        monitor_respond_status(r->net->node->monitor, r);
         return;
     }
     request_reply(r);

@@ -27,6 +27,7 @@
 struct voter_change {
     struct quorum_change change;
     struct msg begun;
+    bool has_begun;            /* that message has run */
     struct control_call *call; /* NULL: it has been answered */
     struct node *node;
     struct timer late; /* the request's timeout; the change goes on */
@@ -79,7 +80,7 @@ static void decided(struct voter_call *v, enum err err)
 
 static void change_drop(struct voter_change *c)
 {
-    if (!c->over || c->begun.run)
+    if (!c->over || !c->has_begun)
         return;
     heap_free(c->node->heap, c->at.host.p);
     heap_free(c->node->heap, c);
@@ -119,7 +120,7 @@ static void change_begun(struct msg *msg)
     struct voter_change *c = container_of(msg, struct voter_change, begun);
     struct raft_transport *link = c->node->raft_transport;
 
-    c->begun.run = NULL;
+    c->has_begun = true;
     if (c->at.port && !c->over && link)
         raft_transport_set_address(link, c->at.node, c->at.host, c->at.port);
     if (!c->waits && !c->over)
@@ -139,12 +140,11 @@ static struct voter_change *change(struct control_call *call, enum quorum_change
     c->call = call;
     c->node = call->node;
     c->waits = waits;
-    c->begun.run = change_begun;
     c->late.fire = change_late;
     list_init(&c->late.link);
     timer_set(control_loop(call->node->control), &c->late, call->deadline);
     control_change_voters(call->node->control, &c->change);
-    loop_post(control_loop(call->node->control), &c->begun, c->begun.run);
+    loop_post(control_loop(call->node->control), &c->begun, change_begun);
     return c;
 }
 
@@ -362,22 +362,23 @@ static enum err update_check(const struct request *r, const struct quorum_view *
 }
 
 /* The answer names the current leader. */
-static void update_looked(struct control_query *look)
+static void update_with_quorum_view(struct msg *call)
 {
-    struct request *r = look->arg;
+    const struct control_query *query = container_of(call, struct control_query, call);
+    struct request *r = query->request;
     const struct UpdateRaftVoterRequest *in = r->in;
     struct UpdateRaftVoterResponse *out = r->out;
     struct raft_transport *link = r->net->node->raft_transport;
-    enum err err = update_check(r, &look->view);
+    enum err err = update_check(r, &query->view);
     struct slice host;
     uint16_t port;
 
     if (!err && link && in->voter_id != r->net->node->id)
         raft_transport_set_address(link, in->voter_id, update_place(r)->host, update_place(r)->port);
     out->error_code = err_wire(err);
-    out->current_leader.leader_id = look->view.leader;
-    out->current_leader.leader_epoch = look->view.epoch;
-    if (look->view.leader >= 0 && controller_address_find(r->net, look->view.leader, &host, &port)) {
+    out->current_leader.leader_id = query->view.leader;
+    out->current_leader.leader_epoch = query->view.epoch;
+    if (query->view.leader >= 0 && controller_address_find(r->net, query->view.leader, &host, &port)) {
         out->current_leader.host = host;
         out->current_leader.port = port;
     }
@@ -388,7 +389,6 @@ void update_raft_voter(struct request *r)
 {
     const struct UpdateRaftVoterRequest *in = r->in;
     struct UpdateRaftVoterResponse *out = r->out;
-    struct control_query *look = arena_alloc(&r->arena, sizeof(*look));
     enum err err = request_check(r, OP_CLUSTER_ACTION, in->cluster_id);
 
     if (err) {
@@ -396,8 +396,5 @@ void update_raft_voter(struct request *r)
         request_reply(r);
         return;
     }
-    look->back = r->net->loop;
-    look->done = update_looked;
-    look->arg = r;
-    control_query(r->net->node->control, look);
+    control_query(r, update_with_quorum_view);
 }

@@ -36,7 +36,6 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
 {
     enum config_id id = config_find(CONFIG_BROKER, name);
     const char *text = arena_str(&c->arena, value.p ? value : SLICE(""));
-    struct config_unknown *grown;
 
     if (id != CONFIG_COUNT) {
         c->text[layer][id] = value.p ? text : NULL;
@@ -44,14 +43,7 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
     }
     if (name.len > 0 && memchr(name.p, 0, name.len)) /* as a C string it would be another setting */
         return;
-    if (c->n_unknown == c->unknown_room) {
-        c->unknown_room = 2 * c->unknown_room + 8;
-        grown = arena_alloc(&c->arena, (size_t)c->unknown_room * sizeof(*grown));
-        if (c->n_unknown)
-            memcpy(grown, c->unknown, (size_t)c->n_unknown * sizeof(*grown));
-        c->unknown = grown;
-    }
-    c->unknown[c->n_unknown++] =
+    *vector_add(&c->arena, &c->unknown) =
         (struct config_unknown){.name = arena_str(&c->arena, name), .value = text, .layer = layer};
 }
 
@@ -68,13 +60,13 @@ static int by_layer_and_name(const void *a, const void *b)
  * because a request may have a hundred thousand. */
 static void settle_unknown(struct config *c)
 {
-    struct config_unknown **sorted = heap_alloc(c->heap, ((size_t)c->n_unknown + 1) * sizeof(*sorted));
+    struct config_unknown **sorted = heap_alloc(c->heap, ((size_t)c->unknown.n + 1) * sizeof(*sorted));
     int n = 0;
 
-    for (int i = 0; i < c->n_unknown; i++)
-        sorted[i] = &c->unknown[i];
-    qsort(sorted, (size_t)c->n_unknown, sizeof(struct config_unknown *), by_layer_and_name);
-    for (int i = 1, first = 0; i < c->n_unknown; i++) {
+    for (int i = 0; i < c->unknown.n; i++)
+        sorted[i] = &c->unknown.v[i];
+    qsort(sorted, (size_t)c->unknown.n, sizeof(struct config_unknown *), by_layer_and_name);
+    for (int i = 1, first = 0; i < c->unknown.n; i++) {
         if (sorted[i]->layer != sorted[first]->layer || strcmp(sorted[i]->name, sorted[first]->name) != 0) {
             first = i;
             continue;
@@ -82,10 +74,10 @@ static void settle_unknown(struct config *c)
         sorted[first]->value = sorted[i]->value;
         sorted[i]->name = NULL;
     }
-    for (int i = 0; i < c->n_unknown; i++)
-        if (c->unknown[i].name)
-            c->unknown[n++] = c->unknown[i];
-    c->n_unknown = n;
+    for (int i = 0; i < c->unknown.n; i++)
+        if (c->unknown.v[i].name)
+            c->unknown.v[n++] = c->unknown.v[i];
+    c->unknown.n = n;
     heap_free(c->heap, sorted);
 }
 
@@ -129,9 +121,9 @@ static void resolve_other(struct config *c, enum config_id id)
 void config_resolve(struct config *c)
 {
     settle_unknown(c);
-    for (int i = 0; i < c->n_unknown; i++)
-        c->unknown[i].shown =
-            config_own_security(SLICE(c->unknown[i].name), SLICE(c->unknown[i].value), &c->arena);
+    for (int i = 0; i < c->unknown.n; i++)
+        c->unknown.v[i].shown =
+            config_own_security(SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value), &c->arena);
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (config_row((enum config_id)id)->resource == CONFIG_BROKER)
             resolve_broker(c, (enum config_id)id);
@@ -151,9 +143,9 @@ struct config *config_with(const struct config *c, const struct config_entry *cl
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (c->text[LAYER_FILE][id])
             w->text[LAYER_FILE][id] = arena_str(&w->arena, SLICE(c->text[LAYER_FILE][id]));
-    for (int i = 0; i < c->n_unknown; i++)
-        if (c->unknown[i].layer == LAYER_FILE)
-            config_put(w, LAYER_FILE, SLICE(c->unknown[i].name), SLICE(c->unknown[i].value));
+    for (int i = 0; i < c->unknown.n; i++)
+        if (c->unknown.v[i].layer == LAYER_FILE)
+            config_put(w, LAYER_FILE, SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value));
     for (int i = 0; i < n_cluster; i++)
         config_put(w, LAYER_CLUSTER, cluster[i].name, cluster[i].value);
     for (int i = 0; i < n_broker; i++)
@@ -239,14 +231,14 @@ static const char *own_text(const struct config *c, const char *listener, const 
     size_t prefix = strlen("listener.name."), len = strlen(listener);
 
     for (int layer = 0; layer < LAYER_COUNT; layer++)
-        for (int i = 0; i < c->n_unknown; i++) {
-            const char *name = c->unknown[i].name;
+        for (int i = 0; i < c->unknown.n; i++) {
+            const char *name = c->unknown.v[i].name;
 
-            if ((int)c->unknown[i].layer == layer && c->unknown[i].shown &&
+            if ((int)c->unknown.v[i].layer == layer && c->unknown.v[i].shown &&
                 strncmp(name, "listener.name.", prefix) == 0 &&
                 strncasecmp(name + prefix, listener, len) == 0 && name[prefix + len] == '.' &&
                 strcasecmp(name + prefix + len + 1, setting) == 0)
-                return c->unknown[i].shown;
+                return c->unknown.v[i].shown;
         }
     return NULL;
 }

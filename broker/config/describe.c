@@ -91,13 +91,13 @@ static int describe_broker(const struct config *c, bool cluster, struct arena *a
         end(d, cluster ? c->text[LAYER_CLUSTER][id] : c->shown[id]);
         n++;
     }
-    for (int i = 0; i < c->n_unknown; i++)
-        if (!cluster || c->unknown[i].layer == LAYER_CLUSTER)
+    for (int i = 0; i < c->unknown.n; i++)
+        if (!cluster || c->unknown.v[i].layer == LAYER_CLUSTER)
             out[n++] = (struct config_described){
-                .name = c->unknown[i].name,
-                .source = c->unknown[i].layer == LAYER_CLUSTER  ? CONFIG_FROM_DYNAMIC_DEFAULT
-                          : c->unknown[i].layer == LAYER_BROKER ? CONFIG_FROM_DYNAMIC_BROKER
-                                                                : CONFIG_FROM_FILE,
+                .name = c->unknown.v[i].name,
+                .source = c->unknown.v[i].layer == LAYER_CLUSTER  ? CONFIG_FROM_DYNAMIC_DEFAULT
+                          : c->unknown.v[i].layer == LAYER_BROKER ? CONFIG_FROM_DYNAMIC_BROKER
+                                                                  : CONFIG_FROM_FILE,
                 .read_only = true,
                 .sensitive = true,
                 .doc = ""};
@@ -150,7 +150,7 @@ struct config_described *config_describe(const struct config *c, enum config_res
                                          bool cluster_default, const struct config_entry *own, int n,
                                          struct arena *a, int *n_out)
 {
-    struct config_described *out = arena_alloc(a, (size_t)(CONFIG_COUNT + c->n_unknown) * sizeof(*out));
+    struct config_described *out = arena_alloc(a, (size_t)(CONFIG_COUNT + c->unknown.n) * sizeof(*out));
 
     if (resource == CONFIG_BROKER)
         *n_out = describe_broker(c, cluster_default, a, out);

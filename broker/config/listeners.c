@@ -256,8 +256,8 @@ static bool read_own(struct config *c, char *why, size_t room)
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
     for (int layer = LAYER_COUNT - 1; layer >= 0; layer--)
-        for (int i = 0; i < c->n_unknown; i++) {
-            const struct config_unknown *u = &c->unknown[i];
+        for (int i = 0; i < c->unknown.n; i++) {
+            const struct config_unknown *u = &c->unknown.v[i];
             struct slice who;
             enum config_own what = config_own(SLICE(u->name), &who);
             int64_t n;

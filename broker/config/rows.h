@@ -2,6 +2,7 @@
  * common functions. */
 #pragma once
 #include "base/text.h"
+#include "base/vector.h"
 #include "broker/config/config.h"
 
 /* config_row.rules: checks besides range and words. */
@@ -42,9 +43,8 @@ struct config {
     const char *text[LAYER_COUNT][CONFIG_COUNT]; /* as given; NULL: not in this layer */
     struct config_value value[CONFIG_COUNT];     /* in force; for topics and groups: the default */
     const char *shown[CONFIG_COUNT];             /* the same as text; NULL: null */
-    struct config_unknown *unknown;
-    int n_unknown; /* until config_resolve() this includes entries that a later one replaces */
-    int unknown_room;
+    VECTOR(struct config_unknown)
+    unknown; /* until config_resolve() this includes entries that a later one replaces */
     struct config_listener *listeners;
     int n_listeners;
     struct config_peers brokers, controllers;

@@ -117,18 +117,17 @@ const struct image *control_image(const struct control *c); /* the newest commit
 /* This broker's settings including dynamic ones. Valid from `loaded` until the next change. */
 const struct config *control_config(const struct control *c);
 struct quorum_view control_quorum(const struct control *c);
+/* The same for a handler: `done` runs on the request's loop, and gets the query's `call`. */
+struct control_query {
+    struct msg call;
+    struct request *request;
+    struct quorum_view view;
+};
+void control_query(struct request *r, msg_fn done);
+/* From the newest configuration of the voters; 0 if c is NULL, as on a node that has no cluster yet. Any loop. */
+int16_t control_kraft_version(const struct control *c);
 /* quorum_change(), on the control loop. */
 void control_change_voters(struct control *c, struct quorum_change *change);
-/* The same from any loop; `done` runs on `back`. */
-struct control_query {
-    struct msg msg;
-    struct control *control;
-    struct loop *back;
-    struct quorum_view view;
-    void (*done)(struct control_query *l);
-    void *arg;
-};
-void control_query(struct control *c, struct control_query *l);
 /* quorum_read() from any loop. */
 void control_read_log(struct control *c, struct quorum_read *r);
 /* For messages to the control loop. */

@@ -41,8 +41,9 @@ struct control {
     /* nodes whose processes have ended, as reported by raft_transport or, without one, by liveness_client */
     int32_t dead[RAFT_PEERS_MAX];
     int n_dead;
-    bool quorum_lost; /* as reported last */
-    int n_voters;     /* in the newest configuration */
+    bool quorum_lost;              /* as reported last */
+    int n_voters;                  /* in the newest configuration */
+    _Atomic int16_t kraft_version; /* of that configuration */
     struct publisher *publisher;
     struct image_trace image_trace;
     struct flight flight[CTL_FLIGHT_MAX];

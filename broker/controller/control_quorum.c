@@ -302,7 +302,7 @@ static void on_voters(void *arg)
     liveness_client_set_voters(c->liveness, v.voters, v.n_voters);
     check_quorum_lost(c);
     c->rules.kraft_version = v.kraft_version;
-    atomic_store(&c->node->kraft_version, (int16_t)v.kraft_version);
+    atomic_store(&c->kraft_version, (int16_t)v.kraft_version);
     if (c->node->raft_transport)
         raft_transport_set_voters(c->node->raft_transport, v.voters, v.n_voters);
     send_visible_answers(c);
@@ -420,25 +420,25 @@ void control_change_voters(struct control *c, struct quorum_change *change)
     quorum_change(c->quorum, change);
 }
 
-static void query_deliver(struct msg *msg)
+int16_t control_kraft_version(const struct control *c)
 {
-    struct control_query *l = container_of(msg, struct control_query, msg);
-
-    l->done(l); /* may free l */
+    return c ? atomic_load(&c->kraft_version) : 0;
 }
 
-static void query_run(struct msg *msg)
+static void query_run(struct msg *call)
 {
-    struct control_query *l = container_of(msg, struct control_query, msg);
+    struct control_query *q = container_of(call, struct control_query, call);
 
-    l->view = control_quorum(l->control);
-    loop_post(l->back, msg, query_deliver);
+    q->view = control_quorum(q->request->net->node->control);
+    loop_return(call);
 }
 
-void control_query(struct control *c, struct control_query *l)
+void control_query(struct request *r, msg_fn done)
 {
-    l->control = c;
-    loop_post(c->loop, &l->msg, query_run);
+    struct control_query *q = arena_alloc(&r->arena, sizeof(*q));
+
+    q->request = r;
+    loop_call(r->net->loop, r->net->node->control->loop, &q->call, query_run, done);
 }
 
 static void read_run(struct msg *msg)

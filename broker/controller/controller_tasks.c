@@ -206,9 +206,8 @@ static void connection_change_post(const struct broker_connection *l, bool opene
 {
     struct connection_change *n = heap_alloc(l->node->heap, sizeof(*n));
 
-    *n = (struct connection_change){
-        .msg.run = connection_change_run, .node = l->node, .id = l->id, .epoch = l->epoch, .opened = opened};
-    loop_post(control_loop(l->node->control), &n->msg, n->msg.run);
+    *n = (struct connection_change){.node = l->node, .id = l->id, .epoch = l->epoch, .opened = opened};
+    loop_post(control_loop(l->node->control), &n->msg, connection_change_run);
 }
 
 static void broker_connection_closed(struct conn_binding *binding)
@@ -275,9 +274,8 @@ static void on_reconnect(void *arg, int32_t id, int64_t epoch)
     for (int i = 0; i < t->node->n_net && !t->ended; i++) {
         struct close_connections *a = heap_alloc(t->node->heap, sizeof(*a));
 
-        *a = (struct close_connections){
-            .msg.run = close_connections_run, .net = t->node->net[i], .id = id, .epoch = epoch};
-        loop_post(a->net->loop, &a->msg, a->msg.run);
+        *a = (struct close_connections){.net = t->node->net[i], .id = id, .epoch = epoch};
+        loop_post(a->net->loop, &a->msg, close_connections_run);
     }
 }
 

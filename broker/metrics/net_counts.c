@@ -1,5 +1,6 @@
 #include "broker/metrics/net_counts.h"
 #include "base/check.h"
+#include "base/time.h"
 
 const int64_t latency_bounds_us[LATENCY_BOUNDS] = {100,     250,     500,     1000,    2500,   5000,
                                                    10000,   25000,   50000,   100000,  250000, 500000,
@@ -16,8 +17,8 @@ void net_counts_drop(struct net_counts *c)
     map_each (struct topic_reads, t, &c->topics)
         heap_free(c->heap, t);
     map_drop(&c->topics);
-    heap_free(c->heap, c->apis);
-    heap_free(c->heap, c->errors);
+    vector_drop(c->heap, &c->apis);
+    vector_drop(c->heap, &c->errors);
 }
 
 /* Kafka's keys first, then ours from 0x7000 on. */
@@ -34,35 +35,20 @@ static struct api_counts *api_row(struct net_counts *c, int16_t key)
     uint8_t *at = api_slot(c, key);
 
     if (*at == 0) {
-        if (c->n_apis == c->apis_room) {
-            c->apis_room = 2 * c->apis_room + 8;
-            c->apis = heap_resize(c->heap, c->apis, (size_t)c->apis_room * sizeof(*c->apis));
-        }
-        c->apis[c->n_apis] = (struct api_counts){.key = key};
-        *at = (uint8_t)++c->n_apis;
+        vector_add(c->heap, &c->apis)->key = key;
+        *at = (uint8_t)c->apis.n;
     }
-    return &c->apis[*at - 1];
+    return &c->apis.v[*at - 1];
 }
 
-static void error_count(struct net_counts *c, int16_t key, int16_t code)
+static struct error_counts *error_row(struct net_counts *c, int16_t key, int16_t code)
 {
-    struct error_counts *e = c->errors;
-
-    while (e < c->errors + c->n_errors && (e->key != key || e->code != code))
-        e++;
-    if (e == c->errors + c->n_errors) {
-        if (c->n_errors == ERROR_ROWS_MAX) {
-            c->errors[ERROR_ROWS_MAX - 1].n++;
-            return;
-        }
-        if (c->n_errors == c->errors_room) {
-            c->errors_room = 2 * c->errors_room + 8;
-            c->errors = heap_resize(c->heap, c->errors, (size_t)c->errors_room * sizeof(*c->errors));
-        }
-        e = &c->errors[c->n_errors++];
-        *e = (struct error_counts){.key = key, .code = code};
-    }
-    e->n++;
+    for (int i = 0; i < c->errors.n; i++)
+        if (c->errors.v[i].key == key && c->errors.v[i].code == code)
+            return &c->errors.v[i];
+    if (c->errors.n < ERROR_ROWS_MAX)
+        *vector_add(c->heap, &c->errors) = (struct error_counts){.key = key, .code = code};
+    return &c->errors.v[c->errors.n - 1];
 }
 
 void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns)
@@ -70,13 +56,13 @@ void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_
     struct api_counts *a = api_row(c, key);
     int i = 0;
 
-    while (i < LATENCY_BOUNDS && ns > latency_bounds_us[i] * 1000)
+    while (i < LATENCY_BOUNDS && ns > latency_bounds_us[i] * NS_PER_US)
         i++;
     a->requests++;
     a->ns += (uint64_t)ns;
     a->buckets[i]++;
     if (error)
-        error_count(c, key, error);
+        error_row(c, key, error)->n++;
 }
 
 /* Looks at two older rows whenever a row is added. So the rows of deleted topics don't add up, and no call takes long. */

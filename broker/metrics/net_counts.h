@@ -4,6 +4,7 @@
  *         ones come. */
 #pragma once
 #include "base/map.h"
+#include "base/vector.h"
 #include "metadata/image.h"
 
 /* The upper bounds of a latency histogram; the last bucket has none. */
@@ -34,11 +35,9 @@ struct topic_reads {
 enum { API_ROWS_MAX = 160, ERROR_ROWS_MAX = 256 };
 struct net_counts {
     struct heap *heap;
-    struct api_counts *apis; /* in order of appearance */
-    int n_apis, apis_room;
-    uint8_t api_at[API_ROWS_MAX]; /* by key: its place in `apis` plus one */
-    struct error_counts *errors;
-    int n_errors, errors_room;
+    VECTOR(struct api_counts) apis; /* in order of appearance */
+    uint8_t api_at[API_ROWS_MAX];   /* by key: its place in `apis` plus one */
+    VECTOR(struct error_counts) errors;
     struct map topics;  /* id → struct topic_reads */
     uint32_t looked_at; /* in topics */
     uint64_t received_bytes;

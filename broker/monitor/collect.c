@@ -1,4 +1,5 @@
 #include "broker/monitor/collect.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
@@ -31,7 +32,6 @@ struct share {
     struct arena arena;
 
     /* of the control loop */
-    struct loop **loops;
     struct net_loop **nets;
     int n_nets;
     struct disk_loops *disks;
@@ -41,8 +41,7 @@ struct share {
     /* of a NET loop */
     struct net_counts counts; /* without the topics */
     int64_t connections;
-    struct topic_reads *reads;
-    int n_reads, reads_room;
+    VECTOR(struct topic_reads) reads;
 
     /* of a DISK loop */
     struct partition_numbers *partitions;
@@ -76,8 +75,7 @@ struct collector {
     bool posted;
     struct list served; /* struct collect_wait.link */
     bool stopping;
-    void (*idle)(void *arg);
-    void *idle_arg;
+    struct msg *stopped;
 };
 
 static void share_free(struct share *s)
@@ -86,22 +84,12 @@ static void share_free(struct share *s)
 
     if (s->held)
         slot_release(s->of->slot, s->held);
-    heap_free(heap, s->counts.apis);
-    heap_free(heap, s->counts.errors);
-    heap_free(heap, s->reads);
     heap_free(heap, s->partitions);
     arena_drop(&s->arena);
     heap_free(heap, s);
 }
 
 /* ---- on the other loops ---- */
-
-static void share_back(struct msg *msg);
-
-static void share_return(struct share *s)
-{
-    loop_post(s->of->loop, &s->msg, share_back);
-}
 
 static void share_began(struct share *s)
 {
@@ -120,7 +108,7 @@ static void control_fill(struct msg *msg)
     s->disks = n->disks;
     s->reader = n->reader;
     s->quorum = control_quorum(n->control);
-    share_return(s);
+    loop_return(&s->msg);
 }
 
 static void net_fill_topics(struct msg *msg)
@@ -129,17 +117,12 @@ static void net_fill_topics(struct msg *msg)
     struct net_counts *from = net_counts(s->net->net);
     struct topic_reads *t = NULL;
 
-    for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++) {
-        if (s->n_reads == s->reads_room) {
-            s->reads_room = 2 * s->reads_room + 64;
-            s->reads = heap_resize(from->heap, s->reads, (size_t)s->reads_room * sizeof(*s->reads));
-        }
-        s->reads[s->n_reads++] = *t;
-    }
+    for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++)
+        *vector_add(&s->arena, &s->reads) = *t;
     if (t)
-        loop_post(s->loop, &s->msg, s->msg.run);
+        loop_post(s->loop, msg, net_fill_topics);
     else
-        share_return(s);
+        loop_return(&s->msg);
 }
 
 static void net_fill(struct msg *msg)
@@ -149,14 +132,12 @@ static void net_fill(struct msg *msg)
 
     share_began(s);
     s->counts = *from;
-    s->counts.apis = heap_resize(from->heap, NULL, (size_t)from->n_apis * sizeof(*from->apis) + 1);
-    s->counts.errors = heap_resize(from->heap, NULL, (size_t)from->n_errors * sizeof(*from->errors) + 1);
-    if (from->n_apis)
-        memcpy(s->counts.apis, from->apis, (size_t)from->n_apis * sizeof(*from->apis));
-    if (from->n_errors)
-        memcpy(s->counts.errors, from->errors, (size_t)from->n_errors * sizeof(*from->errors));
+    s->counts.apis.v =
+        (void *)arena_copy(&s->arena, slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v))).p;
+    s->counts.errors.v = (void *)arena_copy(&s->arena, slice_of(from->errors.v, (size_t)from->errors.n *
+                                                                                    sizeof(*from->errors.v)))
+                             .p;
     s->connections = net_connections(s->net->net);
-    s->msg.run = net_fill_topics;
     net_fill_topics(msg);
 }
 
@@ -256,9 +237,9 @@ static void disk_fill_partitions(struct msg *msg)
     for (int i = 0; i < STEP_ROWS && (r = map_next(&s->disk->partitions->resting, &s->at)); i++)
         partition_add(s, r);
     if (r)
-        loop_post(s->loop, &s->msg, s->msg.run);
+        loop_post(s->loop, msg, disk_fill_partitions);
     else
-        share_return(s);
+        loop_return(&s->msg);
 }
 
 static void disk_fill(struct msg *msg)
@@ -270,7 +251,6 @@ static void disk_fill(struct msg *msg)
     s->replicated_bytes = ps->replicated_bytes;
     for (int i = 0; i < ps->n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = ps->dirs[i]->offline;
-    s->msg.run = disk_fill_partitions;
     disk_fill_partitions(msg);
 }
 
@@ -299,7 +279,7 @@ static void reader_fill(struct msg *msg)
         dir_add(s, dirs.v[i]);
     dir_add(s, config_metadata_dir(config));
     process_read(s->of->node->io, &s->process);
-    share_return(s);
+    loop_return(&s->msg);
 }
 
 /* ---- merging, on the monitor's loop ---- */
@@ -321,8 +301,8 @@ static void counts_add(struct collection *c, const struct share *s)
 {
     struct numbers *n = &c->numbers;
 
-    for (int i = 0; i < s->counts.n_apis; i++) {
-        const struct api_counts *from = &s->counts.apis[i];
+    for (int i = 0; i < s->counts.apis.n; i++) {
+        const struct api_counts *from = &s->counts.apis.v[i];
         struct api_counts *to = n->apis;
         while (to < n->apis + n->n_apis && to->key != from->key)
             to++;
@@ -335,8 +315,8 @@ static void counts_add(struct collection *c, const struct share *s)
         for (int b = 0; b < LATENCY_BUCKETS; b++)
             to->buckets[b] += from->buckets[b];
     }
-    for (int i = 0; i < s->counts.n_errors; i++) {
-        const struct error_counts *from = &s->counts.errors[i];
+    for (int i = 0; i < s->counts.errors.n; i++) {
+        const struct error_counts *from = &s->counts.errors.v[i];
         struct error_counts *to = n->errors;
         while (to < n->errors + n->n_errors && (to->key != from->key || to->code != from->code))
             to++;
@@ -471,11 +451,11 @@ static void topics_merge(struct collection *c, int partitions)
         (void)map_put(&ids, slice_of(&n->topics[i].id, sizeof(struct uuid)), &n->topics[i]);
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
-        for (int i = 0; s->back && i < s->n_reads; i++) {
-            t = map_get(&ids, slice_of(&s->reads[i].topic_id, sizeof(struct uuid)));
+        for (int i = 0; s->back && i < s->reads.n; i++) {
+            t = map_get(&ids, slice_of(&s->reads.v[i].topic_id, sizeof(struct uuid)));
             if (t) {
-                t->read_bytes += s->reads[i].by_consumers;
-                t->replicated_bytes += s->reads[i].by_followers;
+                t->read_bytes += s->reads.v[i].by_consumers;
+                t->replicated_bytes += s->reads.v[i].by_followers;
             }
         }
     }
@@ -513,8 +493,8 @@ static void merge(struct collection *c)
 
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
-        apis += s->back ? s->counts.n_apis : 0;
-        errors += s->back ? s->counts.n_errors : 0;
+        apis += s->back ? s->counts.apis.n : 0;
+        errors += s->back ? s->counts.errors.n : 0;
         partitions += s->back ? s->n_partitions : 0;
     }
     n->apis = arena_alloc(&c->arena, (size_t)apis * sizeof(*n->apis));
@@ -552,10 +532,10 @@ static void merge(struct collection *c)
 
 /* ---- the collection ---- */
 
-static void idle_tell(struct collector *c)
+static void stop_if_idle(struct collector *c)
 {
     if (c->stopping && c->shares_out == 0 && !c->posted)
-        c->idle(c->idle_arg);
+        loop_return(c->stopped);
 }
 
 void collection_hold(struct collection *c)
@@ -628,7 +608,7 @@ static void share_back(struct msg *msg)
         if (c->awaited == 0)
             collection_end(c);
     }
-    idle_tell(of);
+    stop_if_idle(of);
 }
 
 static void collection_late(struct timer *timer)
@@ -636,8 +616,7 @@ static void collection_late(struct timer *timer)
     collection_end(container_of(timer, struct collection, deadline));
 }
 
-static struct share *share_send(struct collection *c, struct loop *loop, const char *name, int index,
-                                void (*fill)(struct msg *msg))
+static struct share *share_new(struct collection *c, struct loop *loop, const char *name, int index)
 {
     struct share *s = heap_alloc(c->of->node->heap, sizeof(*s));
 
@@ -648,10 +627,14 @@ static struct share *share_send(struct collection *c, struct loop *loop, const c
     arena_init(&s->arena, c->of->node->heap, SIZE_MAX);
     snprintf(s->name, sizeof(s->name), index < 0 ? "%s" : "%s-%d", name, index);
     list_add(&c->shares, &s->link);
-    s->msg.run = fill;
     c->awaited++;
     c->of->shares_out++;
     return s;
+}
+
+static void share_request(struct share *s, msg_fn fill)
+{
+    loop_call(s->of->loop, s->loop, &s->msg, fill, share_back);
 }
 
 static void groups_known(struct group_lag *lag)
@@ -664,7 +647,7 @@ static void groups_known(struct group_lag *lag)
 
 static void groups_ask(struct collection *c)
 {
-    struct share *s = share_send(c, c->of->loop, "groups", -1, NULL);
+    struct share *s = share_new(c, c->of->loop, "groups", -1);
 
     c->of->finds_lag = true;
     s->held = slot_hold(c->of->slot);
@@ -680,23 +663,21 @@ static void loops_known(struct share *control)
     struct share *s;
 
     for (int i = 0; i < control->n_nets; i++) {
-        s = share_send(c, control->nets[i]->loop, control->nets[i]->name, -1, net_fill);
+        s = share_new(c, control->nets[i]->loop, control->nets[i]->name, -1);
         s->net = control->nets[i];
-        loop_post(s->loop, &s->msg, s->msg.run);
+        share_request(s, net_fill);
     }
     if (!c->of->slot)
         return;
     for (int i = 0; control->disks && i < control->disks->n; i++) {
-        s = share_send(c, control->disks->v[i]->loop, "disk", i, disk_fill);
+        s = share_new(c, control->disks->v[i]->loop, "disk", i);
         s->disk = control->disks->v[i];
-        loop_post(s->loop, &s->msg, s->msg.run);
+        share_request(s, disk_fill);
     }
     if (control->disks && c->held && !c->of->finds_lag)
         groups_ask(c);
-    if (control->reader) {
-        s = share_send(c, control->reader, "reader", -1, reader_fill);
-        loop_post(s->loop, &s->msg, s->msg.run);
-    }
+    if (control->reader)
+        share_request(share_new(c, control->reader, "reader", -1), reader_fill);
 }
 
 static struct collection *collection_new(struct collector *of)
@@ -720,9 +701,9 @@ static struct collection *collection_new(struct collector *of)
                                   .image = c->held ? c->held->image : NULL,
                                   .serves = config_serves(node->config),
                                   .controls = config_controls(node->config)};
-    s = share_send(c, control_loop(node->control), "control", -1, control_fill);
+    s = share_new(c, control_loop(node->control), "control", -1);
     s->returned = loops_known;
-    loop_post(s->loop, &s->msg, s->msg.run);
+    share_request(s, control_fill);
     return c;
 }
 
@@ -732,7 +713,7 @@ static void again_run(struct msg *msg)
 
     c->posted = false;
     waiters_serve(c->newest, &c->served);
-    idle_tell(c);
+    stop_if_idle(c);
 }
 
 static void again_post(struct collector *c)
@@ -772,11 +753,10 @@ void collector_set_quorum_lost(struct collector *c, bool is)
     atomic_store(&c->quorum_lost, is);
 }
 
-void collector_stop(struct collector *c, void (*idle)(void *arg), void *arg)
+void collector_stop(struct collector *c, struct msg *call)
 {
     c->stopping = true;
-    c->idle = idle;
-    c->idle_arg = arg;
+    c->stopped = call;
     again_post(c); /* not inline: the last request may have been answered by a collection that is ending */
 }
 

@@ -43,6 +43,6 @@ void collect(struct collector *c, struct collect_wait *w);
 void collector_set_quorum_lost(struct collector *c, bool is);
 void collection_hold(struct collection *c);
 void collection_release(struct collection *c);
-/* After this call, collect() must not be called. `idle` runs when no other loop has a share any more. */
-void collector_stop(struct collector *c, void (*idle)(void *arg), void *arg);
+/* After this call, collect() must not be called. `call` is returned when no other loop has a share any more. */
+void collector_stop(struct collector *c, struct msg *call);
 void collector_drop(struct collector *c);

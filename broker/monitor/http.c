@@ -1,4 +1,5 @@
 #include "broker/monitor/http.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "base/list.h"
 #include <strings.h>
@@ -42,8 +43,7 @@ struct http {
     bool listens;
     struct list conns;
     int n_conns;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct msg *stopped;
 };
 
 static void deadline_in(struct conn *c, int64_t ms)
@@ -84,8 +84,8 @@ static void conn_free(struct conn *c)
     bytes_drop(&c->piece);
     heap_free(h->heap, c);
     h->n_conns--;
-    if (h->n_conns == 0 && h->closed)
-        h->closed(h->closed_arg);
+    if (h->n_conns == 0 && h->stopped)
+        loop_return(h->stopped);
 }
 
 /* ---- the answer ---- */
@@ -368,17 +368,16 @@ bool http_is_busy(const struct http *h)
     return thinking > HTTP_CONNS_MAX * 3 / 4;
 }
 
-void http_stop(struct http *h, void (*closed)(void *arg), void *arg)
+void http_stop(struct http *h, struct msg *call)
 {
     if (h->listens)
         listener_close(&h->listener);
     h->listens = false;
-    h->closed = closed;
-    h->closed_arg = arg;
     list_each_safe (it, &h->conns)
         conn_cut(container_of(it, struct conn, link));
+    h->stopped = call;
     if (h->n_conns == 0)
-        closed(arg);
+        loop_return(call);
 }
 
 void http_drop(struct http *h)

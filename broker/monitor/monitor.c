@@ -26,13 +26,14 @@ enum {
 struct monitor {
     struct node *node;
     struct net_loop net; /* for its Kafka clients: only node, loop, config and names are set */
-    struct loop *loop, *control;
+    struct loop *loop;
     struct addr at;
     const char *host; /* of metrics.listener */
     char machine[256];
     struct image_slot slot; /* the metadata */
     struct health health;
     struct timer recount;
+    _Atomic enum node_stage stage;
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
@@ -141,7 +142,7 @@ static const char *unready(const struct monitor *m)
     const struct published *now = m->slot.now;
     const struct image_broker *self = now ? image_broker(now->image, m->node->id) : NULL;
 
-    switch ((enum node_stage)atomic_load(&m->node->stage)) {
+    switch (atomic_load(&m->stage)) {
     case NODE_LOADS:
         return "This node is starting: it loads the metadata, or waits for other controllers.\n";
     case NODE_REGISTERS:
@@ -325,11 +326,6 @@ static void status_reply(struct msg *msg)
     request_reply(r);
 }
 
-static void status_return(struct status_call *c)
-{
-    loop_post(c->request->net->loop, &c->msg, status_reply);
-}
-
 static void call_collected(struct collect_wait *w, struct collection *collection)
 {
     struct status_call *c = container_of(w, struct status_call, wait);
@@ -337,7 +333,7 @@ static void call_collected(struct collect_wait *w, struct collection *collection
 
     status_of_node(&j, &collection->numbers);
     collection_release(collection);
-    status_return(c);
+    loop_return(&c->msg);
 }
 
 static void call_run(struct msg *msg)
@@ -347,19 +343,18 @@ static void call_run(struct msg *msg)
 
     c->wait.done = call_collected;
     if (m->stopping)
-        status_return(c);
+        loop_return(&c->msg);
     else
         collect(m->collector, &c->wait);
 }
 
-/* On a NET loop. */
-static void status_answer(struct request *r)
+void monitor_respond_status(struct monitor *m, struct request *r)
 {
     struct status_call *c = arena_alloc(&r->arena, sizeof(*c));
 
     c->request = r;
     bytes_init(&c->text, r->arena.heap);
-    loop_post(r->net->node->monitor->loop, &c->msg, call_run);
+    loop_call(r->net->loop, m->loop, &c->msg, call_run, status_reply);
 }
 
 /* ---- the page itself ---- */
@@ -447,20 +442,20 @@ static void request_came(void *arg, struct http_request *r)
 
 /* ---- start and stop ---- */
 
-static void open_failed(struct msg *msg)
+static void monitor_open(struct msg *call)
 {
-    struct monitor *m = container_of(msg, struct monitor, open);
-
-    m->failed(m->failed_arg, m->listen_err);
-}
-
-static void monitor_open(struct msg *msg)
-{
-    struct monitor *m = container_of(msg, struct monitor, open);
+    struct monitor *m = container_of(call, struct monitor, open);
 
     m->listen_err = http_listen(m->http, &m->at);
+    loop_return(call);
+}
+
+static void monitor_opened(struct msg *call)
+{
+    struct monitor *m = container_of(call, struct monitor, open);
+
     if (m->listen_err)
-        loop_post(m->control, &m->open, open_failed);
+        m->failed(m->failed_arg, m->listen_err);
 }
 
 static void health_recount(struct timer *timer)
@@ -475,8 +470,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
 {
     struct monitor *m = heap_alloc(node->heap, sizeof(*m));
 
-    *m = (struct monitor){
-        .node = node, .control = control, .at = *at, .host = host, .failed = failed, .failed_arg = arg};
+    *m = (struct monitor){.node = node, .at = *at, .host = host, .failed = failed, .failed_arg = arg};
     host_name(node->io, m->machine, sizeof(m->machine));
     m->loop = loop_start(node->io, LOOP_NET, "monitor");
     m->net = (struct net_loop){.node = node, .loop = m->loop, .config = node->config};
@@ -486,8 +480,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     m->http = http_new(node->io, m->loop, request_came, m);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
-    node->status_answer = status_answer;
-    loop_post(m->loop, &m->open, monitor_open);
+    loop_call(control, m->loop, &m->open, monitor_open, monitor_opened);
     return m;
 }
 
@@ -508,9 +501,9 @@ void monitor_adopt(struct monitor *m)
     control_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, monitor_adopted);
 }
 
-static void pulse_stopped(void *arg)
+static void collectors_stopped(struct msg *call)
 {
-    struct monitor *m = arg;
+    struct monitor *m = container_of(call, struct monitor, stop);
 
     collector_drop(m->collector);
     collector_drop(m->pulse);
@@ -518,18 +511,15 @@ static void pulse_stopped(void *arg)
     loop_return(m->stopped);
 }
 
-static void collector_stopped(void *arg)
+static void http_stopped(struct msg *call)
 {
-    struct monitor *m = arg;
+    struct monitor *m = container_of(call, struct monitor, stop);
+    struct call_group *g =
+        call_group_new(m->node->heap, m->loop, call_begin(m->loop, call, collectors_stopped));
 
-    collector_stop(m->pulse, pulse_stopped, m);
-}
-
-static void http_stopped(void *arg)
-{
-    struct monitor *m = arg;
-
-    collector_stop(m->collector, collector_stopped, m);
+    collector_stop(m->collector, call_group_add(g, NULL));
+    collector_stop(m->pulse, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 static void monitor_close(struct msg *msg)
@@ -538,7 +528,13 @@ static void monitor_close(struct msg *msg)
 
     m->stopping = true;
     timer_stop(&m->recount);
-    http_stop(m->http, http_stopped, m);
+    http_stop(m->http, call_begin(m->loop, msg, http_stopped));
+}
+
+void monitor_set_stage(struct monitor *m, enum node_stage stage)
+{
+    if (m)
+        atomic_store(&m->stage, stage);
 }
 
 void monitor_set_quorum_lost(struct monitor *m, bool is)
@@ -546,15 +542,15 @@ void monitor_set_quorum_lost(struct monitor *m, bool is)
     collector_set_quorum_lost(m->collector, is);
 }
 
-void monitor_stop(struct monitor *m, struct msg *stopped)
+void monitor_stop(struct monitor *m, struct msg *call)
 {
-    m->stopped = stopped;
+    m->stopped = call;
     loop_post(m->loop, &m->stop, monitor_close);
 }
 
-void monitor_end(struct monitor *m, struct msg *ended)
+void monitor_end(struct monitor *m, struct msg *call)
 {
-    loop_stop(m->loop, ended);
+    loop_stop(m->loop, call);
 }
 
 void monitor_drop(struct monitor *m)

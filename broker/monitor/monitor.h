@@ -11,14 +11,26 @@
 #pragma once
 #include "broker/node/node.h"
 
+/* The stage between start and end that /health/ready reports. */
+enum node_stage {
+    NODE_LOADS,     /* it loads the metadata */
+    NODE_REGISTERS, /* it registers with the active controller */
+    NODE_SERVES,
+    NODE_LEAVES, /* other brokers take over its partitions */
+};
+
 struct monitor;
+struct request;
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
 void monitor_adopt(struct monitor *m);
+void monitor_set_stage(struct monitor *m, enum node_stage stage); /* m may be NULL */
+/* Responds to NodeStatus with this node's part of the status page. Called on the request's loop. */
+void monitor_respond_status(struct monitor *m, struct request *r);
 /* Call it with true when too many controllers are dead to elect a leader, and with false when that has ended. */
 void monitor_set_quorum_lost(struct monitor *m, bool is);
-/* Closes all connections, and posts `stopped` to the control loop when no other loop works for the monitor any more. */
-void monitor_stop(struct monitor *m, struct msg *stopped);
-void monitor_end(struct monitor *m, struct msg *ended); /* ends its loop */
-void monitor_drop(struct monitor *m);                   /* NULL is fine */
+/* Closes all connections, and returns `call` when no other loop works for the monitor any more. */
+void monitor_stop(struct monitor *m, struct msg *call);
+void monitor_end(struct monitor *m, struct msg *call); /* ends its loop */
+void monitor_drop(struct monitor *m);                  /* NULL is fine */

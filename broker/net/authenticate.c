@@ -20,7 +20,7 @@ enum {
     STEP_BYTES = 4096, /* of one step, beside its frame */
     STEPS_BYTES_MAX = GUEST_BYTES_MAX + GUEST_PLACES * STEP_BYTES,
 };
-#define AUTHENTICATE_NS (INT64_C(10) * 1000000000)
+#define AUTHENTICATE_NS (10 * NS_PER_S)
 
 void logins_init(struct net *net)
 {

@@ -1,8 +1,9 @@
 #include "broker/net/budget.h"
 #include "base/check.h"
 #include "base/map.h"
+#include "base/time.h"
 
-enum { WANTED_NS = 1000000000 };
+enum { WANTED_NS = NS_PER_S };
 
 void budgets_init(struct budgets *b, int64_t max, uint64_t seed)
 {

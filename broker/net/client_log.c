@@ -40,7 +40,7 @@ static struct client_lines *row_of(struct net *net, const struct addr *peer, enu
         client_log_flush(log);
     if (log->n == 0) {
         log->period.fire = period_over;
-        timer_set(net->loop, &log->period, loop_now(net->loop) + CLIENT_LOG_S * INT64_C(1000000000));
+        timer_set(net->loop, &log->period, loop_now(net->loop) + CLIENT_LOG_S * NS_PER_S);
     }
     row = &log->rows[log->n++];
     *row = (struct client_lines){.kind = kind};

@@ -252,7 +252,7 @@ static void throttle_ended(struct timer *timer)
 
 void conn_throttle(struct conn *c, int32_t ms)
 {
-    int64_t until = loop_now(c->net->loop) + (int64_t)ms * 1000000;
+    int64_t until = loop_now(c->net->loop) + ms * NS_PER_MS;
 
     if (c->state == CONN_OPEN && (!is_throttled(c) || c->throttle.due < until))
         timer_set(c->net->loop, &c->throttle, until);
@@ -541,7 +541,7 @@ static void slow_fire(struct timer *timer)
             q->transferred_at = now;
         } else if (now - q->transferred_at >= SLOW_NS && wanted && q->r.conn->state != CONN_CLOSING) {
             TRACE_CLIENT(net, &q->r.conn->peer, net_slow, (long long)bytes,
-                         (int)((now - q->transferred_at) / 1000000000));
+                         (int)((now - q->transferred_at) / NS_PER_S));
             conn_close(q->r.conn);
         }
     }

@@ -24,14 +24,14 @@ enum {
     KEPT_BYTES_MAX = 12 << 20,   /* and their total size, while it has connections */
     LONG_KEPT_BYTES = 4 << 20,   /* size of a long answer that is kept for others with the same request */
     MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and answers that wait for memory */
-    SLOW_CHECK_NS = 1000000000, /* while others wait for memory, a connection that holds some must move … */
-    SLOW_BYTES = 128 * 1024,    /* … so many bytes … */
-    SLOW_NS = 2000000000,       /* … in so long */
-    BLOCKED_BYTES = 32 * 1024,  /* it may hold more behind a waiting request only for SLOW_NS */
-    LOGIN_THREADS = 1,          /* each loop has so many; a step of a login takes less than a millisecond */
-    GUEST_FRAME_FIRST = 512,    /* the memory for a frame before the login; it doubles whenever it is full */
-    TRIAL_PLACES = 16,          /* on each loop, for connections on trial (nodes.c) */
-    FRAME_MIN = 10,             /* key, version, correlation, client id */
+    SLOW_CHECK_NS = NS_PER_S,  /* while others wait for memory, a connection that holds some must move … */
+    SLOW_BYTES = 128 * 1024,   /* … so many bytes … */
+    SLOW_NS = 2 * NS_PER_S,    /* … in so long */
+    BLOCKED_BYTES = 32 * 1024, /* it may hold more behind a waiting request only for SLOW_NS */
+    LOGIN_THREADS = 1,         /* each loop has so many; a step of a login takes less than a millisecond */
+    GUEST_FRAME_FIRST = 512,   /* the memory for a frame before the login; it doubles whenever it is full */
+    TRIAL_PLACES = 16,         /* on each loop, for connections on trial (nodes.c) */
+    FRAME_MIN = 10,            /* key, version, correlation, client id */
     PARTS_INLINE = 4,
 };
 
@@ -126,7 +126,6 @@ struct net_request {
     struct part inline_parts[PARTS_INLINE];
     struct part *parts;
     int n_parts;
-    int ranges_room;
     size_t reply_bytes;                                       /* including records and pages */
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long answer */
     struct long_plan plan;

@@ -83,7 +83,7 @@ void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct
     *out = (struct net_limits){
         .request_bytes_max = (int32_t)config_int(c, C_socket_request_max_bytes),
         .queued_bytes_max = request_budget(c, io_memory_max(io)),
-        .idle_ns = idle_ms < 0 || idle_ms > INT64_MAX / 2000000 ? 0 : idle_ms * 1000000,
+        .idle_ns = idle_ms < 0 || idle_ms > INT64_MAX / (2 * NS_PER_MS) ? 0 : idle_ms * NS_PER_MS,
         .backlog = (int32_t)config_int(c, C_socket_listen_backlog_size),
         .connections_max = connections_max(io, c),
         .per_ip_max = (int32_t)config_int(c, C_max_connections_per_ip),

@@ -96,7 +96,7 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
     s = heap_alloc(io_heap(io), sizeof(*s));
     s->heap = io_heap(io);
     s->refs = 1;
-    s->refusal_delay_ns = number(&settings, "connection.failed.authentication.delay.ms") * 1000000;
+    s->refusal_delay_ns = number(&settings, "connection.failed.authentication.delay.ms") * NS_PER_MS;
     s->token_max = (int32_t)number(&settings, "sasl.server.max.receive.size");
     sessions_read(s, &settings);
     err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why, room,

@@ -494,7 +494,7 @@ static void listed_begin(struct request *r, struct long_plan *plan)
 
 bool request_reply_listed(struct request *r)
 {
-    if (r->n_ranges > 0 || !long_array(r))
+    if (r->ranges.n > 0 || !long_array(r))
         return false;
     request_reply_long(r, listed_begin);
     return true;

@@ -10,7 +10,7 @@
 #include "proto/bigend.h"
 #include "proto_gen.h"
 
-enum { MOVE_RETRY_NS = 1000000 };
+enum { MOVE_RETRY_NS = NS_PER_MS };
 
 static bool keeps_cluster_together(const struct request *r)
 {

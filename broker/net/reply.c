@@ -133,9 +133,9 @@ void request_free(struct net_request *q)
 {
     struct net *net = q->net;
 
-    for (int i = 0; i < q->r.n_ranges; i++)
-        if (q->r.ranges[i].file)
-            file_unref(q->r.ranges[i].file);
+    for (int i = 0; i < q->r.ranges.n; i++)
+        if (q->r.ranges.v[i].file)
+            file_unref(q->r.ranges.v[i].file);
     if (q->answer)
         long_unuse(q->answer);
     request_close(q);
@@ -186,11 +186,11 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
             for (int p = 0; p < pages; p++)
                 (void)long_part(q->answer, p, &q->parts[n++]);
         } else {
-            ASSERT(range < q->r.n_ranges && q->r.ranges[range].len == cut->records.len);
-            q->parts[n++] = q->r.ranges[range++];
+            ASSERT(range < q->r.ranges.n && q->r.ranges.v[range].len == cut->records.len);
+            q->parts[n++] = q->r.ranges.v[range++];
         }
     }
-    ASSERT(range == q->r.n_ranges);
+    ASSERT(range == q->r.ranges.n);
     if (q->reply.len > at)
         q->parts[n++] =
             (struct part){.mem = slice_of(q->reply.p + at, q->reply.len - at), .len = q->reply.len - at};
@@ -237,7 +237,7 @@ enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes)
 {
     struct proto_array *array = q->plan.array;
 
-    ASSERT(q->r.n_ranges == 0);
+    ASSERT(q->r.ranges.n == 0);
     *array = (struct proto_array){.v = PROTO_ELSEWHERE, .n = n};
     return encode(q, bytes);
 }
@@ -305,18 +305,7 @@ void request_abort(struct request *r)
 
 struct slice request_range(struct request *r, const struct part *part)
 {
-    struct net_request *q = container_of(r, struct net_request, r);
-
     ASSERT(!r->ended && part->len > 0);
-    if (r->n_ranges == q->ranges_room) {
-        int room = q->ranges_room ? 2 * q->ranges_room : 8;
-        struct part *v = arena_alloc(&r->arena, (size_t)room * sizeof(*v));
-
-        if (r->n_ranges)
-            memcpy(v, r->ranges, (size_t)r->n_ranges * sizeof(*v));
-        r->ranges = v;
-        q->ranges_room = room;
-    }
-    r->ranges[r->n_ranges++] = *part;
+    *vector_add(&r->arena, &r->ranges) = *part;
     return slice_of(PROTO_ELSEWHERE, part->len);
 }

@@ -19,6 +19,7 @@
  * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
 #pragma once
 #include "base/io.h"
+#include "base/vector.h"
 #include "broker/security/authorize.h"
 #include "proto/wire.h"
 
@@ -48,8 +49,7 @@ struct request {
     void (*hurry)(struct request *r); /* the node stops: answer now instead of waiting */
     void *state;                      /* for the handler */
 
-    struct part *ranges; /* file ranges of `records` fields: request_range() */
-    int n_ranges;
+    VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
 
     struct list link; /* in the connection's list */
     struct out sent;  /* the answer that is being sent */

@@ -8,6 +8,7 @@
  * 3. `done` of a send runs when the socket has taken its last encrypted byte.
  * 4. The owner hears nothing after ops->closed(), which waits for a file that is being read. */
 #include "broker/net/stream.h"
+#include "base/call.h"
 #include "base/check.h"
 
 enum {
@@ -95,7 +96,7 @@ static void file_warm_run(struct msg *msg)
 
     if (file_warm(p->file, p->at + (int64_t)l->off, p->len - l->off) != E_OK)
         l->reader = NULL;
-    loop_post(l->stream->sock.loop, msg, file_warmed);
+    loop_return(msg);
 }
 
 /* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
@@ -113,7 +114,7 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
         return n;
     if (err == E_COLD && l->reader && *l->reader) {
         l->warming = true;
-        loop_post(*l->reader, &l->warm, file_warm_run);
+        loop_call(l->stream->sock.loop, *l->reader, &l->warm, file_warm_run, file_warmed);
     } else {
         link_fail(l, E_IO);
     }

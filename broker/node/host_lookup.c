@@ -1,4 +1,5 @@
 #include "broker/node/host_lookup.h"
+#include "base/call.h"
 #include "base/trace.h"
 
 struct lookup_thread {
@@ -7,6 +8,7 @@ struct lookup_thread {
 };
 
 static void work_run(struct msg *msg);
+static void work_done(struct msg *msg);
 
 static void work_failed(struct msg *msg)
 {
@@ -47,7 +49,7 @@ static void work_begin(struct host_lookups *threads, struct slow_work *w)
     }
     threads->n++;
     w->thread = t;
-    loop_post(t->loop, &w->msg, work_run);
+    loop_call(threads->net, t->loop, &w->msg, work_run, work_done);
 }
 
 static void work_done(struct msg *msg)
@@ -71,7 +73,7 @@ static void work_run(struct msg *msg)
     struct slow_work *w = container_of(msg, struct slow_work, msg);
 
     w->run(w);
-    loop_post(w->threads->net, &w->msg, work_done);
+    loop_return(msg);
 }
 
 void slow_work_start(struct host_lookups *threads, struct slow_work *w)

@@ -15,9 +15,7 @@
  *         the message arrives, calls its listeners with the old and the new one, and posts the old one back.
  *         `image` and `config` of a loop are what it has adopted, valid until the next adoption. A handler
  *         that waited for a message must read them again.
- * Start:  control (load the metadata) → DISK loops (list directories) → NET loops → listeners open → broker
- *         registers and is unfenced → connections are accepted. The stop goes the other way, and every answer
- *         that is due is sent. */
+ * Start:  server/start.c and server/stop.c have the order of the start and of the stop. */
 #pragma once
 #include "base/io.h"
 #include "base/map.h"
@@ -46,7 +44,6 @@ struct unpacker;
 struct transaction_checks;
 struct transaction_coordinator;
 struct producer_ids;
-struct request;
 struct quotas;
 struct fetch_sessions;
 struct raft_transport;
@@ -134,14 +131,6 @@ struct disk_loop {
     struct transaction_coordinator *transactions; /* coordinator/transaction_coordinator.h */
 };
 
-/* The stage between start and end that /health/ready reports. */
-enum node_stage {
-    NODE_LOADS,     /* it loads the metadata */
-    NODE_REGISTERS, /* it registers with the active controller */
-    NODE_SERVES,
-    NODE_LEAVES, /* other brokers take over its partitions */
-};
-
 struct node {
     struct io *io;
     struct heap *heap;
@@ -151,8 +140,6 @@ struct node {
     char cluster_id[64];
     const struct config *config; /* at the start; a loop's own has the dynamic settings */
     struct control *control;
-    _Atomic int stage;             /* enum node_stage; set by the control loop */
-    _Atomic int16_t kraft_version; /* from the newest configuration of the voters; set by the control loop */
     struct leader_apis *leader_apis;   /* peer/leader_apis.h; constant */
     struct api_ranges controller;      /* the control loop's copy; each NET loop has its own */
     struct observers *observers;       /* voters/metadata_fetch_server.h; used by the control loop */
@@ -175,9 +162,7 @@ struct node {
     const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
     struct quotas *quotas;                  /* security/quotas.h; shared by all NET loops */
     struct net_shared *net_shared;          /* listeners and limits, shared by all NET loops (net/net.h) */
-    /* monitor/monitor.c answers NodeStatus; NULL: there is no monitor */
-    void (*status_answer)(struct request *r);
-    struct monitor *monitor; /* NULL: metrics.listener isn't set; constant */
+    struct monitor *monitor;                /* NULL: metrics.listener isn't set; constant */
 };
 
 static inline int client_loops(const struct node *n)

@@ -24,7 +24,7 @@ void state_memory_refused(struct state_memory *m, struct io *io, struct loop *lo
         trace_silently(io, TR_state_memory_full);
         return;
     }
-    m->quiet_until_ns[kind] = loop_now(loop) + QUIET_S * INT64_C(1000000000);
+    m->quiet_until_ns[kind] = loop_now(loop) + QUIET_S * NS_PER_S;
     TRACE(io, state_memory_full, kinds[kind].name, state_memory_max(io, kind) >> 20,
           id.p ? ". The request was for " : "", (int)(id.len < ID_SHOWN_MAX ? id.len : ID_SHOWN_MAX),
           id.p ? (const char *)id.p : "");

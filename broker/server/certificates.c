@@ -4,7 +4,7 @@
 #include "broker/net/listener_security.h"
 #include "broker/server/server_internal.h"
 
-#define CHECK_NS (INT64_C(30) * 1000000000)
+#define CHECK_NS (30 * NS_PER_S)
 
 struct renewal {
     struct msg msg;

@@ -108,7 +108,7 @@ static void on_joined(void *arg, int64_t broker_epoch)
 static void may_serve(struct server *s)
 {
     s->phase = RUNNING;
-    atomic_store(&s->node.stage, NODE_SERVES);
+    monitor_set_stage(s->node.monitor, NODE_SERVES);
     server_recovered(s);
     stage_resume(s);
 }
@@ -162,7 +162,7 @@ void server_leave(struct server *s)
     if (s->phase == STOPPING || s->leaving)
         return;
     s->leaving = true;
-    atomic_store(&s->node.stage, NODE_LEAVES);
+    monitor_set_stage(s->node.monitor, NODE_LEAVES);
     if (s->phase == STARTING || !s->serves || !config_bool(s->node.config, C_controlled_shutdown_enable))
         server_stop(s, "asked to");
     else

@@ -398,7 +398,7 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
     if (n->monitor)
         monitor_adopt(n->monitor);
     control_publish(n->control);
-    atomic_store(&n->stage, NODE_REGISTERS);
+    monitor_set_stage(n->monitor, NODE_REGISTERS);
     loop_return(call);
 }
 

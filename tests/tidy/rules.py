@@ -13,7 +13,7 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
           "tests": ["base", "proto", "log", "metadata", "quorum", "broker", "tools"]}
 # Inside broker/ a folder includes from itself and from those before it.
 BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration partition group "
-                "transaction coordinator api monitor server").split()
+                "transaction coordinator monitor api server").split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto"}
 

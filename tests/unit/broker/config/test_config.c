@@ -106,9 +106,9 @@ static clock_t load_unknown_settings(int n)
         if (strncmp(d[i].name, "my.", 3) == 0)
             seen++;
     CHECK_EQ(seen, n - 1); /* the one that came twice is there once, as it came last */
-    CHECK_EQ(with->n_unknown, n - 1);
-    CHECK_STR(with->unknown[0].value, "new");
-    CHECK_STR(with->unknown[n - 2].value, "old");
+    CHECK_EQ(with->unknown.n, n - 1);
+    CHECK_STR(with->unknown.v[0].value, "new");
+    CHECK_STR(with->unknown.v[n - 2].value, "old");
     config_drop(with);
     heap_free(c->heap, v);
     arena_drop(&a);

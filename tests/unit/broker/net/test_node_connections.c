@@ -108,9 +108,9 @@ static uint64_t served(const struct trio *w, int node, int loop, int16_t key)
 {
     const struct net_counts *c = net_counts(w->v[node]->node->net[loop]->net);
 
-    for (int i = 0; i < c->n_apis; i++)
-        if (c->apis[i].key == key)
-            return c->apis[i].requests;
+    for (int i = 0; i < c->apis.n; i++)
+        if (c->apis.v[i].key == key)
+            return c->apis.v[i].requests;
     return 0;
 }
 

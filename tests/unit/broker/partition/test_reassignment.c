@@ -247,8 +247,8 @@ static uint64_t fetches(const struct trio *w, int i)
     for (int l = 0; l < node->n_net; l++) {
         const struct net_counts *c = net_counts(node->net[l]->net);
 
-        for (int k = 0; k < c->n_apis; k++)
-            n += c->apis[k].key == API_Fetch ? c->apis[k].requests : 0;
+        for (int k = 0; k < c->apis.n; k++)
+            n += c->apis.v[k].key == API_Fetch ? c->apis.v[k].requests : 0;
     }
     return n;
 }

@@ -430,13 +430,13 @@ TEST(raft_voters, a_raised_level_is_visible)
         w.in = in;
         CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
         CHECK(sim_run(w.sim, image_raised, &w, 1000 * NS_PER_MS));
-        CHECK(!w.answered && atomic_load(&w.v[1]->node->kraft_version) == 0);
+        CHECK(!w.answered && control_kraft_version(w.v[1]->node->control) == 0);
         sim_disk_stall(w.sim, 2, sim_now(w.sim) + 400 * NS_PER_MS);
         (void)sim_run(w.sim, NULL, NULL, 390 * NS_PER_MS);
         CHECK(!w.answered && kraft_raised(&w));
         CHECK(sim_run(w.sim, ask_over, &w, 100 * NS_PER_MS));
         CHECK_EQ(((const struct UpdateFeaturesResponse *)w.ask.out)->error_code, 0);
-        CHECK_EQ(atomic_load(&w.v[1]->node->kraft_version), 1);
+        CHECK_EQ(control_kraft_version(w.v[1]->node->control), 1);
         CHECK(told(w.v[1], TR_answer_before_image) == 0);
         voting_drop(&w);
     }

@@ -1,8 +1,8 @@
-/* AlterReplicaLogDirs: moves replicas of this broker to other log directories (partition/directory_moves.h). If the broker
+/* AlterReplicaLogDirs: moves replicas of this broker to other log directories (storage/directory_moves.h). If the broker
  * doesn't have the replica yet, it answers REPLICA_NOT_AVAILABLE and will create the replica in that directory. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/partition/directory_moves.h"
+#include "broker/storage/directory_moves.h"
 #include "proto_gen.h"
 
 enum { NAME_MAX_BYTES = 255, ENDING_BYTES = 40, DIR_UNKNOWN = -1 };
@@ -17,7 +17,7 @@ static enum err move_begin(struct partitions *ps, const struct moved_part *part)
 {
     const struct image_topic *topic = image_topic_by_id(ps->disk->image, part->item.topic_id);
     const struct image_partition *ip = topic ? image_partition(topic, part->item.partition) : NULL;
-    const struct resting *r = NULL;
+    const struct stored_partition *r = NULL;
     struct partition *p;
     bool has;
 
@@ -39,9 +39,9 @@ static enum err move_begin(struct partitions *ps, const struct moved_part *part)
     return p ? directory_move_begin(ps, p, part->dir) : E_KAFKA_STORAGE_ERROR;
 }
 
-static void part_visit(struct lane *lane, struct scatter_item *it)
+static void part_process(struct shard *shard, struct scatter_item *it)
 {
-    it->err = move_begin(lane->disk->partitions, container_of(it, struct moved_part, item));
+    it->err = move_begin(shard->disk->partitions, container_of(it, struct moved_part, item));
 }
 
 static void done(struct scatter *s)
@@ -108,7 +108,7 @@ void alter_replica_log_dirs(struct request *r)
 {
     const struct AlterReplicaLogDirsRequest *in = r->in;
     struct AlterReplicaLogDirsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, part_visit, lane_answer, done);
+    struct scatter *s = scatter_new(r, part_process, shard_return, done);
     bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0, at = 0;
 

@@ -1,7 +1,7 @@
 /* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the DISK loops. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/partition/directory_moves.h"
+#include "broker/storage/directory_moves.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
@@ -14,19 +14,19 @@ struct producers_part {
     struct DescribeProducersResponse_PartitionResponse *out;
 };
 
-static void producers_visit(struct lane *lane, struct scatter_item *it)
+static void producers_process(struct shard *shard, struct scatter_item *it)
 {
     struct DescribeProducersResponse_PartitionResponse *to =
         container_of(it, struct producers_part, item)->out;
     const struct producers *all;
     struct partition *p;
-    enum err err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
+    enum err err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
 
     to->error_code = err_wire(err);
     if (err)
         return;
     all = log_producers(p->log);
-    PROTO_ARRAY_NEW(&lane->arena, DescribeProducersResponse_ProducerState, to->active_producers,
+    PROTO_ARRAY_NEW(&shard->arena, DescribeProducersResponse_ProducerState, to->active_producers,
                     (int32_t)all->n);
     for (int32_t i = 0; i < to->active_producers.n; i++) {
         struct DescribeProducersResponse_ProducerState *out = &to->active_producers.v[i];
@@ -50,7 +50,7 @@ void describe_producers(struct request *r)
 {
     const struct DescribeProducersRequest *in = r->in;
     struct DescribeProducersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, producers_visit, lane_answer, producers_done);
+    struct scatter *s = scatter_new(r, producers_process, shard_return, producers_done);
 
     PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_TopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++) {
@@ -92,14 +92,14 @@ struct found {
 
 /* The results of one loop. */
 struct found_list {
-    struct arena *arena; /* the lane's */
+    struct arena *arena; /* the shard's */
     struct found *v;
     int32_t n, room;
 };
 
 struct log_dirs_call {
     const struct DescribeLogDirsRequest *in;
-    struct found_list *lanes;
+    struct found_list *shards;
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
 };
 
@@ -165,7 +165,7 @@ static void found_put(struct found_list *list, struct found f)
 static void found_add(struct partitions *ps, const struct image_topic *t, int32_t index,
                       struct found_list *list)
 {
-    const struct resting *r = partition_place(ps, t, index, false);
+    const struct stored_partition *r = partition_place(ps, t, index, false);
     const struct directory_move *move;
     struct found f = {.index = index};
 
@@ -221,17 +221,17 @@ static void add_space(struct partitions *ps, struct log_dirs_call *c)
     }
 }
 
-static void log_dirs_visit(struct lane *lane)
+static void log_dirs_pass(struct shard *shard)
 {
-    struct partitions *ps = lane->disk->partitions;
-    struct log_dirs_call *c = lane->scatter->state;
-    struct found_list *list = &c->lanes[lane->disk->index];
+    struct partitions *ps = shard->disk->partitions;
+    struct log_dirs_call *c = shard->scatter->state;
+    struct found_list *list = &c->shards[shard->disk->index];
 
-    list->arena = &lane->arena;
-    found_all(lane->disk, c->in, list);
-    if (lane->disk->index == 0)
+    list->arena = &shard->arena;
+    found_all(shard->disk, c->in, list);
+    if (shard->disk->index == 0)
         add_space(ps, c);
-    lane_answer(lane);
+    shard_return(shard);
 }
 
 static int by_place(const void *a, const void *b)
@@ -272,13 +272,13 @@ static void log_dirs_done(struct scatter *s)
     struct found *all;
     int32_t n = 0, at = 0;
 
-    for (int i = 0; i < s->n_lanes; i++)
-        n += c->lanes[i].n;
+    for (int i = 0; i < s->n_shards; i++)
+        n += c->shards[i].n;
     all = arena_alloc(&r->arena, (size_t)n * sizeof(*all));
-    for (int i = 0; i < s->n_lanes; i++) {
-        if (c->lanes[i].n > 0)
-            memcpy(all + at, c->lanes[i].v, (size_t)c->lanes[i].n * sizeof(*all));
-        at += c->lanes[i].n;
+    for (int i = 0; i < s->n_shards; i++) {
+        if (c->shards[i].n > 0)
+            memcpy(all + at, c->shards[i].v, (size_t)c->shards[i].n * sizeof(*all));
+        at += c->shards[i].n;
     }
     qsort(all, (size_t)n, sizeof(*all), by_place);
     for (int32_t from = 0, to; from < n; from = to) {
@@ -293,7 +293,7 @@ void describe_log_dirs(struct request *r)
 {
     struct DescribeLogDirsResponse *out = r->out;
     struct config_list dirs = config_log_dirs(r->net->node->config);
-    struct scatter *s = scatter_new(r, NULL, log_dirs_visit, log_dirs_done);
+    struct scatter *s = scatter_new(r, NULL, log_dirs_pass, log_dirs_done);
     struct log_dirs_call *c = arena_alloc(&r->arena, sizeof(*c));
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
@@ -303,7 +303,7 @@ void describe_log_dirs(struct request *r)
     }
     s->state = c;
     c->in = request_sort(r);
-    c->lanes = arena_alloc(&r->arena, (size_t)s->n_lanes * sizeof(*c->lanes));
+    c->shards = arena_alloc(&r->arena, (size_t)s->n_shards * sizeof(*c->shards));
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;
     for (int i = 0; i < dirs.n; i++)

@@ -2,24 +2,24 @@
  *
  * The DISK loop of each partition finds the range of the log file to send. The NET loop divides max.bytes
  * among the ranges in request order and sends them from the page cache. Nothing is copied.
- * A lane is the part of a request that one DISK loop gets (partition/scatter.h). A visit asks all lanes once.
- * If a visit finds less than min.bytes, the fetch waits without polling: its lanes watch their partitions.
+ * A shard is the part of a request that one DISK loop gets (replica/scatter.h). A pass asks all shards once.
+ * If a pass finds less than min.bytes, the fetch waits without polling: its shards watch their partitions.
  *
- *   fetch_go(watch) ─► visit ─► fetch_done ─┬─ enough, or an error ─► fetch_leave
- *                                           └─ too little: wait ─► woken ─┬─ one lane ──────► fetch_leave
- *                                                                         └─ several lanes ─► fetch_go(watch)
- *   the time is over ──────────► fetch_go(no watch) ─► visit ─► fetch_leave
+ *   fetch_go(watch) ─► pass ─► fetch_done ─┬─ enough, or an error ─► fetch_leave
+ *                                           └─ too little: wait ─► woken ─┬─ one shard ──────► fetch_leave
+ *                                                                         └─ several shards ─► fetch_go(watch)
+ *   the time is over ──────────► fetch_go(no watch) ─► pass ─► fetch_leave
  *   the connection has closed ─► fetch_leave
- *   fetch_leave ─┬─ no lane watches ─► end
- *                └─ a lane watches ──► fetch_go(no watch) ─► visit ─► end
+ *   fetch_leave ─┬─ no shard watches ─► end
+ *                └─ a shard watches ──► fetch_go(no watch) ─► pass ─► end
  *
- * One lane:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
- *                once there is enough. While the lane watches, only its DISK loop may use f->parts.
- * Several lanes: when the partitions of a lane have grown, its DISK loop wakes the NET loop. All lanes are
+ * One shard:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
+ *                once there is enough. While the shard watches, only its DISK loop may use f->parts.
+ * Several shards: when the partitions of a shard have grown, its DISK loop wakes the NET loop. All shards are
  *                visited again, because the others may have new records, too.
- * Wakes:         a lane has one wake message, which can't be posted twice. If it is still on its way when a
- *                visit begins, the lane doesn't watch in that visit, and the NET loop starts another one.
- * End:           a DISK loop posts a wake before it answers any later visit. So after a visit without
+ * Wakes:         a shard has one wake message, which can't be posted twice. If it is still on its way when a
+ *                pass begins, the shard doesn't watch in that pass, and the NET loop starts another one.
+ * End:           a DISK loop posts a wake before it answers any later pass. So after a pass without
  *                watching, no wake is on its way, and the request may end. */
 #include "base/check.h"
 #include "broker/api/cluster.h"
@@ -27,11 +27,11 @@
 #include "broker/api/fetch_quota.h"
 #include "broker/api/handlers.h"
 #include "broker/api/new_leaders.h"
-#include "broker/liveness/lost_brokers.h"
 #include "broker/metrics/net_counts.h"
 #include "broker/net/net.h"
-#include "broker/partition/partitions.h"
-#include "broker/partition/throttle.h"
+#include "broker/node/lost_brokers.h"
+#include "broker/replica/partitions.h"
+#include "broker/storage/throttle.h"
 #include "proto_gen.h"
 
 /* From this version of Fetch on, consumers may read from followers (KIP-392). */
@@ -41,21 +41,21 @@ enum { IDLE_READS = 4 };
 /* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
 enum { FOLLOWERS_APART_MS = 7 };
 /* A consumer gets records from at most RANGES_MAX partitions of each DISK loop, and from none after ABORTED_MAX aborted transactions
- * have been read. That limits the time of a visit. The other partitions are answered as if max.bytes were used up. */
+ * have been read. That limits the time of a pass. The other partitions are answered as if max.bytes were used up. */
 enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
 
-struct fetch_lane {
+struct fetch_shard {
     struct watcher watcher;
     struct fetch *fetch;
-    struct lane *lane;
+    struct shard *shard;
     struct msg wake;            /* to the NET loop */
-    bool watching;              /* `watches` of the last visit that has ended */
-    uint32_t heard, heard_then; /* wakes that have arrived: until now, and when the visit began */
-    bool watches;               /* set by a visit: the lane watches its partitions */
+    bool watching;              /* `watches` of the last pass that has ended */
+    uint32_t heard, heard_then; /* wakes that have arrived: until now, and when the pass began */
+    bool watches;               /* set by a pass: the shard watches its partitions */
     /* Used only by the DISK loop: */
-    uint32_t woke;    /* wakes that were sent */
-    bool counted;     /* the follower's position was noted */
-    bool visit_waits; /* for lane_look(), which has been posted before */
+    uint32_t woke;   /* wakes that were sent */
+    bool counted;    /* the follower's position was noted */
+    bool pass_waits; /* for shard_look(), which has been posted before */
 };
 
 struct fetch {
@@ -70,13 +70,13 @@ struct fetch {
     struct fetch_reader by;
     struct slice asked; /* the topic that the authorizer last decided about */
     bool allowed;       /* its decision; for a follower, the decision about all topics */
-    bool may_watch;     /* in the visit under way */
-    bool woken;         /* during a visit */
+    bool may_watch;     /* in the pass under way */
+    bool woken;         /* during a pass */
     bool expired;       /* max.wait is over */
     bool leaving;
-    bool one_lane;     /* has all partitions */
+    bool one_shard;    /* has all partitions */
     bool rests;        /* partitions without news become idle in the session */
-    bool out;          /* a visit is under way */
+    bool out;          /* a pass is under way */
     _Atomic bool gone; /* the connection has closed, so the reader needn't read any more */
     struct msg warm;   /* to the reader and back */
 };
@@ -90,17 +90,17 @@ static bool isolation_known(const struct FetchRequest *in)
 
 /* ---- on the DISK loop ---- */
 
-static void lane_watch(struct lane *lane, int64_t need)
+static void shard_watch(struct shard *shard, int64_t need)
 {
-    struct partitions *ps = lane->disk->partitions;
-    struct fetch_lane *fl = lane->state;
+    struct partitions *ps = shard->disk->partitions;
+    struct fetch_shard *fl = shard->state;
 
     fl->watcher.need = need;
     if (fl->fetch->by.replica >= 0) {
         list_add(&ps->followers, &fl->watcher.link);
         return;
     }
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, item);
         struct partition *p = partition_loaded(ps, &it->topic_id, it->partition);
         if (p && !it->err)
@@ -108,12 +108,12 @@ static void lane_watch(struct lane *lane, int64_t need)
     }
 }
 
-static struct fetch_part *part_new(struct fetch *f, struct fetch_wish *wish)
+static struct fetch_part *part_new(struct fetch *f, struct requested_partition *requested)
 {
     struct fetch_part *p = arena_alloc(&f->r->arena, sizeof(*p));
 
-    p->wish = wish;
-    p->item.partition = wish->partition;
+    p->requested = requested;
+    p->item.partition = requested->partition;
     p->diverging.epoch = p->nearest = -1;
     p->hw = p->log_start = -1;
     *f->last = p;
@@ -122,45 +122,45 @@ static struct fetch_part *part_new(struct fetch *f, struct fetch_wish *wish)
     return p;
 }
 
-/* Adds those of the follower's idle partitions that have changed since the lane was read last. */
-static void lane_add_changed(struct lane *lane)
+/* Adds those of the follower's idle partitions that have changed since the shard was read last. */
+static void shard_add_changed(struct shard *shard)
 {
-    struct fetch *f = lane->scatter->state;
-    struct partitions *ps = lane->disk->partitions;
+    struct fetch *f = shard->scatter->state;
+    struct partitions *ps = shard->disk->partitions;
 
     for (struct list *it = ps->changed.prev; it != &ps->changed; it = it->prev) {
         const struct partition *p = container_of(it, struct partition, changed);
-        struct fetch_wish *wish;
+        struct requested_partition *requested;
 
         if (p->change <= f->session->seen)
             break;
-        wish = fetch_session_wake(f->session, p->topic_id, p->index);
-        if (wish) {
-            struct scatter_item *item = &part_new(f, wish)->item;
+        requested = fetch_session_wake(f->session, p->topic_id, p->index);
+        if (requested) {
+            struct scatter_item *item = &part_new(f, requested)->item;
             item->topic_id = p->topic_id;
-            lane_add(lane, item);
+            shard_add(shard, item);
         }
     }
     f->session->seen = ps->changes;
 }
 
-/* Reads all partitions of the lane. Returns how many bytes are still missing for an answer: 0 if there is other news. */
-static int64_t lane_read(struct lane *lane)
+/* Reads all partitions of the shard. Returns how many bytes are still missing for an answer: 0 if there is other news. */
+static int64_t shard_read(struct shard *shard)
 {
-    const struct fetch *f = lane->scatter->state;
-    struct fetch_lane *fl = lane->state;
+    const struct fetch *f = shard->scatter->state;
+    struct fetch_shard *fl = shard->state;
     int64_t found = 0, aborted = 0;
     int ranges = 0;
     bool news = false;
 
     if (f->rests)
-        lane_add_changed(lane);
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
+        shard_add_changed(shard);
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, item);
         fetch_part_drop(part);
         part->diverging.epoch = -1;
         part->no_room = ranges == RANGES_MAX || aborted >= ABORTED_MAX;
-        it->err = fetch_part_read(lane->disk->partitions, &f->by, part, fl->counted);
+        it->err = fetch_part_read(shard->disk->partitions, &f->by, part, fl->counted);
         found += (int64_t)part->range.len;
         aborted += part->aborted.rows_read;
         ranges += f->by.replica < 0 && part->range.len > 0;
@@ -170,43 +170,43 @@ static int64_t lane_read(struct lane *lane)
     return news || found > f->in->min_bytes ? 0 : f->in->min_bytes - found;
 }
 
-static void fetch_visit(struct lane *lane)
+static void fetch_pass(struct shard *shard)
 {
-    struct fetch *f = lane->scatter->state;
-    struct fetch_lane *fl = lane->state;
+    struct fetch *f = shard->scatter->state;
+    struct fetch_shard *fl = shard->state;
     bool wake_comes = fl->woke != fl->heard_then;
     int64_t need = 0;
 
-    fl->visit_waits = fl->watcher.told;
-    if (fl->visit_waits)
+    fl->pass_waits = fl->watcher.notified;
+    if (fl->pass_waits)
         return;
     watcher_clear(&fl->watcher);
     if (!f->leaving)
-        need = lane_read(lane);
+        need = shard_read(shard);
     fl->watches = f->may_watch && !wake_comes && need > 0;
     if (fl->watches)
-        lane_watch(lane, need);
-    if (fl->watches && f->one_lane)
-        lane_answer_quietly(lane);
+        shard_watch(shard, need);
+    if (fl->watches && f->one_shard)
+        shard_return_quietly(shard);
     else
-        lane_answer(lane);
+        shard_return(shard);
 }
 
 /* A watched partition has grown. */
-static void lane_look(struct msg *msg)
+static void shard_look(struct msg *msg)
 {
-    struct fetch_lane *fl = container_of(msg, struct fetch_lane, watcher.wake);
+    struct fetch_shard *fl = container_of(msg, struct fetch_shard, watcher.wake);
     struct fetch *f = fl->fetch;
     int64_t need;
 
-    fl->watcher.told = false;
-    if (fl->visit_waits) {
-        fetch_visit(fl->lane);
+    fl->watcher.notified = false;
+    if (fl->pass_waits) {
+        fetch_pass(fl->shard);
         return;
     }
-    need = f->one_lane ? lane_read(fl->lane) : 0;
+    need = f->one_shard ? shard_read(fl->shard) : 0;
     if (need > 0) {
-        lane_watch(fl->lane, need);
+        shard_watch(fl->shard, need);
         return;
     }
     fl->woke++;
@@ -215,29 +215,29 @@ static void lane_look(struct msg *msg)
 
 /* ---- on the NET loop ---- */
 
-static struct fetch_lane *lane_of(const struct fetch *f, int i)
+static struct fetch_shard *shard_of(const struct fetch *f, int i)
 {
-    return f->scatter->lanes[i].state;
+    return f->scatter->shards[i].state;
 }
 
-static void lanes_equip(struct fetch *f)
+static void shards_equip(struct fetch *f)
 {
-    for (int i = 0; i < f->scatter->n_lanes; i++) {
-        struct fetch_lane *fl = arena_alloc(&f->r->arena, sizeof(*fl));
+    for (int i = 0; i < f->scatter->n_shards; i++) {
+        struct fetch_shard *fl = arena_alloc(&f->r->arena, sizeof(*fl));
         fl->fetch = f;
-        fl->lane = &f->scatter->lanes[i];
+        fl->shard = &f->scatter->shards[i];
         watcher_init(&fl->watcher, f->by.reads, f->by.replica);
-        fl->watcher.disk = fl->lane->disk->loop;
-        fl->watcher.wake.run = lane_look;
-        f->scatter->lanes[i].state = fl;
+        fl->watcher.disk = fl->shard->disk->loop;
+        fl->watcher.wake.run = shard_look;
+        f->scatter->shards[i].state = fl;
     }
 }
 
 static void fetch_go(struct fetch *f, bool watch)
 {
     ASSERT(!f->out);
-    for (int i = 0; i < f->scatter->n_lanes; i++)
-        lane_of(f, i)->heard_then = lane_of(f, i)->heard;
+    for (int i = 0; i < f->scatter->n_shards; i++)
+        shard_of(f, i)->heard_then = shard_of(f, i)->heard;
     f->may_watch = watch;
     f->woken = false;
     f->out = true;
@@ -257,7 +257,7 @@ static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
 
     if (p->range.len == 0)
         return 0;
-    if (!first && (left < (int64_t)whole || p->wish->max_bytes < (int64_t)whole))
+    if (!first && (left < (int64_t)whole || p->requested->max_bytes < (int64_t)whole))
         return 0;
     if ((int64_t)p->range.len <= left)
         return p->range.len;
@@ -265,8 +265,8 @@ static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
 }
 
 /* Lists the aborted transactions in the answer. The consumer skips their records. */
-static void aborted_tell(struct request *r, const struct fetch_part *p,
-                         struct FetchResponse_PartitionData *out)
+static void aborted_add(struct request *r, const struct fetch_part *p,
+                        struct FetchResponse_PartitionData *out)
 {
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_AbortedTransaction, out->aborted_transactions,
                     (int32_t)p->aborted.n);
@@ -307,7 +307,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
         out->diverging_epoch.end_offset = p->diverging.end;
     }
     if (f->in->isolation_level == 1 && out->error_code == 0)
-        aborted_tell(r, p, out);
+        aborted_add(r, p, out);
     if (p->nearest >= 0)
         out->preferred_read_replica = p->nearest;
     if (p->len > 0) {
@@ -323,7 +323,7 @@ static bool same_name(struct slice a, struct slice b)
     return (a.p == b.p && a.len == b.len) || slice_eq(a, b);
 }
 
-static bool same_topic(const struct fetch_wish *a, const struct fetch_wish *b)
+static bool same_topic(const struct requested_partition *a, const struct requested_partition *b)
 {
     return same_name(a->topic, b->topic) && uuid_eq(a->topic_id, b->topic_id);
 }
@@ -333,7 +333,7 @@ static void answer_build(struct fetch *f)
 {
     struct FetchResponse *out = f->r->out;
     struct FetchResponse_FetchableTopicResponse *topic = NULL;
-    const struct fetch_wish *first = NULL; /* of `topic` */
+    const struct requested_partition *first = NULL; /* of `topic` */
     struct new_leaders leaders = {.request = f->r};
     struct FetchResponse_PartitionData *slots =
         proto_new(&FetchResponse_PartitionData_type, &f->r->arena, f->n);
@@ -345,15 +345,15 @@ static void answer_build(struct fetch *f)
         if (part_error(p))
             p->len = 0;
         if (f->rests && p->in_sync && p->range.len == 0 && !part_error(p) && !fetch_part_has_news(&f->by, p))
-            fetch_wish_rest(f->session, p->wish);
-        if (!fetch_wish_tell(f->session, p->wish, part_error(p), p->hw, p->log_start, p->len > 0,
-                             p->diverging.epoch >= 0 || p->nearest >= 0))
+            fetch_session_set_idle(f->session, p->requested);
+        if (!fetch_session_must_send(f->session, p->requested, part_error(p), p->hw, p->log_start, p->len > 0,
+                                     p->diverging.epoch >= 0 || p->nearest >= 0))
             continue;
-        if (!first || !same_topic(first, p->wish)) {
-            first = p->wish;
+        if (!first || !same_topic(first, p->requested)) {
+            first = p->requested;
             topic = &out->responses.v[out->responses.n++];
-            topic->topic = arena_copy(&f->r->arena, p->wish->topic); /* the session may end first */
-            topic->topic_id = p->wish->topic_id;
+            topic->topic = arena_copy(&f->r->arena, p->requested->topic); /* the session may end first */
+            topic->topic_id = p->requested->topic_id;
             topic->partitions.v = slots;
             topic->partitions.n = 0;
         }
@@ -431,20 +431,20 @@ static void fetch_answer(struct fetch *f)
     loop_post(f->r->net->node->reader, &f->warm, fetch_warm);
 }
 
-static bool lanes_watch(const struct fetch *f)
+static bool shards_watch(const struct fetch *f)
 {
     bool any = false;
 
-    for (int i = 0; i < f->scatter->n_lanes; i++)
-        any |= lane_of(f, i)->watching;
+    for (int i = 0; i < f->scatter->n_shards; i++)
+        any |= shard_of(f, i)->watching;
     return any;
 }
 
-/* Ends the request, after one more visit if a lane still watches. */
+/* Ends the request, after one more pass if a shard still watches. */
 static void fetch_leave(struct fetch *f)
 {
     f->leaving = true;
-    if (lanes_watch(f))
+    if (shards_watch(f))
         fetch_go(f, false);
     else
         fetch_answer(f);
@@ -467,13 +467,13 @@ static void fetch_done(struct scatter *sc)
     struct fetch *f = sc->state;
 
     f->out = false;
-    for (int i = 0; i < sc->n_lanes; i++)
-        lane_of(f, i)->watching = lane_of(f, i)->watches;
+    for (int i = 0; i < sc->n_shards; i++)
+        shard_of(f, i)->watching = shard_of(f, i)->watches;
     if (f->leaving) {
         fetch_answer(f);
         return;
     }
-    if (f->r->conn && f->one_lane && f->may_watch && !f->expired && lanes_watch(f))
+    if (f->r->conn && f->one_shard && f->may_watch && !f->expired && shards_watch(f))
         return; /* the DISK loop uses the parts now */
     if (!f->r->conn || fetch_enough(f) || !f->may_watch || f->expired)
         fetch_leave(f);
@@ -483,7 +483,7 @@ static void fetch_done(struct scatter *sc)
 
 static void fetch_woken(struct msg *msg)
 {
-    struct fetch_lane *fl = container_of(msg, struct fetch_lane, wake);
+    struct fetch_shard *fl = container_of(msg, struct fetch_shard, wake);
     struct fetch *f = fl->fetch;
 
     fl->heard++;
@@ -492,13 +492,13 @@ static void fetch_woken(struct msg *msg)
         return;
     if (f->out)
         f->woken = true;
-    else if (f->one_lane)
+    else if (f->one_shard)
         fetch_leave(f);
     else
         fetch_go(f, true);
 }
 
-/* max.wait is over: one last visit, without watching. */
+/* max.wait is over: one last pass, without watching. */
 static void fetch_deadline(struct timer *t)
 {
     struct fetch *f = container_of(t, struct fetch, deadline);
@@ -541,13 +541,13 @@ static bool part_allowed(struct fetch *f, struct slice topic)
 static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
 {
     const struct image *image = r->net->image;
-    const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(image, p->wish->topic_id)
-                                                       : image_topic_by_name(image, p->wish->topic);
+    const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(image, p->requested->topic_id)
+                                                       : image_topic_by_name(image, p->requested->topic);
     const struct image_partition *ip;
 
     if (!topic && r->version >= 13)
         return E_UNKNOWN_TOPIC_ID;
-    if (!part_allowed(r->state, topic ? topic->name : p->wish->topic))
+    if (!part_allowed(r->state, topic ? topic->name : p->requested->topic))
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!topic)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -563,7 +563,7 @@ static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
 /* A follower's session remembers that this broker leads the partition. */
 static enum err part_resolve(struct request *r, bool replica, struct fetch_part *p)
 {
-    struct fetch_wish *w = p->wish;
+    struct requested_partition *w = p->requested;
     enum err err;
 
     if (replica && w->led_version == r->net->topics_version) {
@@ -579,9 +579,9 @@ static enum err part_resolve(struct request *r, bool replica, struct fetch_part 
     return err;
 }
 
-static void part_add(struct fetch *f, struct fetch_wish *wish)
+static void part_add(struct fetch *f, struct requested_partition *requested)
 {
-    struct fetch_part *p = part_new(f, wish);
+    struct fetch_part *p = part_new(f, requested);
     enum err err = part_resolve(f->r, f->by.replica >= 0, p);
 
     p->error = err_wire(err);
@@ -589,12 +589,12 @@ static void part_add(struct fetch *f, struct fetch_wish *wish)
         scatter_add(f->scatter, &p->item);
 }
 
-static bool has_one_lane(const struct scatter *s)
+static bool has_one_shard(const struct scatter *s)
 {
     int n = 0;
 
-    for (int i = 0; i < s->n_lanes; i++)
-        n += s->lanes[i].wanted;
+    for (int i = 0; i < s->n_shards; i++)
+        n += s->shards[i].wanted;
     return n == 1;
 }
 
@@ -608,15 +608,17 @@ static void parts_of_session(struct fetch *f)
     if (now_ms - s->all_active_ms > config_int(net->config, C_replica_lag_time_max_ms) / IDLE_READS)
         fetch_session_wake_all(s, now_ms);
     list_each (it, &s->order)
-        part_add(f, container_of(it, struct fetch_wish, link));
+        part_add(f, container_of(it, struct requested_partition, link));
     if (!list_empty(&s->idle))
-        f->scatter->lanes[disk_of(net->node, list_first(&s->idle, struct fetch_wish, link)->disk_key)->index]
+        f->scatter
+            ->shards[disk_of(net->node, list_first(&s->idle, struct requested_partition, link)->disk_key)
+                         ->index]
             .wanted = true;
-    f->rests = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && has_one_lane(f->scatter);
+    f->rests = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && has_one_shard(f->scatter);
     if (f->rests)
         return;
     list_each (it, &s->idle)
-        part_add(f, container_of(it, struct fetch_wish, link));
+        part_add(f, container_of(it, struct requested_partition, link));
     fetch_session_wake_all(s, now_ms);
 }
 
@@ -625,9 +627,9 @@ static void parts_of_request(struct fetch *f)
     for (int32_t i = 0; i < f->in->topics.n; i++) {
         const struct FetchRequest_FetchTopic *t = &f->in->topics.v[i];
         for (int32_t j = 0; j < t->partitions.n; j++) {
-            struct fetch_wish *wish = arena_alloc(&f->r->arena, sizeof(*wish));
-            fetch_wish_of(t, &t->partitions.v[j], wish);
-            part_add(f, wish);
+            struct requested_partition *requested = arena_alloc(&f->r->arena, sizeof(*requested));
+            requested_partition_init(t, &t->partitions.v[j], requested);
+            part_add(f, requested);
         }
     }
 }
@@ -651,10 +653,10 @@ static struct fetch *fetch_new(struct request *r)
                   : f->in->isolation_level == 1 ? READS_COMMITTED
                                                 : READS_REPLICATED;
     f->by.replica_epoch = r->version >= 15 ? f->in->replica_state.replica_epoch : -1;
-    f->scatter = scatter_new(r, NULL, fetch_visit, fetch_done);
+    f->scatter = scatter_new(r, NULL, fetch_pass, fetch_done);
     f->scatter->must_finish = true;
     f->scatter->state = f;
-    lanes_equip(f);
+    shards_equip(f);
     list_init(&f->deadline.link);
     f->deadline.fire = fetch_deadline;
     r->state = f;
@@ -710,7 +712,7 @@ void fetch(struct request *r)
         parts_of_session(f);
     else
         parts_of_request(f);
-    f->one_lane = has_one_lane(f->scatter);
+    f->one_shard = has_one_shard(f->scatter);
     wait = f->in->max_wait_ms > 0 && f->in->min_bytes > 0 && request_may_wait(r);
     for (const struct fetch_part *p = f->parts; p; p = p->next)
         wait &= p->error == 0;

@@ -1,5 +1,5 @@
 #include "broker/api/fetch_part.h"
-#include "broker/partition/throttle.h"
+#include "broker/storage/throttle.h"
 
 /* A range this near to its file's end, written since the partition was loaded, is taken to be in memory. */
 enum { WARM_BYTES = 16 << 20 };
@@ -8,7 +8,7 @@ enum { WAITING_ABORTED_MAX = 32 };
 
 static enum err part_diverges(struct partition *p, struct fetch_part *part)
 {
-    const struct fetch_wish *w = part->wish;
+    const struct requested_partition *w = part->requested;
     struct epoch_end end;
 
     if (w->last_fetched_epoch < 0)
@@ -43,7 +43,7 @@ static bool must_wait(const struct partitions *ps, const struct fetch_part *part
 static enum err replica_read(struct partitions *ps, const struct fetch_reader *by, struct fetch_part *part,
                              struct partition *p, bool counted)
 {
-    const struct fetch_wish *w = part->wish;
+    const struct requested_partition *w = part->requested;
     struct log_limits limits = {.max_bytes = (size_t)w->max_bytes, .min_one = true, .up_to = log_end(p->log)};
     enum err err = E_OK;
 
@@ -74,7 +74,7 @@ static bool is_nearer_elsewhere(const struct partitions *ps, const struct fetch_
 
     if (!selector || !*selector || !by->may_read_followers || by->rack.len == 0 || p->rep.role != ROLE_LEADER)
         return false;
-    nearest = partition_nearest(ps, p, by->rack, part->wish->offset);
+    nearest = partition_nearest(ps, p, by->rack, part->requested->offset);
     if (nearest == p->rep.self)
         return false;
     part->nearest = nearest;
@@ -84,7 +84,7 @@ static bool is_nearer_elsewhere(const struct partitions *ps, const struct fetch_
 enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, struct fetch_part *part,
                          bool counted)
 {
-    struct log_limits limits = {.max_bytes = (size_t)part->wish->max_bytes, .min_one = true};
+    struct log_limits limits = {.max_bytes = (size_t)part->requested->max_bytes, .min_one = true};
     struct partition *p;
     enum err err = by->may_read_followers
                        ? partition_find_replica(ps, &part->item.topic_id, part->item.partition, &p)
@@ -92,12 +92,12 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
 
     if (err)
         return err;
-    if (part->wish->max_bytes < 0 || by->malformed)
+    if (part->requested->max_bytes < 0 || by->malformed)
         return E_UNKNOWN_SERVER_ERROR; /* Kafka's code for them */
     part->hw = p->rep.hw;
     part->last_stable = partition_last_stable(p);
     part->log_start = log_start(p->log);
-    err = partition_epoch_check(p, part->wish->leader_epoch);
+    err = partition_epoch_check(p, part->requested->leader_epoch);
     if (!err)
         err = part_diverges(p, part);
     if (err || part->diverging.epoch >= 0)
@@ -105,9 +105,9 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
     if (by->replica >= 0)
         return replica_read(ps, by, part, p, counted);
     if (p->rep.role == ROLE_FOLLOWER &&
-        (part->wish->offset < log_start(p->log) || part->wish->offset > log_end(p->log)))
+        (part->requested->offset < log_start(p->log) || part->requested->offset > log_end(p->log)))
         return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */
-    if (part->wish->offset > p->rep.hw && part->wish->offset <= log_end(p->log))
+    if (part->requested->offset > p->rep.hw && part->requested->offset <= log_end(p->log))
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = -1;
     if (is_nearer_elsewhere(ps, by, part, p) || part->no_room)
@@ -122,7 +122,7 @@ enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, s
         limits.aborted = &part->aborted;
         part->aborted.heap = ps->heap;
     }
-    err = log_read(p->log, part->wish->offset, &limits, &part->range);
+    err = log_read(p->log, part->requested->offset, &limits, &part->range);
     if (!err)
         part_take_range(p, part);
     return err;
@@ -132,7 +132,7 @@ bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part 
 {
     return part->diverging.epoch >= 0 || part->nearest >= 0 || part->risen ||
            part->aborted.n > WAITING_ABORTED_MAX ||
-           (by->replica >= 0 && part->log_start > part->wish->own_start);
+           (by->replica >= 0 && part->log_start > part->requested->own_start);
 }
 
 void fetch_part_drop(struct fetch_part *p)

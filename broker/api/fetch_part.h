@@ -1,7 +1,7 @@
 /* One partition of a Fetch request, and how its DISK loop reads it. */
 #pragma once
 #include "broker/api/fetch_session.h"
-#include "broker/partition/partitions.h"
+#include "broker/replica/partitions.h"
 
 /* Who fetches: the same for all partitions of a request. */
 struct fetch_reader {
@@ -16,9 +16,9 @@ struct fetch_reader {
 struct fetch_part {
     struct fetch_part *next; /* in request order */
     struct scatter_item item;
-    struct fetch_wish *wish;
+    struct requested_partition *requested;
     struct watch watch;
-    int16_t error; /* found before any visit; item.err has later ones */
+    int16_t error; /* found before any pass; item.err has later ones */
     int64_t hw, last_stable, log_start;
     struct epoch_end diverging; /* epoch -1: none */
     int32_t nearest;            /* the replica that the consumer should read from; -1: this one */

@@ -66,9 +66,9 @@ static void session_count(struct fetch_session *session, size_t bytes)
 /* A map keeps its size when partitions are forgotten, so its capacity is counted. */
 static size_t session_bytes(const struct fetch_session *session)
 {
-    const struct map *m = &session->wishes;
+    const struct map *m = &session->partitions;
 
-    return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->wish_bytes +
+    return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->requested_bytes +
            m->rows_room * sizeof(*m->rows) + (m->index_mask + 1) * sizeof(*m->index);
 }
 
@@ -77,11 +77,12 @@ static struct slice id_key(const int32_t *id)
     return slice_of(id, sizeof(*id));
 }
 
-static void wish_free(struct fetch_sessions *s, struct fetch_session *session, struct fetch_wish *w)
+static void requested_free(struct fetch_sessions *s, struct fetch_session *session,
+                           struct requested_partition *w)
 {
-    map_remove(&session->wishes, w->key);
+    map_remove(&session->partitions, w->key);
     list_remove(&w->link);
-    session->wish_bytes -= sizeof(*w) + w->key.len;
+    session->requested_bytes -= sizeof(*w) + w->key.len;
     heap_free(s->heap, w);
 }
 
@@ -92,8 +93,8 @@ static void session_free(struct fetch_sessions *s, struct fetch_session *session
     ASSERT(!session->busy);
     list_take(&session->order, &session->idle);
     list_each_safe (it, &session->order)
-        wish_free(s, session, container_of(it, struct fetch_wish, link));
-    map_drop(&session->wishes);
+        requested_free(s, session, container_of(it, struct requested_partition, link));
+    map_drop(&session->partitions);
     map_remove(&s->by_id, id_key(&session->id));
     list_remove(&session->lru);
     session_count(session, 0);
@@ -122,25 +123,27 @@ int fetch_sessions_count(const struct fetch_sessions *s)
     return (int)s->by_id.count;
 }
 
-void fetch_wish_of(const struct FetchRequest_FetchTopic *topic, const struct FetchRequest_FetchPartition *p,
-                   struct fetch_wish *out)
+void requested_partition_init(const struct FetchRequest_FetchTopic *topic,
+                              const struct FetchRequest_FetchPartition *p, struct requested_partition *out)
 {
-    *out = (struct fetch_wish){.topic_id = topic->topic_id,
-                               .topic = topic->topic,
-                               .partition = p->partition,
-                               .leader_epoch = p->current_leader_epoch < 0 ? -1 : p->current_leader_epoch,
-                               .last_fetched_epoch = p->last_fetched_epoch,
-                               .max_bytes = p->partition_max_bytes,
-                               .offset = p->fetch_offset,
-                               .own_start = p->log_start_offset,
-                               .known_hw = p->high_watermark,
-                               .hw = -1,
-                               .log_start = -1};
+    *out = (struct requested_partition){.topic_id = topic->topic_id,
+                                        .topic = topic->topic,
+                                        .partition = p->partition,
+                                        .leader_epoch =
+                                            p->current_leader_epoch < 0 ? -1 : p->current_leader_epoch,
+                                        .last_fetched_epoch = p->last_fetched_epoch,
+                                        .max_bytes = p->partition_max_bytes,
+                                        .offset = p->fetch_offset,
+                                        .own_start = p->log_start_offset,
+                                        .known_hw = p->high_watermark,
+                                        .hw = -1,
+                                        .log_start = -1};
     list_init(&out->link);
 }
 
 /* Writes the key into the caller's buffer: the topic's id or name, and the index. */
-static struct slice wish_key(uint8_t *buf, bool by_id, struct uuid id, struct slice topic, int32_t partition)
+static struct slice requested_key(uint8_t *buf, bool by_id, struct uuid id, struct slice topic,
+                                  int32_t partition)
 {
     size_t len = by_id ? sizeof(id.b) : topic.len;
 
@@ -150,7 +153,7 @@ static struct slice wish_key(uint8_t *buf, bool by_id, struct uuid id, struct sl
     return slice_of(buf, len + sizeof(partition));
 }
 
-static void wish_wake(struct fetch_session *session, struct fetch_wish *w)
+static void requested_wake(struct fetch_session *session, struct requested_partition *w)
 {
     if (!w->idle)
         return;
@@ -159,44 +162,47 @@ static void wish_wake(struct fetch_session *session, struct fetch_wish *w)
     list_add(&session->order, &w->link);
 }
 
-void fetch_wish_rest(struct fetch_session *session, struct fetch_wish *w)
+void fetch_session_set_idle(struct fetch_session *session, struct requested_partition *w)
 {
     w->idle = true;
     list_remove(&w->link);
     list_add(&session->idle, &w->link);
 }
 
-struct fetch_wish *fetch_session_wake(struct fetch_session *session, struct uuid topic_id, int32_t partition)
+struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
+                                               int32_t partition)
 {
     uint8_t buf[sizeof(topic_id.b) + sizeof(partition)];
-    struct fetch_wish *w = map_get(&session->wishes, wish_key(buf, true, topic_id, SLICE_NULL, partition));
+    struct requested_partition *w =
+        map_get(&session->partitions, requested_key(buf, true, topic_id, SLICE_NULL, partition));
 
     if (!w || !w->idle)
         return NULL;
-    wish_wake(session, w);
+    requested_wake(session, w);
     return w;
 }
 
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms)
 {
     list_each_safe (it, &session->idle)
-        wish_wake(session, container_of(it, struct fetch_wish, link));
+        requested_wake(session, container_of(it, struct requested_partition, link));
     session->all_active_ms = now_ms;
 }
 
 /* A name longer than any topic's can't be in the image. It is answered from the request and not stored. */
-static void wish_put(struct fetch_sessions *s, struct fetch_session *session,
-                     const struct FetchRequest_FetchTopic *t, const struct FetchRequest_FetchPartition *p)
+static void requested_put(struct fetch_sessions *s, struct fetch_session *session,
+                          const struct FetchRequest_FetchTopic *t,
+                          const struct FetchRequest_FetchPartition *p)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
-    struct fetch_wish now, *w;
+    struct requested_partition now, *w;
     struct slice key;
 
     if (t->topic.len > TOPIC_NAME_MAX)
         return;
-    fetch_wish_of(t, p, &now);
-    key = wish_key(buf, session->by_id, now.topic_id, now.topic, now.partition);
-    w = map_get(&session->wishes, key);
+    requested_partition_init(t, p, &now);
+    key = requested_key(buf, session->by_id, now.topic_id, now.topic, now.partition);
+    w = map_get(&session->partitions, key);
     if (!w) {
         w = heap_alloc(s->heap, sizeof(*w) + key.len);
         *w = now;
@@ -205,11 +211,11 @@ static void wish_put(struct fetch_sessions *s, struct fetch_session *session,
         w->topic = slice_of(w->key.p, session->by_id ? 0 : now.topic.len);
         list_init(&w->link);
         list_add(&session->order, &w->link);
-        map_put(&session->wishes, w->key, w);
-        session->wish_bytes += sizeof(*w) + key.len;
+        map_put(&session->partitions, w->key, w);
+        session->requested_bytes += sizeof(*w) + key.len;
         return;
     }
-    wish_wake(session, w);
+    requested_wake(session, w);
     w->leader_epoch = now.leader_epoch;
     w->last_fetched_epoch = now.last_fetched_epoch;
     w->max_bytes = now.max_bytes;
@@ -218,15 +224,16 @@ static void wish_put(struct fetch_sessions *s, struct fetch_session *session,
     w->known_hw = now.known_hw;
 }
 
-static void wishes_put(struct fetch_sessions *s, struct fetch_session *session, const struct FetchRequest *in)
+static void partitions_put(struct fetch_sessions *s, struct fetch_session *session,
+                           const struct FetchRequest *in)
 {
     for (int32_t i = 0; i < in->topics.n; i++)
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            wish_put(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
+            requested_put(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
 }
 
-static void wishes_forget(struct fetch_sessions *s, struct fetch_session *session,
-                          const struct FetchRequest *in)
+static void partitions_forget(struct fetch_sessions *s, struct fetch_session *session,
+                              const struct FetchRequest *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
 
@@ -235,10 +242,10 @@ static void wishes_forget(struct fetch_sessions *s, struct fetch_session *sessio
         if (t->topic.len > TOPIC_NAME_MAX)
             continue;
         for (int32_t j = 0; j < t->partitions.n; j++) {
-            struct slice key = wish_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
-            struct fetch_wish *w = map_get(&session->wishes, key);
+            struct slice key = requested_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
+            struct requested_partition *w = map_get(&session->partitions, key);
             if (w)
-                wish_free(s, session, w);
+                requested_free(s, session, w);
         }
     }
 }
@@ -246,7 +253,7 @@ static void wishes_forget(struct fetch_sessions *s, struct fetch_session *sessio
 /* The memory for the request's partitions if all are new to the session. A map has room for twice its rows. */
 static size_t bytes_wanted(const struct FetchRequest *in)
 {
-    const size_t each = sizeof(struct fetch_wish) + sizeof(struct uuid) + sizeof(int32_t) +
+    const size_t each = sizeof(struct requested_partition) + sizeof(struct uuid) + sizeof(int32_t) +
                         2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
     size_t bytes = 0;
 
@@ -326,7 +333,7 @@ static struct fetch_session *session_new(struct fetch_sessions *s, struct fetch_
     list_init(&session->order);
     list_init(&session->idle);
     list_init(&session->lru);
-    map_init(&session->wishes, s->heap, s->seed);
+    map_init(&session->partitions, s->heap, s->seed);
     map_put(&s->by_id, id_key(&session->id), session);
     list_add(&owner->pool->lru, &session->lru);
     return session;
@@ -344,7 +351,7 @@ static enum err session_begin(struct fetch_sessions *s, struct fetch_user user, 
         map_get(&s->by_id, id_key(&new_id)))
         return E_OK;
     *out = session_new(s, owner_of(s, user), new_id, version >= 13, now_ms);
-    wishes_put(s, *out, in);
+    partitions_put(s, *out, in);
     session_count(*out, session_bytes(*out));
     (*out)->busy = true;
     return E_OK;
@@ -372,8 +379,8 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
         session_free(s, session);
         return E_FETCH_SESSION_ID_NOT_FOUND;
     }
-    wishes_forget(s, session, in);
-    wishes_put(s, session, in);
+    partitions_forget(s, session, in);
+    partitions_put(s, session, in);
     session_count(session, session_bytes(session));
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
     session->busy = true;
@@ -385,12 +392,12 @@ void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session
 {
     ASSERT(session->busy);
     session->busy = false;
-    if (session->wishes.count == 0)
+    if (session->partitions.count == 0)
         session_free(s, session);
 }
 
-bool fetch_wish_tell(struct fetch_session *session, struct fetch_wish *w, int16_t error, int64_t hw,
-                     int64_t log_start, bool has_records, bool diverging)
+bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
+                             int64_t hw, int64_t log_start, bool has_records, bool diverging)
 {
     bool changed = !session || !w->answered || error != 0 || has_records || diverging || w->hw != hw ||
                    w->log_start != log_start;

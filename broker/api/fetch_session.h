@@ -33,7 +33,7 @@ struct fetch_user {
 };
 
 /* A partition that a client fetches, in a session or in a single request. */
-struct fetch_wish {
+struct requested_partition {
     struct list link;     /* in the session's order */
     struct slice key;     /* topic id or name, and the index; built from the fields below */
     struct uuid topic_id; /* zero before version 13 */
@@ -57,7 +57,7 @@ struct fetch_wish {
 
 struct fetch_session {
     struct fetch_owner *owner;
-    size_t wish_bytes;
+    size_t requested_bytes;
     size_t bytes; /* all its memory, as its owner has counted it */
     int32_t id;
     int32_t epoch; /* expected in the next request */
@@ -65,11 +65,12 @@ struct fetch_session {
     bool busy; /* a request is in progress; only one at a time */
     int64_t used_ms;
     struct list lru;
-    struct list order;     /* struct fetch_wish: what the next fetch reads */
-    struct list idle;      /* struct fetch_wish: what it reads only after a change; all of one DISK loop */
-    uint64_t seen;         /* that loop's partitions.changes at the last read */
+    struct list order; /* struct requested_partition: what the next fetch reads */
+    struct list
+        idle;      /* struct requested_partition: what it reads only after a change; all of one DISK loop */
+    uint64_t seen; /* that loop's partitions.changes at the last read */
     int64_t all_active_ms; /* when all were made active last */
-    struct map wishes;
+    struct map partitions;
 };
 
 struct fetch_sessions;
@@ -84,15 +85,16 @@ int fetch_sessions_count(const struct fetch_sessions *s);
 enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
                             int version, int32_t new_id, int64_t now_ms, struct fetch_session **out);
 /* The partition had no news: it becomes idle. */
-void fetch_wish_rest(struct fetch_session *session, struct fetch_wish *w);
-/* A partition has changed. Returns its wish, which isn't idle any more. NULL: it wasn't, or there is none. */
-struct fetch_wish *fetch_session_wake(struct fetch_session *session, struct uuid topic_id, int32_t partition);
+void fetch_session_set_idle(struct fetch_session *session, struct requested_partition *w);
+/* A partition has changed. Returns its requested, which isn't idle any more. NULL: it wasn't, or there is none. */
+struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
+                                               int32_t partition);
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms);
 /* The request has been answered; the next one may come. */
 void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session);
 
 /* Must the answer contain this partition? Remembers what the answer says. */
-bool fetch_wish_tell(struct fetch_session *session, struct fetch_wish *w, int16_t error, int64_t hw,
-                     int64_t log_start, bool has_records, bool diverging);
-void fetch_wish_of(const struct FetchRequest_FetchTopic *topic, const struct FetchRequest_FetchPartition *p,
-                   struct fetch_wish *out);
+bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
+                             int64_t hw, int64_t log_start, bool has_records, bool diverging);
+void requested_partition_init(const struct FetchRequest_FetchTopic *topic,
+                              const struct FetchRequest_FetchPartition *p, struct requested_partition *out);

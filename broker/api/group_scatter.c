@@ -91,8 +91,8 @@ bool consumer_protocol_on(const struct request *r)
 static bool may_describe(const struct group_call *call, struct slice topic)
 {
     const struct group_part *p = container_of(call, const struct group_part, call);
-    const struct request *r = p->lane->scatter->request;
-    const struct disk_loop *disk = p->lane->disk;
+    const struct request *r = p->shard->scatter->request;
+    const struct disk_loop *disk = p->shard->disk;
     const struct acl_question q = {
         .who = *r->principal, .ip = r->peer->ip, .operation = OP_DESCRIBE, .type = RES_TOPIC, .name = topic};
 
@@ -101,7 +101,7 @@ static bool may_describe(const struct group_call *call, struct slice topic)
 
 static void part_answered(struct group_call *call)
 {
-    lane_release(container_of(call, struct group_part, call)->lane);
+    shard_release(container_of(call, struct group_part, call)->shard);
 }
 
 /* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator know. */
@@ -127,7 +127,7 @@ static void transaction_verified(struct verification_wait *w, enum err err)
     struct group_part *p = container_of(w, struct group_transaction, verify)->part;
 
     if (!err) {
-        group_coordinator_call(p->lane->disk->groups, p->item.partition, &p->call);
+        group_coordinator_call(p->shard->disk->groups, p->item.partition, &p->call);
         return;
     }
     group_refuse(&p->call.request, transaction_err(err));
@@ -136,13 +136,13 @@ static void transaction_verified(struct verification_wait *w, enum err err)
 
 static void check_done(struct transaction_check *c)
 {
-    lane_release(container_of(c, struct group_transaction, check)->part->lane);
+    shard_release(container_of(c, struct group_transaction, check)->part->shard);
 }
 
 static void transaction_verify(struct group_part *part)
 {
     struct group_transaction *t = part->transaction;
-    struct partitions *ps = part->lane->disk->partitions;
+    struct partitions *ps = part->shard->disk->partitions;
     struct partition *p;
     enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
 
@@ -150,41 +150,41 @@ static void transaction_verify(struct group_part *part)
     if (err) {
         transaction_verified(&t->verify, err);
     } else if (partition_verify(ps, p, &t->verify)) {
-        lane_hold(part->lane); /* the answer may come after the wait has ended */
+        shard_hold(part->shard); /* the answer may come after the wait has ended */
         t->partition = (struct transaction_check_partition){.topic = SLICE("__consumer_offsets"),
                                                             .topic_id = part->item.topic_id,
                                                             .partition = part->item.partition,
                                                             .question = t->verify.question};
-        t->check.disk = part->lane->disk;
+        t->check.disk = part->shard->disk;
         t->check.done = check_done;
         transaction_check_start(&t->check);
     }
 }
 
-static void part_visit(struct lane *lane, struct scatter_item *it)
+static void part_visit(struct shard *shard, struct scatter_item *it)
 {
     struct group_part *p = container_of(it, struct group_part, item);
 
-    lane_hold(lane);
-    p->lane = lane;
-    p->call.request.arena = &lane->arena;
+    shard_hold(shard);
+    p->shard = shard;
+    p->call.request.arena = &shard->arena;
     p->call.answered = part_answered;
     p->call.may_describe = may_describe;
     if (p->transaction)
         transaction_verify(p);
     else
-        group_coordinator_call(lane->disk->groups, it->partition, &p->call);
+        group_coordinator_call(shard->disk->groups, it->partition, &p->call);
 }
 
 /* A member may wait long for the others. The group has copied what it needs of its request. */
-static void parts_visited(struct lane *lane)
+static void parts_visited(struct shard *shard)
 {
-    struct group_scatter *g = lane->scatter->state;
-    struct request *r = lane->scatter->request;
+    struct group_scatter *g = shard->scatter->state;
+    struct request *r = shard->scatter->request;
 
-    if (lane->holds > 1 && (r->handler->key == API_JoinGroup || r->handler->key == API_SyncGroup))
+    if (shard->holds > 1 && (r->handler->key == API_JoinGroup || r->handler->key == API_SyncGroup))
         request_release_frame(r, &g->release, true);
-    lane_release(lane);
+    shard_release(shard);
 }
 
 /* ---- on the NET loop ---- */

@@ -16,7 +16,7 @@ struct group_transaction; /* of an offset commit */
 struct group_part {
     struct scatter_item item; /* item.partition: of __consumer_offsets */
     struct group_call call;
-    struct lane *lane;
+    struct shard *shard;
     struct group_transaction *transaction; /* NULL: none, or it isn't verified */
 };
 

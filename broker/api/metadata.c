@@ -1,14 +1,14 @@
 /* Answers Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
  * encoded in steps, and equal requests for all topics share the encoded list (net/long_answer.h). If a broker
- * has just died, the answer waits for the election of new leaders (liveness/lost_brokers.h). */
+ * has just died, the answer waits for the election of new leaders (node/lost_brokers.h). */
 #include "base/check.h"
 #include "base/map.h"
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/liveness/lost_brokers.h"
 #include "broker/net/long_answer.h"
+#include "broker/node/lost_brokers.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"

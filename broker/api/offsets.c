@@ -3,8 +3,8 @@
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/partition/partitions.h"
-#include "broker/partition/upkeep.h"
+#include "broker/replica/partitions.h"
+#include "broker/storage/maintenance.h"
 #include "proto_gen.h"
 
 /* ---- ListOffsets ---- */
@@ -26,11 +26,11 @@ struct list_part {
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
-/* A lane works in steps. Searches by time that aren't done SEARCH_MS after the request came get REQUEST_TIMED_OUT. */
+/* A shard works in steps. Searches by time that aren't done SEARCH_MS after the request came get REQUEST_TIMED_OUT. */
 enum { STEP_NS = 2000000, SEARCH_MS = 10000 };
 
-struct list_lane {
-    struct lane *lane;
+struct list_shard {
+    struct shard *shard;
     struct scatter_item *next; /* the first one that isn't done */
     struct log_search search;  /* for `next` */
     struct msg step;
@@ -54,16 +54,16 @@ static bool special_known(int64_t timestamp, int16_t version)
     }
 }
 
-static bool is_too_late(const struct list_lane *l, struct loop *loop)
+static bool is_too_late(const struct list_shard *l, struct loop *loop)
 {
     return atomic_load(&l->gone) ||
-           loop_now(loop) - l->lane->scatter->request->came > (int64_t)SEARCH_MS * 1000000;
+           loop_now(loop) - l->shard->scatter->request->came > (int64_t)SEARCH_MS * 1000000;
 }
 
-static enum err list_search(struct list_lane *l, struct log *log, int64_t timestamp, int64_t end,
+static enum err list_search(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
                             struct log_at *at)
 {
-    struct loop *loop = l->lane->disk->loop;
+    struct loop *loop = l->shard->disk->loop;
     enum err err;
 
     if (is_too_late(l, loop))
@@ -77,7 +77,7 @@ static enum err list_search(struct list_lane *l, struct log *log, int64_t timest
 }
 
 /* E_BUSY: a search isn't done yet. */
-static enum err list_one(struct list_lane *l, struct partition *p, struct list_part *part, int16_t version,
+static enum err list_one(struct list_shard *l, struct partition *p, struct list_part *part, int16_t version,
                          bool committed)
 {
     int64_t end = committed ? partition_last_stable(p) : p->rep.hw;
@@ -121,20 +121,20 @@ static enum err list_one(struct list_lane *l, struct partition *p, struct list_p
 
 static void list_step(struct msg *msg)
 {
-    struct list_lane *l = container_of(msg, struct list_lane, step);
-    struct lane *lane = l->lane;
-    const struct request *r = lane->scatter->request;
+    struct list_shard *l = container_of(msg, struct list_shard, step);
+    struct shard *shard = l->shard;
+    const struct request *r = shard->scatter->request;
     const struct ListOffsetsRequest *in = r->in;
-    int64_t until = loop_spent(lane->disk->loop) + STEP_NS;
+    int64_t until = loop_spent(shard->disk->loop) + STEP_NS;
 
-    while (l->next && loop_spent(lane->disk->loop) < until) {
+    while (l->next && loop_spent(shard->disk->loop) < until) {
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
         enum err err = it->err; /* set if the unpacker's job has failed */
 
         if (!err)
-            err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
+            err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
         if (!err)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
@@ -146,35 +146,35 @@ static void list_step(struct msg *msg)
         l->search.phase = SEARCH_NEW;
     }
     if (!l->next)
-        lane_answer(lane);
+        shard_return(shard);
     else if (l->search.batch.file)
-        unpacker_add(lane->disk->node->unpacker, &l->job);
+        unpacker_add(shard->disk->node->unpacker, &l->job);
     else
-        loop_post(lane->disk->loop, &l->step, list_step);
+        loop_post(shard->disk->loop, &l->step, list_step);
 }
 
 static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
 {
-    struct list_lane *l = container_of(job, struct list_lane, job);
+    struct list_shard *l = container_of(job, struct list_shard, job);
 
     if (is_too_late(l, unpacker_loop(job->unpacker))) {
         log_range_drop(&l->search.batch);
         l->next->err = E_REQUEST_TIMED_OUT;
     } else {
-        l->next->err = log_search_batch(&l->search, l->lane->disk->node->heap, codecs);
+        l->next->err = log_search_batch(&l->search, l->shard->disk->node->heap, codecs);
     }
 }
 
 static void list_batch_done(struct unpack_job *job)
 {
-    list_step(&container_of(job, struct list_lane, job)->step);
+    list_step(&container_of(job, struct list_shard, job)->step);
 }
 
-static void list_visit(struct lane *lane)
+static void list_pass(struct shard *shard)
 {
-    struct list_lane *l = lane->state;
+    struct list_shard *l = shard->state;
 
-    l->next = lane->first;
+    l->next = shard->first;
     list_step(&l->step);
 }
 
@@ -182,8 +182,8 @@ static void list_gone(struct request *r)
 {
     struct scatter *s = r->state;
 
-    for (int i = 0; i < s->n_lanes; i++)
-        atomic_store(&((struct list_lane *)s->lanes[i].state)->gone, true);
+    for (int i = 0; i < s->n_shards; i++)
+        atomic_store(&((struct list_shard *)s->shards[i].state)->gone, true);
 }
 
 static void list_done(struct scatter *s)
@@ -249,16 +249,16 @@ void list_offsets(struct request *r)
 {
     const struct ListOffsetsRequest *in = r->in;
     struct ListOffsetsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, NULL, list_visit, list_done);
+    struct scatter *s = scatter_new(r, NULL, list_pass, list_done);
     uint64_t user = request_user_hash(r);
     struct map seen;
 
-    for (int i = 0; i < s->n_lanes; i++) {
-        struct list_lane *l = s->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
+    for (int i = 0; i < s->n_shards; i++) {
+        struct list_shard *l = s->shards[i].state = arena_alloc(&r->arena, sizeof(*l));
 
-        l->lane = &s->lanes[i];
+        l->shard = &s->shards[i];
         l->job = (struct unpack_job){
-            .run = list_batch, .done = list_batch_done, .loop = l->lane->disk->loop, .user = user};
+            .run = list_batch, .done = list_batch_done, .loop = l->shard->disk->loop, .user = user};
     }
     r->state = s;
     r->gone = list_gone;
@@ -278,13 +278,13 @@ struct epoch_part {
     struct OffsetForLeaderEpochResponse_EpochEndOffset *out;
 };
 
-static void epoch_visit(struct lane *lane, struct scatter_item *it)
+static void epoch_process(struct shard *shard, struct scatter_item *it)
 {
     struct epoch_part *part = container_of(it, struct epoch_part, item);
     struct partition *p;
     struct epoch_end end;
 
-    it->err = partition_find(lane->disk->partitions, &it->topic_id, it->partition, &p);
+    it->err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
     if (!it->err)
         it->err = partition_epoch_check(p, part->current_leader_epoch);
     if (it->err)
@@ -328,7 +328,7 @@ void offset_for_leader_epoch(struct request *r)
 {
     const struct OffsetForLeaderEpochRequest *in = r->in;
     struct OffsetForLeaderEpochResponse *out = r->out;
-    struct scatter *s = scatter_new(r, epoch_visit, lane_answer, epoch_done);
+    struct scatter *s = scatter_new(r, epoch_process, shard_return, epoch_done);
 
     PROTO_ARRAY_NEW(&r->arena, OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult, out->topics,
                     in->topics.n);
@@ -342,7 +342,7 @@ void offset_for_leader_epoch(struct request *r)
 struct delete_part {
     struct scatter_item item;
     struct hw_wait wait; /* until the other replicas have deleted them too */
-    struct lane *lane;
+    struct shard *shard;
     int64_t offset; /* -1: the high watermark */
     struct DeleteRecordsResponse_DeleteRecordsPartitionResult *out;
 };
@@ -363,7 +363,7 @@ static enum err delete_one(struct partitions *ps, struct delete_part *part)
         return err;
     ps->moved = true;
     part->out->low_watermark = log_start(p->log);
-    return upkeep_retain(ps, p);
+    return maintenance_retain(ps, p);
 }
 
 static void deleted_everywhere(struct hw_wait *w, enum err err)
@@ -371,13 +371,13 @@ static void deleted_everywhere(struct hw_wait *w, enum err err)
     struct delete_part *part = container_of(w, struct delete_part, wait);
 
     part->item.err = err;
-    lane_release(part->lane);
+    shard_release(part->shard);
 }
 
-static void delete_visit(struct lane *lane, struct scatter_item *it)
+static void delete_process(struct shard *shard, struct scatter_item *it)
 {
-    struct partitions *ps = lane->disk->partitions;
-    const struct DeleteRecordsRequest *in = lane->scatter->request->in;
+    struct partitions *ps = shard->disk->partitions;
+    const struct DeleteRecordsRequest *in = shard->scatter->request->in;
     struct delete_part *part = container_of(it, struct delete_part, item);
     struct partition *p;
 
@@ -385,10 +385,10 @@ static void delete_visit(struct lane *lane, struct scatter_item *it)
     p = it->err ? NULL : partition_loaded(ps, &it->topic_id, it->partition);
     if (!p || replication_low_watermark(&p->rep, log_start(p->log)) >= part->out->low_watermark)
         return;
-    lane_hold(lane);
-    part->lane = lane;
+    shard_hold(shard);
+    part->shard = shard;
     part->wait = (struct hw_wait){.last_offset = part->out->low_watermark,
-                                  .deadline = loop_now(lane->disk->loop) + (int64_t)in->timeout_ms * 1000000,
+                                  .deadline = loop_now(shard->disk->loop) + (int64_t)in->timeout_ms * 1000000,
                                   .done = deleted_everywhere};
     partition_wait_deleted(ps, p, &part->wait);
 }
@@ -435,7 +435,7 @@ void delete_records(struct request *r)
 {
     const struct DeleteRecordsRequest *in = r->in;
     struct DeleteRecordsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, delete_visit, lane_release, delete_done);
+    struct scatter *s = scatter_new(r, delete_process, shard_release, delete_done);
 
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)

@@ -1,5 +1,5 @@
 #include "partition_call.h"
-#include "broker/partition/partitions.h"
+#include "broker/replica/partitions.h"
 
 struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op)
 {

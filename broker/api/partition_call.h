@@ -3,7 +3,7 @@
 #pragma once
 #include "base/map.h"
 #include "broker/net/request.h"
-#include "broker/partition/scatter.h"
+#include "broker/replica/scatter.h"
 #include "metadata/topic_name.h"
 
 /* A topic that a request names, in the loop's image. */
@@ -22,7 +22,7 @@ bool coordinator_resolve(const struct request *r, const struct image_topic *topi
 /* Initializes a map with a random seed, for keys that the client has chosen. */
 void request_map_init(const struct request *r, struct map *m);
 
-/* Iterates over all items of all lanes. */
+/* Iterates over all items of all shards. */
 #define scatter_each(it, s)                                                                                  \
-    for (int it##_lane = 0; it##_lane < (s)->n_lanes; it##_lane++)                                           \
-        for (struct scatter_item *it = (s)->lanes[it##_lane].first; it; it = it->next)
+    for (int it##_shard = 0; it##_shard < (s)->n_shards; it##_shard++)                                       \
+        for (struct scatter_item *it = (s)->shards[it##_shard].first; it; it = it->next)

@@ -3,7 +3,7 @@
  * waits until all in-sync replicas have the records.
  *
  * The first batch that a transaction writes to a partition isn't appended until the transaction's coordinator
- * has confirmed that the partition belongs to the transaction (partition/verification.h). The producer's
+ * has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
  * later batches wait behind it:
  *
  *     the transaction isn't open here ─► transaction_check_start() ─► coordinator ─► append all that waited */
@@ -15,7 +15,7 @@
 #include "broker/api/produce_batches.h"
 #include "broker/api/topic_rules.h"
 #include "broker/coordinator/transaction_check.h"
-#include "broker/partition/partitions.h"
+#include "broker/replica/partitions.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"
 
@@ -31,7 +31,7 @@ struct produce_part {
     int32_t leader_epoch; /* in which it was appended */
     bool wait;            /* for the flush of this turn */
     struct hw_wait hw;
-    struct lane *lane;
+    struct shard *shard;
     struct produce_part *next; /* in produce.not_led */
 };
 
@@ -41,17 +41,17 @@ struct produce_transaction {
     struct slice topic;
 };
 
-/* The state of one lane. */
-struct produce_lane {
-    int verifying; /* batches that wait for a transaction's coordinator, the lane's question, and its visit */
+/* The state of one shard. */
+struct produce_shard {
+    int verifying; /* batches that wait for a transaction's coordinator, the shard's question, and its pass */
     bool flush;
     struct produce_question *question; /* NULL: no batch is to be verified */
 };
 
-/* What a lane asks the coordinator. */
+/* What a shard asks the coordinator. */
 struct produce_question {
     struct transaction_check check;
-    struct lane *lane;
+    struct shard *shard;
 };
 
 struct produce {
@@ -64,9 +64,9 @@ struct produce {
     enum err refused; /* an error for the whole request */
     bool failed;
     struct produce_part *not_led; /* another broker leads them */
-    _Atomic int visits;           /* lanes that may still have a question for the coordinator */
+    _Atomic int passes;           /* shards that may still have a question for the coordinator */
     _Atomic(struct transaction_check *) questions;
-    _Atomic int appending; /* lanes that need the frame; 0 from the start: it isn't released early */
+    _Atomic int appending; /* shards that need the frame; 0 from the start: it isn't released early */
     struct frame_release release;
 };
 
@@ -185,16 +185,16 @@ static void produce_replicated(struct hw_wait *w, enum err err)
     struct produce_part *part = container_of(w, struct produce_part, hw);
 
     part->item.err = err;
-    lane_release(part->lane);
+    shard_release(part->shard);
 }
 
 /* acks=all: each partition's high watermark has to pass what was appended to it. */
-static void produce_wait(struct lane *lane)
+static void produce_wait(struct shard *shard)
 {
-    struct partitions *ps = lane->disk->partitions;
-    const struct produce *s = lane->scatter->state;
+    struct partitions *ps = shard->disk->partitions;
+    const struct produce *s = shard->scatter->state;
 
-    for (struct scatter_item *it = lane->first; it && s->acks == -1; it = it->next) {
+    for (struct scatter_item *it = shard->first; it && s->acks == -1; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
         struct partition *p = partition_loaded(ps, &it->topic_id, it->partition);
 
@@ -204,22 +204,22 @@ static void produce_wait(struct lane *lane)
             it->err = E_NOT_LEADER_OR_FOLLOWER; /* another leader may have overwritten the records */
         if (it->err || part->last_offset < p->rep.hw)
             continue;
-        lane_hold(lane);
-        part->lane = lane;
+        shard_hold(shard);
+        part->shard = shard;
         part->hw.last_offset = part->last_offset;
-        part->hw.deadline = loop_now(lane->disk->loop) + (int64_t)s->timeout_ms * 1000000;
+        part->hw.deadline = loop_now(shard->disk->loop) + (int64_t)s->timeout_ms * 1000000;
         part->hw.done = produce_replicated;
         partition_wait(ps, p, &part->hw);
     }
-    lane_release(lane);
+    shard_release(shard);
 }
 
 /* Checks after the flush that this request's batches are on disk. */
-static void produce_committed(struct lane *lane)
+static void produce_committed(struct shard *shard)
 {
-    struct partitions *ps = lane->disk->partitions;
+    struct partitions *ps = shard->disk->partitions;
 
-    for (struct scatter_item *it = lane->first; it; it = it->next) {
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
         struct partition *p;
         if (it->err || !part->wait)
@@ -230,34 +230,34 @@ static void produce_committed(struct lane *lane)
         else if (log_synced(p->log) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
     }
-    produce_wait(lane);
+    produce_wait(shard);
 }
 
-static void lane_append(struct lane *lane, struct produce_part *part)
+static void shard_append(struct shard *shard, struct produce_part *part)
 {
-    struct produce_lane *l = lane->state;
+    struct produce_shard *l = shard->state;
 
-    part_append(lane->disk->partitions, lane->scatter->state, part);
+    part_append(shard->disk->partitions, shard->scatter->state, part);
     l->flush |= part->wait;
 }
 
 /* Called once for each of l->verifying. After the last call, all batches are appended or refused. */
-static void lane_appended(struct lane *lane)
+static void shard_appended(struct shard *shard)
 {
-    struct produce_lane *l = lane->state;
-    struct produce *s = lane->scatter->state;
-    struct request *r = lane->scatter->request;
+    struct produce_shard *l = shard->state;
+    struct produce *s = shard->scatter->state;
+    struct request *r = shard->scatter->request;
 
     if (--l->verifying > 0)
         return;
-    for (struct scatter_item *it = lane->first; it; it = it->next)
-        produce_batch_drop(lane->scatter->request, &container_of(it, struct produce_part, item)->batch);
+    for (struct scatter_item *it = shard->first; it; it = it->next)
+        produce_batch_drop(shard->scatter->request, &container_of(it, struct produce_part, item)->batch);
     if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
         request_release_frame(r, &s->release, r->frame.len >= RELEASED_AT_ONCE_MIN);
     if (l->flush)
-        partitions_commit(lane->disk->partitions, lane, produce_committed);
+        partitions_commit(shard->disk->partitions, shard, produce_committed);
     else
-        produce_wait(lane);
+        produce_wait(shard);
 }
 
 static void part_verified(struct verification_wait *w, enum err err)
@@ -266,15 +266,15 @@ static void part_verified(struct verification_wait *w, enum err err)
 
     part->item.err = err;
     if (!err)
-        lane_append(part->lane, part);
-    lane_appended(part->lane);
+        shard_append(part->shard, part);
+    shard_appended(part->shard);
 }
 
-static void part_verify(struct lane *lane, struct produce_part *part)
+static void part_verify(struct shard *shard, struct produce_part *part)
 {
-    struct partitions *ps = lane->disk->partitions;
+    struct partitions *ps = shard->disk->partitions;
     struct produce_transaction *t = part->transaction;
-    struct produce_lane *l = lane->state;
+    struct produce_shard *l = shard->state;
     struct transaction_check *c = &l->question->check;
     struct partition *p;
 
@@ -282,7 +282,7 @@ static void part_verify(struct lane *lane, struct produce_part *part)
     if (part->item.err)
         return;
     l->verifying++;
-    part->lane = lane;
+    part->shard = shard;
     t->verify.done = part_verified;
     if (partition_verify(ps, p, &t->verify))
         c->partitions[c->partitions_n++] =
@@ -292,47 +292,47 @@ static void part_verify(struct lane *lane, struct produce_part *part)
                                                  .question = t->verify.question};
 }
 
-/* When the last lane has been visited, one request asks the coordinator for all lanes. */
-static void lane_visited(struct produce *s, struct transaction_check *c)
+/* When the last shard has been visited, one request asks the coordinator for all shards. */
+static void shard_processed(struct produce *s, struct transaction_check *c)
 {
     if (c->partitions_n > 0) {
         c->next = atomic_load(&s->questions);
         while (!atomic_compare_exchange_weak(&s->questions, &c->next, c))
             ;
     }
-    if (atomic_fetch_sub(&s->visits, 1) == 1 && (c = atomic_load(&s->questions)))
+    if (atomic_fetch_sub(&s->passes, 1) == 1 && (c = atomic_load(&s->questions)))
         transaction_check_start(c);
 }
 
 static void question_answered(struct transaction_check *c)
 {
-    lane_appended(container_of(c, struct produce_question, check)->lane);
+    shard_appended(container_of(c, struct produce_question, check)->shard);
 }
 
-static void part_visit(struct lane *lane, struct scatter_item *it)
+static void part_process(struct shard *shard, struct scatter_item *it)
 {
     struct produce_part *part = container_of(it, struct produce_part, item);
 
     if (part->transaction)
-        part_verify(lane, part);
+        part_verify(shard, part);
     else
-        lane_append(lane, part);
+        shard_append(shard, part);
 }
 
-static void parts_visited(struct lane *lane)
+static void parts_processed(struct shard *shard)
 {
-    struct produce_lane *l = lane->state;
+    struct produce_shard *l = shard->state;
 
     if (l->question) {
         l->verifying += l->question->check.partitions_n > 0;
-        lane_visited(lane->scatter->state, &l->question->check);
+        shard_processed(shard->scatter->state, &l->question->check);
     }
-    lane_appended(lane);
+    shard_appended(shard);
 }
 
 /* ---- back on the NET loop ---- */
 
-static void leaders_tell(struct request *r, const struct produce *s)
+static void leaders_add(struct request *r, const struct produce *s)
 {
     struct ProduceResponse *out = r->out;
     struct new_leaders leaders = {.request = r};
@@ -378,14 +378,14 @@ static void produce_done(struct scatter *sc)
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
         produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
-    for (int i = 0; i < sc->n_lanes; i++)
-        for (struct scatter_item *it = sc->lanes[i].first; it; it = it->next)
+    for (int i = 0; i < sc->n_shards; i++)
+        for (struct scatter_item *it = sc->shards[i].first; it; it = it->next)
             if (it->err) {
                 struct produce_part *p = container_of(it, struct produce_part, item);
                 part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
             }
     if (s->not_led && r->version >= 10)
-        leaders_tell(r, s);
+        leaders_add(r, s);
     if (s->acks != 0)
         request_reply(r);
     else if (s->failed)
@@ -417,27 +417,27 @@ static enum err transactions_check(const struct request *r, const struct Produce
     return E_OK;
 }
 
-/* Allocates the coordinator's requests, one for each lane. */
+/* Allocates the coordinator's requests, one for each shard. */
 static void questions_prepare(struct request *r, struct scatter *sc)
 {
     const struct ProduceRequest *in = r->in;
     struct produce *s = sc->state;
 
-    for (int i = 0; i < sc->n_lanes; i++) {
-        struct produce_lane *l = sc->lanes[i].state;
+    for (int i = 0; i < sc->n_shards; i++) {
+        struct produce_shard *l = sc->shards[i].state;
         const struct produce_transaction *t = NULL;
         int n = 0;
 
-        for (struct scatter_item *it = sc->lanes[i].first; it; it = it->next)
+        for (struct scatter_item *it = sc->shards[i].first; it; it = it->next)
             if (container_of(it, struct produce_part, item)->transaction) {
                 t = container_of(it, struct produce_part, item)->transaction;
                 n++;
             }
         if (!t)
             continue;
-        s->visits++;
+        s->passes++;
         l->question = arena_alloc(&r->arena, sizeof(*l->question));
-        l->question->lane = &sc->lanes[i];
+        l->question->shard = &sc->shards[i];
         l->question->check = (struct transaction_check){
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
@@ -445,7 +445,7 @@ static void questions_prepare(struct request *r, struct scatter *sc)
             .add = adds_partitions(r),
             .old_client = r->version < 11,
             .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*l->question->check.partitions)),
-            .disk = sc->lanes[i].disk,
+            .disk = sc->shards[i].disk,
             .net = r->net,
             .done = question_answered};
     }
@@ -494,8 +494,8 @@ static void batches_checked(struct produce_batches *batches)
     }
     if (in->transactional_id.p)
         questions_prepare(r, s->scatter);
-    for (int i = 0; i < s->scatter->n_lanes && in->acks == -1 && r->frame.len >= RELEASED_FRAME_MIN; i++)
-        s->appending += s->scatter->lanes[i].wanted;
+    for (int i = 0; i < s->scatter->n_shards && in->acks == -1 && r->frame.len >= RELEASED_FRAME_MIN; i++)
+        s->appending += s->scatter->shards[i].wanted;
     scatter_go(s->scatter);
 }
 
@@ -503,7 +503,7 @@ void produce(struct request *r)
 {
     const struct ProduceRequest *in = r->in;
     struct ProduceResponse *out = r->out;
-    struct scatter *sc = scatter_new(r, part_visit, parts_visited, produce_done);
+    struct scatter *sc = scatter_new(r, part_process, parts_processed, produce_done);
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
     sc->must_finish = true; /* produce_done() frees the recompressed batches */
@@ -515,8 +515,8 @@ void produce(struct request *r)
     s->now_ms = io_wall_ms(r->net->node->io);
     s->node_id = r->net->node->id;
     sc->state = s;
-    for (int i = 0; i < sc->n_lanes; i++) {
-        struct produce_lane *l = sc->lanes[i].state = arena_alloc(&r->arena, sizeof(*l));
+    for (int i = 0; i < sc->n_shards; i++) {
+        struct produce_shard *l = sc->shards[i].state = arena_alloc(&r->arena, sizeof(*l));
 
         l->verifying = 1;
     }

@@ -13,7 +13,7 @@ struct marker_part {
     struct scatter_item item;
     const marker_in *in;
     bool of_groups; /* a partition of __consumer_offsets: its coordinator has to know */
-    struct lane *lane;
+    struct shard *shard;
     struct hw_wait replicated;
     struct coordinator_wait committed;
     struct WriteTxnMarkersResponse_WritableTxnMarkerPartitionResult *out;
@@ -24,7 +24,7 @@ struct marker_part {
 static void part_end(struct marker_part *part, enum err err)
 {
     part->item.err = err;
-    lane_release(part->lane);
+    shard_release(part->shard);
 }
 
 static void part_replicated(struct hw_wait *w, enum err err)
@@ -75,21 +75,21 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     return err;
 }
 
-static void marker_visit(struct lane *lane, struct scatter_item *it)
+static void marker_process(struct shard *shard, struct scatter_item *it)
 {
-    struct partitions *ps = lane->disk->partitions;
-    int64_t deadline =
-        loop_now(lane->disk->loop) + config_int(lane->disk->config, C_request_timeout_ms) * INT64_C(1000000);
+    struct partitions *ps = shard->disk->partitions;
+    int64_t deadline = loop_now(shard->disk->loop) +
+                       config_int(shard->disk->config, C_request_timeout_ms) * INT64_C(1000000);
     struct marker_part *part = container_of(it, struct marker_part, item);
     struct partition *p;
     enum err err;
 
-    part->lane = lane;
-    lane_hold(lane);
+    part->shard = shard;
+    shard_hold(shard);
     if (part->of_groups) {
         struct marker marker = marker_of(part->in);
         part->committed.done = group_part_committed;
-        group_coordinator_end_transaction(lane->disk->groups, it->partition, &marker,
+        group_coordinator_end_transaction(shard->disk->groups, it->partition, &marker,
                                           part->in->transaction_version, &part->committed);
         return;
     }
@@ -146,7 +146,7 @@ void write_txn_markers(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, marker_visit, lane_release, markers_done);
+    struct scatter *s = scatter_new(r, marker_process, shard_release, markers_done);
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 

@@ -22,7 +22,7 @@
 struct transaction_part {
     struct scatter_item item;
     struct transaction_call call;
-    struct lane *lane;
+    struct shard *shard;
 };
 
 struct ask_state {
@@ -33,18 +33,18 @@ struct ask_state {
 
 static void part_answered(struct transaction_call *call)
 {
-    lane_release(container_of(call, struct transaction_part, call)->lane);
+    shard_release(container_of(call, struct transaction_part, call)->shard);
 }
 
-static void part_visit(struct lane *lane, struct scatter_item *it)
+static void part_visit(struct shard *shard, struct scatter_item *it)
 {
     struct transaction_part *p = container_of(it, struct transaction_part, item);
 
-    lane_hold(lane);
-    p->lane = lane;
-    p->call.request.arena = &lane->arena;
+    shard_hold(shard);
+    p->shard = shard;
+    p->call.request.arena = &shard->arena;
     p->call.answered = part_answered;
-    transaction_coordinator_call(lane->disk->transactions, it->partition, &p->call);
+    transaction_coordinator_call(shard->disk->transactions, it->partition, &p->call);
 }
 
 /* ---- on the NET loop ---- */
@@ -69,7 +69,7 @@ static void all_answered(struct scatter *s)
 
 static struct scatter *ask_new(struct request *r, void (*done)(struct request *))
 {
-    struct scatter *s = scatter_new(r, part_visit, lane_release, all_answered);
+    struct scatter *s = scatter_new(r, part_visit, shard_release, all_answered);
     struct ask_state *a = arena_alloc(&r->arena, sizeof(*a));
 
     a->done = done;

@@ -18,7 +18,7 @@
  *            produced there since the partition was loaded don't count
  *         2. nothing is answered from a state that isn't ACTIVE */
 #pragma once
-#include "broker/partition/partitions.h"
+#include "broker/replica/partitions.h"
 #include "log/marker.h"
 
 struct coordinator;

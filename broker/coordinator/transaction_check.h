@@ -19,8 +19,8 @@
  *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these: the caller
  *         translates them as Kafka does for its API. */
 #pragma once
-#include "broker/partition/partitions.h"
 #include "broker/peer/client.h"
+#include "broker/replica/partitions.h"
 
 struct transaction_checks;
 

@@ -6,7 +6,7 @@
 #include "broker/monitor/group_lag.h"
 #include "broker/monitor/process.h"
 #include "broker/net/net.h"
-#include "broker/partition/partitions.h"
+#include "broker/replica/partitions.h"
 #include <stdio.h>
 
 enum {
@@ -187,7 +187,8 @@ static void loaded_fill(struct share *s, const struct partition *p, struct parti
 }
 
 /* A partition that hasn't been used since the start isn't loaded, so its leader is read from the metadata. */
-static void resting_fill(const struct share *s, const struct resting *r, struct partition_numbers *out)
+static void resting_fill(const struct share *s, const struct stored_partition *r,
+                         struct partition_numbers *out)
 {
     const struct image_topic *t = s->disk->image ? image_topic_by_name(s->disk->image, out->topic) : NULL;
     const struct image_partition *ip = t ? image_partition(t, out->index) : NULL;
@@ -203,7 +204,7 @@ static void resting_fill(const struct share *s, const struct resting *r, struct 
 }
 
 /* Its directory is named TOPIC-NUMBER. */
-static void partition_add(struct share *s, const struct resting *r)
+static void partition_add(struct share *s, const struct stored_partition *r)
 {
     const struct partition_numbers *last = s->n_partitions ? &s->partitions[s->n_partitions - 1] : NULL;
     struct partition_numbers row = {.index = 0};
@@ -232,9 +233,9 @@ static void partition_add(struct share *s, const struct resting *r)
 static void disk_fill_partitions(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
-    const struct resting *r = NULL;
+    const struct stored_partition *r = NULL;
 
-    for (int i = 0; i < STEP_ROWS && (r = map_next(&s->disk->partitions->resting, &s->at)); i++)
+    for (int i = 0; i < STEP_ROWS && (r = map_next(&s->disk->partitions->stored, &s->at)); i++)
         partition_add(s, r);
     if (r)
         loop_post(s->loop, msg, disk_fill_partitions);

@@ -8,7 +8,7 @@
  *         there. A handler that needs another loop posts a message that lies in the request's arena. That
  *         loop may read the request and write what the handler lent it, and posts the message back.
  * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.
- * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a lane's. A handler
+ * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a shard's. A handler
  *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
  *         and the controller write no records for it, and request_reply() closes its connection.
  * Order:  answers leave a connection in the order of its requests. Each request is ended by exactly one

@@ -5,7 +5,7 @@
  *   net[1]    NET loop of the acceptor; serves clients of the controller listener, and forwards
  *             requests of clients to the active controller
  *   net[2…]   NET loops of clients, num.network.threads: dispatch, handlers (net/, api/)
- *   disk[i]   DISK loops: partitions and their logs                        (partition/)
+ *   disk[i]   DISK loops: partitions and their logs                        (replica/, storage/)
  *   reader    DISK loop: reads files ahead for clients that are behind
  *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
  *
@@ -125,8 +125,8 @@ struct disk_loop {
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
-    struct list long_lanes; /* partition/scatter.c: lanes that take several steps, and those behind them */
-    struct partitions *partitions;                /* partition/partitions.h */
+    struct list long_shards; /* replica/scatter.c: shards that take several steps, and those behind them */
+    struct partitions *partitions;                /* replica/partitions.h */
     struct group_coordinator *groups;             /* coordinator/group_coordinator.h */
     struct transaction_coordinator *transactions; /* coordinator/transaction_coordinator.h */
 };
@@ -143,14 +143,14 @@ struct node {
     struct leader_apis *leader_apis;   /* peer/leader_apis.h; constant */
     struct api_ranges controller;      /* the control loop's copy; each NET loop has its own */
     struct observers *observers;       /* voters/metadata_fetch_server.h; used by the control loop */
-    struct lost_brokers *lost_brokers; /* liveness/lost_brokers.h; constant */
+    struct lost_brokers *lost_brokers; /* node/lost_brokers.h; constant */
     struct isr_changes *isr_changes;   /* registration/isr_changes.h */
     struct directory_reports *directory_reports; /* registration/directory_reports.h */
     struct raft_transport *raft_transport; /* voters/raft_transport.h; NULL: this node is the only voter */
     struct net_loop **net;                 /* used by the control loop; the array may move */
     int n_net;
     struct disk_loops *disks;         /* constant from the first published image on; NULL: not a broker */
-    struct throttles *throttles;      /* partition/throttle.h; constant */
+    struct throttles *throttles;      /* storage/throttle.h; constant */
     _Atomic int partitions_unscanned; /* partitions that a DISK loop still has to scan after a power cut */
     atomic_bool fetches_large_batch;  /* a fetch stream holds the extra memory for a large batch: fetcher.h */
     struct loop *reader;       /* a DISK loop that reads ahead for clients that are behind; owns nothing */

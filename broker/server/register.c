@@ -40,10 +40,10 @@ static void broker_make(struct server *s)
     for (int i = 0; i < FEATURE_COUNT; i++)
         r->features.v[i] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURES[i].name),
                                                                       FEATURES[i].min, FEATURES[i].max};
-    r->log_dirs.v = arena_alloc(&s->arena, (size_t)s->boot.n * sizeof(struct uuid));
-    for (int i = 0; i < s->boot.n; i++)
-        if (!s->boot.dirs[i].offline)
-            r->log_dirs.v[r->log_dirs.n++] = s->boot.dirs[i].meta.directory_id;
+    r->log_dirs.v = arena_alloc(&s->arena, (size_t)s->log_dirs.n * sizeof(struct uuid));
+    for (int i = 0; i < s->log_dirs.n; i++)
+        if (!s->log_dirs.dirs[i].offline)
+            r->log_dirs.v[r->log_dirs.n++] = s->log_dirs.dirs[i].meta.directory_id;
 }
 
 static void controller_make(struct server *s)
@@ -82,10 +82,10 @@ void server_report_cordoned(struct server *s, const struct image *image)
     if (!self || self->reg.epoch != s->broker_epoch ||
         image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CORDONED)
         return;
-    dirs = heap_alloc(s->node.heap, (size_t)s->boot.n * sizeof(*dirs));
-    for (int i = 0; i < s->boot.n; i++)
-        if (!s->boot.dirs[i].offline && config_is_cordoned(config, i))
-            dirs[n++] = s->boot.dirs[i].meta.directory_id;
+    dirs = heap_alloc(s->node.heap, (size_t)s->log_dirs.n * sizeof(*dirs));
+    for (int i = 0; i < s->log_dirs.n; i++)
+        if (!s->log_dirs.dirs[i].offline && config_is_cordoned(config, i))
+            dirs[n++] = s->log_dirs.dirs[i].meta.directory_id;
     known = n == self->reg.cordoned.n;
     for (int i = 0; i < n && known; i++)
         known = uuids_have(self->reg.cordoned, dirs[i]);

@@ -10,15 +10,15 @@
 #include "broker/monitor/monitor.h"
 #include "broker/net/listener_security.h"
 #include "broker/net/net.h"
-#include "broker/partition/checkpoint_rounds.h"
-#include "broker/partition/log_dirs_open.h"
-#include "broker/partition/partitions.h"
-#include "broker/partition/throttle.h"
 #include "broker/peer/dial.h"
 #include "broker/registration/directory_reports.h"
 #include "broker/registration/isr_changes.h"
 #include "broker/registration/registration.h"
+#include "broker/replica/partitions.h"
 #include "broker/server/server.h"
+#include "broker/storage/checkpointer.h"
+#include "broker/storage/log_dirs.h"
+#include "broker/storage/throttle.h"
 #include "broker/voters/metadata_fetch_server.h"
 #include "proto_gen.h"
 
@@ -48,8 +48,8 @@ struct server {
     struct server_options options;
     struct loop *control_loop;
     struct authorizer authorizer;
-    struct boot boot;
-    struct rounds *rounds;
+    struct log_dirs log_dirs;
+    struct checkpointer *checkpointer;
     struct net_limits limits;
     struct listener_open listeners[LISTENERS_MAX];
     int n_listeners;
@@ -65,7 +65,7 @@ struct server {
     struct ControllerRegistrationRequest controller_request;
     struct arena arena;
     int64_t broker_epoch;
-    int64_t kept_epoch; /* boot_kept_epoch() */
+    int64_t kept_epoch; /* log_dirs_kept_epoch() */
     enum phase phase;
     bool leaving;                /* a controlled shutdown is in progress */
     bool restarts;               /* the node stops to start again */
@@ -103,7 +103,7 @@ void server_stop(struct server *s, const char *why);
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
 void server_free(struct server *s); /* after the last stage of the stop */
 /* start.c */
-/* After a power cut: calls boot_recovered() once all partitions are scanned and this node is registered. */
+/* After a power cut: calls log_dirs_recovered() once all partitions are scanned and this node is registered. */
 void server_recovered(struct server *s);
 /* Resolves the listener's host to its first address, and reads the listener's certificates. On a DISK loop. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,

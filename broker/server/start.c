@@ -7,12 +7,12 @@
 #include "base/ip.h"
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
-#include "broker/liveness/lost_brokers.h"
-#include "broker/partition/upkeep.h"
+#include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
+#include "broker/storage/maintenance.h"
 #include <stdio.h>
 
 /* ---- images reach the loops ---- */
@@ -21,16 +21,16 @@
 static void all_recovered(struct msg *msg)
 {
     struct server *s = container_of(msg, struct server, recovered);
-    enum err err = boot_recovered(&s->boot);
+    enum err err = log_dirs_recovered(&s->log_dirs);
 
     if (err)
-        TRACE(s->node.io, checkpoint_failed, "a log directory", s->boot.why);
-    if (s->boot.scanning)
+        TRACE(s->node.io, checkpoint_failed, "a log directory", s->log_dirs.why);
+    if (s->log_dirs.scanning)
         TRACE(s->node.io, recovery_ends);
-    rounds_run(s->rounds);
+    checkpointer_run(s->checkpointer);
 }
 
-/* After boot_recovered(), the next process reports that no record is missing (boot_kept_epoch()). So this process must have
+/* After log_dirs_recovered(), the next process reports that no record is missing (log_dirs_kept_epoch()). So this process must have
  * registered first, and told the controller that records may be missing. */
 void server_recovered(struct server *s)
 {
@@ -62,10 +62,10 @@ static void disk_adopted(struct image_slot *slot, const struct published *old, c
     disk_loop_adopted(slot, old, now);
     if (old)
         return;
-    if (boot_must_recover(&server_of(d->node)->boot))
-        upkeep_recover(d->partitions->upkeep, disk_recovered, d);
+    if (log_dirs_must_recover(&server_of(d->node)->log_dirs))
+        maintenance_recover(d->partitions->maintenance, disk_recovered, d);
     else if (d->index == 0)
-        rounds_run(server_of(d->node)->rounds);
+        checkpointer_run(server_of(d->node)->checkpointer);
 }
 
 /* ---- loops ---- */
@@ -80,7 +80,7 @@ static bool files_enough(struct server *s)
         FILES_OF_DISK_LOOP * (int)config_int(s->node.config, C_num_io_threads);
 
     if (has < needs)
-        snprintf(s->boot.why, sizeof(s->boot.why),
+        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why),
                  "this node needs %d open files at least, and may have %d: raise the limit (ulimit -n, or "
                  "LimitNOFILE= of "
                  "its service), or lower num.network.threads and num.io.threads",
@@ -212,8 +212,8 @@ static enum err listeners_resolve(struct server *s)
     const struct config_listener *v = config_listeners(s->node.config, &n);
 
     for (int i = 0; i < n && s->n_listeners < LISTENERS_MAX; i++) {
-        enum err err = listener_prepare(s->node.io, s->node.config, &v[i], s->boot.why, sizeof(s->boot.why),
-                                        &s->listeners[s->n_listeners]);
+        enum err err = listener_prepare(s->node.io, s->node.config, &v[i], s->log_dirs.why,
+                                        sizeof(s->log_dirs.why), &s->listeners[s->n_listeners]);
 
         if (err)
             return err;
@@ -227,17 +227,17 @@ static enum err listeners_resolve(struct server *s)
 static enum err partitions_start(struct server *s, const struct image *image)
 {
     struct node *n = &s->node;
-    enum err err = boot_begins(&s->boot, image);
+    enum err err = log_dirs_begins(&s->log_dirs, image);
 
-    if (err || (err = boot_running(&s->boot)) != E_OK)
+    if (err || (err = log_dirs_running(&s->log_dirs)) != E_OK)
         return err;
     disk_loops_start(s);
-    s->rounds = rounds_new(n, &s->boot);
-    s->dir_ok = heap_alloc(n->heap, (size_t)(s->boot.n * n->disks->n));
-    memset(s->dir_ok, true, (size_t)(s->boot.n * n->disks->n));
+    s->checkpointer = checkpointer_new(n, &s->log_dirs);
+    s->dir_ok = heap_alloc(n->heap, (size_t)(s->log_dirs.n * n->disks->n));
+    memset(s->dir_ok, true, (size_t)(s->log_dirs.n * n->disks->n));
     s->recovering = n->disks->n;
-    s->kept_epoch = boot_kept_epoch(&s->boot, image_broker(image, n->id));
-    boot_find(&s->boot, n, image);
+    s->kept_epoch = log_dirs_kept_epoch(&s->log_dirs, image_broker(image, n->id));
+    log_dirs_find(&s->log_dirs, n, image);
     for (int i = 0; i < n->disks->n; i++)
         control_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK, disk_adopted);
     return E_OK;
@@ -302,16 +302,16 @@ static bool prepare(struct server *s)
 {
     enum err err = files_enough(s) ? E_OK : E_FILES;
 
-    if (!err && (err = boot_open(&s->boot, s->node.io, s->node.config)) != E_OK) {
-        on_failed(s, err, s->boot.why);
+    if (!err && (err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config)) != E_OK) {
+        on_failed(s, err, s->log_dirs.why);
         return false;
     }
     if (!err)
         err = listeners_resolve(s);
     if (!err)
-        err = dial_security(&s->node, s->boot.why, sizeof(s->boot.why));
+        err = dial_security(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
     if (err)
-        server_fail(s, err, s->boot.why, NULL);
+        server_fail(s, err, s->log_dirs.why, NULL);
     return !err;
 }
 
@@ -320,8 +320,8 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
     service_starts(s);
     if (prepare(s)) {
         net_limits_of(s->node.io, s->node.heap, s->node.config, &s->limits);
-        boot_reserve(&s->boot);
-        snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->boot.metadata.meta.cluster_id);
+        log_dirs_reserve(&s->log_dirs);
+        snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->log_dirs.metadata.meta.cluster_id);
         io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
     }
     loop_return(call);
@@ -339,10 +339,10 @@ static void start_quorum(struct server *s, struct msg *call)
                                     .arg = s};
     const struct control_settings settings = {.loop = s->control_loop,
                                               .config = s->node.config,
-                                              .metadata_dir_id = s->boot.metadata.meta.directory_id,
-                                              .features = s->boot.features,
-                                              .users = s->boot.users,
-                                              .formatted = &s->boot.formatted};
+                                              .metadata_dir_id = s->log_dirs.metadata.meta.directory_id,
+                                              .features = s->log_dirs.features,
+                                              .users = s->log_dirs.users,
+                                              .formatted = &s->log_dirs.formatted};
 
     net_first_start(s);
     s->node.control = control_start(&s->node, &settings, &ops);
@@ -386,7 +386,7 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
     enum err err = s->serves ? partitions_start(s, control_image(n->control)) : E_OK;
 
     if (err) {
-        server_fail(s, err, s->boot.why, NULL);
+        server_fail(s, err, s->log_dirs.why, NULL);
         loop_return(call);
         return;
     }

@@ -84,7 +84,7 @@ static void end_net_loops(struct server *s, struct msg *call)
 static void stop_checkpoints(struct disk_loop *d, struct msg *call)
 {
     if (d->index == 0)
-        rounds_stop(server_of(d->node)->rounds, call);
+        checkpointer_stop(server_of(d->node)->checkpointer, call);
     else
         loop_return(call);
 }
@@ -101,7 +101,7 @@ static void close_partitions(struct disk_loop *d, struct msg *call)
 {
     struct server *s = server_of(d->node);
 
-    partitions_close(d->partitions, s->dir_ok + d->index * s->boot.n, call);
+    partitions_close(d->partitions, s->dir_ok + d->index * s->log_dirs.n, call);
 }
 
 static void end_disk_loops(struct server *s, struct msg *call)
@@ -118,11 +118,11 @@ static void end_disk_loops(struct server *s, struct msg *call)
 static void mark_directories_clean(struct server *s, struct msg *call)
 {
     if (s->node.disks) {
-        for (int i = 0; i < s->boot.n; i++)
-            if (!s->boot.dirs[i].offline && boot_checkpoint(&s->boot, &s->node, i) != E_OK)
+        for (int i = 0; i < s->log_dirs.n; i++)
+            if (!s->log_dirs.dirs[i].offline && log_dirs_checkpoint(&s->log_dirs, &s->node, i) != E_OK)
                 s->dir_ok[i] = false;
-        boot_clean(&s->boot, s->dir_ok, s->node.disks->n,
-                   s->broker_epoch > 0 ? s->broker_epoch : s->kept_epoch, s->node.incarnation);
+        log_dirs_clean(&s->log_dirs, s->dir_ok, s->node.disks->n,
+                       s->broker_epoch > 0 ? s->broker_epoch : s->kept_epoch, s->node.incarnation);
     }
     loop_return(call);
 }
@@ -213,7 +213,7 @@ void server_free(struct server *s)
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
     quotas_free(s->node.quotas, s->node.heap);
-    boot_drop(&s->boot);
+    log_dirs_drop(&s->log_dirs);
     arena_drop(&s->arena);
     heap_free(heap, (void *)s->limits.per_ip);
     heap_free(heap, s->dir_ok);

@@ -44,20 +44,21 @@ struct disk_loop *disk_loop_start(struct server *s, int index)
 {
     struct node *n = &s->node;
     struct disk_loop *d = heap_alloc(n->heap, sizeof(*d));
-    struct dir_told *dirs = heap_alloc(n->heap, (size_t)s->boot.n * sizeof(*dirs));
+    struct dir_at_start *dirs = heap_alloc(n->heap, (size_t)s->log_dirs.n * sizeof(*dirs));
     char name[24];
 
-    for (int i = 0; i < s->boot.n; i++)
-        dirs[i] = (struct dir_told){.past = s->boot.dirs[i].past, .id = s->boot.dirs[i].meta.directory_id};
+    for (int i = 0; i < s->log_dirs.n; i++)
+        dirs[i] = (struct dir_at_start){.past = s->log_dirs.dirs[i].past,
+                                        .id = s->log_dirs.dirs[i].meta.directory_id};
     snprintf(name, sizeof(name), "disk-%d", index);
     d->node = n;
     d->index = index;
-    list_init(&d->long_lanes);
+    list_init(&d->long_shards);
     d->config = n->config;
     d->loop = loop_start(n->io, LOOP_DISK, name);
-    d->partitions = partitions_new(d, dirs, s->boot.n);
-    for (int i = 0; i < s->boot.n; i++)
-        if (s->boot.dirs[i].offline)
+    d->partitions = partitions_new(d, dirs, s->log_dirs.n);
+    for (int i = 0; i < s->log_dirs.n; i++)
+        if (s->log_dirs.dirs[i].offline)
             partitions_unlisted(d->partitions, i);
     heap_free(n->heap, dirs);
     d->groups = group_coordinator_new(d);
@@ -128,8 +129,8 @@ void loops_free(struct server *s)
     unpacker_drop(n->unpacker);
     monitor_drop(s->node.monitor);
     heap_free(n->heap, n->throttles);
-    if (s->rounds)
-        rounds_drop(s->rounds);
+    if (s->checkpointer)
+        checkpointer_drop(s->checkpointer);
     if (n->net_shared)
         net_shared_drop(n->net_shared);
     isr_changes_drop(n->isr_changes);

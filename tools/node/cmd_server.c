@@ -1,8 +1,8 @@
 /* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
  * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
-#include "broker/partition/log_dirs_open.h"
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
+#include "broker/storage/log_dirs.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/storage.h"
@@ -215,16 +215,16 @@ static void format_and_start(struct server *s)
 /* --check. If a running node has locked the directories (E_BUSY), it has checked them already. */
 static void check(struct tool *t, const struct config *c, bool formats)
 {
-    struct boot boot;
+    struct log_dirs log_dirs;
     enum err err = E_OK;
 
     if (!formats || storage_ready(t, c)) {
-        err = boot_open(&boot, t->io, c);
+        err = log_dirs_open(&log_dirs, t->io, c);
         if (!err)
-            boot_drop(&boot);
+            log_dirs_drop(&log_dirs);
     }
     if (err && err != E_BUSY) {
-        tool_fail(t, "%s (%s)", boot.why, err_text(err));
+        tool_fail(t, "%s (%s)", log_dirs.why, err_text(err));
         t->exit = EXIT_CONFIG;
         return;
     }

@@ -67,8 +67,8 @@ TEST(fetch_session, remembers_what_it_was_asked_for)
     rig_init(&g, 4);
     begin(&g, 11, 3);
     CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
-    CHECK_EQ(s->wishes.count, 3);
-    CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 5);
+    CHECK_EQ(s->partitions.count, 3);
+    CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 5);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
@@ -101,8 +101,8 @@ TEST(fetch_session, adds_changes_and_forgets)
     begin(&g, 11, 2);
     in = ask(&g, 11, 1, 3, 9);
     CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
-    CHECK_EQ(s->wishes.count, 3);
-    CHECK_EQ(container_of(s->order.next, struct fetch_wish, link)->offset, 9);
+    CHECK_EQ(s->partitions.count, 3);
+    CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 9);
     fetch_session_close(g.sessions, s);
     in = ask(&g, 11, 2, 0, 0);
     g.forgotten.topic = SLICE("t");
@@ -113,7 +113,7 @@ TEST(fetch_session, adds_changes_and_forgets)
     in->forgotten_topics_data.v = &g.forgotten;
     in->forgotten_topics_data.n = 1;
     CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
-    CHECK_EQ(s->wishes.count, 0);
+    CHECK_EQ(s->partitions.count, 0);
     fetch_session_close(g.sessions, s);
     CHECK_EQ(fetch_sessions_count(g.sessions), 0);
     rig_end(&g);
@@ -124,18 +124,18 @@ TEST(fetch_session, tells_only_what_changed)
 {
     struct rig g;
     struct fetch_session *s;
-    struct fetch_wish *w;
+    struct requested_partition *w;
     rig_init(&g, 4);
     s = begin(&g, 11, 2);
-    w = container_of(s->order.next, struct fetch_wish, link);
-    CHECK(fetch_wish_tell(s, w, 0, 5, 0, false, false));
-    CHECK(!fetch_wish_tell(s, w, 0, 5, 0, false, false));
-    CHECK(fetch_wish_tell(s, w, 0, 6, 0, false, false));
-    CHECK(fetch_wish_tell(s, w, 0, 6, 1, false, false));
-    CHECK(fetch_wish_tell(s, w, 3, 6, 1, false, false));
-    CHECK(fetch_wish_tell(s, w, 0, 6, 1, false, false));
-    CHECK(fetch_wish_tell(s, w, 0, 6, 1, true, false));
-    CHECK(container_of(s->order.prev, struct fetch_wish, link) == w);
+    w = container_of(s->order.next, struct requested_partition, link);
+    CHECK(fetch_session_must_send(s, w, 0, 5, 0, false, false));
+    CHECK(!fetch_session_must_send(s, w, 0, 5, 0, false, false));
+    CHECK(fetch_session_must_send(s, w, 0, 6, 0, false, false));
+    CHECK(fetch_session_must_send(s, w, 0, 6, 1, false, false));
+    CHECK(fetch_session_must_send(s, w, 3, 6, 1, false, false));
+    CHECK(fetch_session_must_send(s, w, 0, 6, 1, false, false));
+    CHECK(fetch_session_must_send(s, w, 0, 6, 1, true, false));
+    CHECK(container_of(s->order.prev, struct requested_partition, link) == w);
     rig_end(&g);
 }
 
@@ -144,22 +144,22 @@ TEST(fetch_session, leaves_out_what_is_idle)
 {
     struct rig g;
     struct fetch_session *s;
-    struct fetch_wish *w;
+    struct requested_partition *w;
     struct uuid topic = {{7}};
     rig_init(&g, 4);
     g.topic.topic_id = topic;
     CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11, 0, &s));
-    w = container_of(s->order.next, struct fetch_wish, link);
+    w = container_of(s->order.next, struct requested_partition, link);
     CHECK(!fetch_session_wake(s, topic, w->partition));
-    fetch_wish_rest(s, w);
+    fetch_session_set_idle(s, w);
     CHECK(s->order.next != &w->link && s->order.next == s->order.prev);
     CHECK(fetch_session_wake(s, topic, w->partition) == w);
     CHECK(s->order.prev == &w->link);
-    fetch_wish_rest(s, w);
+    fetch_session_set_idle(s, w);
     fetch_session_close(g.sessions, s);
     CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 1, 6), 13, 99, 1, &s));
     CHECK(s->order.prev == &w->link && w->offset == 6);
-    fetch_wish_rest(s, w);
+    fetch_session_set_idle(s, w);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }

@@ -1,7 +1,7 @@
 #include "net_world.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
-#include "broker/liveness/lost_brokers.h"
+#include "broker/node/lost_brokers.h"
 #include "proto/bigend.h"
 
 struct net_world *nw_of(const struct request *r)

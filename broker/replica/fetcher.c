@@ -1,0 +1,660 @@
+#include "broker/replica/fetcher.h"
+#include "base/call.h"
+#include "broker/node/lost_brokers.h"
+#include "broker/peer/dial.h"
+#include "broker/replica/partitions_internal.h"
+#include "broker/storage/throttle.h"
+#include "proto_gen.h"
+#include <stdio.h>
+
+enum {
+    FRESH_WAIT_MS = 10, /* how long a partition that begins may wait behind others that began before it */
+    REST_MS = 2,        /* after an error; doubled with each, up to replica.fetch.backoff.ms */
+    VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
+    NO_SESSION = -1,
+    THROTTLE_LOOK_MS = 100, /* how often a stream that waits checks whether the rate has changed */
+    THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
+    LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
+    LARGE_LOOK_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
+    /* What a partition takes of a response, without its records. */
+    PARTITION_BYTES =
+        2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
+};
+
+enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_THROTTLED, STREAM_KINDS };
+
+struct fetch_stream {
+    struct list link;
+    struct fetchers *fetchers;
+    enum stream_kind kind;
+    int32_t leader;
+    struct list followed;  /* struct following.link: partitions that the next request may name */
+    struct list told;      /* the others: unchanged since the last request, so it leaves them out */
+    int32_t session;       /* at the leader; 0: none */
+    int32_t session_epoch; /* of the next request; 0: it names all partitions */
+    bool left;             /* a partition left the stream since the last request */
+    int32_t batch_max;     /* the largest max.message.bytes of the partitions in the session */
+    bool large; /* the last response was too large; while `busy`, it has node.fetches_large_batch */
+    bool busy, backing_off;
+    int64_t rest_ms;
+    struct timer rest;
+    struct msg msg;
+    struct arena arena;
+    struct FetchRequest *in;
+    struct client_call call;
+};
+
+struct fetchers {
+    struct partitions *ps;
+    struct net_loop *net;                 /* NULL: nothing was followed yet */
+    struct client *clients[STREAM_KINDS]; /* the NET loop's */
+    char client_id[32];
+    struct list streams;
+    int busy; /* streams with a request on the NET loop */
+    bool stopping;
+    int closing; /* clients, on the NET loop */
+    struct msg msg;
+    struct msg *stopped;
+};
+
+static void stream_go(struct fetch_stream *s);
+
+/* ---- on the NET loop ---- */
+
+static void stream_answered(struct msg *msg);
+
+static void call_home(struct fetch_stream *s)
+{
+    loop_post(s->fetchers->ps->disk->loop, &s->msg, stream_answered);
+}
+
+static void call_done(struct client_call *call)
+{
+    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
+    struct net_loop *net = s->fetchers->net;
+
+    if (call->err == E_EOF || call->err == E_RESET)
+        lost_brokers_add(net->node->lost_brokers, s->leader, loop_now(net->loop));
+    else if (!call->err)
+        lost_brokers_remove(net->node->lost_brokers, s->leader);
+    call_home(s);
+}
+
+static enum err client_make(struct fetchers *f, enum stream_kind kind)
+{
+    struct client_options o;
+
+    if (f->clients[kind])
+        return E_OK;
+    o = dial_options(f->net, DIAL_BROKERS, f->client_id,
+                     config_int(f->net->node->config, C_replica_socket_timeout_ms));
+    return client_new(&o, &f->clients[kind]);
+}
+
+static void stream_send(struct msg *msg)
+{
+    struct fetch_stream *s = container_of(msg, struct fetch_stream, msg);
+    struct fetchers *f = s->fetchers;
+    const struct image_broker *b = f->net->image ? image_broker(f->net->image, s->leader) : NULL;
+    const struct endpoint *at = b ? dial_broker(f->net->node, b) : NULL;
+    struct client *client;
+
+    s->call.err = at ? client_make(f, s->kind) : E_BROKER_NOT_AVAILABLE;
+    if (s->call.err) {
+        call_home(s);
+        return;
+    }
+    client = f->clients[s->kind];
+    client_place(client, s->leader, at->host, at->port);
+    client_send(client, &s->call);
+}
+
+/* ---- asking ---- */
+
+/* Does the leader know all that this request would say of it? */
+static bool is_told(const struct fetch_stream *s, const struct partition *p)
+{
+    const struct following *f = &p->following;
+
+    return s->session_epoch > 0 && f->asked_end == log_end(p->log) && f->asked_epoch == p->rep.leader_epoch &&
+           f->asked_hw == p->rep.hw && f->asked_start == log_start(p->log);
+}
+
+static void part_ask(const struct partitions *ps, struct partition *p, struct FetchRequest_FetchTopic *t,
+                     struct arena *a)
+{
+    struct FetchRequest_FetchPartition *out;
+
+    p->following.asked_end = log_end(p->log);
+    p->following.asked_epoch = p->rep.leader_epoch;
+    p->following.asked_hw = p->rep.hw;
+    p->following.asked_start = log_start(p->log);
+    t->topic_id = p->topic_id;
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, t->partitions, 1);
+    out = &t->partitions.v[0];
+    out->partition = p->index;
+    out->current_leader_epoch = p->rep.leader_epoch;
+    out->fetch_offset = log_end(p->log);
+    out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
+    out->log_start_offset = log_start(p->log);
+    out->partition_max_bytes = (int32_t)config_int(ps->disk->config, C_replica_fetch_max_bytes);
+    out->replica_directory_id = ps->dir_ids[stored_of(ps, p)->dir];
+    out->high_watermark = p->rep.hw;
+}
+
+static struct throttle_rate follower_rate(const struct fetch_stream *s)
+{
+    return throttle_rate(s->fetchers->ps->disk->config, C_follower_replication_throttled_rate);
+}
+
+/* A throttled stream asks for small answers, so that its records arrive evenly. */
+static int32_t bytes_max(const struct fetch_stream *s)
+{
+    int64_t max = config_int(s->fetchers->ps->disk->config, C_replica_fetch_response_max_bytes);
+    int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
+
+    return (int32_t)(part < max ? part : max);
+}
+
+static void request_make(struct fetch_stream *s)
+{
+    struct partitions *ps = s->fetchers->ps;
+    const struct config *c = ps->disk->config;
+    const struct image_broker *self = image_broker(ps->disk->image, ps->disk->node->id);
+    bool steady = s->kind == STREAM_STEADY;
+    int n = 0;
+
+    unsynced_flush(ps); /* the leader takes what this request says for stored */
+    s->in = proto_new(&FetchRequest_type, &s->arena, 1);
+    s->in->replica_state.replica_id = ps->disk->node->id;
+    s->in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
+    s->in->max_wait_ms =
+        s->kind == STREAM_FRESH ? FRESH_WAIT_MS : (int32_t)config_int(c, C_replica_fetch_wait_max_ms);
+    s->in->min_bytes = (int32_t)config_int(c, C_replica_fetch_min_bytes);
+    s->in->max_bytes = bytes_max(s);
+    s->left = false;
+    if (s->session_epoch == 0) {
+        list_take(&s->followed, &s->told);
+        s->batch_max = 0;
+    }
+    s->in->session_id = steady ? s->session : 0;
+    s->in->session_epoch = steady ? s->session_epoch : NO_SESSION;
+    list_each (it, &s->followed)
+        n += !is_told(s, container_of(it, struct partition, following.link));
+    PROTO_ARRAY_NEW(&s->arena, FetchRequest_FetchTopic, s->in->topics, n);
+    n = 0;
+    list_each (it, &s->followed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (!is_told(s, p))
+            part_ask(ps, p, &s->in->topics.v[n++], &s->arena);
+        if (log_settings(p->log)->max_message_bytes > s->batch_max)
+            s->batch_max = log_settings(p->log)->max_message_bytes;
+    }
+    if (steady)
+        list_take(&s->told, &s->followed);
+}
+
+/* The leader sends its first batch whole, even if that is more than was asked for. */
+static void call_make(struct fetch_stream *s)
+{
+    const struct partitions *ps = s->fetchers->ps;
+
+    client_call_init(&s->call, API_Fetch, client_node(s->leader), s->in, &s->arena);
+    s->call.version_min = VERSION_MIN;
+    s->call.done = call_done;
+    s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
+    s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
+    if (s->large)
+        s->call.records_max += (size_t)io_memory_max(ps->io) / LARGE_BATCH_SHARE;
+}
+
+/* The next request names all partitions and begins a new session in place of this one. */
+static void session_end(struct fetch_stream *s)
+{
+    s->session_epoch = 0;
+    s->left = true;
+}
+
+static struct fetch_stream *stream_of(struct fetchers *f, int32_t leader, enum stream_kind kind)
+{
+    struct fetch_stream *s;
+
+    list_each (it, &f->streams) {
+        s = container_of(it, struct fetch_stream, link);
+        if (s->leader == leader && s->kind == kind)
+            return s;
+    }
+    return NULL;
+}
+
+static void follow_by(struct fetch_stream *s, struct partition *p)
+{
+    fetchers_forget(p);
+    list_add(&s->followed, &p->following.link);
+    p->following.stream = s;
+}
+
+/* The steady stream takes what has begun well; an answer that the fresh one still gets for it doesn't count any more. */
+static void ready_take(struct fetch_stream *steady)
+{
+    struct fetch_stream *fresh = stream_of(steady->fetchers, steady->leader, STREAM_FRESH);
+
+    if (!fresh)
+        return;
+    list_each_safe (it, &fresh->followed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (p->following.ready)
+            follow_by(steady, p);
+    }
+}
+
+static bool is_throttled(const struct partition *p)
+{
+    return p->throttled_follower && p->following.lags;
+}
+
+/* Partitions that are no longer throttled, because settings have changed, leave the throttled stream. */
+static void unthrottled_leave(struct fetch_stream *throttled)
+{
+    struct fetch_stream *fresh = stream_of(throttled->fetchers, throttled->leader, STREAM_FRESH);
+
+    list_each_safe (it, &throttled->followed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (!is_throttled(p))
+            follow_by(fresh, p);
+    }
+    stream_go(fresh);
+}
+
+static void stream_wait(struct fetch_stream *s, int64_t ns)
+{
+    struct loop *loop = s->fetchers->ps->disk->loop;
+
+    s->backing_off = true;
+    timer_set(loop, &s->rest, loop_now(loop) + ns);
+}
+
+/* Returns true if the rate is used up. A timer continues the stream then. */
+static bool throttle_waits(struct fetch_stream *s)
+{
+    const struct disk_loop *disk = s->fetchers->ps->disk;
+    struct throttle_rate rate = follower_rate(s);
+    int64_t ns = throttle_wait(&disk->node->throttles->follower, &rate, loop_now(disk->loop));
+
+    if (ns > 0)
+        stream_wait(s,
+                    ns < (int64_t)THROTTLE_LOOK_MS * NS_PER_MS ? ns : (int64_t)THROTTLE_LOOK_MS * NS_PER_MS);
+    return ns > 0;
+}
+
+static void stream_go(struct fetch_stream *s)
+{
+    struct fetchers *f = s->fetchers;
+
+    if (s->busy || s->backing_off || f->stopping)
+        return;
+    if (s->kind == STREAM_STEADY)
+        ready_take(s);
+    if (s->kind == STREAM_THROTTLED) {
+        unthrottled_leave(s);
+        if (!list_empty(&s->followed) && throttle_waits(s))
+            return;
+    }
+    if (list_empty(&s->followed) && list_empty(&s->told))
+        return;
+    if (s->large && atomic_exchange(&f->ps->disk->node->fetches_large_batch, true)) {
+        stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
+        return;
+    }
+    if (!f->net)
+        f->net = net_of_disk(f->ps->disk);
+    request_make(s);
+    call_make(s);
+    s->busy = true;
+    f->busy++;
+    loop_post(f->net->loop, &s->msg, stream_send);
+}
+
+/* ---- what the leader says ---- */
+
+struct slice batches_whole(struct slice records)
+{
+    struct slice rest = records;
+    struct batch_view v;
+
+    while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
+        ;
+    return slice_of(records.p, records.len - rest.len);
+}
+
+/* The logs part where the epochs do: what the leader doesn't have goes. */
+static enum err cut_to(struct partitions *ps, struct partition *p, int32_t epoch, int64_t end)
+{
+    struct epoch_end own = log_epoch_end(p->log, epoch);
+    int64_t to = own.end < end ? own.end : end;
+    enum err err;
+
+    if (to < log_start(p->log))
+        to = log_start(p->log);
+    TRACE(ps->io, follower_truncates, log_name(p->log), (long long)to, (long long)log_end(p->log),
+          p->rep.leader);
+    err = log_truncate(p->log, to);
+    cleaner_met(ps, p);
+    partition_advance(ps, p);
+    ps->moved = true;
+    return err;
+}
+
+/* The leader's log begins behind the end of ours. Or ours has begun anew and has no epochs yet, and the leader's ends before it after an
+ * unclean election. */
+static enum err begin_at(struct partitions *ps, struct partition *p, int64_t start)
+{
+    enum err err;
+
+    if (start <= log_end(p->log) && epochs_latest(log_epochs(p->log)) >= 0)
+        return E_OFFSET_OUT_OF_RANGE;
+    TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
+          p->rep.leader);
+    err = log_restart_at(p->log, start, io_wall_ms(ps->io));
+    cleaner_met(ps, p);
+    partition_advance(ps, p);
+    if (!err && replication_followed(&p->rep, start)) /* a leader's is never below its log's start */
+        partition_committed(ps, p);
+    ps->moved = true;
+    return err;
+}
+
+static enum err records_take(struct partitions *ps, struct partition *p, struct slice records)
+{
+    struct log_append a = {.bytes = batches_whole(records),
+                           .origin = LOG_FROM_LEADER,
+                           .now_ms = io_wall_ms(ps->io),
+                           .base_offset = -1};
+    enum err err;
+
+    if (records.len == 0)
+        return E_OK;
+    if (a.bytes.len == 0)
+        return E_CORRUPT_MESSAGE;
+    err = log_begin_with(p->log, a.bytes, a.now_ms);
+    if (!err)
+        err = log_append(p->log, &a);
+    if (err && a.base_offset < 0) {
+        partition_advance(ps, p); /* the log may have begun anew */
+        return err;
+    }
+    ps->replicated_bytes += a.bytes.len;
+    if (a.flush_due && list_empty(&p->unsynced)) /* after an error too: what came before it stays appended */
+        list_add(&ps->unsynced, &p->unsynced);
+    partition_advance(ps, p);
+    maintenance_appended(ps, p);
+    return err;
+}
+
+static enum err part_take(struct partitions *ps, struct partition *p,
+                          const struct FetchResponse_PartitionData *in)
+{
+    enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
+
+    if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
+        return begin_at(ps, p, in->log_start_offset);
+    if (err)
+        return err;
+    if (in->diverging_epoch.epoch >= 0)
+        return cut_to(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
+    err = records_take(ps, p, in->records);
+    if (err)
+        return err;
+    p->following.lags = in->high_watermark > log_end(p->log);
+    if (replication_followed(&p->rep, in->high_watermark))
+        partition_committed(ps, p); /* consumers may read from a follower */
+    if (in->log_start_offset > log_start(p->log) && in->log_start_offset <= p->rep.hw)
+        err = log_start_set(p->log, in->log_start_offset, p->rep.hw);
+    return err;
+}
+
+/* Elections and new topics reach brokers one after the other: what isn't known there yet is asked for again in a moment. */
+static bool is_not_yet(enum err err)
+{
+    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
+           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
+}
+
+static void throttle_count(const struct fetch_stream *s, struct slice records)
+{
+    const struct disk_loop *disk = s->fetchers->ps->disk;
+    struct throttle_rate rate = follower_rate(s);
+
+    if (s->kind == STREAM_THROTTLED)
+        throttle_add(&disk->node->throttles->follower, &rate, (int64_t)records.len, loop_now(disk->loop));
+}
+
+/* true: there was an error, after which the stream rests. */
+static bool part_answered(struct fetch_stream *s, const struct uuid *topic,
+                          const struct FetchResponse_PartitionData *in)
+{
+    struct partitions *ps = s->fetchers->ps;
+    struct partition *p = partition_loaded(ps, topic, in->partition_index);
+    enum err err;
+
+    throttle_count(s, in->records);
+    if (!p || p->following.stream != s)
+        return false;
+    if (in->records.len > 0 || s->kind != STREAM_THROTTLED) {
+        list_remove(&p->following.link); /* to the end, so that a throttled stream serves all in turn */
+        list_add(&s->followed, &p->following.link);
+    }
+    if (p->following.asked_end != log_end(p->log) || p->following.asked_epoch != p->rep.leader_epoch ||
+        log_directory(p->log)->offline)
+        return false;
+    err = part_take(ps, p, in);
+    p->following.ready = err == E_OK;
+    if (!err && s->kind != STREAM_THROTTLED && is_throttled(p)) {
+        struct fetch_stream *throttled = stream_of(s->fetchers, s->leader, STREAM_THROTTLED);
+
+        follow_by(throttled, p);
+        stream_go(throttled);
+    }
+    if (!err)
+        return false;
+    if (!is_not_yet(err))
+        TRACE(ps->io, follower_failed, log_name(p->log), s->leader, err_text(err));
+    if (s->kind == STREAM_STEADY) {
+        struct fetch_stream *fresh = stream_of(s->fetchers, s->leader, STREAM_FRESH);
+
+        follow_by(fresh, p);
+        stream_go(fresh);
+        return false;
+    }
+    return true;
+}
+
+static void rest_over(struct timer *t)
+{
+    struct fetch_stream *s = container_of(t, struct fetch_stream, rest);
+
+    s->backing_off = false;
+    stream_go(s);
+}
+
+static void stream_rest(struct fetch_stream *s)
+{
+    const struct disk_loop *disk = s->fetchers->ps->disk;
+    int64_t most = config_int(disk->config, C_replica_fetch_backoff_ms);
+
+    s->rest_ms = s->rest_ms ? 2 * s->rest_ms : REST_MS;
+    s->rest_ms = s->rest_ms < most ? s->rest_ms : most;
+    stream_wait(s, s->rest_ms * NS_PER_MS);
+}
+
+/* true: the leader has forgotten the session, so the same is asked again with all partitions. */
+static bool session_answered(struct fetch_stream *s, const struct FetchResponse *out)
+{
+    if (!out || out->error_code) {
+        session_end(s);
+        return out && s->in->session_epoch > 0;
+    }
+    s->session = out->session_id;
+    s->session_epoch =
+        out->session_id && !s->left && s->in->session_epoch < INT32_MAX ? s->in->session_epoch + 1 : 0;
+    return false;
+}
+
+/* The response isn't needed any more. */
+static void call_over(struct fetch_stream *s)
+{
+    const struct partitions *ps = s->fetchers->ps;
+    bool too_large = s->call.err == E_MESSAGE_TOO_LARGE;
+
+    arena_reset(&s->arena);
+    if (s->large && too_large)
+        TRACE(ps->io, follower_response_too_large, s->leader, (long long)s->call.records_max);
+    if (s->large)
+        atomic_store(&ps->disk->node->fetches_large_batch, false);
+    s->large = too_large && !s->large;
+    s->busy = false;
+}
+
+static void stream_answered(struct msg *msg)
+{
+    struct fetch_stream *s = container_of(msg, struct fetch_stream, msg);
+    struct fetchers *f = s->fetchers;
+    const struct FetchResponse *out = s->call.err ? NULL : s->call.out;
+    bool failed = !out || out->error_code;
+
+    f->busy--;
+    if (f->stopping)
+        return;
+    if (session_answered(s, out)) {
+        call_over(s);
+        stream_go(s);
+        return;
+    }
+    for (int i = 0; !failed && i < out->responses.n; i++)
+        for (int j = 0; j < out->responses.v[i].partitions.n; j++)
+            failed |= part_answered(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
+    call_over(s);
+    unsynced_flush(f->ps); /* the next request says that it is on disk */
+    if (failed)
+        stream_rest(s);
+    else
+        s->rest_ms = 0;
+    if (s->kind != STREAM_STEADY)
+        stream_go(stream_of(f, s->leader, STREAM_STEADY));
+    stream_go(s);
+}
+
+/* ---- who is followed ---- */
+
+void fetchers_forget(struct partition *p)
+{
+    if (p->following.stream)
+        session_end(p->following.stream);
+    list_remove(&p->following.link);
+    p->following.asked_end = -1;
+    p->following.stream = NULL;
+}
+
+static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind)
+{
+    struct fetch_stream *s = heap_alloc(f->ps->heap, sizeof(*s));
+
+    s->fetchers = f;
+    s->leader = leader;
+    s->kind = kind;
+    list_init(&s->followed);
+    list_init(&s->told);
+    list_init(&s->rest.link);
+    s->rest.fire = rest_over;
+    arena_init(&s->arena, f->ps->heap, SIZE_MAX);
+    list_add(&f->streams, &s->link);
+}
+
+void fetchers_update(struct fetchers *f, struct partition *p)
+{
+    struct fetch_stream *s;
+
+    fetchers_forget(p);
+    if (p->rep.role != ROLE_FOLLOWER || f->stopping)
+        return;
+    if (!stream_of(f, p->rep.leader, STREAM_STEADY))
+        for (int kind = 0; kind < STREAM_KINDS; kind++)
+            stream_new(f, p->rep.leader, kind);
+    p->following.ready = false;
+    p->following.lags = true;
+    s = stream_of(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
+    follow_by(s, p);
+    if (s->backing_off) { /* that was for others */
+        timer_stop(&s->rest);
+        s->backing_off = false;
+    }
+    s->rest_ms = 0;
+    stream_go(s);
+}
+
+/* ---- beginning and end ---- */
+
+struct fetchers *fetchers_new(struct partitions *ps)
+{
+    struct fetchers *f = heap_alloc(ps->heap, sizeof(*f));
+
+    f->ps = ps;
+    snprintf(f->client_id, sizeof(f->client_id), "broker-%d-fetcher-%d", ps->disk->node->id, ps->disk->index);
+    list_init(&f->streams);
+    return f;
+}
+
+static void stopped_home(struct msg *msg)
+{
+    struct fetchers *f = container_of(msg, struct fetchers, msg);
+
+    loop_return(f->stopped);
+}
+
+static void client_closed(void *arg)
+{
+    struct fetchers *f = arg;
+
+    if (--f->closing > 0)
+        return;
+    loop_post(f->ps->disk->loop, &f->msg, stopped_home);
+}
+
+/* On the NET loop: calls under way end with E_CANCELED, before a client is gone. */
+static void clients_close(struct msg *msg)
+{
+    struct fetchers *f = container_of(msg, struct fetchers, msg);
+
+    f->closing = 1;
+    for (int i = 0; i < STREAM_KINDS; i++)
+        if (f->clients[i]) {
+            f->closing++;
+            client_close(f->clients[i], client_closed, f);
+            f->clients[i] = NULL;
+        }
+    client_closed(f);
+}
+
+void fetchers_stop(struct fetchers *f, struct msg *call)
+{
+    f->stopping = true;
+    f->stopped = call;
+    list_each (it, &f->streams)
+        timer_stop(&container_of(it, struct fetch_stream, link)->rest);
+    loop_post(f->net ? f->net->loop : f->ps->disk->loop, &f->msg, f->net ? clients_close : stopped_home);
+}
+
+void fetchers_drop(struct fetchers *f)
+{
+    ASSERT(f->busy == 0);
+    list_each_safe (it, &f->streams) {
+        struct fetch_stream *s = container_of(it, struct fetch_stream, link);
+
+        arena_drop(&s->arena);
+        heap_free(f->ps->heap, s);
+    }
+    heap_free(f->ps->heap, f);
+}

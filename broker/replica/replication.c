@@ -1,0 +1,206 @@
+#include "broker/replica/replication.h"
+#include "base/check.h"
+
+void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
+{
+    *r = (struct replication){.self = self,
+                              .leader = -1,
+                              .leader_epoch = -1,
+                              .partition_epoch = -1,
+                              .end = end,
+                              .hw = hw < end ? hw : end,
+                              .min_isr = 1,
+                              .lag_max_ms = lag_max_ms};
+}
+
+void replication_drop(struct replication *r, struct heap *h)
+{
+    heap_free(h, r->followers);
+    r->followers = NULL;
+    r->n = 0;
+}
+
+/* ---- questions ---- */
+
+struct replica *replication_follower(const struct replication *r, int32_t id)
+{
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].id == id)
+            return &r->followers[i];
+    return NULL;
+}
+
+int replication_isr_size(const struct replication *r)
+{
+    int n = 1;
+
+    for (int i = 0; i < r->n; i++)
+        n += r->followers[i].in_isr;
+    return n;
+}
+
+int64_t replication_low_watermark(const struct replication *r, int64_t log_start)
+{
+    int64_t low = log_start;
+
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].active && r->followers[i].start < low)
+            low = r->followers[i].start;
+    return low;
+}
+
+/* The follower must not have restarted since it fetched: it may have lost records. */
+static bool may_join(const struct replica *f)
+{
+    return f->active && f->broker_epoch >= 0 && f->broker_epoch == f->image_epoch;
+}
+
+static bool caught_up(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    return f->end == r->end || now_ms - f->caught_up_ms <= r->lag_max_ms;
+}
+
+/* ---- the high watermark ---- */
+
+/* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would always be ahead
+ * of it, and it could never join. */
+static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    return f->in_isr || f->proposed || (may_join(f) && caught_up(r, f, now_ms));
+}
+
+static bool hw_advance(struct replication *r, int64_t now_ms)
+{
+    int64_t to = r->end;
+
+    if (r->role != ROLE_LEADER || !replication_enough(r))
+        return false;
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].end < to && hw_waits_for(r, &r->followers[i], now_ms))
+            to = r->followers[i].end;
+    if (to <= r->hw)
+        return false;
+    r->hw = to;
+    return true;
+}
+
+/* ---- events ---- */
+
+/* Keeps what is known of the followers from this leader epoch. New ones that are in the ISR count as caught up, which gives
+ * them replica.lag.time.max.ms to begin fetching. */
+static void followers_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
+                            bool new_epoch, int64_t now_ms)
+{
+    struct replica *v = heap_alloc(h, (size_t)(s->n + 1) * sizeof(*v));
+
+    for (int i = 0; i < s->n; i++) {
+        const struct replica *now = &s->replicas[i];
+        const struct replica *known = new_epoch ? NULL : replication_follower(r, now->id);
+
+        v[i] = known ? *known
+                     : (struct replica){.id = now->id,
+                                        .broker_epoch = -1,
+                                        .end = -1,
+                                        .start = -1,
+                                        .leader_end = INT64_MAX,
+                                        .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
+        v[i].in_isr = now->in_isr;
+        v[i].active = now->active;
+        v[i].image_epoch = now->image_epoch;
+        if (!r->proposing)
+            v[i].proposed = now->in_isr;
+    }
+    heap_free(h, r->followers);
+    r->followers = v;
+    r->n = s->n;
+}
+
+bool replication_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
+                       int64_t now_ms)
+{
+    enum partition_role role = s->leader == r->self              ? ROLE_LEADER
+                               : s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER
+                                                                 : ROLE_NONE;
+    bool new_epoch = s->leader_epoch != r->leader_epoch;
+    bool changed = new_epoch || role != r->role;
+
+    if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)
+        return false;
+    if (new_epoch || s->partition_epoch > r->partition_epoch)
+        r->proposing = false;
+    followers_adopt(r, h, s, new_epoch, now_ms);
+    if (role == ROLE_LEADER && new_epoch)
+        r->epoch_start = s->log_end;
+    r->role = role;
+    r->leader = s->leader;
+    r->leader_epoch = s->leader_epoch;
+    r->partition_epoch = s->partition_epoch;
+    r->min_isr = s->min_isr < s->n + 1 ? s->min_isr : s->n + 1;
+    (void)hw_advance(r, now_ms);
+    return changed;
+}
+
+bool replication_ends(struct replication *r, int64_t end, int64_t now_ms)
+{
+    ASSERT(end >= r->end || r->role != ROLE_LEADER);
+    r->end = end;
+    if (r->hw > end) /* after an unclean election a follower may have had more than the new leader */
+        r->hw = end;
+    return hw_advance(r, now_ms);
+}
+
+bool replication_fetched(struct replication *r, struct replica *f, int64_t broker_epoch, int64_t log_start,
+                         int64_t offset, int64_t now_ms)
+{
+    ASSERT(r->role == ROLE_LEADER);
+    if (offset >= r->end)
+        f->caught_up_ms = now_ms;
+    else if (offset >= f->leader_end && f->fetched_ms > f->caught_up_ms)
+        f->caught_up_ms = f->fetched_ms;
+    f->broker_epoch = broker_epoch;
+    f->start = log_start;
+    f->end = offset;
+    f->leader_end = r->end;
+    f->fetched_ms = now_ms;
+    return hw_advance(r, now_ms);
+}
+
+bool replication_followed(struct replication *r, int64_t leader_hw)
+{
+    int64_t to = leader_hw < r->end ? leader_hw : r->end;
+
+    ASSERT(r->role != ROLE_LEADER);
+    if (to <= r->hw)
+        return false;
+    r->hw = to;
+    return true;
+}
+
+/* ---- the ISR ---- */
+
+static bool belongs_in_isr(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    if (f->in_isr)
+        return caught_up(r, f, now_ms);
+    return may_join(f) && f->end >= r->hw && f->end >= r->epoch_start;
+}
+
+bool replication_propose(struct replication *r, int64_t now_ms)
+{
+    if (r->role != ROLE_LEADER || r->proposing)
+        return false;
+    for (int i = 0; i < r->n; i++) {
+        struct replica *f = &r->followers[i];
+
+        f->proposed = belongs_in_isr(r, f, now_ms);
+        r->proposing |= f->proposed != f->in_isr;
+    }
+    return r->proposing;
+}
+
+void replication_refused(struct replication *r)
+{
+    r->proposing = false;
+    for (int i = 0; i < r->n; i++)
+        r->followers[i].proposed = r->followers[i].in_isr;
+}

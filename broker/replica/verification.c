@@ -1,0 +1,184 @@
+#include "broker/replica/verification.h"
+#include "broker/replica/partitions_internal.h"
+
+/* Clients retry a failed batch within seconds. After this time the producer has given it up, and its later
+ * batches are accepted. */
+#define REMEMBERED_NS INT64_C(10000000000)
+
+/* A producer that begins to write to the partition in a transaction. */
+struct verification {
+    struct list link;     /* partition.verifications, in the order in which they began */
+    struct list answered; /* in partitions.answered unless it is ASKED */
+    struct partitions *ps;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    enum { ASKED, CONFIRMED, FAILED } state;
+    bool add;
+    int32_t first_sequence; /* the lowest that came: its batch has to be appended first */
+    int64_t answered_ns;
+    uint64_t question;
+    struct list waits; /* struct verification_wait.link, in order; only while it is ASKED */
+};
+
+static void verification_end(struct verification *v, enum err err)
+{
+    struct list waits;
+
+    list_init(&waits);
+    list_take(&waits, &v->waits);
+    list_remove(&v->link);
+    list_remove(&v->answered);
+    v->ps->verifications_n--;
+    heap_free(v->ps->heap, v);
+    while (!list_empty(&waits)) {
+        struct verification_wait *w = list_first(&waits, struct verification_wait, link);
+
+        list_remove(&w->link);
+        w->done(w, err); /* last touch */
+    }
+}
+
+void verifications_end(struct partition *p, enum err err)
+{
+    while (!list_empty(&p->verifications))
+        verification_end(list_first(&p->verifications, struct verification, link), err);
+}
+
+static bool is_open(const struct partition *p, const struct verification_wait *w)
+{
+    const struct producer *r = producers_get(log_producers(p->log), w->producer_id);
+
+    return r && r->txn_first >= 0 && r->epoch == w->producer_epoch;
+}
+
+/* Finds the producer's verification, and removes those that were answered too long ago. */
+static struct verification *verification_of(const struct partitions *ps, struct partition *p,
+                                            int64_t producer_id)
+{
+    struct verification *found = NULL;
+
+    list_each_safe (it, &p->verifications) {
+        struct verification *v = container_of(it, struct verification, link);
+
+        if (v->state != ASKED && loop_now(ps->disk->loop) - v->answered_ns > REMEMBERED_NS)
+            verification_end(v, E_OK);
+        else if (v->producer_id == producer_id)
+            found = v;
+    }
+    return found;
+}
+
+static struct verification *verification_new(struct partitions *ps, struct partition *p,
+                                             const struct verification_wait *w)
+{
+    struct verification *v = heap_alloc(ps->heap, sizeof(*v));
+
+    while (ps->verifications_n >= VERIFICATIONS_MAX && !list_empty(&ps->answered))
+        verification_end(list_first(&ps->answered, struct verification, answered), E_OK);
+    ps->verifications_n++;
+    v->ps = ps;
+    v->producer_id = w->producer_id;
+    v->producer_epoch = w->producer_epoch;
+    v->first_sequence = w->sequence;
+    v->state = FAILED;
+    list_init(&v->waits);
+    list_init(&v->answered);
+    list_add(&p->verifications, &v->link);
+    return v;
+}
+
+/* Checks the order of the producer's batches, after the coordinator has confirmed the partition. */
+static enum err turn_check(struct partitions *ps, struct partition *p, const struct verification_wait *w)
+{
+    const struct verification *v;
+
+    if (is_open(p, w))
+        return E_OK;
+    v = verification_of(ps, p, w->producer_id);
+    if (!v || w->sequence > v->first_sequence)
+        return E_NOT_ENOUGH_REPLICAS;
+    /* in version 2 each transaction begins at 0 */
+    return w->add && w->sequence > 0 && !producers_get(log_producers(p->log), w->producer_id)
+               ? E_OUT_OF_ORDER_SEQUENCE_NUMBER
+               : E_OK;
+}
+
+bool partition_verify(struct partitions *ps, struct partition *p, struct verification_wait *w)
+{
+    struct verification *v;
+
+    if (is_open(p, w)) {
+        w->done(w, E_OK);
+        return false;
+    }
+    v = verification_of(ps, p, w->producer_id);
+    if (v && v->producer_epoch < w->producer_epoch) {
+        verification_end(v, E_INVALID_PRODUCER_EPOCH);
+        v = NULL;
+    }
+    if (!v)
+        v = verification_new(ps, p, w);
+    if (v->producer_epoch > w->producer_epoch) {
+        w->done(w, E_INVALID_PRODUCER_EPOCH);
+        return false;
+    }
+    if (w->sequence < v->first_sequence)
+        v->first_sequence = w->sequence;
+    if (v->state == ASKED) {
+        list_add(&v->waits, &w->link);
+    } else if (v->state == CONFIRMED || w->sequence > v->first_sequence) {
+        w->done(w, turn_check(ps, p, w));
+    } else {
+        v->state = ASKED;
+        list_remove(&v->answered);
+        v->add = w->add;
+        v->question = w->question = ++ps->questions;
+        list_add(&v->waits, &w->link);
+        return true;
+    }
+    return false;
+}
+
+void partition_verified(struct partitions *ps, const struct uuid *topic_id, int32_t index, uint64_t question,
+                        enum err err)
+{
+    struct partition *p = partition_loaded(ps, topic_id, index);
+    struct list waits;
+
+    list_init(&waits);
+    list_each (it, p ? &p->verifications : &waits) {
+        struct verification *v = container_of(it, struct verification, link);
+
+        if (v->question != question)
+            continue;
+        v->state = err ? FAILED : CONFIRMED;
+        v->answered_ns = loop_now(ps->disk->loop);
+        list_remove(&v->answered);
+        list_add(&ps->answered, &v->answered);
+        list_take(&waits, &v->waits);
+        break;
+    }
+    while (!list_empty(&waits)) {
+        struct verification_wait *w = list_first(&waits, struct verification_wait, link);
+
+        list_remove(&w->link);
+        w->done(w, err ? err : turn_check(ps, p, w));
+    }
+}
+
+/* In transaction.version 2 a marker has the epoch of the producer's next transaction. So batches with the
+ * marker's epoch belong to the next transaction, and keep waiting until their partition is added. */
+void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch)
+{
+    struct batch_view b;
+    struct verification *v;
+
+    if (batch_head(batch, &b) != E_OK || !(v = verification_of(ps, p, b.producer_id)))
+        return;
+    if (!(b.attributes & BATCH_CONTROL)) {
+        if (v->state != ASKED)
+            verification_end(v, E_OK);
+    } else if (b.producer_epoch > v->producer_epoch || (b.producer_epoch == v->producer_epoch && !v->add)) {
+        verification_end(v, E_INVALID_TXN_STATE);
+    }
+}

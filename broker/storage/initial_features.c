@@ -1,0 +1,124 @@
+#include "broker/storage/initial_features.h"
+#include "log/whole_file.h"
+#include "metadata/image_check.h"
+#include "metadata/snapshot.h"
+
+#define NAME "bootstrap.checkpoint"
+enum { BYTES_MAX = 1 << 20 };
+
+static void image_end(struct image *i, struct grave *g)
+{
+    image_unref(i, g);
+    grave_empty(g);
+}
+
+static void feature_add(struct image *i, struct grave *g, const char *name, int16_t level)
+{
+    const struct meta_record r = {.type = RECORD_FEATURE,
+                                  .feature = {.name = SLICE(name), .feature_level = level}};
+
+    if (level > 0)
+        image_replay(i, g, &r);
+}
+
+enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
+                         const struct initial_users *users)
+{
+    struct snapshot_writer w;
+    struct bytes out;
+    struct image *image;
+    struct grave g;
+    enum err err;
+
+    grave_init(&g, io_heap(io));
+    image = image_new(&g);
+    feature_add(image, &g, FEATURE_METADATA, features->metadata);
+    feature_add(image, &g, FEATURE_GROUP, features->group);
+    feature_add(image, &g, FEATURE_TRANSACTION, features->transaction);
+    feature_add(image, &g, FEATURE_ELR, features->elr);
+    feature_add(image, &g, FEATURE_KRAFT, features->kraft);
+    for (int i = 0; i < users->n; i++)
+        image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
+    image_seal(image);
+    bytes_init(&out, io_heap(io));
+    snapshot_start(&w, io_heap(io), image, NULL);
+    while (snapshot_step(&w, SNAPSHOT_BATCH_MAX, &out))
+        ;
+    snapshot_end(&w);
+    image_end(image, &g);
+    err = whole_file_replace(io, dir, NAME, bytes_slice(&out));
+    bytes_drop(&out);
+    return err;
+}
+
+static void users_read(const struct image *image, struct arena *a, struct initial_users *out)
+{
+    struct image_scrams w = image_scrams_all(image);
+    const struct image_scram *s;
+    struct UserScramCredentialRecord *v;
+    int n = 0;
+
+    while (image_scrams_next(&w))
+        n++;
+    v = arena_alloc(a, (size_t)n * sizeof(*v));
+    *out = (struct initial_users){.v = v};
+    for (w = image_scrams_all(image); (s = image_scrams_next(&w)); out->n++)
+        v[out->n] = (struct UserScramCredentialRecord){.name = arena_copy(a, s->scram.name),
+                                                       .mechanism = s->scram.mechanism,
+                                                       .iterations = s->scram.iterations,
+                                                       .salt = arena_copy(a, s->scram.salt),
+                                                       .stored_key = arena_copy(a, s->scram.stored_key),
+                                                       .server_key = arena_copy(a, s->scram.server_key)};
+}
+
+static enum err read_image(struct slice in, struct grave *g, struct arena *a,
+                           struct initial_features *features, struct initial_users *users)
+{
+    struct snapshot_reader r;
+    struct image *image;
+    enum err err = E_OK, end;
+    size_t used;
+
+    snapshot_read_start(&r, g);
+    for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
+        err = snapshot_read_step(&r, in, &used);
+        if (err)
+            break;
+    }
+    end = snapshot_read_end(&r, 0, 0, &image);
+    if (end)
+        return err ? err : end;
+    *features = (struct initial_features){.metadata = image_feature(image, FEATURE_METADATA),
+                                          .group = image_feature(image, FEATURE_GROUP),
+                                          .transaction = image_feature(image, FEATURE_TRANSACTION),
+                                          .elr = image_feature(image, FEATURE_ELR),
+                                          .kraft = image_feature(image, FEATURE_KRAFT)};
+    users_read(image, a, users);
+    image_end(image, g);
+    return err;
+}
+
+enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
+                        struct initial_users *users)
+{
+    char *path = path_join(io_heap(io), dir, NAME);
+    struct bytes in;
+    struct grave g;
+    enum err err;
+
+    *features = initial_features_of(METADATA_VERSION);
+    *users = (struct initial_users){0};
+    grave_init(&g, io_heap(io));
+    bytes_init(&in, io_heap(io));
+    err = whole_file_read(io, path, BYTES_MAX, &in);
+    if (err == E_NOENT) {
+        err = E_OK;
+    } else if (!err) {
+        err = read_image(bytes_slice(&in), &g, a, features, users);
+        if (err || features->metadata < METADATA_VERSION_MIN || features->metadata > METADATA_VERSION)
+            err = E_MALFORMED;
+    }
+    bytes_drop(&in);
+    heap_free(io_heap(io), path);
+    return err;
+}

@@ -1,0 +1,72 @@
+/* Requests that go to the DISK loops (broker/replica/scatter.h), on whole nodes. */
+#include "broker/net/net.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+/* A Produce request frees the memory of its records while it waits for the followers. */
+TEST(scatter, a_produce_that_waits_holds_no_records)
+{
+    enum { RECORDS = 5000, BYTES = RECORDS * 100 };
+    struct trio w;
+    struct ProduceRequest *in;
+    const struct ProduceResponse *out;
+    struct uuid topic;
+
+    trio_init(&w, 3);
+    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "2");
+    trio_produce(&w, 0, topic, 0, 1);
+    sim_pause(w.sim, 2, true);
+    in = trio_produce_in(&w, 0, topic, 0, -1, RECORDS);
+    in->timeout_ms = 10000;
+    trio_ask_begin(&w, 0, in);
+    trio_run(&w, 700);
+    CHECK(!w.answered[0]);
+    CHECK(net_budget_used(w.v[0]->node->net_shared) < BYTES / 4);
+    sim_pause(w.sim, 2, false);
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * NS_PER_MS));
+    out = w.asks[0].out;
+    CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
+    trio_drop(&w);
+}
+
+struct two_requests {
+    struct trio *w;
+    const void *in[2];
+};
+
+/* Sends the requests in asks[0] and asks[1] on the connection to node 0. */
+static void send_both(struct loop *loop, void *arg)
+{
+    struct two_requests *two = arg;
+
+    for (int i = 0; i < 2; i++) {
+        two->w->answered[i] = false;
+        CHECK(wire_ask(&two->w->wires[0], &two->w->asks[i], -1, two->in[i]));
+    }
+}
+
+/* A produce that takes several steps isn't overtaken by the next one of its connection. */
+TEST(scatter, a_long_request_is_not_overtaken)
+{
+    enum { BATCHES = 1000 };
+    struct trio w;
+    struct two_requests two = {.w = &w};
+    struct ProduceRequest_PartitionProduceData batch;
+    struct ProduceRequest *first;
+    const struct ProduceResponse *second;
+    struct uuid topic;
+
+    trio_init(&w, 4);
+    topic = trio_topic(&w, 1, 1, "min.insync.replicas", "1");
+    two.in[0] = first = trio_produce_in(&w, 0, topic, 0, 1, 1);
+    two.in[1] = trio_produce_in(&w, 1, topic, 0, 1, 1);
+    batch = first->topic_data.v[0].partition_data.v[0];
+    PROTO_ARRAY_NEW(&w.asks[0].arena, ProduceRequest_PartitionProduceData,
+                    first->topic_data.v[0].partition_data, BATCHES);
+    for (int i = 0; i < BATCHES; i++)
+        first->topic_data.v[0].partition_data.v[i] = batch;
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, send_both, &two));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * NS_PER_MS));
+    second = w.asks[1].out;
+    CHECK_EQ(second->responses.v[0].partition_responses.v[0].base_offset, BATCHES);
+    trio_drop(&w);
+}

@@ -1,0 +1,587 @@
+/* A partition takes the records of a transaction only if the transaction's coordinator knows that it has them. */
+#include "broker/replica/partitions.h"
+#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/three_nodes_world.h"
+#include "tests/unit/broker/support/transaction_requests.h"
+
+enum {
+    VERSION_1 = 11, /* of Produce: clients add partitions themselves */
+    VERSION_2 = 12  /* the broker adds them */
+};
+
+/* ---- one node ---- */
+
+static struct node_world *lone(uint64_t seed, const char *set)
+{
+    const char *sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1", set};
+    struct node_world *w = node_world_new(seed, 1, sets, set ? 3 : 2);
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    return w;
+}
+
+static struct txn_producer producer_new(struct node_world *w)
+{
+    const struct InitProducerIdResponse *out;
+
+    (void)node_ask(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[0]));
+    node_run(w, 500);
+    out = node_ask(w, 0, INIT_VERSION, txn_init_request(&w->asks[0], 60000));
+    CHECK_EQ(out->error_code, 0);
+    return (struct txn_producer){out->producer_id, out->producer_epoch};
+}
+
+static int16_t produce_error(struct node_world *w, int version, struct txn_producer p, int32_t sequence)
+{
+    const struct node_batch b = {
+        .producer_id = p.id, .epoch = p.epoch, .sequence = sequence, .n = 1, .transactional_id = "x"};
+    const struct ProduceResponse *out;
+    const void *in;
+
+    node_produce_make(w, 0, "t", 0, -1, &b, &in);
+    out = node_ask(w, 0, version, in);
+    return out->responses.v[0].partition_responses.v[0].error_code;
+}
+
+static int16_t add(struct node_world *w, struct txn_producer p)
+{
+    return txn_add_error(node_ask(w, 0, ADD_VERSION, txn_add_request(&w->asks[0], p, "t")));
+}
+
+/* A client of version 1 that hasn't added a partition to its transaction can't write there, and hears it in words that it knows. */
+TEST(verification, a_partition_that_was_not_added_is_refused)
+{
+    struct node_world *w = lone(1, NULL);
+    struct txn_producer p = producer_new(w);
+
+    CHECK_EQ(produce_error(w, VERSION_1, p, 0), err_wire(E_TRANSACTION_ABORTABLE));
+    CHECK_EQ(produce_error(w, VERSION_1 - 1, p, 0), err_wire(E_INVALID_TXN_STATE));
+    CHECK_EQ(node_offset(w, "t", 0, -1), 0);
+    CHECK_EQ(add(w, p), 0);
+    CHECK_EQ(produce_error(w, VERSION_1, p, 0), 0);
+    CHECK_EQ(produce_error(w, VERSION_1, p, 1), 0);
+    node_world_drop(w);
+}
+
+/* For a client of version 2 the broker adds the partition, so the end of the transaction reaches it. */
+TEST(verification, a_partition_is_added_for_clients_of_version_2)
+{
+    struct node_world *w = lone(2, NULL);
+    struct txn_producer p = producer_new(w);
+    struct EndTxnRequest *end;
+
+    CHECK_EQ(produce_error(w, VERSION_2, p, 0), 0);
+    end = node_in(w, 0, API_EndTxn);
+    end->transactional_id = SLICE("x");
+    end->producer_id = p.id;
+    end->producer_epoch = p.epoch;
+    end->committed = true;
+    (void)node_ask(w, 0, 5, end);
+    node_run(w, 500);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 2); /* the marker */
+    node_world_drop(w);
+}
+
+/* Who doesn't want partitions to be verified gets records of transactions that nobody coordinates; but version 2 counts on it. */
+TEST(verification, can_be_turned_off_for_version_1)
+{
+    struct node_world *w = lone(3, "transaction.partition.verification.enable=false");
+    const struct txn_producer p = {.id = 7};
+
+    CHECK_EQ(produce_error(w, VERSION_1, p, 0), 0);
+    CHECK_EQ(produce_error(w, VERSION_2, (struct txn_producer){.id = 8}, 0), err_wire(E_NOT_ENOUGH_REPLICAS));
+    node_world_drop(w);
+}
+
+/* ---- the partition alone: the test answers for the coordinator ---- */
+
+struct at_partition {
+    struct verification_wait wait;
+    struct node_world *w;
+    struct uuid topic;
+    enum { VERIFY, ANSWER } what;
+    enum err answer;
+    bool asks;
+    int ended;
+    enum err err;
+    struct msg msg;
+    bool done;
+};
+
+static void wait_ended(struct verification_wait *w, enum err err)
+{
+    struct at_partition *a = container_of(w, struct at_partition, wait);
+
+    a->ended++;
+    a->err = err;
+}
+
+static void disk_run(struct msg *msg)
+{
+    struct at_partition *a = container_of(msg, struct at_partition, msg);
+    struct disk_loop *disk = a->w->whole->node->disks->v[0];
+    const struct image_topic *topic = image_topic_by_name(disk->image, SLICE("t"));
+    struct partition *p;
+
+    a->topic = topic->id;
+    CHECK_OK(partition_find(disk->partitions, &topic->id, 0, &p));
+    if (a->what == VERIFY)
+        a->asks = partition_verify(disk->partitions, p, &a->wait);
+    else
+        partition_verified(disk->partitions, &topic->id, 0, a->wait.question, a->answer);
+    a->done = true;
+}
+
+static void disk_post(struct loop *loop, void *arg)
+{
+    struct at_partition *a = arg;
+
+    (void)loop;
+    loop_post(a->w->whole->node->disks->v[0]->loop, &a->msg, disk_run);
+}
+
+static bool disk_done(void *arg)
+{
+    return ((struct at_partition *)arg)->done;
+}
+
+static void on_disk(struct at_partition *a)
+{
+    a->done = false;
+    CHECK(sim_call(a->w->sim, a->w->whole->io, LOOP_NET, disk_post, a));
+    CHECK(sim_run(a->w->sim, disk_done, a, NS_PER_MS * 1000));
+}
+
+static void verify(struct at_partition *a, struct node_world *w, int16_t epoch, int32_t sequence)
+{
+    *a = (struct at_partition){
+        .w = w,
+        .wait = {.producer_id = 1, .producer_epoch = epoch, .sequence = sequence, .done = wait_ended}};
+    on_disk(a);
+}
+
+static void answer(struct at_partition *a, enum err err)
+{
+    a->what = ANSWER;
+    a->answer = err;
+    on_disk(a);
+}
+
+static void marker(struct node_world *w, int16_t epoch)
+{
+    struct WriteTxnMarkersRequest *in = node_in(w, 1, API_WriteTxnMarkers);
+    struct arena *a = &w->asks[1].arena;
+    struct WriteTxnMarkersRequest_WritableTxnMarker *m;
+    const struct WriteTxnMarkersResponse *out;
+
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, 1);
+    m = in->markers.v;
+    m->producer_id = 1;
+    m->producer_epoch = epoch;
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarkerTopic, m->topics, 1);
+    m->topics.v[0].name = SLICE("t");
+    m->topics.v[0].partition_indexes.v = arena_alloc(a, sizeof(*m->topics.v[0].partition_indexes.v));
+    m->topics.v[0].partition_indexes.n = 1;
+    out = node_ask(w, 1, 1, in);
+    CHECK_EQ(out->markers.v[0].topics.v[0].partitions.v[0].error_code, 0);
+}
+
+/* A transaction that ends while its coordinator's yes is on the way gets no more records: nobody would end them. */
+TEST(verification, a_marker_makes_a_late_yes_worthless)
+{
+    struct node_world *w = lone(4, NULL);
+    struct at_partition first, next;
+
+    verify(&first, w, 5, 0);
+    CHECK(first.asks && !first.ended);
+    marker(w, 5);
+    CHECK(first.ended == 1 && first.err == E_INVALID_TXN_STATE);
+    verify(&next, w, 5, 0); /* of the producer's next transaction */
+    CHECK(next.asks);
+    answer(&first, E_OK);
+    CHECK(first.ended == 1 && !next.ended);
+    answer(&next, E_OK);
+    CHECK(next.ended == 1 && next.err == E_OK);
+    node_world_drop(w);
+}
+
+/* In version 2 a producer goes on before the markers of its last transaction are written. They have its new epoch. */
+TEST(verification, the_last_transaction_s_marker_does_not_end_the_next)
+{
+    struct node_world *w = lone(5, NULL);
+    struct at_partition a = {
+        .w = w, .wait = {.producer_id = 1, .producer_epoch = 6, .add = true, .done = wait_ended}};
+
+    on_disk(&a);
+    marker(w, 6);
+    CHECK(a.asks && !a.ended);
+    marker(w, 7);
+    CHECK(a.ended == 1 && a.err == E_INVALID_TXN_STATE);
+    node_world_drop(w);
+}
+
+/* Batches that follow the first one wait behind it. If it fails, none of them gets in before it has come again. */
+TEST(verification, keeps_the_order_of_a_producer)
+{
+    struct node_world *w = lone(6, NULL);
+    struct at_partition v[3];
+
+    verify(&v[0], w, 5, 0);
+    verify(&v[1], w, 5, 10);
+    CHECK(v[0].asks && !v[1].asks && !v[1].ended);
+    answer(&v[0], E_COORDINATOR_LOAD_IN_PROGRESS);
+    CHECK(v[0].err == E_COORDINATOR_LOAD_IN_PROGRESS && v[1].err == E_COORDINATOR_LOAD_IN_PROGRESS);
+    verify(&v[2], w, 5, 20);
+    CHECK(!v[2].asks && v[2].err == E_NOT_ENOUGH_REPLICAS);
+    verify(&v[0], w, 5, 0);
+    CHECK(v[0].asks);
+    answer(&v[0], E_OK);
+    CHECK(v[0].ended == 1 && v[0].err == E_OK);
+    node_world_drop(w);
+}
+
+static void invent_producers(struct msg *msg)
+{
+    struct at_partition *a = container_of(msg, struct at_partition, msg);
+    struct partitions *ps = a->w->whole->node->disks->v[0]->partitions;
+    struct partition *p = partition_loaded(ps, &a->topic, 0);
+
+    for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
+        struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
+
+        CHECK(partition_verify(ps, p, &one.wait));
+        partition_verified(ps, &a->topic, 0, one.wait.question, E_INVALID_PRODUCER_ID_MAPPING);
+    }
+    CHECK(ps->verifications_n <= VERIFICATIONS_MAX);
+    a->done = true;
+}
+
+/* A loop remembers a limited number of producers whose first batch failed, and forgets none that waits for its coordinator. */
+TEST(verification, invented_producers_take_limited_memory)
+{
+    struct node_world *w = lone(6, NULL);
+    struct at_partition v;
+
+    verify(&v, w, 5, 0);
+    struct at_partition flood = {.w = w, .topic = v.topic, .msg.run = invent_producers};
+    loop_post(w->whole->node->disks->v[0]->loop, &flood.msg, invent_producers);
+    CHECK(sim_run(w->sim, disk_done, &flood, NS_PER_MS * 1000));
+    CHECK(!v.ended);
+    answer(&v, E_OK);
+    CHECK(v.ended == 1 && v.err == E_OK);
+    node_world_drop(w);
+}
+
+struct late_wait {
+    struct at_partition at;
+    struct hw_wait hw;
+    bool ended;
+};
+
+static void late_wait_ended(struct hw_wait *w, enum err err)
+{
+    (void)err;
+    container_of(w, struct late_wait, hw)->ended = true;
+}
+
+/* As a produce does whose other batches were appended. */
+static void late_wait_begin(struct verification_wait *v, enum err err)
+{
+    struct late_wait *l = container_of(v, struct late_wait, at.wait);
+    struct disk_loop *disk = l->at.w->whole->node->disks->v[0];
+    struct partition *p = partition_loaded(disk->partitions, &l->at.topic, 0);
+
+    (void)err;
+    CHECK(p != NULL);
+    l->hw.last_offset = INT64_MAX;
+    l->hw.deadline = loop_now(disk->loop) + 1000 * NS_PER_MS;
+    l->hw.done = late_wait_ended;
+    partition_wait(disk->partitions, p, &l->hw);
+}
+
+/* When a topic is deleted, a produce whose verification ends by that may begin to wait for the high watermark. It ends, too. */
+TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
+{
+    struct node_world *w = lone(7, NULL);
+    struct late_wait l = {
+        .at = {.w = w, .wait = {.producer_id = 1, .producer_epoch = 1, .done = late_wait_begin}}};
+    struct DeleteTopicsRequest *in;
+    struct slice name = SLICE("t");
+
+    on_disk(&l.at);
+    CHECK(l.at.asks);
+    in = node_in(w, 0, API_DeleteTopics);
+    in->topic_names.v = &name;
+    in->topic_names.n = 1;
+    in->timeout_ms = 1000;
+    (void)node_ask(w, 0, 5, in);
+    node_run(w, 100);
+    CHECK(l.ended);
+    node_world_drop(w);
+}
+
+/* ---- three nodes: one leads a partition of "r", another one coordinates "x" ---- */
+
+enum { IN_FLIGHT = 5 };
+
+struct apart {
+    struct trio w;
+    int leader, coordinator; /* 0 to 2 */
+    int32_t partition;
+    struct txn_producer producer;
+    struct wire_ask produces[IN_FLIGHT];
+    int answered;
+};
+
+static void produce_done(struct wire_ask *a)
+{
+    ((struct apart *)a->arg)->answered++;
+}
+
+static void produces_begin(struct loop *loop, void *arg)
+{
+    struct apart *a = arg;
+
+    (void)loop;
+    for (int i = 0; i < IN_FLIGHT; i++) {
+        wire_ask_init(&a->produces[i], a->w.client);
+        a->produces[i].done = produce_done;
+        a->produces[i].arg = a;
+    }
+}
+
+static void produces_end(struct loop *loop, void *arg)
+{
+    struct apart *a = arg;
+
+    (void)loop;
+    for (int i = 0; i < IN_FLIGHT; i++)
+        wire_ask_drop(&a->produces[i]);
+}
+
+static const void *batch_in(const struct apart *a, struct wire_ask *ask, int32_t sequence)
+{
+    struct ProduceRequest *in = wire_in(ask, API_Produce);
+    const struct batch_record record = {.timestamp = sim_wall_ms(a->w.sim, a->leader + 1),
+                                        .value = SLICE("v")};
+    struct batch_spec spec;
+    struct bytes bytes;
+
+    batch_spec_init(&spec);
+    spec.v = &record;
+    spec.n = 1;
+    spec.producer_id = a->producer.id;
+    spec.producer_epoch = a->producer.epoch;
+    spec.base_sequence = sequence;
+    spec.attributes = BATCH_TRANSACTIONAL;
+    bytes_init(&bytes, io_heap(a->w.client));
+    batch_build(NULL, &spec, &bytes);
+    in->acks = -1;
+    in->timeout_ms = 30000;
+    in->transactional_id = SLICE("x");
+    PROTO_ARRAY_NEW(&ask->arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
+    in->topic_data.v[0].name = SLICE("r");
+    PROTO_ARRAY_NEW(&ask->arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
+    in->topic_data.v[0].partition_data.v[0].index = a->partition;
+    in->topic_data.v[0].partition_data.v[0].records = arena_copy(&ask->arena, bytes_slice(&bytes));
+    bytes_drop(&bytes);
+    return in;
+}
+
+/* All at once, over one connection: sequences 0 to 4. */
+static void produces_send(struct loop *loop, void *arg)
+{
+    struct apart *a = arg;
+
+    (void)loop;
+    a->answered = 0;
+    for (int32_t i = 0; i < IN_FLIGHT; i++)
+        CHECK(wire_ask(&a->w.wires[a->leader], &a->produces[i], VERSION_2, batch_in(a, &a->produces[i], i)));
+}
+
+static void produces_go(struct apart *a)
+{
+    CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_send, a));
+}
+
+static bool all_answered(void *arg)
+{
+    return ((struct apart *)arg)->answered == IN_FLIGHT;
+}
+
+static const struct ProduceResponse_PartitionProduceResponse *produced(const struct apart *a, int i)
+{
+    const struct ProduceResponse *out = a->produces[i].out;
+
+    CHECK_OK(a->produces[i].err);
+    return &out->responses.v[0].partition_responses.v[0];
+}
+
+/* A partition of "r" that the coordinator doesn't lead. */
+static void partition_choose(struct apart *a)
+{
+    const struct MetadataResponse *out;
+    struct MetadataRequest *in;
+
+    for (int tries = 0; tries < 100; tries++) {
+        in = wire_in(&a->w.asks[0], API_Metadata);
+        PROTO_ARRAY_NEW(&a->w.asks[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+        in->topics.v[0].name = SLICE("r");
+        out = trio_ask(&a->w, 0, in);
+        for (int32_t i = 0; i < out->topics.v[0].partitions.n; i++) {
+            a->leader = out->topics.v[0].partitions.v[i].leader_id - 1;
+            a->partition = out->topics.v[0].partitions.v[i].partition_index;
+            if (a->leader >= 0 && a->leader != a->coordinator)
+                return;
+        }
+        trio_run(&a->w, 50);
+    }
+    test_fail(__FILE__, __LINE__, "the coordinator leads everything");
+}
+
+static void coordinator_find(struct apart *a)
+{
+    const struct FindCoordinatorResponse *out;
+    struct FindCoordinatorRequest *in;
+    int at = a->leader;
+
+    for (int tries = 0; tries < 300; tries++) {
+        in = wire_in(&a->w.asks[at], API_FindCoordinator);
+        in->key_type = 1;
+        in->coordinator_keys.v = arena_alloc(&a->w.asks[at].arena, sizeof(*in->coordinator_keys.v));
+        in->coordinator_keys.v[0] = SLICE("x");
+        in->coordinator_keys.n = 1;
+        out = trio_ask(&a->w, at, in);
+        a->coordinator = out->coordinators.v[0].node_id - 1;
+        if (out->coordinators.v[0].error_code == 0)
+            return;
+        trio_run(&a->w, 50);
+    }
+    test_fail(__FILE__, __LINE__, "no coordinator");
+}
+
+static void apart_begin(struct apart *a, uint64_t seed)
+{
+    static const char *const sets[] = {"transaction.state.log.num.partitions=1",
+                                       "transaction.state.log.replication.factor=3",
+                                       "transaction.state.log.min.isr=1"};
+    const struct InitProducerIdResponse *producer;
+    struct CreateTopicsRequest *in;
+    int tries = 0;
+
+    *a = (struct apart){0};
+    trio_init_with(&a->w, seed, sets, 3);
+    CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_begin, a));
+    in = wire_in(&a->w.asks[0], API_CreateTopics);
+    in->timeout_ms = 30000;
+    PROTO_ARRAY_NEW(&a->w.asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("r");
+    in->topics.v[0].num_partitions = N;
+    in->topics.v[0].replication_factor = N;
+    (void)trio_ask(&a->w, 0, in);
+    coordinator_find(a);
+    do {
+        trio_run(&a->w, 50);
+        producer = trio_ask(&a->w, a->coordinator, txn_init_request(&a->w.asks[a->coordinator], 60000));
+    } while (producer->error_code && ++tries < 100);
+    CHECK_EQ(producer->error_code, 0);
+    a->producer = (struct txn_producer){producer->producer_id, producer->producer_epoch};
+    partition_choose(a);
+}
+
+static void apart_end(struct apart *a)
+{
+    CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_end, a));
+    trio_drop(&a->w);
+}
+
+/* Producers send five requests before they have an answer. While the first waits for the coordinator, the others wait behind it. */
+TEST(verification, five_requests_in_flight_keep_their_order)
+{
+    struct apart a;
+
+    apart_begin(&a, 1);
+    sim_pause(a.w.sim, a.coordinator + 1, true);
+    produces_go(&a);
+    trio_run(&a.w, 500);
+    CHECK_EQ(a.answered, 0);
+    sim_pause(a.w.sim, a.coordinator + 1, false);
+    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+    for (int i = 0; i < IN_FLIGHT; i++) {
+        CHECK_EQ(produced(&a, i)->error_code, 0);
+        CHECK_EQ(produced(&a, i)->base_offset, i);
+    }
+    apart_end(&a);
+}
+
+static void wire_gone(struct loop *loop, void *arg)
+{
+    (void)loop;
+    wire_cut(arg);
+}
+
+/* A producer that lost its connection sends again what waited: each record is there once. */
+TEST(verification, a_client_that_goes_away_may_come_again)
+{
+    struct apart a;
+
+    apart_begin(&a, 2);
+    sim_pause(a.w.sim, a.coordinator + 1, true);
+    produces_go(&a);
+    trio_run(&a.w, 100);
+    CHECK(sim_call(a.w.sim, a.w.client, LOOP_NET, wire_gone, &a.w.wires[a.leader]));
+    trio_run(&a.w, 100);
+    trio_dial(&a.w);
+    produces_go(&a);
+    trio_run(&a.w, 100);
+    sim_pause(a.w.sim, a.coordinator + 1, false);
+    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+    for (int i = 0; i < IN_FLIGHT; i++) {
+        CHECK_EQ(produced(&a, i)->error_code, 0);
+        CHECK_EQ(produced(&a, i)->base_offset, i);
+    }
+    apart_end(&a);
+}
+
+/* A coordinator that dies before it has answered costs its clients a retry. */
+TEST(verification, outlives_the_coordinator)
+{
+    struct apart a;
+    int tries = 0;
+
+    apart_begin(&a, 3);
+    sim_pause(a.w.sim, a.coordinator + 1, true);
+    produces_go(&a);
+    trio_run(&a.w, 100);
+    sim_pause(a.w.sim, a.coordinator + 1, false);
+    whole_crash(a.w.v[a.coordinator], SIM_PROCESS);
+    CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * NS_PER_MS));
+    CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
+    do {
+        trio_run(&a.w, 100);
+        produces_go(&a);
+        CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+    } while (produced(&a, 0)->error_code == err_wire(E_NOT_ENOUGH_REPLICAS) && ++tries < 100);
+    for (int i = 0; i < IN_FLIGHT; i++) {
+        CHECK_EQ(produced(&a, i)->error_code, 0);
+        CHECK_EQ(produced(&a, i)->base_offset, i);
+    }
+    whole_start(a.w.v[a.coordinator]);
+    CHECK(sim_run(a.w.sim, whole_up, a.w.v[a.coordinator], 20000 * NS_PER_MS));
+    apart_end(&a);
+}
+
+/* A coordinator that says nothing is waited for until the cluster knows that it is gone, not until the request times out. */
+TEST(verification, does_not_wait_for_a_coordinator_that_is_gone)
+{
+    struct apart a;
+
+    apart_begin(&a, 4);
+    sim_pause(a.w.sim, a.coordinator + 1, true);
+    produces_go(&a);
+    CHECK(sim_run(a.w.sim, all_answered, &a, 15000 * NS_PER_MS));
+    CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
+    sim_pause(a.w.sim, a.coordinator + 1, false);
+    trio_run(&a.w, 10000);
+    apart_end(&a);
+}

@@ -1,0 +1,131 @@
+#include "base/trace.h"
+#include "broker/controller/control.h"
+#include "broker/storage/initial_features.h"
+#include "metadata/features.h"
+#include "tests/check.h"
+#include "tests/sim/node/weir_node.h"
+
+#define DIR "data"
+
+struct kept {
+    struct io *io;
+    struct initial_features features;
+    enum err err;
+};
+
+static void write_and_read(struct loop *loop, void *arg)
+{
+    struct initial_features older = initial_features_of(METADATA_VERSION - 1);
+    const struct initial_features oldest = initial_features_of(METADATA_VERSION_MIN),
+                                  unknown = initial_features_of(METADATA_VERSION + 1);
+    const struct UserScramCredentialRecord alice = {.name = SLICE("alice"),
+                                                    .mechanism = SCRAM_SHA_512,
+                                                    .salt = SLICE("salt"),
+                                                    .stored_key = SLICE("key"),
+                                                    .server_key = SLICE("key")};
+    const struct initial_users nobody = {0}, one = {&alice, 1};
+    struct initial_users users;
+    struct kept *k = arg;
+    struct arena a;
+
+    (void)loop;
+    arena_init(&a, io_heap(k->io), SIZE_MAX);
+    CHECK_OK(dir_make(k->io, DIR));
+    CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
+    CHECK_EQ(k->features.metadata, METADATA_VERSION);
+    CHECK_OK(bootstrap_write(k->io, DIR, &oldest, &nobody));
+    CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
+    CHECK_EQ(k->features.metadata, METADATA_VERSION_MIN);
+    CHECK_OK(bootstrap_write(k->io, DIR, &unknown, &nobody));
+    CHECK_EQ(bootstrap_read(k->io, DIR, &a, &k->features, &users), E_MALFORMED);
+    older.transaction = older.group = 0;
+    CHECK_OK(bootstrap_write(k->io, DIR, &older, &one));
+    CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
+    CHECK(users.n == 1 && slice_eq(users.v[0].name, alice.name) && slice_eq(users.v[0].salt, alice.salt));
+    CHECK_OK(bootstrap_write(k->io, DIR, &older, &nobody));
+    arena_drop(&a);
+}
+
+static void read_again(struct loop *loop, void *arg)
+{
+    struct kept *k = arg;
+    struct initial_users users;
+    struct arena a;
+
+    (void)loop;
+    arena_init(&a, io_heap(k->io), SIZE_MAX);
+    k->err = bootstrap_read(k->io, DIR, &a, &k->features, &users);
+    arena_drop(&a);
+}
+
+/* A directory says with which features a new cluster begins, the newest if it says nothing; a file that is damaged in
+ * any of its bytes, or asks for a version that there isn't, is refused. */
+TEST(bootstrap, says_where_a_cluster_begins)
+{
+    struct sim_options o = sim_plain(1);
+    struct sim *sim = sim_new_with(&o);
+    struct kept k = {.io = sim_node(sim, 1)};
+    int64_t size;
+
+    CHECK(sim_call(sim, k.io, LOOP_DISK, write_and_read, &k));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
+    CHECK(!k.err && k.features.metadata == METADATA_VERSION - 1);
+    CHECK(k.features.group == 0 && k.features.transaction == 0 && k.features.elr == ELR_VERSION);
+    size = sim_file_size(sim, 1, DIR "/bootstrap.checkpoint");
+    CHECK(size > 0);
+    for (int64_t at = 17; at < size; at++) { /* behind what no checksum of the first batch covers */
+        CHECK_OK(sim_file_flip(sim, 1, DIR "/bootstrap.checkpoint", at, 1));
+        CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
+        CHECK(k.err == E_MALFORMED || k.features.metadata == METADATA_VERSION - 1);
+        CHECK_OK(sim_file_flip(sim, 1, DIR "/bootstrap.checkpoint", at, 1));
+    }
+    sim_drop(sim);
+}
+
+/* ---- three nodes that start for the first time ---- */
+
+enum { N = 3 };
+
+static int first_leader(struct whole *const *v)
+{
+    for (int i = 0; i < N; i++)
+        if (trace_count(io_trace(v[i]->io), TR_quorum_leads) > 0)
+            return i;
+    return -1;
+}
+
+static bool is_led(void *arg)
+{
+    return first_leader(arg) >= 0;
+}
+
+/* A cluster begins with the newest metadata.version, also if its first leader dies before the others have that from it, or while
+ * it tells them. */
+TEST(bootstrap, a_first_leader_that_dies_at_once)
+{
+    const char *voters = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
+
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct sim *sim = sim_new(seed);
+        struct whole *v[N];
+        int leader;
+
+        for (int i = 0; i < N; i++)
+            whole_start(v[i] = whole_new(sim, i + 1, 1, &voters, 1));
+        CHECK(sim_run(sim, is_led, v, 5000 * NS_PER_MS));
+        leader = first_leader(v);
+        (void)sim_run(sim, NULL, NULL, (int64_t)(seed % 4) * NS_PER_MS / 20);
+        whole_crash(v[leader], seed % 2 ? SIM_PROCESS : SIM_POWER);
+        (void)sim_run(sim, NULL, NULL, 2000 * NS_PER_MS); /* another one leads */
+        whole_start(v[leader]);
+        for (int i = 0; i < N; i++) {
+            CHECK(sim_run(sim, whole_ready, v[i], 20000 * NS_PER_MS));
+            CHECK_EQ(image_feature(control_image(v[i]->node->control), FEATURE_METADATA), METADATA_VERSION);
+        }
+        for (int i = 0; i < N; i++)
+            whole_crash(v[i], SIM_PROCESS);
+        for (int i = 0; i < N; i++)
+            whole_drop(v[i]);
+        sim_drop(sim);
+    }
+}

@@ -1,0 +1,149 @@
+/* Retention and flush.ms on a whole node, where they have much to do. */
+#include "base/trace.h"
+#include "broker/replica/partitions.h"
+#include "tests/unit/broker/support/node_world.h"
+
+enum { SEGMENTS = 5 * RETAIN_STEP };
+
+static struct node_world *begin(void)
+{
+    static const char *const sets[] = {"num.io.threads=1"};
+
+    return node_world_new(1, 1, sets, 1);
+}
+
+static void count_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)arg += !is_dir && strstr(path, "/t-0/");
+}
+
+static int files(struct node_world *w)
+{
+    int n = 0;
+
+    sim_files(w->sim, 1, ".", count_file, &n);
+    return n;
+}
+
+static uint64_t retired(struct node_world *w)
+{
+    return trace_count(io_trace(w->whole->io), TR_log_segment_retired);
+}
+
+/* A timer on the DISK loop, which notes the most segments that were deleted between two of its turns. */
+struct observer {
+    struct msg start;
+    struct timer timer;
+    struct node_world *w;
+    uint64_t seen, most;
+};
+
+static void observe(struct timer *timer)
+{
+    struct observer *o = container_of(timer, struct observer, timer);
+    struct loop *loop = o->w->whole->node->disks->v[0]->loop;
+    uint64_t now = retired(o->w);
+
+    o->most = now - o->seen > o->most ? now - o->seen : o->most;
+    o->seen = now;
+    if (now < SEGMENTS - 1)
+        timer_set(loop, timer, loop_now(loop) + 10000);
+}
+
+static void observer_start(struct msg *msg)
+{
+    observe(&container_of(msg, struct observer, start)->timer);
+}
+
+/* DeleteRecords hides the records at once. Their segments and snapshots go in steps, without waiting for the next round of retention. */
+TEST(maintenance, many_segments_are_deleted_in_steps)
+{
+    static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
+                                                   {"file.delete.delay.ms", "0"}};
+    struct node_world *w = begin();
+    struct observer o = {.timer.fire = observe, .w = w};
+    struct arena *a = &w->asks[0].arena;
+
+    CHECK_EQ(node_topic(w, "t", 1, settings, 2), 0);
+    for (int i = 0; i < SEGMENTS; i++)
+        CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
+    CHECK(files(w) > 3 * SEGMENTS);
+    list_init(&o.timer.link);
+    loop_post(w->whole->node->disks->v[0]->loop, &o.start, observer_start);
+
+    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partitions.v[0].offset = -1;
+    const struct DeleteRecordsResponse *out = node_ask(w, 0, -1, in);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].low_watermark, SEGMENTS);
+    node_run(w, 5000);
+    CHECK_EQ(o.seen, SEGMENTS - 1);
+    CHECK(o.most <= 2 * RETAIN_STEP);
+    CHECK(files(w) <= 6);
+    node_world_drop(w);
+}
+
+/* The partitions whose flush.ms ends together share flushes, so they are on disk soon however many they are. */
+TEST(maintenance, flush_ms_syncs_many_partitions_together)
+{
+    enum { PARTITIONS = SYNC_MAX + 20 };
+    static const struct node_setting settings[] = {{"flush.ms", "5000"}};
+    struct node_world *w = begin();
+    const void *made;
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, settings, 1), 0);
+    node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &made);
+    struct ProduceRequest_TopicProduceData *topic = ((const struct ProduceRequest *)made)->topic_data.v;
+    struct slice records = topic->partition_data.v[0].records;
+    PROTO_ARRAY_NEW(&w->asks[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data,
+                    PARTITIONS);
+    for (int i = 0; i < PARTITIONS; i++)
+        topic->partition_data.v[i] =
+            (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
+    (void)node_ask(w, 0, 9, made);
+    sim_disk_speed(w->sim, 1, &(struct sim_range){10000000, 10000000});
+    node_run(w, 5000 + 2 * PARTITIONS * 10 + 1000); /* each new log has two directories to sync */
+    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    CHECK_EQ(ps->loaded.count, PARTITIONS);
+    map_each (struct partition, p, &ps->loaded)
+        CHECK_EQ(log_synced(p->log), 1);
+    node_world_drop(w);
+}
+
+/* Settings that change together are applied to each partition once. The lists of throttled replicas are read entry by entry. */
+TEST(maintenance, settings_of_a_topic_are_applied_together)
+{
+    static const struct node_setting settings[] = {
+        {"retention.ms", "100000"},
+        {"segment.ms", "100000"},
+        {"leader.replication.throttled.replicas", "10:1,0:11, 1:1 ,12:1"},
+        {"follower.replication.throttled.replicas", "*"}};
+    struct node_world *w = begin();
+    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    struct IncrementalAlterConfigsRequest *in;
+    uint64_t before;
+
+    CHECK_EQ(node_topic(w, "t", 3, NULL, 0), 0);
+    for (int i = 0; i < 3; i++)
+        CHECK_EQ(node_produce(w, "t", i, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
+    before = log_env_counters(ps->env)->reconfigurations;
+    in = node_in(w, 0, API_IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_TOPIC;
+    in->resources.v[0].resource_name = SLICE("t");
+    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, 4);
+    for (int i = 0; i < 4; i++) {
+        in->resources.v[0].configs.v[i].name = SLICE(settings[i].name);
+        in->resources.v[0].configs.v[i].value = SLICE(settings[i].value);
+    }
+    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, -1, in))->responses.v[0].error_code,
+             0);
+    node_run(w, 100);
+    CHECK_EQ(log_env_counters(ps->env)->reconfigurations - before, 3);
+    map_each (struct partition, p, &ps->loaded)
+        CHECK(p->throttled_leader == (p->index == 1) && p->throttled_follower);
+    node_world_drop(w);
+}

@@ -1,0 +1,81 @@
+/* The rate of throttled replication (broker/storage/throttle.h). */
+#include "broker/storage/throttle.h"
+#include "tests/check.h"
+
+static const int64_t MB = 1000000;
+static const struct throttle_rate RATE = {.bytes = 10 * 1000000, .window_ns = 1000 * 1000000, .windows = 11};
+
+/* Copies `size` bytes at a time for ten seconds, and sleeps whenever the throttle says so. Returns the number of copied bytes. */
+static int64_t copied(struct throttle *t, int64_t from, int64_t size, int64_t takes_ms)
+{
+    int64_t now = from, bytes = 0;
+
+    while (now < from + 10000 * NS_PER_MS) {
+        int64_t wait = throttle_wait(t, &RATE, now);
+
+        if (wait > 0) {
+            now += wait;
+            continue;
+        }
+        now += takes_ms * NS_PER_MS;
+        throttle_add(t, &RATE, size, now);
+        bytes += size;
+    }
+    return bytes;
+}
+
+struct answer_size {
+    int64_t bytes, takes_ms;
+};
+static const struct answer_size SIZES[] = {{1000, 0}, {100000, 5}, {1000000, 20}, {4000000, 100}};
+
+/* The average is within 10 % of the rate, whatever the size and the duration of a response. */
+TEST_EACH(throttle, holds_its_rate, SIZES)
+{
+    struct throttle t = {0};
+    int64_t bytes = copied(&t, 12345 * NS_PER_MS, row->bytes, row->takes_ms), want = 10 * RATE.bytes;
+
+    CHECK(bytes > want * 9 / 10 && bytes < want * 11 / 10);
+}
+
+/* Followers that get no records sleep for half a second. They still copy as much as the rate allows. */
+TEST(throttle, followers_that_sleep_lose_nothing)
+{
+    struct throttle t = {0};
+    int64_t bytes = 0;
+
+    for (int64_t now = 0; now < 20000 * NS_PER_MS;) {
+        if (throttle_exceeded(&t, &RATE, now)) {
+            now += 500 * NS_PER_MS;
+            continue;
+        }
+        throttle_add(&t, &RATE, MB, now);
+        bytes += MB;
+        now += 2 * NS_PER_MS;
+    }
+    CHECK(bytes > 20 * RATE.bytes * 9 / 10 && bytes < 20 * RATE.bytes * 11 / 10);
+}
+
+/* After a pause of an hour, a follower may not copy the bytes of an hour at once. */
+TEST(throttle, a_pause_is_no_credit)
+{
+    struct throttle t = {0};
+
+    throttle_add(&t, &RATE, MB, 0);
+    throttle_add(&t, &RATE, 5 * MB, 3600 * 1000 * NS_PER_MS);
+    CHECK_EQ(throttle_wait(&t, &RATE, 3600 * 1000 * NS_PER_MS), 500 * NS_PER_MS);
+}
+
+/* A batch that is much larger than the rate delays the next one by at most replication.quota.window.num windows. Without a
+ * throttle, there is no delay. */
+TEST(throttle, a_debt_is_forgotten)
+{
+    struct throttle_rate tiny = RATE, none = RATE;
+    struct throttle t = {0};
+
+    tiny.bytes = 0;
+    none.bytes = INT64_MAX;
+    throttle_add(&t, &tiny, 100 * MB, 0);
+    CHECK_EQ(throttle_wait(&t, &tiny, 0), 11000 * NS_PER_MS);
+    CHECK_EQ(throttle_wait(&t, &none, 0), 0);
+}

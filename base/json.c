@@ -81,6 +81,12 @@ void json_number(struct json *j, const char *name, double number, int digits)
     bytes_printf(j->out, "%.*f", digits, number);
 }
 
+void json_raw(struct json *j, const char *name, struct slice value)
+{
+    begin(j, name);
+    bytes_add(j->out, value.p, value.len);
+}
+
 void json_bool(struct json *j, const char *name, bool yes)
 {
     begin(j, name);

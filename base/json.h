@@ -13,4 +13,5 @@ void json_text(struct json *j, const char *name, struct slice text); /* null for
 void json_str(struct json *j, const char *name, const char *text);
 void json_int(struct json *j, const char *name, int64_t number);
 void json_number(struct json *j, const char *name, double number, int digits);
+void json_raw(struct json *j, const char *name, struct slice value); /* `value` is JSON already */
 void json_bool(struct json *j, const char *name, bool yes);

@@ -157,6 +157,7 @@ void command_run(struct tool *t, int argc, char **argv)
         return;
     }
     t->json = flag_given(&t->flags, "json");
+    screen_choose_format(t);
     servers_preset(t);
     if (flag_given(&t->flags, "help"))
         command_help(t);

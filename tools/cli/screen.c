@@ -13,38 +13,44 @@ bool screen_shown(const struct tool *t)
     return !t->as_script && !t->json && columns(t) > 0;
 }
 
+void screen_choose_format(struct tool *t)
+{
+    t->rows.width = columns(t);
+    t->rows.format = t->json ? ROWS_JSON : screen_shown(t) ? ROWS_TERMINAL : ROWS_PLAIN;
+}
+
 void screen_table(struct tool *t, const struct table *table)
 {
     if (screen_shown(t))
-        table_print_fitted(table, columns(t), &t->out);
+        table_print_fitted(table, columns(t), rows_text(&t->rows));
     else
-        table_print(table, &t->out);
+        table_print(table, rows_text(&t->rows));
 }
 
 void screen_table_wide(struct tool *t, const struct table *table, const int *widths)
 {
     if (screen_shown(t))
-        table_print_fitted(table, columns(t), &t->out);
+        table_print_fitted(table, columns(t), rows_text(&t->rows));
     else
-        table_print_wide(table, widths, &t->out);
+        table_print_wide(table, widths, rows_text(&t->rows));
 }
 
 void screen_table_tabs(struct tool *t, const struct table *table)
 {
     if (screen_shown(t))
-        table_print_fitted(table, columns(t), &t->out);
+        table_print_fitted(table, columns(t), rows_text(&t->rows));
     else
-        table_print_tabs(table, &t->out);
+        table_print_tabs(table, rows_text(&t->rows));
 }
 
 void screen_list(struct tool *t, const struct table *table)
 {
-    table_print_list(table, screen_shown(t) ? columns(t) : INT_MAX, &t->out);
+    table_print_list(table, screen_shown(t) ? columns(t) : INT_MAX, rows_text(&t->rows));
 }
 
 void screen_text(struct tool *t, const char *text)
 {
-    text_print_wrapped(text, 0, screen_shown(t) ? columns(t) : INT_MAX, &t->out);
+    text_print_wrapped(text, 0, screen_shown(t) ? columns(t) : INT_MAX, rows_text(&t->rows));
 }
 
 bool screen_confirm(struct tool *t, const char *fmt, ...)
@@ -104,6 +110,7 @@ void screen_progress_end(struct tool *t)
 
 void screen_clear(struct tool *t)
 {
+    t->rows.width = columns(t); /* the window may have been resized */
     if (screen_shown(t))
         tool_control(t, SLICE("\033[H\033[2J"));
 }

@@ -6,8 +6,9 @@
 #pragma once
 #include "tools/cli/tool.h"
 
-bool screen_shown(const struct tool *t); /* true if a person reads the output at a terminal */
-/* Fits the table to the terminal. Plain output is that of table_print(). */
+void screen_choose_format(struct tool *t); /* of t->rows, by the flags and the terminal */
+bool screen_shown(const struct tool *t);   /* true if a person reads the output at a terminal */
+/* For a table that has no JSON form: fits it to the terminal. Plain output is that of table_print(). */
 void screen_table(struct tool *t, const struct table *table);
 /* The same, but plain output is that of table_print_wide() or table_print_tabs(). */
 void screen_table_wide(struct tool *t, const struct table *table, const int *widths);

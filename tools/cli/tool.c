@@ -19,6 +19,7 @@ void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
     arena_init(&t->arena, t->heap, SIZE_MAX);
     arena_init(&t->before_steps, t->heap, SIZE_MAX);
     bytes_init(&t->out, t->heap);
+    rows_init(&t->rows, &t->out, ROWS_PLAIN, 0);
 }
 
 /* Names and messages from brokers and files may have escape sequences, so everything that a tool prints passes here. */
@@ -426,6 +427,7 @@ void tool_end(struct tool *t)
     for (struct pattern *p = t->patterns; p; p = p->next)
         regex_drop(p->regex);
     client_security_unref(t->options.security);
+    rows_drop(&t->rows);
     bytes_drop(&t->out);
     arena_drop(&t->arena);
     arena_drop(&t->before_steps);

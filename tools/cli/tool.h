@@ -30,7 +30,7 @@
 #include "proto_gen.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/properties.h"
-#include "tools/cli/table.h"
+#include "tools/cli/rows.h"
 #include <stdio.h>
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_AGAIN = 75, EXIT_CONFIG = 78 };
@@ -69,6 +69,7 @@ struct tool {
     bool restart; /* start this program again with the same arguments */
     struct arena arena;
     struct bytes out; /* stdout, until tool_flush() */
+    struct rows rows; /* prints to `out` */
     bool raw;         /* stdout is records for a file or a program, so nothing is escaped */
     /* while it asks a broker */
     bool running; /* loops have started: main() waits for them */

@@ -18,7 +18,7 @@ struct row {
     int64_t end; /* of the log; -1: unknown */
 };
 
-struct rows {
+struct lag_rows {
     struct row *v;
     int n;
 };
@@ -32,7 +32,7 @@ static int most_partitions_first(const void *a, const void *b)
     return x->assigned.n != y->assigned.n ? y->assigned.n - x->assigned.n : slice_cmp(x->id, y->id);
 }
 
-static void row_add(struct rows *rows, const struct group *group, const struct group_member *m,
+static void row_add(struct lag_rows *rows, const struct group *group, const struct group_member *m,
                     const struct position *p)
 {
     rows->v[rows->n++] = (struct row){.group = group,
@@ -51,9 +51,9 @@ static bool is_assigned(const struct group *group, const struct position *p)
     return false;
 }
 
-static struct rows rows_of(struct tool *t, const struct group *group)
+static struct lag_rows rows_of(struct tool *t, const struct group *group)
 {
-    struct rows rows = {0};
+    struct lag_rows rows = {0};
     size_t room = (size_t)group->committed.n;
 
     for (int i = 0; i < group->n_members; i++)
@@ -78,7 +78,7 @@ static void ends_topics(struct tool *t)
         room += (size_t)rows_of(t, &g->v[i]).n;
     all.v = arena_alloc(&t->arena, (room + 1) * sizeof(*all.v));
     for (int i = 0; i < g->n; i++) {
-        struct rows rows = rows_of(t, &g->v[i]);
+        struct lag_rows rows = rows_of(t, &g->v[i]);
 
         for (int k = 0; k < rows.n; k++)
             all.v[all.n++] = (struct position){
@@ -128,7 +128,7 @@ static void lag_cell(struct table *table, const struct row *r)
         table_cell(table, "-");
 }
 
-static void offsets_text(struct tool *t, struct rows rows)
+static void offsets_text(struct tool *t, struct lag_rows rows)
 {
     static const char *const names[] = {"GROUP",          "TOPIC",          "PARTITION", "LEADER-EPOCH",
                                         "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG",       "CONSUMER-ID",
@@ -173,7 +173,7 @@ static void offset_json(struct json *j, const char *name, int64_t offset)
         json_int(j, name, offset);
 }
 
-static void offsets_json(struct json *j, struct rows rows)
+static void offsets_json(struct json *j, struct lag_rows rows)
 {
     json_open(j, "partitions", '[');
     for (int i = 0; i < rows.n; i++) {
@@ -198,10 +198,10 @@ static void offsets_json(struct json *j, struct rows rows)
 }
 
 /* The partitions of a group, with the end offsets of their logs. */
-static struct rows rows_complete(struct tool *t, const struct group *group)
+static struct lag_rows rows_complete(struct tool *t, const struct group *group)
 {
     const struct groups *g = t->state;
-    struct rows rows = rows_of(t, group);
+    struct lag_rows rows = rows_of(t, group);
 
     for (int i = 0; i < rows.n; i++)
         rows.v[i].end = positions_find(&g->ends.at, rows.v[i].topic, rows.v[i].partition)->offset;
@@ -407,7 +407,7 @@ static void group_text(struct tool *t, const struct group *group)
     } else if (flag_given(&t->flags, "members")) {
         members_text(t, group);
     } else {
-        struct rows rows = rows_complete(t, group);
+        struct lag_rows rows = rows_complete(t, group);
 
         if (rows.n)
             offsets_text(t, rows);
@@ -474,7 +474,7 @@ static const struct sample *sample_find(const struct watch *w, const struct row 
     return w->n ? bsearch(&key, w->v, (size_t)w->n, sizeof(key), sample_order) : NULL;
 }
 
-static void samples_take(struct tool *t, struct watch *w, struct rows rows)
+static void samples_take(struct tool *t, struct watch *w, struct lag_rows rows)
 {
     struct arena *a = &w->arenas[w->turn ^= 1];
 
@@ -525,7 +525,7 @@ static void titles(struct table *table, const char *const *names)
         table_cell(table, "%s", *names);
 }
 
-static void watch_text(struct tool *t, struct rows rows)
+static void watch_text(struct tool *t, struct lag_rows rows)
 {
     static const char *const sums[] = {"GROUP", "STATE", "#MEMBERS", "LAG", "CONSUMED/S", "WRITTEN/S", NULL};
     static const char *const parts[] = {"GROUP",          "TOPIC", "PARTITION",  "CURRENT-OFFSET",
@@ -598,7 +598,7 @@ static void watch_print(struct tool *t)
 {
     const struct groups *g = t->state;
     int lines = t->world->terminal_lines(t->world->arg);
-    struct rows all = {0};
+    struct lag_rows all = {0};
     size_t room = 0;
 
     if (t->json) {
@@ -611,7 +611,7 @@ static void watch_print(struct tool *t)
         room += (size_t)rows_of(t, &g->v[i]).n;
     all.v = arena_alloc(&t->arena, (room + 1) * sizeof(*all.v));
     for (int i = 0; i < g->n; i++) {
-        struct rows rows = rows_complete(t, &g->v[i]);
+        struct lag_rows rows = rows_complete(t, &g->v[i]);
 
         memcpy(all.v + all.n, rows.v, (size_t)rows.n * sizeof(*rows.v));
         all.n += rows.n;

@@ -58,7 +58,7 @@ struct transactions {
 
 /* ---- Output: a table with Kafka's headings, or JSON ---- */
 
-struct rows {
+struct listing {
     struct tool *t;
     const char *const *headings; /* in JSON they begin with a small letter */
     int columns, n;
@@ -66,9 +66,9 @@ struct rows {
     struct json json;
 };
 
-static void rows_begin(struct rows *r, struct tool *t, const char *const *headings)
+static void listing_begin(struct listing *r, struct tool *t, const char *const *headings)
 {
-    *r = (struct rows){.t = t, .headings = headings, .json = tool_json(t)};
+    *r = (struct listing){.t = t, .headings = headings, .json = tool_json(t)};
     while (headings[r->columns])
         r->columns++;
     table_init(&r->table, t->heap, r->columns);
@@ -78,7 +78,7 @@ static void rows_begin(struct rows *r, struct tool *t, const char *const *headin
         json_open(&r->json, NULL, '[');
 }
 
-static const char *field_begin(struct rows *r)
+static const char *field_begin(struct listing *r)
 {
     const char *heading = r->headings[r->n % r->columns];
     char *name = arena_str(&r->t->arena, slice_of(heading, strcspn(heading, "(")));
@@ -89,13 +89,13 @@ static const char *field_begin(struct rows *r)
     return name;
 }
 
-static void field_end(struct rows *r)
+static void field_end(struct listing *r)
 {
     if (r->n % r->columns == 0)
         json_close(&r->json, '}');
 }
 
-static void rows_text(struct rows *r, struct slice text)
+static void listing_text(struct listing *r, struct slice text)
 {
     if (r->t->json) {
         json_text(&r->json, field_begin(r), text);
@@ -105,7 +105,7 @@ static void rows_text(struct rows *r, struct slice text)
     }
 }
 
-static void rows_int(struct rows *r, int64_t number)
+static void rows_int(struct listing *r, int64_t number)
 {
     if (r->t->json) {
         json_int(&r->json, field_begin(r), number);
@@ -116,15 +116,15 @@ static void rows_int(struct rows *r, int64_t number)
 }
 
 /* `there` is false: there is no such number. */
-static void rows_maybe(struct rows *r, bool there, int64_t number)
+static void rows_maybe(struct listing *r, bool there, int64_t number)
 {
     if (there)
         rows_int(r, number);
     else
-        rows_text(r, r->t->json ? SLICE_NULL : SLICE("None"));
+        listing_text(r, r->t->json ? SLICE_NULL : SLICE("None"));
 }
 
-static void rows_end(struct rows *r)
+static void listing_end(struct listing *r)
 {
     if (r->t->json) {
         json_close(&r->json, ']');
@@ -194,23 +194,23 @@ static void list_print(struct tool *t)
     static const char *const headings[] = {"TransactionalId", "Coordinator", "ProducerId", "TransactionState",
                                            NULL};
     const struct transactions *s = t->state;
-    struct rows rows;
+    struct listing rows;
 
     for (int i = 0; i < s->n_calls; i++)
         if (!listed(t, s->calls[i]))
             return;
-    rows_begin(&rows, t, headings);
+    listing_begin(&rows, t, headings);
     for (int i = 0; i < s->n_calls; i++) {
         const struct ListTransactionsResponse *out = s->calls[i]->out;
 
         for (int k = 0; k < out->transaction_states.n; k++) {
-            rows_text(&rows, out->transaction_states.v[k].transactional_id);
+            listing_text(&rows, out->transaction_states.v[k].transactional_id);
             rows_int(&rows, s->calls[i]->route.node);
             rows_int(&rows, out->transaction_states.v[k].producer_id);
-            rows_text(&rows, out->transaction_states.v[k].transaction_state);
+            listing_text(&rows, out->transaction_states.v[k].transaction_state);
         }
     }
-    rows_end(&rows);
+    listing_end(&rows);
 }
 
 /* ---- describe, forceTerminateTransaction ---- */
@@ -287,7 +287,7 @@ static void describe_print(struct tool *t)
     const struct transactions *s = t->state;
     const struct DescribeTransactionsResponse *out = tool_answer(t, s->call);
     const description *d = out ? out->transaction_states.v : NULL;
-    struct rows rows;
+    struct listing rows;
 
     if (!out || !tool_answer_fits(t, s->call, out->transaction_states.n == 1) ||
         coordinator_retry(t, d->error_code))
@@ -298,17 +298,17 @@ static void describe_print(struct tool *t)
         return;
     }
     bool begun = d->transaction_start_time_ms >= 0;
-    rows_begin(&rows, t, headings);
+    listing_begin(&rows, t, headings);
     rows_int(&rows, s->call->route.node);
-    rows_text(&rows, s->id);
+    listing_text(&rows, s->id);
     rows_int(&rows, d->producer_id);
     rows_int(&rows, d->producer_epoch);
-    rows_text(&rows, d->transaction_state);
+    listing_text(&rows, d->transaction_state);
     rows_int(&rows, d->transaction_timeout_ms);
     rows_maybe(&rows, begun, d->transaction_start_time_ms);
     rows_maybe(&rows, begun, io_wall_ms(t->io) - d->transaction_start_time_ms);
-    rows_text(&rows, partitions_text(t, d));
-    rows_end(&rows);
+    listing_text(&rows, partitions_text(t, d));
+    listing_end(&rows);
 }
 
 /* Starts a new producer with that transactional id. So the coordinator aborts the open transaction and fences
@@ -397,11 +397,11 @@ static void producers_print(struct tool *t)
                                            NULL};
     const struct transactions *s = t->state;
     const struct DescribeProducersResponse_PartitionResponse *out = producers_answer(t, &s->asked[0]);
-    struct rows rows;
+    struct listing rows;
 
     if (!out)
         return;
-    rows_begin(&rows, t, headings);
+    listing_begin(&rows, t, headings);
     for (int i = 0; i < out->active_producers.n; i++) {
         const producer *p = &out->active_producers.v[i];
 
@@ -412,7 +412,7 @@ static void producers_print(struct tool *t)
         rows_int(&rows, p->last_timestamp);
         rows_maybe(&rows, p->current_txn_start_offset >= 0, p->current_txn_start_offset);
     }
-    rows_end(&rows);
+    listing_end(&rows);
 }
 
 /* ---- abort ---- */
@@ -611,18 +611,18 @@ static void hanging_print(struct tool *t)
                                            "ProducerEpoch", "CoordinatorEpoch", "StartOffset",
                                            "LastTimestamp", "Duration(min)",    NULL};
     const struct transactions *s = t->state;
-    struct rows rows;
+    struct listing rows;
 
     for (int i = 0; i < s->n_calls; i++)
         if (!tool_answer(t, s->calls[i]))
             return;
-    rows_begin(&rows, t, headings);
+    listing_begin(&rows, t, headings);
     for (int i = 0; i < s->n_open; i++) {
         const producer *p = s->open[i].producer;
 
         if (is_coordinated(s, &s->open[i]))
             continue;
-        rows_text(&rows, s->open[i].at->topic);
+        listing_text(&rows, s->open[i].at->topic);
         rows_int(&rows, s->open[i].at->partition);
         rows_int(&rows, p->producer_id);
         rows_int(&rows, p->producer_epoch);
@@ -631,7 +631,7 @@ static void hanging_print(struct tool *t)
         rows_int(&rows, p->last_timestamp);
         rows_int(&rows, (io_wall_ms(t->io) - p->last_timestamp) / MINUTE_MS);
     }
-    rows_end(&rows);
+    listing_end(&rows);
 }
 
 /* ---- The command ---- */

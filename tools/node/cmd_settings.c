@@ -13,7 +13,7 @@ static const char *const RESOURCES[] = {[CONFIG_BROKER] = "server.properties",
                                         [CONFIG_GROUP] = "group",
                                         [CONFIG_CLIENT_METRICS] = "metrics"};
 
-static void row_json(struct tool *t, struct json *j, const struct config_row *row)
+static void setting_json(struct tool *t, struct json *j, const struct config_row *row)
 {
     json_open(j, NULL, '{');
     json_str(j, "name", row->name);
@@ -40,7 +40,7 @@ void cmd_settings(struct tool *t)
             continue;
         found++;
         if (t->json) {
-            row_json(t, &j, row);
+            setting_json(t, &j, row);
             continue;
         }
         table_cell(&table, "%s", row->name);

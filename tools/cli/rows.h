@@ -1,0 +1,96 @@
+/* The output of a command. The command builds lists of rows, and this module prints them as Kafka's text, as a table
+ * that fits the terminal, or as JSON.
+ *
+ *     static const struct layout layout = {.line = "{topic}:{partition}:{offset|none}\n"};
+ *
+ *     rows_begin(r, NULL, &layout);
+ *     for (…) {
+ *         row_begin(r, NULL);
+ *         row_text(r, "topic", p->topic);
+ *         row_int(r, "partition", p->partition);
+ *         row_optional(r, "offset", p->offset >= 0, p->offset);
+ *         row_end(r);
+ *     }
+ *     rows_end(r);
+ *
+ * JSON:   a list is an array and a row is an object; they nest. `key` is NULL inside a list and at the top. Each value at the
+ *         top takes one line, so a stream is a sequence of rows outside any list.
+ * Text:   a field appears only where a template names it. A template sees the fields of the open row and of the rows around
+ *         it; the newest field of a name wins.
+ *             {key}       the field; nothing if it is null      {key:15}   padded with blanks to 15 characters
+ *             {key|none}  "none" if the field is null           {{         a brace
+ *         A field without a key, directly in a list, counts as a row. Its template is {}.
+ * Loop:   any. Memory: values are copied. Keys are borrowed until their row ends, and a layout until its list ends. */
+#pragma once
+#include "base/vector.h"
+#include "tools/cli/table.h"
+
+enum rows_format { ROWS_PLAIN, ROWS_TERMINAL, ROWS_JSON };
+
+/* How a table is padded in plain output (table.h has the details). At a terminal every table is fitted to the screen. */
+enum padding {
+    PAD_BLANKS, /* two blanks between columns */
+    PAD_WIDTHS, /* one blank; each column has at least its `width`, and 0 means no padding */
+    PAD_TABS,   /* a tab after each cell */
+    PAD_EVEN,   /* all columns are equally wide, at least the `width` of the first */
+    PAD_LIST,   /* as PAD_BLANKS, without headings */
+};
+
+struct column {
+    const char *heading;
+    const char *cell; /* a template */
+    int width;
+    bool hidden;
+};
+/* COLUMN("TOPIC", "{topic}"), or COLUMN("EPOCH", "{epoch|-}", 15, .hidden = !verbose) */
+#define COLUMN(title, template, ...)                                                                         \
+    {                                                                                                        \
+        .heading = title, .cell = template, __VA_ARGS__                                                      \
+    }
+
+/* The text of a list. With both `line` and `columns`, a terminal gets the table and plain output gets the lines. */
+struct layout {
+    const char *line;             /* a template, printed at the end of each row */
+    const struct column *columns; /* ends with {0}; the table is printed at the end of the list */
+    enum padding padding;
+    const char *empty; /* printed instead if the list has no rows; NULL: a table still has its headings */
+};
+
+/* Only tools/cli reads these fields. */
+struct rows {
+    struct bytes *out;
+    enum rows_format format;
+    int width; /* of the terminal */
+    struct json json;
+    VECTOR(struct rows_level) levels; /* the open lists and rows */
+    VECTOR(struct rows_field) fields; /* of the open rows */
+    struct bytes values;              /* the text of these fields */
+    struct bytes scratch;
+};
+void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int width);
+void rows_drop(struct rows *r); /* lists and rows may still be open */
+
+/* layout NULL: the list has no text of its own; its rows may call row_print(). */
+void rows_begin(struct rows *r, const char *key, const struct layout *layout);
+void rows_end(struct rows *r);
+void row_begin(struct rows *r, const char *key);
+void row_end(struct rows *r);
+
+void row_text(struct rows *r, const char *key, struct slice text);    /* a null slice is null */
+void row_str(struct rows *r, const char *key, const char *text);      /* NULL is null */
+void row_binary(struct rows *r, const char *key, struct slice bytes); /* see json_bytes() */
+void row_int(struct rows *r, const char *key, int64_t number);
+void row_optional(struct rows *r, const char *key, bool present, int64_t number); /* null unless present */
+void row_number(struct rows *r, const char *key, double number, int digits);
+void row_bool(struct rows *r, const char *key, bool yes);
+/* An array in JSON, and 1,2,3 in text. n < 0 is null. */
+void row_ids(struct rows *r, const char *key, const int32_t *v, int n);
+void row_json(struct rows *r, const char *key, struct slice json); /* a value that is JSON already */
+/* A field that only templates see. With the key of an earlier field, it replaces that field's text. */
+void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+
+/* Text that is printed at once. JSON output leaves it out. */
+void row_print(struct rows *r, const char *template);
+void row_print_table(struct rows *r, const struct layout *layout); /* a table of one row: the open one */
+void rows_printf(struct rows *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+struct bytes *rows_text(struct rows *r); /* the same, for a function that appends to a buffer */

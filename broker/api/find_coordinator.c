@@ -4,18 +4,10 @@
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/group/group.h"
+#include "broker/coordinator/coordinator.h"
 #include "proto_gen.h"
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };
-
-/* null: there is no such coordinator. */
-static struct slice topic_of(int8_t type)
-{
-    return type == KEY_GROUP         ? SLICE("__consumer_offsets")
-           : type == KEY_TRANSACTION ? SLICE("__transaction_state")
-                                     : SLICE_NULL;
-}
 
 static enum err key_allowed(const struct request *r, int8_t type, struct slice key)
 {
@@ -39,9 +31,8 @@ static enum err key_allowed(const struct request *r, int8_t type, struct slice k
 static const struct node_view *coordinator_of(const struct request *r, const struct cluster_view *view,
                                               int8_t type, struct slice key)
 {
-    const struct image_topic *topic = image_topic_by_name(r->net->image, topic_of(type));
-    const struct image_partition *ip =
-        topic ? image_partition(topic, group_partition(key, (int32_t)topic->partitions.count)) : NULL;
+    const struct coordinator_kind *kind = coordinator_kind_by_key_type(type);
+    const struct image_partition *ip = kind ? coordinator_partition(r->net->image, kind, key) : NULL;
     const struct node_view *leader = ip ? cluster_node(view, ip->leader) : NULL;
 
     return node_alive(leader) ? leader : NULL;
@@ -110,14 +101,14 @@ static bool some_allowed(const struct request *r)
 void find_coordinator(struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
-    struct slice topic = topic_of(in->key_type);
+    const struct coordinator_kind *kind = coordinator_kind_by_key_type(in->key_type);
     struct auto_topics *a;
 
-    if (!topic.p || image_topic_by_name(r->net->image, topic) || !some_allowed(r)) {
+    if (!kind || image_topic_by_name(r->net->image, SLICE(kind->topic)) || !some_allowed(r)) {
         answer(r);
         return;
     }
     a = auto_topics_new(r, 1);
-    auto_topics_add_internal(a, topic);
+    auto_topics_add_internal(a, SLICE(kind->topic));
     auto_topics_go(a, answer);
 }

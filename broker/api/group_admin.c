@@ -2,9 +2,11 @@
  * DeleteGroups. */
 #include "base/map.h"
 #include "broker/api/cluster.h"
-#include "broker/api/group_scatter.h"
+#include "broker/api/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
+#include "broker/coordinator/calls.h"
+#include "broker/group/group.h"
 #include "proto_gen.h"
 
 /* ---- DescribeGroups ---- */
@@ -34,7 +36,7 @@ void describe_groups(struct request *r)
 {
     const struct DescribeGroupsRequest *in = r->in;
     struct described *d = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(*d));
-    struct scatter *s = group_scatter_new(r, describe_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, describe_done);
 
     r->state = d;
     for (int32_t i = 0; i < in->groups.n; i++) {
@@ -42,11 +44,11 @@ void describe_groups(struct request *r)
         d[i].in.groups.n = 1;
         proto_defaults(&DescribeGroupsResponse_type, &d[i].out);
         if (authorize(r, OP_DESCRIBE, RES_GROUP, in->groups.v[i]))
-            group_ask(s, in->groups.v[i], &d[i].in, &d[i].out);
+            coordinator_calls_add(calls, in->groups.v[i], &d[i].in, &d[i].out);
         else
-            group_request_refuse(r, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
     }
-    scatter_go(s);
+    coordinator_calls_send(calls);
 }
 
 /* ---- ConsumerGroupDescribe ---- */
@@ -97,7 +99,7 @@ void consumer_group_describe(struct request *r)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
     struct consumers_described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
-    struct scatter *s = group_scatter_new(r, consumers_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, consumers_done);
 
     r->state = d;
     for (int32_t i = 0; i < in->group_ids.n; i++) {
@@ -105,15 +107,15 @@ void consumer_group_describe(struct request *r)
         d[i].in.group_ids.n = 1;
         proto_defaults(&ConsumerGroupDescribeResponse_type, &d[i].out);
         if (!consumer_protocol_on(r))
-            group_request_refuse(r, &d[i].in, &d[i].out, E_UNSUPPORTED_VERSION);
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_UNSUPPORTED_VERSION);
         else if (in->group_ids.v[i].len == 0)
-            group_request_refuse(r, &d[i].in, &d[i].out, E_INVALID_GROUP_ID);
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_INVALID_GROUP_ID);
         else if (authorize(r, OP_DESCRIBE, RES_GROUP, in->group_ids.v[i]))
-            group_ask(s, in->group_ids.v[i], &d[i].in, &d[i].out);
+            coordinator_calls_add(calls, in->group_ids.v[i], &d[i].in, &d[i].out);
         else
-            group_request_refuse(r, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
     }
-    scatter_go(s);
+    coordinator_calls_send(calls);
 }
 
 /* ---- DeleteGroups ---- */
@@ -139,7 +141,7 @@ void delete_groups(struct request *r)
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
     struct deleted *d = arena_alloc(&r->arena, (size_t)in->groups_names.n * sizeof(*d));
-    struct scatter *s = group_scatter_new(r, delete_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, delete_done);
     struct map seen;
 
     r->state = d;
@@ -156,12 +158,12 @@ void delete_groups(struct request *r)
         one->in.groups_names.n = 1;
         proto_defaults(&DeleteGroupsResponse_type, &one->out);
         if (authorize(r, OP_DELETE, RES_GROUP, *group))
-            group_ask(s, *group, &one->in, &one->out);
+            coordinator_calls_add(calls, *group, &one->in, &one->out);
         else
-            group_request_refuse(r, &one->in, &one->out, E_GROUP_AUTHORIZATION_FAILED);
+            coordinator_calls_refuse(calls, &one->in, &one->out, E_GROUP_AUTHORIZATION_FAILED);
     }
     map_drop(&seen);
-    scatter_go(s);
+    coordinator_calls_send(calls);
 }
 
 /* ---- ListGroups ---- */
@@ -169,16 +171,16 @@ void delete_groups(struct request *r)
 static void list_done(struct request *r)
 {
     struct ListGroupsResponse *out = r->out;
-    const struct scatter *s = r->state;
+    const struct coordinator_calls *calls = r->state;
     bool all = may(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0;
 
-    scatter_each(it, s) n += ((const struct ListGroupsResponse *)group_answer(it))->groups.n;
+    coordinator_calls_each(call, calls) n += ((const struct ListGroupsResponse *)call->request.out)->groups.n;
     PROTO_ARRAY_NEW(&r->arena, ListGroupsResponse_ListedGroup, out->groups, n);
     n = 0;
-    scatter_each(it, s)
+    coordinator_calls_each(call, calls)
     {
-        const struct ListGroupsResponse *part = group_answer(it);
+        const struct ListGroupsResponse *part = call->request.out;
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
         for (int32_t i = 0; i < part->groups.n; i++)
@@ -192,6 +194,9 @@ static void list_done(struct request *r)
 /* Lists the groups that this broker coordinates. If some of them are still being loaded, the answer is only that error. */
 void list_groups(struct request *r)
 {
-    r->in = groups_list_prepare(r->in, &r->arena);
-    r->state = group_ask_all(r, list_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, list_done);
+
+    r->state = calls;
+    coordinator_calls_add_all(calls, groups_list_prepare(r->in, &r->arena));
+    coordinator_calls_send(calls);
 }

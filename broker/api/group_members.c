@@ -2,52 +2,74 @@
  * the new protocol. The handlers check authorization; the group coordinator decides the answer. JoinGroup and
  * SyncGroup are answered when the other members have sent theirs. Until then, later answers on the same
  * connection wait too, as in Kafka. */
-#include "broker/api/group_scatter.h"
+#include "broker/api/group_members.h"
+#include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/coordinator/calls.h"
+#include "metadata/features.h"
 #include "proto_gen.h"
 
-static void refuse(struct request *r, enum err err)
+/* Sends the request to the group's coordinator, or refuses it with `err`. */
+static void call_coordinator(struct request *r, struct slice group, enum err err)
 {
-    group_request_refuse(r, r->in, r->out, err);
-    request_reply(r);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_reply);
+    int16_t api = r->handler->key;
+
+    if (err) {
+        coordinator_calls_refuse(calls, r->in, r->out, err);
+        request_reply(r);
+        return;
+    }
+    if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat) { /* it may add a member */
+        calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
+        io_random(r->net->node->io, &calls->common.random, sizeof(calls->common.random));
+    }
+    calls->release_frame =
+        api == API_JoinGroup || api == API_SyncGroup; /* it may wait long for other members */
+    coordinator_calls_add(calls, group, r->in, r->out);
+    coordinator_calls_send(calls);
 }
 
-static void coordinator_ask(struct request *r, struct slice group)
-{
-    struct scatter *s = group_scatter_new(r, request_reply);
+/* ---- The classic protocol ---- */
 
-    group_ask(s, group, r->in, r->out);
-    scatter_go(s);
-}
-
-static void member_ask(struct request *r, struct slice group)
+static void classic_request(struct request *r, struct slice group)
 {
     if (!authorize(r, OP_READ, RES_GROUP, group))
-        refuse(r, E_GROUP_AUTHORIZATION_FAILED);
-    else if (group.len == 0)
-        refuse(r, E_INVALID_GROUP_ID);
+        call_coordinator(r, group, E_GROUP_AUTHORIZATION_FAILED);
     else
-        coordinator_ask(r, group);
+        call_coordinator(r, group, group.len == 0 ? E_INVALID_GROUP_ID : E_OK);
 }
 
 void join_group(struct request *r)
 {
-    member_ask(r, ((const struct JoinGroupRequest *)r->in)->group_id);
+    classic_request(r, ((const struct JoinGroupRequest *)r->in)->group_id);
 }
 
 void sync_group(struct request *r)
 {
-    member_ask(r, ((const struct SyncGroupRequest *)r->in)->group_id);
+    classic_request(r, ((const struct SyncGroupRequest *)r->in)->group_id);
 }
 
 void heartbeat(struct request *r)
 {
-    member_ask(r, ((const struct HeartbeatRequest *)r->in)->group_id);
+    classic_request(r, ((const struct HeartbeatRequest *)r->in)->group_id);
 }
 
 void leave_group(struct request *r)
 {
-    member_ask(r, ((const struct LeaveGroupRequest *)r->in)->group_id);
+    classic_request(r, ((const struct LeaveGroupRequest *)r->in)->group_id);
+}
+
+/* ---- The new protocol ---- */
+
+bool consumer_protocol_on(const struct request *r)
+{
+    struct config_list protocols = config_list(r->net->config, C_group_coordinator_rebalance_protocols);
+
+    for (int i = 0; i < protocols.n; i++)
+        if (strcmp(protocols.v[i], "consumer") == 0)
+            return image_feature(r->net->image, FEATURE_GROUP) > 0;
+    return false;
 }
 
 /* Whoever subscribes to topics by name must be allowed to describe them all. */
@@ -68,10 +90,6 @@ static enum err subscription_check(const struct request *r)
 void consumer_group_heartbeat(struct request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    enum err err = subscription_check(r);
 
-    if (err)
-        refuse(r, err);
-    else
-        coordinator_ask(r, in->group_id);
+    call_coordinator(r, in->group_id, subscription_check(r));
 }

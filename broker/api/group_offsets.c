@@ -1,8 +1,9 @@
 /* Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. Topics that the client may not access, or
  * that don't exist, get their errors here. The group's coordinator answers for the rest. */
 #include "base/check.h"
-#include "broker/api/group_scatter.h"
 #include "broker/api/handlers.h"
+#include "broker/coordinator/calls.h"
+#include "broker/coordinator/transaction_check.h"
 #include "proto_gen.h"
 
 /* The partitions in the coordinator's request. errors[i] points to the error code of the i-th in the client's answer. */
@@ -37,7 +38,7 @@ static bool partition_ask(struct asked *a, enum err err, const struct image_topi
     return !err;
 }
 
-/* ---- OffsetCommit, TxnOffsetCommit ---- */
+/* ---- OffsetCommit ---- */
 
 struct commit {
     struct OffsetCommitResponse *out; /* the client's answer */
@@ -92,19 +93,30 @@ static void commit_topic(struct request *r, struct commit *c,
         c->known.topics.v[c->known.topics.n++] = known;
 }
 
-/* err: the whole request is refused with it. */
-static void commit_begin(struct request *r, enum err err, const struct OffsetCommitRequest *in,
-                         struct OffsetCommitResponse *out, void (*done)(struct request *r))
+/* `done` runs when `out` has the result for each partition. */
+static struct coordinator_calls *commit_new(struct request *r, struct OffsetCommitResponse *out,
+                                            void (*done)(struct request *r))
 {
     struct commit *c = arena_alloc(&r->arena, sizeof(*c));
-    struct scatter *s;
+
+    c->out = out;
+    c->done = done;
+    r->state = c;
+    return coordinator_calls_new(r, &group_coordinator, commit_answered);
+}
+
+/* err: the whole request is refused with it. */
+static void commit_send(struct coordinator_calls *calls, const struct OffsetCommitRequest *in, enum err err)
+{
+    struct request *r = calls->from;
+    struct commit *c = r->state;
+    struct OffsetCommitResponse *out = c->out;
     size_t n = 0;
 
-    *c = (struct commit){.out = out, .known = *in, .done = done};
-    r->state = c;
+    c->known = *in;
     if (err) {
-        group_request_refuse(r, in, out, err);
-        done(r);
+        coordinator_calls_refuse(calls, in, out, err);
+        c->done(r);
         return;
     }
     for (int32_t i = 0; i < in->topics.n; i++)
@@ -117,12 +129,11 @@ static void commit_begin(struct request *r, enum err err, const struct OffsetCom
     for (int32_t i = 0; i < in->topics.n; i++)
         commit_topic(r, c, &in->topics.v[i], &out->topics.v[i]);
     if (c->asked.n == 0) {
-        done(r);
+        c->done(r);
         return;
     }
-    s = group_scatter_new(r, commit_answered);
-    group_ask(s, in->group_id, &c->known, &c->answer);
-    scatter_go(s);
+    coordinator_calls_add(calls, in->group_id, &c->known, &c->answer);
+    coordinator_calls_send(calls);
 }
 
 void offset_commit(struct request *r)
@@ -130,7 +141,105 @@ void offset_commit(struct request *r)
     const struct OffsetCommitRequest *in = r->in;
     bool allowed = authorize(r, OP_READ, RES_GROUP, in->group_id);
 
-    commit_begin(r, allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED, in, r->out, request_reply);
+    commit_send(commit_new(r, r->out, request_reply), in, allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
+}
+
+/* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */
+
+/* The transaction coordinator must know that the transaction writes to the group's partition, because it ends the transaction only in
+ * partitions that it knows. So the call takes a detour on its DISK loop:
+ *
+ *     partition_verify() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_run() */
+struct commit_transaction {
+    struct coordinator_call *call;
+    struct step_producer producer;
+    struct verification_wait verify;
+    struct transaction_check check;
+    struct transaction_check_partition partition;
+};
+
+/* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator know. */
+static enum err transaction_err(enum err err)
+{
+    switch (err) {
+    case E_NETWORK_EXCEPTION:
+        return E_COORDINATOR_LOAD_IN_PROGRESS;
+    case E_NOT_ENOUGH_REPLICAS:
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+        return E_COORDINATOR_NOT_AVAILABLE;
+    case E_NOT_LEADER_OR_FOLLOWER:
+    case E_KAFKA_STORAGE_ERROR:
+    case E_UNKNOWN_TOPIC_ID:
+        return E_NOT_COORDINATOR;
+    default:
+        return err;
+    }
+}
+
+static void transaction_verified(struct verification_wait *w, enum err err)
+{
+    struct coordinator_call *call = container_of(w, struct commit_transaction, verify)->call;
+
+    if (err)
+        coordinator_call_return(call, transaction_err(err));
+    else
+        coordinator_call_run(call);
+}
+
+static void transaction_checked(struct transaction_check *c)
+{
+    shard_release(container_of(c, struct commit_transaction, check)->call->shard);
+}
+
+static void transaction_verify(struct coordinator_call *call)
+{
+    struct commit_transaction *t = container_of(call->request.producer, struct commit_transaction, producer);
+    struct partitions *ps = call->shard->disk->partitions;
+    struct partition *p;
+    enum err err = partition_find(ps, &call->item.topic_id, call->item.partition, &p);
+
+    t->call = call;
+    t->verify.done = transaction_verified;
+    if (err) {
+        transaction_verified(&t->verify, err);
+    } else if (partition_verify(ps, p, &t->verify)) {
+        shard_hold(call->shard); /* the check may end after the wait has ended */
+        t->partition = (struct transaction_check_partition){.topic = SLICE(group_coordinator.topic),
+                                                            .topic_id = call->item.topic_id,
+                                                            .partition = call->item.partition,
+                                                            .question = t->verify.question};
+        t->check.disk = call->shard->disk;
+        t->check.done = transaction_checked;
+        transaction_check_start(&t->check);
+    }
+}
+
+/* For clients of transaction.version 2 the broker adds the group's partition to the transaction. Older clients add it themselves, and
+ * the broker verifies that. */
+static void commit_in_transaction(struct coordinator_calls *calls)
+{
+    struct request *r = calls->from;
+    const struct TxnOffsetCommitRequest *in = r->in;
+    struct commit_transaction *t = arena_alloc(&r->arena, sizeof(*t));
+    bool add = r->version >= 5;
+
+    t->producer = (struct step_producer){.id = in->producer_id, .epoch = in->producer_epoch};
+    calls->common.api = API_OffsetCommit;
+    calls->common.version = 8;
+    calls->common.producer = &t->producer;
+    if (!add && !config_bool(r->net->config, C_transaction_partition_verification_enable))
+        return;
+    calls->run = transaction_verify;
+    t->verify = (struct verification_wait){
+        .producer_id = in->producer_id, .producer_epoch = in->producer_epoch, .sequence = -1, .add = add};
+    t->check = (struct transaction_check){.transactional_id = in->transactional_id,
+                                          .producer_id = in->producer_id,
+                                          .producer_epoch = in->producer_epoch,
+                                          .add = add,
+                                          .old_client = r->version < 4,
+                                          .partitions = &t->partition,
+                                          .partitions_n = 1,
+                                          .net = r->net};
 }
 
 /* Clients before Kafka 2.0 fail if they hear that a group is being loaded, but ask again after the other error. */
@@ -162,7 +271,7 @@ static void txn_commit_done(struct request *r)
     request_reply(r);
 }
 
-/* Converts the request into an OffsetCommit. group_ask() adds the transaction. */
+/* Converts the request into an OffsetCommit. */
 static struct OffsetCommitRequest *txn_commit_of(struct request *r)
 {
     const struct TxnOffsetCommitRequest *from = r->in;
@@ -192,6 +301,8 @@ static struct OffsetCommitRequest *txn_commit_of(struct request *r)
 void txn_offset_commit(struct request *r)
 {
     const struct TxnOffsetCommitRequest *in = r->in;
+    struct coordinator_calls *calls =
+        commit_new(r, proto_new(&OffsetCommitResponse_type, &r->arena, 1), txn_commit_done);
     enum err err = E_OK;
 
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id))
@@ -200,8 +311,8 @@ void txn_offset_commit(struct request *r)
         err = E_GROUP_AUTHORIZATION_FAILED;
     else if (in->group_id.len == 0)
         err = E_INVALID_GROUP_ID;
-    commit_begin(r, err, txn_commit_of(r), proto_new(&OffsetCommitResponse_type, &r->arena, 1),
-                 txn_commit_done);
+    commit_in_transaction(calls);
+    commit_send(calls, txn_commit_of(r), err);
 }
 
 /* ---- OffsetDelete ---- */
@@ -260,7 +371,7 @@ void offset_delete(struct request *r)
     const struct OffsetDeleteRequest *in = r->in;
     struct OffsetDeleteResponse *out = r->out;
     struct offset_delete *d;
-    struct scatter *s;
+    struct coordinator_calls *calls;
     bool allowed = authorize(r, OP_DELETE, RES_GROUP, in->group_id);
     size_t n = 0;
 
@@ -280,9 +391,9 @@ void offset_delete(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteResponse_OffsetDeleteResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
         delete_topic(r, d, &in->topics.v[i], &out->topics.v[i]);
-    s = group_scatter_new(r, delete_done);
-    group_ask(s, in->group_id, &d->in, &d->out);
-    scatter_go(s);
+    calls = coordinator_calls_new(r, &group_coordinator, delete_done);
+    coordinator_calls_add(calls, in->group_id, &d->in, &d->out);
+    coordinator_calls_send(calls);
 }
 
 /* ---- OffsetFetch ---- */
@@ -452,7 +563,7 @@ static void fetch_done(struct request *r)
 void offset_fetch(struct request *r)
 {
     const struct OffsetFetchRequest *in = r->in;
-    struct scatter *s = group_scatter_new(r, fetch_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, fetch_done);
     struct offset_fetch *o = arena_alloc(&r->arena, sizeof(*o));
     fetch_group *groups;
 
@@ -467,9 +578,9 @@ void offset_fetch(struct request *r)
         f->in.groups.v = &f->group;
         f->in.groups.n = 1;
         if (authorize(r, OP_DESCRIBE, RES_GROUP, f->group.group_id))
-            group_ask(s, f->group.group_id, &f->in, &f->out);
+            coordinator_calls_add(calls, f->group.group_id, &f->in, &f->out);
         else
-            group_request_refuse(r, &f->in, &f->out, E_GROUP_AUTHORIZATION_FAILED);
+            coordinator_calls_refuse(calls, &f->in, &f->out, E_GROUP_AUTHORIZATION_FAILED);
     }
-    scatter_go(s);
+    coordinator_calls_send(calls);
 }

@@ -22,16 +22,6 @@ enum err partition_resolve(const struct request *r, struct named_topic t, struct
     return partition_led(p, r->net->node->id);
 }
 
-bool coordinator_resolve(const struct request *r, const struct image_topic *topic, struct scatter_item *item)
-{
-    const struct image_partition *p = topic ? image_partition(topic, item->partition) : NULL;
-
-    if (!p || p->leader != r->net->node->id)
-        return false;
-    scatter_aim(item, topic);
-    return true;
-}
-
 void request_map_init(const struct request *r, struct map *m)
 {
     uint64_t seed;

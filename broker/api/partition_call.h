@@ -17,8 +17,6 @@ struct named_topic topic_resolve(const struct request *r, struct slice name, enu
 /* Finds partition item->partition of the topic and sets item->topic_id.
  * E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER */
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
-/* The same for a partition of an internal topic, without authorization. False: this broker doesn't lead it, or topic is NULL. */
-bool coordinator_resolve(const struct request *r, const struct image_topic *topic, struct scatter_item *item);
 /* Initializes a map with a random seed, for keys that the client has chosen. */
 void request_map_init(const struct request *r, struct map *m);
 

@@ -1,10 +1,11 @@
 /* WriteTxnMarkers: a transaction coordinator commits or aborts a transaction in the partitions that it has
  * written to. The leader of each partition appends a marker behind the transaction's records. The answer waits
  * until all in-sync replicas have the marker, so that no new leader lacks it. */
+#include "base/time.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/group_coordinator.h"
+#include "broker/coordinator/coordinator.h"
 #include "proto_gen.h"
 
 typedef struct WriteTxnMarkersRequest_WritableTxnMarker marker_in;
@@ -12,7 +13,8 @@ typedef struct WriteTxnMarkersRequest_WritableTxnMarker marker_in;
 struct marker_part {
     struct scatter_item item;
     const marker_in *in;
-    bool of_groups; /* a partition of __consumer_offsets: its coordinator has to know */
+    const struct coordinator_kind
+        *kind; /* the partition's coordinator has to apply the marker; NULL: there is none */
     struct shard *shard;
     struct hw_wait replicated;
     struct coordinator_wait committed;
@@ -32,8 +34,8 @@ static void part_replicated(struct hw_wait *w, enum err err)
     part_end(container_of(w, struct marker_part, replicated), err);
 }
 
-/* The sender doesn't know the errors of a group coordinator. It tries again after this one. */
-static void group_part_committed(struct coordinator_wait *w, enum err err)
+/* The sender doesn't know the errors of a coordinator. It tries again after this one. */
+static void coordinator_committed(struct coordinator_wait *w, enum err err)
 {
     bool not_ready = err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||
                      err == E_COORDINATOR_LOAD_IN_PROGRESS;
@@ -47,6 +49,19 @@ static struct marker marker_of(const marker_in *in)
                            .producer_epoch = in->producer_epoch,
                            .coordinator_epoch = in->coordinator_epoch,
                            .commit = in->transaction_result};
+}
+
+static void pass_to_coordinator(struct marker_part *part)
+{
+    struct marker marker = marker_of(part->in);
+    struct coordinator *c;
+    enum err err = coordinator_find(part->shard->disk, part->kind, part->item.partition, &c);
+
+    part->committed.done = coordinator_committed;
+    if (err)
+        coordinator_committed(&part->committed, err);
+    else
+        coordinator_end_transaction(c, &marker, part->in->transaction_version, &part->committed);
 }
 
 static enum err marker_append(struct partitions *ps, struct marker_part *part, struct partition **p)
@@ -78,19 +93,16 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
 static void marker_process(struct shard *shard, struct scatter_item *it)
 {
     struct partitions *ps = shard->disk->partitions;
-    int64_t deadline = loop_now(shard->disk->loop) +
-                       config_int(shard->disk->config, C_request_timeout_ms) * INT64_C(1000000);
+    int64_t deadline =
+        loop_now(shard->disk->loop) + config_int(shard->disk->config, C_request_timeout_ms) * NS_PER_MS;
     struct marker_part *part = container_of(it, struct marker_part, item);
     struct partition *p;
     enum err err;
 
     part->shard = shard;
     shard_hold(shard);
-    if (part->of_groups) {
-        struct marker marker = marker_of(part->in);
-        part->committed.done = group_part_committed;
-        group_coordinator_end_transaction(shard->disk->groups, it->partition, &marker,
-                                          part->in->transaction_version, &part->committed);
+    if (part->kind) {
+        pass_to_coordinator(part);
         return;
     }
     err = marker_append(ps, part, &p);
@@ -116,6 +128,7 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
 {
     struct request *r = s->request;
     const struct image_topic *topic = image_topic_by_name(r->net->image, in->name);
+    const struct coordinator_kind *kind = coordinator_kind_by_topic(in->name);
 
     out->name = in->name;
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerPartitionResult, out->partitions,
@@ -135,7 +148,7 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
         part = arena_alloc(&r->arena, sizeof(*part));
         part->item.partition = index;
         part->in = marker;
-        part->of_groups = slice_eq(in->name, SLICE("__consumer_offsets"));
+        part->kind = kind && kind->transaction_ended ? kind : NULL;
         part->out = &out->partitions.v[i];
         scatter_aim(&part->item, topic);
         scatter_add(s, &part->item);

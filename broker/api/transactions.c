@@ -2,8 +2,6 @@
  * EndTxn, DescribeTransactions, ListTransactions. They check what the client is authorized for and whether the
  * partitions exist. The transaction coordinator decides the rest.
  *
- *   NET: ask() per transactional id → scatter_go() ─► DISK: transaction coordinator ─► NET: done()
- *
  * ListTransactions asks every partition of __transaction_state that this broker leads. */
 #include "broker/api/transactions.h"
 #include "base/regex.h"
@@ -11,119 +9,38 @@
 #include "broker/api/handlers.h"
 #include "broker/api/init_producer_id.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/transaction_coordinator.h"
+#include "broker/coordinator/calls.h"
 #include "broker/group/group.h"
+#include "broker/transaction/transaction.h"
 #include "proto_gen.h"
-
-#define TRANSACTION_TOPIC SLICE("__transaction_state")
-#define OFFSETS_TOPIC     SLICE("__consumer_offsets")
-
-/* The part of a request that goes to one partition of __transaction_state. */
-struct transaction_part {
-    struct scatter_item item;
-    struct transaction_call call;
-    struct shard *shard;
-};
-
-struct ask_state {
-    void (*done)(struct request *r);
-};
-
-/* ---- on the DISK loop ---- */
-
-static void part_answered(struct transaction_call *call)
-{
-    shard_release(container_of(call, struct transaction_part, call)->shard);
-}
-
-static void part_visit(struct shard *shard, struct scatter_item *it)
-{
-    struct transaction_part *p = container_of(it, struct transaction_part, item);
-
-    shard_hold(shard);
-    p->shard = shard;
-    p->call.request.arena = &shard->arena;
-    p->call.answered = part_answered;
-    transaction_coordinator_call(shard->disk->transactions, it->partition, &p->call);
-}
-
-/* ---- on the NET loop ---- */
-
-static void part_init(struct transaction_part *p, const struct request *r, int16_t api, const void *in,
-                      void *out)
-{
-    list_init(&p->call.request.link);
-    p->call.request.api = api;
-    p->call.request.version = r->version;
-    p->call.request.new_producer_id = -1;
-    p->call.request.in = in;
-    p->call.request.out = out;
-}
-
-static void all_answered(struct scatter *s)
-{
-    const struct ask_state *a = s->state;
-
-    a->done(s->request);
-}
-
-static struct scatter *ask_new(struct request *r, void (*done)(struct request *))
-{
-    struct scatter *s = scatter_new(r, part_visit, shard_release, all_answered);
-    struct ask_state *a = arena_alloc(&r->arena, sizeof(*a));
-
-    a->done = done;
-    s->state = a;
-    return s;
-}
-
-/* `in` and `out` are those of transaction.h for `api`; they are lent until `done`. */
-static struct transaction_part *ask(struct scatter *s, struct slice transactional_id, int16_t api,
-                                    const void *in, void *out)
-{
-    struct request *r = s->request;
-    const struct image_topic *topic = image_topic_by_name(r->net->image, TRANSACTION_TOPIC);
-    struct transaction_part *p = arena_alloc(&r->arena, sizeof(*p));
-
-    part_init(p, r, api, in, out);
-    p->call.request.arena = &r->arena;
-    if (topic)
-        p->item.partition = group_partition(transactional_id, (int32_t)topic->partitions.count);
-    if (coordinator_resolve(r, topic, &p->item))
-        scatter_add(s, &p->item);
-    else
-        transaction_refuse(&p->call.request, E_NOT_COORDINATOR);
-    return p;
-}
 
 /* ---- InitProducerId, and what else may need a new producer id ---- */
 
 struct producer_change {
-    struct scatter *scatter;
-    struct transaction_part *part;
+    struct coordinator_call *call;
     struct producer_id_wait wait;
 };
 
 static void producer_id_taken(struct producer_id_wait *w, enum err err, int64_t id)
 {
     struct producer_change *c = container_of(w, struct producer_change, wait);
-    struct request *r = c->scatter->request;
+    struct request *r = c->call->calls->from;
 
     if (err) {
-        transaction_refuse(&c->part->call.request, err);
+        transaction_refuse(&c->call->request, err);
         request_reply(r);
         return;
     }
-    c->part->call.request.new_producer_id = id;
-    scatter_go(c->scatter);
+    c->call->request.new_producer_id = id;
+    coordinator_calls_send(c->call->calls);
 }
 
 static void producer_changed(struct request *r)
 {
     struct producer_change *c = r->state;
 
-    if (c->part->call.request.wants_producer_id) {
-        c->part->call.request.wants_producer_id = false;
+    if (c->call->request.wants_producer_id) {
+        c->call->request.wants_producer_id = false;
         c->wait.done = producer_id_taken;
         producer_id_take(r->net->producer_ids, &c->wait);
         return;
@@ -132,21 +49,21 @@ static void producer_changed(struct request *r)
 }
 
 /* Sends r->in to the coordinator. If the coordinator needs a new producer id, it is asked again with one. */
-static void producer_change(struct request *r, int16_t api, struct slice transactional_id)
+static void producer_change(struct request *r, struct slice transactional_id)
 {
+    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, producer_changed);
     struct producer_change *c = arena_alloc(&r->arena, sizeof(*c));
 
     r->state = c;
-    c->scatter = ask_new(r, producer_changed);
-    c->part = ask(c->scatter, transactional_id, api, r->in, r->out);
-    scatter_go(c->scatter);
+    c->call = coordinator_calls_add(calls, transactional_id, r->in, r->out);
+    coordinator_calls_send(calls);
 }
 
 void transactional_producer_init(struct request *r)
 {
     const struct InitProducerIdRequest *in = r->in;
 
-    producer_change(r, API_InitProducerId, in->transactional_id);
+    producer_change(r, in->transactional_id);
 }
 
 /* ---- AddPartitionsToTxn ---- */
@@ -218,7 +135,7 @@ void add_partitions_to_txn(struct request *r)
     struct AddPartitionsToTxnResponse *out = r->out;
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result;
-    struct scatter *s = ask_new(r, add_partitions_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, add_partitions_done);
 
     if (r->version >= 4) {
         if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
@@ -232,10 +149,9 @@ void add_partitions_to_txn(struct request *r)
             result = &out->results_by_transaction.v[i];
             result->transactional_id = in->transactions.v[i].transactional_id;
             if (partitions_check(r, &in->transactions.v[i], result))
-                (void)ask(s, result->transactional_id, API_AddPartitionsToTxn, &in->transactions.v[i],
-                          result);
+                coordinator_calls_add(calls, result->transactional_id, &in->transactions.v[i], result);
         }
-        scatter_go(s);
+        coordinator_calls_send(calls);
         return;
     }
     one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
@@ -245,15 +161,11 @@ void add_partitions_to_txn(struct request *r)
     one->topics.v = in->v3_and_below_topics.v;
     one->topics.n = in->v3_and_below_topics.n;
     r->state = result = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id)) {
-        struct transaction_part p = {0};
-        part_init(&p, r, API_AddPartitionsToTxn, one, result);
-        p.call.request.arena = &r->arena;
-        transaction_refuse(&p.call.request, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    } else if (partitions_check(r, one, result)) {
-        (void)ask(s, one->transactional_id, API_AddPartitionsToTxn, one, result);
-    }
-    scatter_go(s);
+    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
+        coordinator_calls_refuse(calls, one, result, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    else if (partitions_check(r, one, result))
+        coordinator_calls_add(calls, one->transactional_id, one, result);
+    coordinator_calls_send(calls);
 }
 
 /* ---- AddOffsetsToTxn ---- */
@@ -272,10 +184,10 @@ void add_offsets_to_txn(struct request *r)
 {
     const struct AddOffsetsToTxnRequest *in = r->in;
     struct AddOffsetsToTxnResponse *out = r->out;
-    const struct image_topic *offsets = image_topic_by_name(r->net->image, OFFSETS_TOPIC);
+    const struct image_topic *offsets = image_topic_by_name(r->net->image, SLICE(group_coordinator.topic));
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topic;
-    struct scatter *s;
+    struct coordinator_calls *calls;
     enum err err = E_OK;
 
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id))
@@ -293,16 +205,17 @@ void add_offsets_to_txn(struct request *r)
     one->producer_epoch = in->producer_epoch;
     PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic, one->topics, 1);
     topic = &one->topics.v[0];
-    topic->name = OFFSETS_TOPIC;
+    topic->name = SLICE(group_coordinator.topic);
     topic->partitions.v = arena_alloc(&r->arena, sizeof(*topic->partitions.v));
     topic->partitions.n = 1;
     topic->partitions.v[0] = group_partition(
         in->group_id, offsets ? (int32_t)offsets->partitions.count
                               : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    s = ask_new(r, add_offsets_done);
-    (void)ask(s, in->transactional_id, API_AddPartitionsToTxn, one, r->state);
-    scatter_go(s);
+    calls = coordinator_calls_new(r, &transaction_coordinator, add_offsets_done);
+    calls->common.api = API_AddPartitionsToTxn;
+    coordinator_calls_add(calls, in->transactional_id, one, r->state);
+    coordinator_calls_send(calls);
 }
 
 /* ---- EndTxn ---- */
@@ -317,7 +230,7 @@ void end_txn(struct request *r)
         request_reply(r);
         return;
     }
-    producer_change(r, API_EndTxn, in->transactional_id);
+    producer_change(r, in->transactional_id);
 }
 
 /* ---- DescribeTransactions ---- */
@@ -352,33 +265,24 @@ void describe_transactions(struct request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct described *d = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(*d));
-    struct scatter *s = ask_new(r, describe_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, describe_done);
 
     r->state = d;
     for (int32_t i = 0; i < in->transactional_ids.n; i++) {
         d[i].in.transactional_ids.v = &in->transactional_ids.v[i];
         d[i].in.transactional_ids.n = 1;
         proto_defaults(&DescribeTransactionsResponse_type, &d[i].out);
-        if (authorize(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, in->transactional_ids.v[i])) {
-            (void)ask(s, in->transactional_ids.v[i], API_DescribeTransactions, &d[i].in, &d[i].out);
-            continue;
-        }
-        PROTO_ARRAY_NEW(&r->arena, DescribeTransactionsResponse_TransactionState, d[i].out.transaction_states,
-                        1);
-        d[i].out.transaction_states.v[0].transactional_id = in->transactional_ids.v[i];
-        d[i].out.transaction_states.v[0].error_code = err_wire(E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+        if (authorize(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, in->transactional_ids.v[i]))
+            coordinator_calls_add(calls, in->transactional_ids.v[i], &d[i].in, &d[i].out);
+        else
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
-    scatter_go(s);
+    coordinator_calls_send(calls);
 }
 
 /* ---- ListTransactions ---- */
 
 enum { IDS_PER_STEP = 1000 };
-
-static const struct ListTransactionsResponse *answer_of(const struct scatter_item *item)
-{
-    return container_of(item, const struct transaction_part, item)->call.request.out;
-}
 
 /* Takes the ids that the client may not describe out of the answer, and then those that don't match its pattern. */
 struct list_filter {
@@ -433,15 +337,16 @@ static void list_filter_start(struct request *r)
 static void list_done(struct request *r)
 {
     struct ListTransactionsResponse *out = r->out;
-    const struct scatter *s = r->state;
+    const struct coordinator_calls *calls = r->state;
     int32_t n = 0;
 
-    scatter_each(it, s) n += answer_of(it)->transaction_states.n;
+    coordinator_calls_each(call, calls) n +=
+        ((const struct ListTransactionsResponse *)call->request.out)->transaction_states.n;
     PROTO_ARRAY_NEW(&r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
     n = 0;
-    scatter_each(it, s)
+    coordinator_calls_each(call, calls)
     {
-        const struct ListTransactionsResponse *part = answer_of(it);
+        const struct ListTransactionsResponse *part = call->request.out;
 
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
@@ -453,21 +358,10 @@ static void list_done(struct request *r)
 
 void list_transactions(struct request *r)
 {
-    const struct image_topic *topic = image_topic_by_name(r->net->image, TRANSACTION_TOPIC);
-    struct scatter *s = ask_new(r, list_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, list_done);
 
     r->in = transactions_list_prepare(r->in, r->out, &r->arena);
-    r->state = s;
-    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
-        struct scatter_item item = {.partition = i};
-        struct transaction_part *p;
-
-        if (!coordinator_resolve(r, topic, &item))
-            continue;
-        p = arena_alloc(&r->arena, sizeof(*p));
-        p->item = item;
-        part_init(p, r, API_ListTransactions, r->in, proto_new(r->handler->out, &r->arena, 1));
-        scatter_add(s, &p->item);
-    }
-    scatter_go(s);
+    r->state = calls;
+    coordinator_calls_add_all(calls, r->in);
+    coordinator_calls_send(calls);
 }

@@ -1,6 +1,10 @@
 #include "broker/coordinator/coordinator.h"
+#include "base/call.h"
 #include "base/check.h"
+#include "base/time.h"
 #include "base/trace.h"
+#include "broker/coordinator/calls.h"
+#include "broker/group/group.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* records that one step of loading replays */
@@ -8,12 +12,18 @@ enum {
     LOAD_RETRY_MS = 1000
 };
 
-/* Partitions are loaded one after the other, in steps that post themselves; the loop's other work runs between them. */
-struct coordinators {
+/* In the order of FindCoordinator's key types. */
+static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator};
+enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+
+/* The coordinators of one kind on one DISK loop. Their partitions are loaded one after the other, in steps that post themselves; the
+ * loop's other work runs between them. */
+struct coordinator_set {
     struct disk_loop *disk;
     const struct coordinator_kind *kind;
-    void *arg;
-    struct list list; /* struct coordinator.link */
+    void *shared;
+    struct list list;       /* struct coordinator.link */
+    struct step_effects fx; /* of the step under way */
     struct codec_cache *codecs;
     struct coordinator *loading; /* the one that is being loaded; NULL: none */
     struct msg load;
@@ -22,315 +32,79 @@ struct coordinators {
     bool stopped;
     bool registered; /* this process is, in the newest image */
     uint8_t *buf;    /* what was read from the log of `loading` */
-    size_t room;
+    size_t capacity;
     struct slice rest; /* the part of it that isn't replayed yet */
 };
 
-static void load_step(struct msg *msg);
-static void load_again(struct timer *t);
+struct coordinators {
+    struct disk_loop *disk;
+    struct coordinator_set sets[KINDS];
+};
 
-struct coordinators *coordinators_new(struct disk_loop *disk, const struct coordinator_kind *kind, void *arg)
+/* ---- finding a coordinator ---- */
+
+const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type)
 {
-    struct coordinators *cs = heap_alloc(disk->node->heap, sizeof(*cs));
-
-    cs->disk = disk;
-    cs->kind = kind;
-    cs->arg = arg;
-    cs->retry.fire = load_again;
-    list_init(&cs->retry.link);
-    cs->codecs = codec_cache_new(disk->node->heap);
-    list_init(&cs->list);
-    return cs;
+    return key_type >= 0 && key_type < KINDS ? kinds[key_type] : NULL;
 }
 
-struct coordinator *coordinators_next(struct coordinators *cs, struct coordinator *after)
+const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic)
 {
-    struct list *next = after ? after->link.next : cs->list.next;
-
-    return next == &cs->list ? NULL : container_of(next, struct coordinator, link);
+    for (int i = 0; i < KINDS; i++)
+        if (slice_eq(topic, SLICE(kinds[i]->topic)))
+            return kinds[i];
+    return NULL;
 }
 
-/* ---- loading ---- */
-
-/* Returns the next partition to load. NULL: there is none now, but there may be one at *later. */
-static struct coordinator *next_to_load(struct coordinators *cs, int64_t *later)
+const struct image_partition *coordinator_partition(const struct image *image,
+                                                    const struct coordinator_kind *kind, struct slice key)
 {
-    *later = INT64_MAX;
-    coordinators_each(c, cs)
-    {
-        if (c->phase != COORDINATOR_LOADING)
-            continue;
-        if (c->not_before_ns <= loop_now(cs->disk->loop))
+    const struct image_topic *topic = image_topic_by_name(image, SLICE(kind->topic));
+
+    return topic ? image_partition(topic, group_partition(key, (int32_t)topic->partitions.count)) : NULL;
+}
+
+static struct coordinator_set *set_of(struct disk_loop *disk, const struct coordinator_kind *kind)
+{
+    struct coordinator_set *set = disk->coordinators->sets;
+
+    while (set->kind != kind)
+        set++;
+    return set;
+}
+
+static struct coordinator *set_find(struct coordinator_set *set, int32_t partition)
+{
+    list_each (it, &set->list) {
+        struct coordinator *c = container_of(it, struct coordinator, link);
+
+        if (c->partition == partition)
             return c;
-        *later = c->not_before_ns < *later ? c->not_before_ns : *later;
     }
     return NULL;
 }
 
-static void load_more(struct coordinators *cs)
+enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
+                          struct coordinator **out)
 {
-    if (cs->posted || cs->stopped)
-        return;
-    cs->posted = true;
-    loop_post(cs->disk->loop, &cs->load, load_step);
+    *out = set_find(set_of(disk, kind), partition);
+    if (!*out || (*out)->phase == COORDINATOR_FAILED)
+        return E_NOT_COORDINATOR;
+    return (*out)->phase == COORDINATOR_LOADING ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
 }
 
-static void load_again(struct timer *t)
+struct coordinator *coordinators_next(struct disk_loop *disk, const struct coordinator_kind *kind,
+                                      struct coordinator *after)
 {
-    load_more(container_of(t, struct coordinators, retry));
+    struct list *head = &set_of(disk, kind)->list;
+
+    for (struct list *it = after ? after->link.next : head->next; it != head; it = it->next)
+        if (container_of(it, struct coordinator, link)->core)
+            return container_of(it, struct coordinator, link);
+    return NULL;
 }
 
-static void buffer_drop(struct coordinators *cs)
-{
-    heap_free(cs->disk->node->heap, cs->buf);
-    cs->buf = NULL;
-    cs->room = 0;
-    cs->rest = SLICE_NULL;
-}
-
-static void load_end(struct coordinator *c, enum err err)
-{
-    struct coordinators *cs = c->all;
-    struct io *io = cs->disk->node->io;
-
-    buffer_drop(cs);
-    cs->loading = NULL;
-    if (err && !err_damaged(err)) { /* a full disk, say: there may be room later */
-        TRACE(io, coordinator_loads_later, cs->kind->topic, c->partition, err_text(err));
-        c->not_before_ns = loop_now(cs->disk->loop) + (int64_t)LOAD_RETRY_MS * NS_PER_MS;
-        return;
-    }
-    c->phase = err ? COORDINATOR_FAILED : COORDINATOR_ACTIVE;
-    if (err) {
-        TRACE(io, coordinator_not_loaded, cs->kind->topic, c->partition, err_text(err));
-        cs->kind->end(c->state);
-        c->state = NULL;
-        return;
-    }
-    if (c->end > 0)
-        TRACE(io, coordinator_loaded, cs->kind->topic, c->partition, (long long)c->end,
-              (long long)((loop_now(cs->disk->loop) - c->began_ns) / NS_PER_MS));
-    if (c->unread > 0)
-        TRACE(io, coordinator_unread, cs->kind->topic, c->partition, c->unread);
-    cs->kind->loaded(c->state);
-}
-
-static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
-{
-    struct coordinators *cs = c->all;
-    bool pending = v->attributes & BATCH_TRANSACTIONAL && cs->kind->replay_pending;
-    struct record_iter it;
-    struct record r;
-    struct marker m;
-    enum err err;
-
-    if (!batch_crc_ok(v))
-        return E_CORRUPT_MESSAGE;
-    if (v->attributes & BATCH_CONTROL) {
-        if (pending && marker_read(v, &m))
-            cs->kind->transaction_ended(c->state, m.producer_id, m.commit);
-    } else {
-        record_iter_open(&it, cs->disk->node->heap, cs->codecs, v, RECORD_MAX);
-        while (!(err = record_next(&it, &r)))
-            c->unread += (pending ? cs->kind->replay_pending(c->state, v->producer_id, r.key, r.value)
-                                  : cs->kind->replay(c->state, r.key, r.value)) != E_OK;
-        record_iter_close(&it);
-        if (err != E_EOF)
-            return err;
-    }
-    c->end = v->last_offset + 1;
-    return E_OK;
-}
-
-/* Reads the next part of the log into the buffer. The log's end may lie after the last batch, because
- * compaction removes batches. */
-static enum err stretch_read(struct coordinator *c, struct partition *p)
-{
-    struct coordinators *cs = c->all;
-    struct log_limits limits = {.up_to = log_end(p->log),
-                                .max_bytes = (size_t)config_int(cs->disk->config, cs->kind->load_buffer_size),
-                                .min_one = true};
-    struct log_range range;
-    size_t got;
-    enum err err = log_read(p->log, c->end, &limits, &range);
-
-    if (err)
-        return err;
-    if (range.len == 0) {
-        c->end = log_end(p->log);
-        return E_OK;
-    }
-    if (range.len > cs->room) {
-        buffer_drop(cs);
-        cs->buf = heap_alloc(cs->disk->node->heap, range.len);
-        cs->room = range.len;
-    }
-    err = file_read(range.file, range.at, cs->buf, range.len, &got);
-    if (!err)
-        cs->rest = slice_of(cs->buf, got);
-    log_range_drop(&range);
-    return err;
-}
-
-/* Replays batches from the buffer, as many as one step takes. The last one may be cut off; it is read
- * again. */
-static enum err stretch_replay(struct coordinator *c)
-{
-    struct coordinators *cs = c->all;
-    const uint8_t *from = cs->rest.p;
-    uint64_t unpacked_max = codec_spent(cs->codecs) + STEP_BYTES;
-    struct batch_view v;
-    enum err err = E_OK;
-
-    while (!err && cs->rest.len > 0 && cs->rest.p - from < STEP_BYTES &&
-           codec_spent(cs->codecs) < unpacked_max) {
-        err = batch_next(&cs->rest, &v);
-        if (err == E_TRUNCATED && cs->rest.p != cs->buf) {
-            cs->rest.len = 0;
-            return E_OK;
-        }
-        if (!err)
-            err = batch_replay(c, &v);
-    }
-    return err;
-}
-
-static void load_step(struct msg *msg)
-{
-    struct coordinators *cs = container_of(msg, struct coordinators, load);
-    struct coordinator *c;
-    struct partition *p;
-    int64_t later;
-    enum err err;
-
-    cs->posted = false;
-    if (cs->stopped)
-        return;
-    c = cs->loading ? cs->loading : next_to_load(cs, &later);
-    if (!c) {
-        if (later != INT64_MAX)
-            timer_set(cs->disk->loop, &cs->retry, later);
-        return;
-    }
-    cs->loading = c;
-    err = partition_find(cs->disk->partitions, &c->topic_id, c->partition, &p);
-    if (!err && c->end < log_start(p->log))
-        c->end = log_start(p->log);
-    if (!err && cs->rest.len == 0 && c->end < log_end(p->log))
-        err = stretch_read(c, p);
-    if (!err)
-        err = stretch_replay(c);
-    if (err || c->end == log_end(p->log))
-        load_end(c, err);
-    load_more(cs);
-}
-
-/* ---- coming and going ---- */
-
-static void coordinator_begin(struct coordinators *cs, const struct image_topic *topic,
-                              const struct image_partition *ip)
-{
-    struct coordinator *c = heap_alloc(cs->disk->node->heap, sizeof(*c));
-
-    c->all = cs;
-    c->topic_id = topic->id;
-    c->partition = partition_index(ip);
-    c->leader_epoch = ip->leader_epoch;
-    c->began_ns = loop_now(cs->disk->loop);
-    c->state = cs->kind->begin(cs->arg, c);
-    list_add(&cs->list, &c->link);
-    load_more(cs);
-}
-
-static void coordinator_end(struct coordinator *c)
-{
-    struct coordinators *cs = c->all;
-
-    if (c == cs->loading) {
-        buffer_drop(cs);
-        cs->loading = NULL;
-    }
-    list_remove(&c->link);
-    if (c->state)
-        cs->kind->end(c->state);
-    heap_free(cs->disk->node->heap, c);
-}
-
-/* Before this process is registered, the image shows what the last process led. After a power cut its log may lack records that the other
- * replicas have. */
-static const struct image_partition *led_here(const struct coordinators *cs, const struct image_topic *topic,
-                                              int32_t index)
-{
-    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
-
-    return cs->registered && ip && ip->leader == cs->disk->node->id &&
-                   disk_of(cs->disk->node, disk_key(topic->name, index)) == cs->disk
-               ? ip
-               : NULL;
-}
-
-static bool is_known(struct coordinators *cs, int32_t partition)
-{
-    coordinators_each(c, cs) if (c->partition == partition) return true;
-    return false;
-}
-
-void coordinators_adopted(struct coordinators *cs, const struct published *old, const struct published *now)
-{
-    const struct image_topic *topic = image_topic_by_name(now->image, SLICE(cs->kind->topic));
-
-    if (cs->stopped || (old && topic == image_topic_by_name(old->image, SLICE(cs->kind->topic)) &&
-                        cs->registered == cs->disk->partitions->registered))
-        return;
-    cs->registered = cs->disk->partitions->registered;
-    list_each_safe (it, &cs->list) {
-        struct coordinator *c = container_of(it, struct coordinator, link);
-        const struct image_partition *ip = led_here(cs, topic, c->partition);
-        if (!ip || ip->leader_epoch != c->leader_epoch || !uuid_eq(topic->id, c->topic_id))
-            coordinator_end(c);
-    }
-    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
-        const struct image_partition *ip = led_here(cs, topic, i);
-        if (ip && !is_known(cs, i))
-            coordinator_begin(cs, topic, ip);
-    }
-}
-
-void coordinators_stop(struct coordinators *cs)
-{
-    cs->stopped = true;
-    timer_stop(&cs->retry);
-    while (!list_empty(&cs->list))
-        coordinator_end(list_first(&cs->list, struct coordinator, link));
-}
-
-void coordinators_drop(struct coordinators *cs)
-{
-    ASSERT(list_empty(&cs->list));
-    codec_cache_drop(cs->codecs);
-    heap_free(cs->disk->node->heap, cs);
-}
-
-/* ---- requests ---- */
-
-enum err coordinator_ready(const struct coordinator *c)
-{
-    static const enum err as[] = {[COORDINATOR_LOADING] = E_COORDINATOR_LOAD_IN_PROGRESS,
-                                  [COORDINATOR_ACTIVE] = E_OK,
-                                  [COORDINATOR_FAILED] = E_NOT_COORDINATOR};
-
-    return as[c->phase];
-}
-
-enum err coordinator_find(struct coordinators *cs, int32_t partition, struct coordinator **out)
-{
-    coordinators_each(c, cs) if (c->partition == partition)
-    {
-        *out = c;
-        return coordinator_ready(c);
-    }
-    return E_NOT_COORDINATOR;
-}
+/* ---- the log ---- */
 
 /* Translates errors of Produce, which a coordinator's clients don't expect. */
 static enum err coordinator_err(enum err err)
@@ -356,7 +130,7 @@ static enum err coordinator_err(enum err err)
 
 static enum err leads_still(struct coordinator *c, struct partition **p)
 {
-    enum err err = partition_find(c->all->disk->partitions, &c->topic_id, c->partition, p);
+    enum err err = partition_find(c->disk->partitions, &c->topic_id, c->partition, p);
 
     return !err && (*p)->rep.leader_epoch != c->leader_epoch ? E_NOT_LEADER_OR_FOLLOWER : err;
 }
@@ -364,7 +138,7 @@ static enum err leads_still(struct coordinator *c, struct partition **p)
 static enum err batch_append(struct coordinator *c, struct partition *p, struct slice batch,
                              int8_t transaction_version)
 {
-    struct partitions *ps = c->all->disk->partitions;
+    struct partitions *ps = c->disk->partitions;
     struct log_append a = {.bytes = batch,
                            .origin = LOG_FROM_COORDINATOR,
                            .leader_epoch = c->leader_epoch,
@@ -384,58 +158,52 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
     return E_OK;
 }
 
-enum err coordinator_append(struct coordinator *c, const struct batch_record *v, int32_t n)
-{
-    return coordinator_append_for(c, -1, -1, v, n);
-}
-
-static bool too_large(const struct partition *p, const struct batch_record *v, int32_t n)
+/* max.message.bytes limits each record, and not the batch: a group with very many offsets or members must be deleted or changed as
+ * a whole. */
+static bool too_large(const struct partition *p, const struct step_effects *fx)
 {
     size_t most = (size_t)log_settings(p->log)->max_message_bytes;
 
-    for (int32_t i = 0; i < n; i++)
-        if (v[i].key.len + v[i].value.len > most)
+    for (int i = 0; i < fx->records.n; i++)
+        if (fx->records.v[i].key.len + fx->records.v[i].value.len > most)
             return true;
     return false;
 }
 
-enum err coordinator_append_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch,
-                                const struct batch_record *v, int32_t n)
+/* Appends a step's records as one batch. After an error the log is unchanged. */
+static enum err append_records(struct coordinator *c, const struct step_effects *fx)
 {
-    struct coordinators *cs = c->all;
     struct batch_spec spec;
     struct partition *p;
     struct bytes batch;
-    enum err err = leads_still(c, &p);
+    enum err err = allowance_exceeded(fx->allowance) ? E_RECORD_LIST_TOO_LARGE : leads_still(c, &p);
 
-    ASSERT(c->phase == COORDINATOR_ACTIVE);
-    if (!err && too_large(p, v, n))
+    if (!err && too_large(p, fx))
         err = E_MESSAGE_TOO_LARGE;
-    if (err || n == 0)
+    if (err)
         return coordinator_err(err);
     batch_spec_init(&spec);
-    spec.codec = cs->kind->codec(cs->disk->config);
-    spec.v = v;
-    spec.n = n;
-    spec.producer_id = producer_id;
-    spec.producer_epoch = producer_epoch;
-    if (producer_id != -1)
+    spec.codec = c->kind->codec ? c->kind->codec(c->disk->config) : CODEC_NONE;
+    spec.v = fx->records.v;
+    spec.n = fx->records.n;
+    spec.producer_id = fx->producer.id;
+    spec.producer_epoch = fx->producer.epoch;
+    if (fx->producer.id != -1)
         spec.attributes = BATCH_TRANSACTIONAL;
-    bytes_init(&batch, cs->disk->node->heap);
-    batch_build(cs->codecs, &spec, &batch);
+    bytes_init(&batch, c->disk->node->heap);
+    batch_build(c->set->codecs, &spec, &batch);
     err = batch_append(c, p, bytes_slice(&batch), 0);
     bytes_drop(&batch);
     return coordinator_err(err);
 }
 
-enum err coordinator_append_marker(struct coordinator *c, const struct marker *m, int8_t transaction_version)
+static enum err append_marker(struct coordinator *c, const struct marker *m, int8_t transaction_version)
 {
-    struct node *node = c->all->disk->node;
+    struct node *node = c->disk->node;
     struct partition *p;
     struct bytes batch;
     enum err err = leads_still(c, &p);
 
-    ASSERT(c->phase == COORDINATOR_ACTIVE);
     if (err)
         return coordinator_err(err);
     bytes_init(&batch, node->heap);
@@ -454,7 +222,7 @@ static void committed(struct hw_wait *hw, enum err err)
 
 void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
 {
-    struct disk_loop *disk = c->all->disk;
+    struct disk_loop *disk = c->disk;
     struct partition *p;
     enum err err = leads_still(c, &p);
 
@@ -463,8 +231,443 @@ void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
         return;
     }
     w->hw.last_offset = c->end - 1;
-    w->hw.deadline =
-        loop_now(disk->loop) + config_int(disk->config, c->all->kind->commit_timeout) * (int64_t)NS_PER_MS;
+    w->hw.deadline = loop_now(disk->loop) + config_int(disk->config, c->kind->commit_timeout) * NS_PER_MS;
     w->hw.done = committed;
     partition_wait(disk->partitions, p, &w->hw);
+}
+
+void coordinator_end_transaction(struct coordinator *c, const struct marker *m, int8_t transaction_version,
+                                 struct coordinator_wait *w)
+{
+    enum err err = append_marker(c, m, transaction_version);
+
+    if (err) {
+        w->done(w, err);
+        return;
+    }
+    c->kind->transaction_ended(c->core, m->producer_id, m->commit);
+    coordinator_wait(c, w);
+}
+
+/* ---- a step: decide, append, apply, respond ---- */
+
+struct step_time coordinator_now(const struct coordinator *c)
+{
+    return (struct step_time){.ms = loop_now(c->disk->loop) / NS_PER_MS,
+                              .wall_ms = io_wall_ms(c->disk->node->io)};
+}
+
+static struct coordinator_call *take_call(struct list *requests)
+{
+    struct coordinator_call *call = list_first(requests, struct coordinator_call, request.link);
+
+    if (call)
+        list_remove(&call->request.link);
+    return call;
+}
+
+static void call_committed(struct coordinator_wait *w, enum err err)
+{
+    coordinator_call_return(container_of(w, struct coordinator_call, wait), err);
+}
+
+static void send_responses(struct coordinator *c)
+{
+    struct coordinator_call *call;
+
+    while ((call = take_call(&c->fx->responses)))
+        coordinator_call_return(call, E_OK);
+    while ((call = take_call(&c->fx->responses_committed))) {
+        call->wait.done = call_committed;
+        coordinator_wait(c, &call->wait);
+    }
+}
+
+/* Carries out what the core has decided, and moves the requests that must be decided again to `again`. */
+static void carry_out(struct coordinator *c, struct step_time now, struct list *again)
+{
+    struct node *node = c->disk->node;
+    struct step_effects *fx = c->fx;
+
+    if (fx->no_memory_for.p)
+        state_memory_refused(&node->state_memory, node->io, c->disk->loop, c->kind->memory,
+                             fx->no_memory_for);
+    if (fx->records.n > 0)
+        c->kind->appended(c->core, fx, append_records(c, fx), now);
+    send_responses(c);
+    for (int i = 0; i < fx->tasks.n; i++)
+        c->kind->start_task(c, fx->tasks.v[i]);
+    list_take(again, &fx->again);
+    step_effects_reset(fx);
+}
+
+static void set_timer(struct coordinator *c)
+{
+    int64_t due = c->kind->due(c->core), now_ms = loop_now(c->disk->loop) / NS_PER_MS;
+
+    if (due == INT64_MAX)
+        timer_stop(&c->timer);
+    else
+        timer_set(c->disk->loop, &c->timer, (due > now_ms ? due : now_ms) * NS_PER_MS);
+}
+
+void coordinator_finish_step(struct coordinator *c, struct step_time now)
+{
+    struct coordinator_call *call;
+    struct list again;
+
+    ASSERT(c->phase == COORDINATOR_ACTIVE);
+    list_init(&again);
+    carry_out(c, now, &again);
+    while ((call = take_call(&again))) {
+        c->kind->request(c->core, &call->request, now, c->fx);
+        carry_out(c, now, &again);
+    }
+    set_timer(c);
+}
+
+/* Makes only one step, so that the loop's other work isn't held up. The timer is due again at once if there is more. */
+static void tick(struct timer *timer)
+{
+    struct coordinator *c = container_of(timer, struct coordinator, timer);
+    struct step_time now = coordinator_now(c);
+
+    c->kind->tick(c->core, now, c->fx);
+    coordinator_finish_step(c, now);
+}
+
+static void close_core(struct coordinator *c)
+{
+    timer_stop(&c->timer);
+    if (c->kind->cancel_tasks)
+        c->kind->cancel_tasks(c);
+    c->kind->close(c->core, E_NOT_COORDINATOR, c->fx);
+    c->core = NULL;
+    send_responses(c);
+    step_effects_reset(c->fx);
+}
+
+/* ---- loading ---- */
+
+static void load_step(struct msg *msg);
+
+/* Returns the next partition to load. NULL: there is none now, but there may be one at *later. */
+static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *later)
+{
+    *later = INT64_MAX;
+    list_each (it, &set->list) {
+        struct coordinator *c = container_of(it, struct coordinator, link);
+
+        if (c->phase != COORDINATOR_LOADING)
+            continue;
+        if (c->not_before_ns <= loop_now(set->disk->loop))
+            return c;
+        *later = c->not_before_ns < *later ? c->not_before_ns : *later;
+    }
+    return NULL;
+}
+
+static void load_more(struct coordinator_set *set)
+{
+    if (set->posted || set->stopped)
+        return;
+    set->posted = true;
+    loop_post(set->disk->loop, &set->load, load_step);
+}
+
+static void load_again(struct timer *t)
+{
+    load_more(container_of(t, struct coordinator_set, retry));
+}
+
+static void buffer_drop(struct coordinator_set *set)
+{
+    heap_free(set->disk->node->heap, set->buf);
+    set->buf = NULL;
+    set->capacity = 0;
+    set->rest = SLICE_NULL;
+}
+
+static void load_end(struct coordinator *c, enum err err)
+{
+    struct coordinator_set *set = c->set;
+    struct io *io = set->disk->node->io;
+    struct step_time now = coordinator_now(c);
+
+    buffer_drop(set);
+    set->loading = NULL;
+    if (err && !err_damaged(err)) { /* a full disk, say: there may be space later */
+        TRACE(io, coordinator_loads_later, set->kind->topic, c->partition, err_text(err));
+        c->not_before_ns = loop_now(set->disk->loop) + LOAD_RETRY_MS * NS_PER_MS;
+        return;
+    }
+    c->phase = err ? COORDINATOR_FAILED : COORDINATOR_ACTIVE;
+    if (err) {
+        TRACE(io, coordinator_not_loaded, set->kind->topic, c->partition, err_text(err));
+        close_core(c);
+        return;
+    }
+    if (c->end > 0)
+        TRACE(io, coordinator_loaded, set->kind->topic, c->partition, (long long)c->end,
+              (long long)((loop_now(set->disk->loop) - c->began_ns) / NS_PER_MS));
+    if (c->unread > 0)
+        TRACE(io, coordinator_unread, set->kind->topic, c->partition, c->unread);
+    c->kind->loaded(c->core, now, c->fx);
+    coordinator_finish_step(c, now);
+}
+
+static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
+{
+    struct coordinator_set *set = c->set;
+    bool pending = v->attributes & BATCH_TRANSACTIONAL && set->kind->replay_pending;
+    struct record_iter it;
+    struct record r;
+    struct marker m;
+    enum err err;
+
+    if (!batch_crc_ok(v))
+        return E_CORRUPT_MESSAGE;
+    if (v->attributes & BATCH_CONTROL) {
+        if (pending && marker_read(v, &m))
+            set->kind->transaction_ended(c->core, m.producer_id, m.commit);
+    } else {
+        record_iter_open(&it, set->disk->node->heap, set->codecs, v, RECORD_MAX);
+        while (!(err = record_next(&it, &r)))
+            c->unread += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value)
+                                  : set->kind->replay(c->core, r.key, r.value)) != E_OK;
+        record_iter_close(&it);
+        if (err != E_EOF)
+            return err;
+    }
+    c->end = v->last_offset + 1;
+    return E_OK;
+}
+
+/* Reads the next part of the log into the buffer. The log's end may lie after the last batch, because
+ * compaction removes batches. */
+static enum err stretch_read(struct coordinator *c, struct partition *p)
+{
+    struct coordinator_set *set = c->set;
+    struct log_limits limits = {.up_to = log_end(p->log),
+                                .max_bytes =
+                                    (size_t)config_int(set->disk->config, set->kind->load_buffer_size),
+                                .min_one = true};
+    struct log_range range;
+    size_t got;
+    enum err err = log_read(p->log, c->end, &limits, &range);
+
+    if (err)
+        return err;
+    if (range.len == 0) {
+        c->end = log_end(p->log);
+        return E_OK;
+    }
+    if (range.len > set->capacity) {
+        buffer_drop(set);
+        set->buf = heap_alloc(set->disk->node->heap, range.len);
+        set->capacity = range.len;
+    }
+    err = file_read(range.file, range.at, set->buf, range.len, &got);
+    if (!err)
+        set->rest = slice_of(set->buf, got);
+    log_range_drop(&range);
+    return err;
+}
+
+/* Replays batches from the buffer, as many as one step takes. The last one may be cut off; it is read
+ * again. */
+static enum err stretch_replay(struct coordinator *c)
+{
+    struct coordinator_set *set = c->set;
+    const uint8_t *from = set->rest.p;
+    uint64_t unpacked_max = codec_spent(set->codecs) + STEP_BYTES;
+    struct batch_view v;
+    enum err err = E_OK;
+
+    while (!err && set->rest.len > 0 && set->rest.p - from < STEP_BYTES &&
+           codec_spent(set->codecs) < unpacked_max) {
+        err = batch_next(&set->rest, &v);
+        if (err == E_TRUNCATED && set->rest.p != set->buf) {
+            set->rest.len = 0;
+            return E_OK;
+        }
+        if (!err)
+            err = batch_replay(c, &v);
+    }
+    return err;
+}
+
+static void load_step(struct msg *msg)
+{
+    struct coordinator_set *set = container_of(msg, struct coordinator_set, load);
+    struct coordinator *c;
+    struct partition *p;
+    int64_t later;
+    enum err err;
+
+    set->posted = false;
+    if (set->stopped)
+        return;
+    c = set->loading ? set->loading : next_to_load(set, &later);
+    if (!c) {
+        if (later != INT64_MAX)
+            timer_set(set->disk->loop, &set->retry, later);
+        return;
+    }
+    set->loading = c;
+    err = partition_find(set->disk->partitions, &c->topic_id, c->partition, &p);
+    if (!err && c->end < log_start(p->log))
+        c->end = log_start(p->log);
+    if (!err && set->rest.len == 0 && c->end < log_end(p->log))
+        err = stretch_read(c, p);
+    if (!err)
+        err = stretch_replay(c);
+    if (err || c->end == log_end(p->log))
+        load_end(c, err);
+    load_more(set);
+}
+
+/* ---- coming and going ---- */
+
+static void coordinator_begin(struct coordinator_set *set, const struct image_topic *topic,
+                              const struct image_partition *ip)
+{
+    struct coordinator *c = heap_alloc(set->disk->node->heap, sizeof(*c));
+    uint64_t seed;
+
+    c->kind = set->kind;
+    c->disk = set->disk;
+    c->shared = set->shared;
+    c->fx = &set->fx;
+    c->set = set;
+    c->topic_id = topic->id;
+    c->partition = partition_index(ip);
+    c->leader_epoch = ip->leader_epoch;
+    c->began_ns = loop_now(set->disk->loop);
+    c->timer.fire = tick;
+    list_init(&c->timer.link);
+    io_random(set->disk->node->io, &seed, sizeof(seed));
+    c->core = c->kind->open(c, seed);
+    list_add(&set->list, &c->link);
+    load_more(set);
+}
+
+static void coordinator_end(struct coordinator *c)
+{
+    struct coordinator_set *set = c->set;
+
+    if (c == set->loading) {
+        buffer_drop(set);
+        set->loading = NULL;
+    }
+    list_remove(&c->link);
+    if (c->core)
+        close_core(c);
+    heap_free(set->disk->node->heap, c);
+}
+
+/* Before this process is registered, the image shows what the last process led. After a power cut its log may lack records that the other
+ * replicas have. */
+static const struct image_partition *led_here(const struct coordinator_set *set,
+                                              const struct image_topic *topic, int32_t index)
+{
+    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
+
+    return set->registered && ip && ip->leader == set->disk->node->id &&
+                   disk_of(set->disk->node, disk_key(topic->name, index)) == set->disk
+               ? ip
+               : NULL;
+}
+
+/* Ends the coordinators of partitions that have another leader or epoch now, and begins those of partitions that are led here. */
+static void follow_leaders(struct coordinator_set *set, const struct published *old,
+                           const struct published *now)
+{
+    const struct image_topic *topic = image_topic_by_name(now->image, SLICE(set->kind->topic));
+
+    if (set->stopped || (old && topic == image_topic_by_name(old->image, SLICE(set->kind->topic)) &&
+                         set->registered == set->disk->partitions->registered))
+        return;
+    set->registered = set->disk->partitions->registered;
+    list_each_safe (it, &set->list) {
+        struct coordinator *c = container_of(it, struct coordinator, link);
+        const struct image_partition *ip = led_here(set, topic, c->partition);
+        if (!ip || ip->leader_epoch != c->leader_epoch || !uuid_eq(topic->id, c->topic_id))
+            coordinator_end(c);
+    }
+    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
+        const struct image_partition *ip = led_here(set, topic, i);
+        if (ip && !set_find(set, i))
+            coordinator_begin(set, topic, ip);
+    }
+}
+
+/* ---- all coordinators of a loop ---- */
+
+struct coordinators *coordinators_new(struct disk_loop *disk)
+{
+    struct heap *heap = disk->node->heap;
+    struct coordinators *all = heap_alloc(heap, sizeof(*all));
+
+    all->disk = disk;
+    for (int i = 0; i < KINDS; i++) {
+        struct coordinator_set *set = &all->sets[i];
+
+        set->disk = disk;
+        set->kind = kinds[i];
+        set->shared = set->kind->shared_new ? set->kind->shared_new(disk) : NULL;
+        set->codecs = codec_cache_new(heap);
+        set->retry.fire = load_again;
+        list_init(&set->retry.link);
+        list_init(&set->list);
+        step_effects_init(&set->fx, heap);
+    }
+    return all;
+}
+
+void coordinators_adopted(struct coordinators *all, const struct published *old, const struct published *now)
+{
+    for (int i = 0; i < KINDS; i++) {
+        struct coordinator_set *set = &all->sets[i];
+
+        follow_leaders(set, old, now);
+        if (set->kind->adopted)
+            set->kind->adopted(set->shared, old, now);
+        coordinators_each(c, all->disk, set->kind)
+        {
+            if (c->phase == COORDINATOR_ACTIVE)
+                set_timer(c); /* the image may have given the core work */
+        }
+    }
+}
+
+void coordinators_stop(struct coordinators *all, struct msg *call)
+{
+    struct call_group *stops = call_group_new(all->disk->node->heap, all->disk->loop, call);
+
+    for (int i = 0; i < KINDS; i++) {
+        struct coordinator_set *set = &all->sets[i];
+
+        set->stopped = true;
+        timer_stop(&set->retry);
+        while (!list_empty(&set->list))
+            coordinator_end(list_first(&set->list, struct coordinator, link));
+        if (set->kind->stop)
+            set->kind->stop(set->shared, call_group_add(stops, NULL));
+    }
+    call_group_close(stops);
+}
+
+void coordinators_drop(struct coordinators *all)
+{
+    for (int i = 0; i < KINDS; i++) {
+        struct coordinator_set *set = &all->sets[i];
+
+        ASSERT(list_empty(&set->list));
+        if (set->kind->shared_drop)
+            set->kind->shared_drop(set->shared);
+        step_effects_drop(&set->fx);
+        codec_cache_drop(set->codecs);
+    }
+    heap_free(all->disk->node->heap, all);
 }

@@ -1,6 +1,6 @@
-/* Keeps the state of a coordinator's partitions in memory: groups and their offsets for __consumer_offsets,
- * transactions for __transaction_state. This file reads and appends the records, and waits until they have
- * committed. The functions in struct coordinator_kind interpret them.
+/* The runtime of all coordinators. A coordinator keeps the state that the records of one partition of an internal topic add up to, on
+ * the broker that leads the partition. A pure core decides (step/step.h). This runtime loads the partition, makes the core's steps,
+ * appends their records, waits for the high watermark, keeps the timer, and unloads. Handlers send their requests by calls.h.
  *
  *              led here                  read to its end
  *     (none) ────────────► LOADING ───────────────────────► ACTIVE
@@ -9,86 +9,123 @@
  *        │                 FAILED                              │
  *        └──── another leader or epoch, topic deleted, stop ───┘
  *
- * Loop:   the DISK loop's.
- * Order:  a request is decided, its records are appended and applied, and the answer leaves when they have
- *         committed: coordinator_append(), then coordinator_wait(). Nothing is ever undone; when leadership is
- *         lost the whole state is dropped. A request that only reads waits in the same way, until all that it may
- *         have seen has committed.
- * Always: 1. the state is the result of all records below `end`. As in Kafka, records that an admin client has
+ * Loop:   the DISK loop of the partition.
+ * Order:  a response leaves when all records that its step may have seen have committed, also if the request only reads. Nothing is
+ *         ever undone; when leadership is lost the whole state is dropped.
+ * Always: 1. the core's state is the result of all records below `end`. As in Kafka, records that an admin client has
  *            produced there since the partition was loaded don't count
- *         2. nothing is answered from a state that isn't ACTIVE */
+ *         2. only an ACTIVE coordinator decides requests */
 #pragma once
 #include "broker/replica/partitions.h"
+#include "broker/step/step.h"
 #include "log/marker.h"
 
 struct coordinator;
+struct coordinator_call;
+
+/* ---- The table of kinds ---- */
 
 struct coordinator_kind {
     const char *topic;
     enum config_id load_buffer_size; /* how much is read at once */
-    enum config_id commit_timeout;   /* how long a change may take to reach all replicas in sync */
-    enum codec (*codec)(const struct config *c);      /* compression of its batches */
-    void *(*begin)(void *arg, struct coordinator *c); /* the state before the first record */
-    /* Applies the next record of the log. value.p == NULL: a tombstone. A record that gives an error is
-     * skipped. */
-    enum err (*replay)(void *state, struct slice key, struct slice value);
-    /* The same for a record in a transaction: it takes effect only if the transaction is committed. NULL:
-     * this topic has no such records. */
-    enum err (*replay_pending)(void *state, int64_t producer_id, struct slice key, struct slice value);
-    void (*transaction_ended)(void *state, int64_t producer_id, bool commit);
-    void (*loaded)(void *state); /* all records have been applied; requests come from now on */
-    void (*end)(void *state);    /* answers waiting requests with NOT_COORDINATOR, and frees the state */
+    enum config_id commit_timeout;   /* how long a change may take to reach all in-sync replicas */
+    enum codec (*codec)(const struct config *c); /* compression of its batches; NULL: none */
+    enum state_kind memory; /* the limit to which a refusal for lack of memory is attributed */
+
+    /* The pure core of one partition. */
+    void *(*open)(struct coordinator *c,
+                  uint64_t seed); /* returns an empty core; the seed is for its hash maps */
+    /* Applies the next record of the log. value.p == NULL: a tombstone. A record that gives an error is skipped. */
+    enum err (*replay)(void *core, struct slice key, struct slice value);
+    void (*loaded)(void *core, struct step_time now, struct step_effects *fx); /* requests come from now on */
+    void (*request)(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
+    int64_t (*due)(const void *core); /* when tick() has work; INT64_MAX: never */
+    void (*tick)(void *core, struct step_time now, struct step_effects *fx);
+    /* Follows each step that has records. E_OK: they are in the log, and the core applies them. */
+    void (*appended)(void *core, struct step_effects *fx, enum err err, struct step_time now);
+    void (*refuse)(struct step_request *r, enum err err); /* puts an error into the response; any loop */
+    void (*close)(void *core, enum err err,
+                  struct step_effects *fx); /* refuses waiting requests, and frees the core */
+
+    /* All that follows is optional. If transactions write to the topic: a record that takes effect when its transaction is
+     * committed, and the transaction's marker. */
+    enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value);
+    void (*transaction_ended)(void *core, int64_t producer_id, bool commit);
+
+    /* Work that a pure core can't do. Its state is `shared` by the kind's coordinators on one DISK loop. */
+    void *(*shared_new)(struct disk_loop *disk);
+    void (*adopted)(void *shared, const struct published *old, const struct published *now); /* a new image */
+    /* Runs before a request is decided. true: the kind has taken the call, and will run or refuse it (calls.h). */
+    bool (*defer)(struct coordinator *c, struct coordinator_call *call);
+    void (*start_task)(struct coordinator *c,
+                       const void *task);         /* one of step_effects.tasks; lent during the call */
+    void (*cancel_tasks)(struct coordinator *c);  /* before close() */
+    void (*stop)(void *shared, struct msg *call); /* after all cores are closed; returns the call */
+    void (*shared_drop)(void *shared);
 };
+
+extern const struct coordinator_kind group_coordinator, transaction_coordinator;
+
+const struct coordinator_kind *coordinator_kind_by_key_type(
+    int8_t key_type); /* of FindCoordinator; NULL: none */
+const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /* NULL: none */
+/* The partition whose leader coordinates a group or a transactional id. NULL: the kind's topic doesn't exist. Any loop. */
+const struct image_partition *coordinator_partition(const struct image *image,
+                                                    const struct coordinator_kind *kind, struct slice key);
+
+/* ---- All coordinators of a DISK loop ---- */
+
+struct coordinators *coordinators_new(struct disk_loop *disk);
+/* After partitions_adopted(). */
+void coordinators_adopted(struct coordinators *all, const struct published *old, const struct published *now);
+/* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The NET loops must run until the call returns. */
+void coordinators_stop(struct coordinators *all, struct msg *call);
+void coordinators_drop(struct coordinators *all); /* after its loop has stopped */
+
+/* ---- The coordinator of one partition ---- */
 
 enum coordinator_phase { COORDINATOR_LOADING, COORDINATOR_ACTIVE, COORDINATOR_FAILED };
 
 struct coordinator {
-    struct coordinators *all;
-    struct list link; /* coordinators.list */
+    const struct coordinator_kind *kind;
+    struct disk_loop *disk;
+    void *shared;            /* from kind->shared_new() */
+    void *core;              /* from kind->open(); NULL if FAILED */
+    struct step_effects *fx; /* empty between steps */
     struct uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
+    /* private */
+    struct coordinator_set *set;
+    struct list link; /* coordinator_set.list */
     enum coordinator_phase phase;
-    int64_t end;    /* offset after the last record in the state */
-    int32_t unread; /* records that were skipped because of an error */
+    struct timer timer; /* for kind->tick() */
+    int64_t end;        /* offset after the last record in the core */
+    int32_t unread;     /* records that were skipped because of an error */
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
-    void *state;
 };
 
-/* arg: for kind->begin(). */
-struct coordinators *coordinators_new(struct disk_loop *disk, const struct coordinator_kind *kind, void *arg);
-/* After partitions_adopted(). */
-void coordinators_adopted(struct coordinators *cs, const struct published *old, const struct published *now);
-/* Drops all state. No partition is loaded after this. */
-void coordinators_stop(struct coordinators *cs);
-void coordinators_drop(struct coordinators *cs); /* after its loop has stopped */
-
-enum err coordinator_ready(const struct coordinator *c); /* the errors of coordinator_find() */
 /* E_NOT_COORDINATOR: this node doesn't lead that partition, or it can't be read
  * E_COORDINATOR_LOAD_IN_PROGRESS */
-enum err coordinator_find(struct coordinators *cs, int32_t partition, struct coordinator **out);
-/* Iterates over all coordinators of this loop, in any phase. */
-#define coordinators_each(c, cs)                                                                             \
-    for (struct coordinator *c = coordinators_next(cs, NULL); c; c = coordinators_next(cs, c))
-struct coordinator *coordinators_next(struct coordinators *cs, struct coordinator *after); /* NULL: the end */
+enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
+                          struct coordinator **out);
+/* Iterates over the loop's coordinators of that kind that have a core, loaded or not. */
+#define coordinators_each(c, disk, kind)                                                                     \
+    for (struct coordinator *c = coordinators_next(disk, kind, NULL); c; c = coordinators_next(disk, kind, c))
+struct coordinator *coordinators_next(struct disk_loop *disk, const struct coordinator_kind *kind,
+                                      struct coordinator *after);
 
-/* Appends the records as one batch; the caller applies them to the state. After an error nothing has happened. max.message.bytes limits
- * each record, and not the batch: a group with very many offsets or members must be deleted or changed as a whole.
+/* A step is one call of the core with the time and c->fx, followed by coordinator_finish_step(), which appends, applies and
+ * responds. If the append fails, the core gets:
  * E_NOT_COORDINATOR            leadership is lost, or the directory
- * E_COORDINATOR_NOT_AVAILABLE  fewer replicas in sync than min.insync.replicas, or a full disk: it may work later
- * E_UNKNOWN_SERVER_ERROR       a record is larger than max.message.bytes, or all together than a segment */
-enum err coordinator_append(struct coordinator *c, const struct batch_record *v, int32_t n);
-/* The same within a producer's transaction; producer_id -1: in none. Errors as above, and:
- * E_INVALID_PRODUCER_EPOCH   the partition has a newer epoch of this producer */
-enum err coordinator_append_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch,
-                                const struct batch_record *v, int32_t n);
-/* Appends the marker that ends a transaction in this partition; the caller applies it to the state.
- * `transaction_version` is that of struct log_append. Errors as above, and:
- * E_TRANSACTION_COORDINATOR_FENCED   the partition has a marker from a newer coordinator */
-enum err coordinator_append_marker(struct coordinator *c, const struct marker *m, int8_t transaction_version);
+ * E_COORDINATOR_NOT_AVAILABLE  fewer in-sync replicas than min.insync.replicas, or a full disk: it may work later
+ * E_UNKNOWN_SERVER_ERROR       a record is larger than max.message.bytes, or all together than a segment or their allowance
+ * E_INVALID_PRODUCER_EPOCH     the partition has a newer epoch of the records' producer */
+struct step_time coordinator_now(const struct coordinator *c);
+void coordinator_finish_step(struct coordinator *c, struct step_time now);
 
-/* Calls `done` when everything that the state has now is on all in-sync replicas, perhaps inside this call.
+/* Calls `done` when everything that the core has now is on all in-sync replicas, perhaps inside this call.
  * E_OK, E_NOT_COORDINATOR, E_COORDINATOR_NOT_AVAILABLE (after kind->commit_timeout, or too few replicas are
  * left) */
 struct coordinator_wait {
@@ -96,3 +133,9 @@ struct coordinator_wait {
     void (*done)(struct coordinator_wait *w, enum err err);
 };
 void coordinator_wait(struct coordinator *c, struct coordinator_wait *w);
+
+/* Appends and applies the marker that ends a transaction in this partition, and waits as above. `transaction_version` is that of
+ * struct log_append. w->done() may also get the errors of an append, and:
+ * E_TRANSACTION_COORDINATOR_FENCED   the partition has a marker from a newer coordinator */
+void coordinator_end_transaction(struct coordinator *c, const struct marker *m, int8_t transaction_version,
+                                 struct coordinator_wait *w);

@@ -43,7 +43,7 @@ static void check(const struct group *g)
 
 /* ---- Answers ---- */
 
-void classic_join_refuse(struct step *s, struct group_request *r, struct slice member_id, enum err err)
+void classic_join_refuse(struct step *s, struct step_request *r, struct slice member_id, enum err err)
 {
     struct JoinGroupResponse *out = r->out;
 
@@ -51,12 +51,12 @@ void classic_join_refuse(struct step *s, struct group_request *r, struct slice m
     out->member_id = arena_copy(r->arena, member_id);
     if (r->version >= 7)
         out->protocol_name = SLICE_NULL;
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
 /* Answers with the current generation. The member that assigns partitions also gets the list of members. */
 static void join_fill(const struct group *g, const struct member *m, bool with_members,
-                      struct group_request *r)
+                      struct step_request *r)
 {
     struct JoinGroupResponse *out = r->out;
     int32_t n = 0;
@@ -78,35 +78,33 @@ static void join_fill(const struct group *g, const struct member *m, bool with_m
     }
 }
 
-static void join_answer(struct step *s, const struct group *g, const struct member *m,
-                        struct group_request *r)
+static void join_answer(struct step *s, const struct group *g, const struct member *m, struct step_request *r)
 {
     join_fill(g, m, m == g->leader, r);
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
-static void sync_refuse(struct step *s, struct group_request *r, enum err err)
+static void sync_refuse(struct step *s, struct step_request *r, enum err err)
 {
     ((struct SyncGroupResponse *)r->out)->error_code = err_wire(err);
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
-static void sync_answer(struct step *s, const struct group *g, const struct member *m,
-                        struct group_request *r)
+static void sync_answer(struct step *s, const struct group *g, const struct member *m, struct step_request *r)
 {
     struct SyncGroupResponse *out = r->out;
 
     out->protocol_type = arena_copy(r->arena, g->protocol_type);
     out->protocol_name = arena_copy(r->arena, g->protocol);
     out->assignment = arena_copy(r->arena, m->assignment);
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- Members ---- */
 
-static struct group_request *take_join(struct group *g, struct member *m)
+static struct step_request *take_join(struct group *g, struct member *m)
 {
-    struct group_request *r = m->join;
+    struct step_request *r = m->join;
 
     if (r)
         g->waiting_to_join--;
@@ -114,9 +112,9 @@ static struct group_request *take_join(struct group *g, struct member *m)
     return r;
 }
 
-static struct group_request *take_sync(struct member *m)
+static struct step_request *take_sync(struct member *m)
 {
-    struct group_request *r = m->sync;
+    struct step_request *r = m->sync;
 
     m->sync = NULL;
     return r;
@@ -126,7 +124,7 @@ static struct group_request *take_sync(struct member *m)
  * it is still alive. */
 static void end_waits(struct step *s, struct group *g, struct member *m, struct slice id, enum err err)
 {
-    struct group_request *join = take_join(g, m), *sync = take_sync(m);
+    struct step_request *join = take_join(g, m), *sync = take_sync(m);
 
     if (join)
         classic_join_refuse(s, join, id, err);
@@ -230,7 +228,7 @@ static void complete_join(struct step *s, struct group *g)
     set_protocol(g, group_choose_protocol(g));
     set_state(s, g, GROUP_COMPLETING_REBALANCE);
     map_each (struct member, m, &g->members) {
-        struct group_request *r = take_join(g, m);
+        struct step_request *r = take_join(g, m);
         if (r)
             join_answer(s, g, m, r);
         classic_heard(s, g, m);
@@ -245,7 +243,7 @@ static void complete_join(struct step *s, struct group *g)
 static void forget_assignments(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->members) {
-        struct group_request *r = take_sync(m);
+        struct step_request *r = take_sync(m);
         group_member_assign(g, m, SLICE(""));
         if (r) {
             sync_refuse(s, r, err);
@@ -303,9 +301,9 @@ static void join_deadline(struct step *s, struct group *g)
 
 /* ---- JoinGroup ---- */
 
-static void wait_to_join(struct step *s, struct group *g, struct member *m, struct group_request *r)
+static void wait_to_join(struct step *s, struct group *g, struct member *m, struct step_request *r)
 {
-    struct group_request *earlier = take_join(g, m);
+    struct step_request *earlier = take_join(g, m);
 
     if (earlier) /* the client has given up this request */
         classic_join_refuse(s, earlier, m->id, E_REBALANCE_IN_PROGRESS);
@@ -313,14 +311,14 @@ static void wait_to_join(struct step *s, struct group *g, struct member *m, stru
     g->waiting_to_join++;
 }
 
-static int32_t join_rebalance_timeout(const struct group_request *r)
+static int32_t join_rebalance_timeout(const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
 
     return r->version == 0 ? in->session_timeout_ms : in->rebalance_timeout_ms;
 }
 
-static void add_member(struct step *s, struct group *g, struct slice id, struct group_request *r)
+static void add_member(struct step *s, struct group *g, struct slice id, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct member *m = group_member_new(g, id, in->group_instance_id, r->client_id, r->client_host);
@@ -342,7 +340,7 @@ static void add_member(struct step *s, struct group *g, struct slice id, struct 
     classic_rebalance(s, g);
 }
 
-static void update_member(struct step *s, struct group *g, struct member *m, struct group_request *r)
+static void update_member(struct step *s, struct group *g, struct member *m, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
 
@@ -355,7 +353,7 @@ static void update_member(struct step *s, struct group *g, struct member *m, str
 /* A static member has restarted. A process that still uses its old member id is fenced. Other members notice
  * nothing if the group is stable and its protocol stays the same. */
 static void replace_static_member(struct step *s, struct group *g, struct member *m, struct slice id,
-                                  struct group_request *r)
+                                  struct step_request *r)
 {
     struct slice leader = arena_copy(r->arena, g->leader->id);
     bool leads = g->leader == m;
@@ -377,13 +375,13 @@ static void replace_static_member(struct step *s, struct group *g, struct member
         if (r->version < 9) /* it can't skip the assignment, so it mustn't see that it leads */
             out->leader = leader;
         classic_record(s, g, true);
-        group_answer_committed(s, r);
+        group_respond_committed(s, r);
     }
 }
 
 /* Answers a first JoinGroup with a member id, which the client has to send in its next one. If it became a member at once, a client
  * that lost the answer and tried again would be two members. */
-static void give_member_id(struct step *s, struct group *g, struct slice id, struct group_request *r)
+static void give_member_id(struct step *s, struct group *g, struct slice id, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct joining *j = heap_alloc(g->heap, sizeof(*j) + id.len);
@@ -395,7 +393,7 @@ static void give_member_id(struct step *s, struct group *g, struct slice id, str
     classic_join_refuse(s, r, id, E_MEMBER_ID_REQUIRED);
 }
 
-static struct slice new_member_id(const struct group_request *r)
+static struct slice new_member_id(const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct slice client = r->client_id.len <= CLIENT_ID_MAX ? r->client_id : SLICE("");
@@ -413,7 +411,7 @@ static struct slice new_member_id(const struct group_request *r)
     return slice_of(id, (size_t)(to - id));
 }
 
-static void join_new(struct step *s, struct group *g, struct group_request *r)
+static void join_new(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct slice id = new_member_id(r);
@@ -430,7 +428,7 @@ static void join_new(struct step *s, struct group *g, struct group_request *r)
         classic_join_refuse(s, r, SLICE(""), E_COORDINATOR_NOT_AVAILABLE); /* the client tries again */
 }
 
-static void join_known(struct step *s, struct group *g, struct group_request *r)
+static void join_known(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct member *m;
@@ -480,7 +478,7 @@ static enum err join_check(const struct groups *gs, const struct JoinGroupReques
     return in->group_instance_id.len + MEMBER_ID_SUFFIX > INT16_MAX ? E_INVALID_REQUEST : E_OK;
 }
 
-void classic_join(struct step *s, struct group_request *r)
+void classic_join(struct step *s, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
@@ -529,7 +527,7 @@ static bool differs(struct slice asked, struct slice have)
     return asked.p && have.p && !slice_eq(asked, have);
 }
 
-static enum err sync_check(const struct group *g, const struct group_request *r, struct member **out)
+static enum err sync_check(const struct group *g, const struct step_request *r, struct member **out)
 {
     const struct SyncGroupRequest *in = r->in;
     enum err err;
@@ -560,14 +558,14 @@ static void take_assignments(struct step *s, struct group *g, const struct SyncG
             group_member_assign(g, m, in->assignments.v[i].assignment);
     }
     classic_record(s, g, true);
-    s->fx->assigned = g;
+    s->gs->unfinished.assigned = g;
 }
 
-void classic_sync(struct step *s, struct group_request *r)
+void classic_sync(struct step *s, struct step_request *r)
 {
     const struct SyncGroupRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
-    struct group_request *earlier;
+    struct step_request *earlier;
     struct member *m;
     enum err err;
 
@@ -605,7 +603,7 @@ void classic_assigned(struct step *s, struct group *g, enum err err)
     }
     set_state(s, g, GROUP_STABLE);
     map_each (struct member, m, &g->members) {
-        struct group_request *r = take_sync(m);
+        struct step_request *r = take_sync(m);
         if (r) {
             sync_answer(s, g, m, r);
             classic_heard(s, g, m);
@@ -615,7 +613,7 @@ void classic_assigned(struct step *s, struct group *g, enum err err)
 
 /* ---- Heartbeat ---- */
 
-void classic_heartbeat(struct step *s, struct group_request *r)
+void classic_heartbeat(struct step *s, struct step_request *r)
 {
     const struct HeartbeatRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
@@ -637,7 +635,7 @@ void classic_heartbeat(struct step *s, struct group_request *r)
             err = E_REBALANCE_IN_PROGRESS;
     }
     ((struct HeartbeatResponse *)r->out)->error_code = err_wire(err);
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
 /* ---- LeaveGroup ---- */
@@ -663,7 +661,7 @@ static enum err leave(struct step *s, struct group *g, struct slice id, struct s
     return err;
 }
 
-void classic_leave(struct step *s, struct group_request *r)
+void classic_leave(struct step *s, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
     struct LeaveGroupResponse *out = r->out;
@@ -694,7 +692,7 @@ void classic_leave(struct step *s, struct group_request *r)
         classic_rebalance(s, g);
         check(g);
     }
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
 /* ---- Time ---- */

@@ -185,8 +185,9 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
 }
 
 /* An offset that was committed later, outside the transaction, is kept. */
-void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commit)
+void groups_transaction_ended(void *core, int64_t producer_id, bool commit)
 {
+    struct groups *gs = core;
     uint8_t key[8];
     struct transaction *txn;
 

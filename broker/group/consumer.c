@@ -250,7 +250,7 @@ static bool has_assignor(const struct groups *gs, struct slice name)
            slice_eq(name, gs->config.consumer_assignors[1]);
 }
 
-static struct refusal check_request(const struct groups *gs, const struct group_request *r)
+static struct refusal check_request(const struct groups *gs, const struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct group_config *c = &gs->config;
@@ -321,16 +321,16 @@ static struct refusal find_member(const struct consumer_group *cg,
 
 /* ---- Answers ---- */
 
-static void refuse(struct step *s, struct group_request *r, struct refusal why)
+static void refuse(struct step *s, struct step_request *r, struct refusal why)
 {
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
     out->error_code = err_wire(why.err);
     out->error_message = why.why ? SLICE(why.why) : SLICE_NULL;
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
-static void answer_assignment(struct group_request *r, struct assignment has)
+static void answer_assignment(struct step_request *r, struct assignment has)
 {
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
@@ -350,7 +350,7 @@ static void answer_assignment(struct group_request *r, struct assignment has)
 
 /* Updates the member from the request. Fields that the request leaves out stay. true: its record must be
  * written. */
-static bool update(struct arena *a, const struct group_request *r, struct consumer *m)
+static bool update(struct arena *a, const struct step_request *r, struct consumer *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct consumer old = *m;
@@ -376,7 +376,7 @@ static bool update(struct arena *a, const struct group_request *r, struct consum
 }
 
 void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct group_request *r, struct consumer *m, bool news)
+                      const struct step_request *r, struct consumer *m, bool news)
 {
     struct consumer before = *m;
     bool updated = update(&s->fx->arena, r, m);
@@ -452,7 +452,7 @@ void consumer_take_place(struct step *s, struct slice group, const struct consum
     consumer_record_current(s, group, m);
 }
 
-void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct group_request *r)
+void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
@@ -485,11 +485,11 @@ void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, s
     out->heartbeat_interval_ms = settings(s->gs, in->group_id).heartbeat_interval_ms;
     if (in->member_epoch == 0 || full || !assignment_same(before, m.assigned))
         answer_assignment(r, m.assigned);
-    if (s->fx->records_n > 0) {
-        s->fx->heard_group = in->group_id;
-        s->fx->heard_member = arena_copy(&s->fx->arena, m.id);
+    if (s->fx->records.n > 0) {
+        s->gs->unfinished.heard_group = in->group_id;
+        s->gs->unfinished.heard_member = arena_copy(&s->fx->arena, m.id);
     }
-    group_answer_committed(s, r); /* the epoch may be from an earlier step that hasn't committed yet */
+    group_respond_committed(s, r); /* the epoch may be from an earlier step that hasn't committed yet */
 }
 
 /* ---- Leaving ---- */
@@ -509,7 +509,7 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
 }
 
 /* A static member that will be back keeps its partitions until its session ends. */
-static void leave(struct step *s, struct group *g, struct consumer *m, struct group_request *r)
+static void leave(struct step *s, struct group *g, struct consumer *m, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
@@ -528,10 +528,10 @@ static void leave(struct step *s, struct group *g, struct consumer *m, struct gr
     }
     out->member_id = arena_copy(r->arena, m->id);
     out->member_epoch = in->member_epoch;
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
-void consumer_heartbeat(struct step *s, struct group_request *r)
+void consumer_heartbeat(struct step *s, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
@@ -641,7 +641,7 @@ static void describe_member(const struct step *s, struct arena *a, const struct 
     describe_assignment(s, a, m->target, &to->target_assignment);
 }
 
-void consumer_describe(struct step *s, struct group_request *r)
+void consumer_describe(struct step *s, struct step_request *r)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
     struct ConsumerGroupDescribeResponse *out = r->out;
@@ -672,5 +672,5 @@ void consumer_describe(struct step *s, struct group_request *r)
         }
         to->assignor_name = arena_copy(r->arena, choose_assignor(s->gs, members, n));
     }
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }

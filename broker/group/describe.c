@@ -59,7 +59,7 @@ const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsReque
     return shorter;
 }
 
-void groups_list(struct step *s, struct group_request *r)
+void groups_list(struct step *s, struct step_request *r)
 {
     const struct ListGroupsRequest *in = r->in;
     struct ListGroupsResponse *out = r->out;
@@ -81,7 +81,7 @@ void groups_list(struct step *s, struct group_request *r)
         out->groups.v[n++].group_type = SLICE(type);
     }
     out->groups.n = n;
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- DescribeGroups ---- */
@@ -105,7 +105,7 @@ static void describe_members(struct arena *a, const struct group *g, described_g
     }
 }
 
-static void describe(struct group_request *r, const struct group *g, described_group *to)
+static void describe(struct step_request *r, const struct group *g, described_group *to)
 {
     if (!g || g->consumer) {
         to->group_state = SLICE("Dead");
@@ -125,7 +125,7 @@ static void describe(struct group_request *r, const struct group *g, described_g
     describe_members(r->arena, g, to);
 }
 
-void groups_describe(struct step *s, struct group_request *r)
+void groups_describe(struct step *s, struct step_request *r)
 {
     const struct DescribeGroupsRequest *in = r->in;
     struct DescribeGroupsResponse *out = r->out;
@@ -135,12 +135,12 @@ void groups_describe(struct step *s, struct group_request *r)
         out->groups.v[i].group_id = in->groups.v[i];
         describe(r, group_find(s->gs, in->groups.v[i]), &out->groups.v[i]);
     }
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- Errors ---- */
 
-static void refuse_commit(struct group_request *r, int16_t code)
+static void refuse_commit(struct step_request *r, int16_t code)
 {
     const struct OffsetCommitRequest *in = r->in;
     struct OffsetCommitResponse *out = r->out;
@@ -180,7 +180,7 @@ static void refuse_fetch_partitions(struct arena *a,
     }
 }
 
-static void refuse_fetch(struct group_request *r, int16_t code)
+static void refuse_fetch(struct step_request *r, int16_t code)
 {
     const struct OffsetFetchRequest *in = r->in;
     struct OffsetFetchResponse *out = r->out;
@@ -195,7 +195,7 @@ static void refuse_fetch(struct group_request *r, int16_t code)
     }
 }
 
-static void refuse_describe(struct group_request *r, int16_t code)
+static void refuse_describe(struct step_request *r, int16_t code)
 {
     const struct DescribeGroupsRequest *in = r->in;
     struct DescribeGroupsResponse *out = r->out;
@@ -207,7 +207,7 @@ static void refuse_describe(struct group_request *r, int16_t code)
     }
 }
 
-static void refuse_consumer_describe(struct group_request *r, int16_t code)
+static void refuse_consumer_describe(struct step_request *r, int16_t code)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
     struct ConsumerGroupDescribeResponse *out = r->out;
@@ -219,7 +219,7 @@ static void refuse_consumer_describe(struct group_request *r, int16_t code)
     }
 }
 
-static void refuse_delete(struct group_request *r, int16_t code)
+static void refuse_delete(struct step_request *r, int16_t code)
 {
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
@@ -231,7 +231,7 @@ static void refuse_delete(struct group_request *r, int16_t code)
     }
 }
 
-void group_refuse(struct group_request *r, enum err err)
+void group_refuse(struct step_request *r, enum err err)
 {
     const struct proto_api *api = proto_api(r->api);
     int16_t code = err_wire(err);

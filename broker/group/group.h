@@ -1,48 +1,21 @@
-/* The groups of one partition of __consumer_offsets: members, generations, committed offsets.
- * A pure core: no clock, socket, file or log. Requests, loaded records and ticks come in with the time; records to append
- * and answers come out. broker/coordinator/ does the rest, and makes every step in this order:
+/* The groups of one partition of __consumer_offsets: members, generations, committed offsets. A pure core: step/step.h says how it
+ * is driven. coordinator/group_coordinator.c has its row in the table of coordinators; the functions in that row take their
+ * struct groups as `void *core`.
  *
- *     group_effects_reset(fx)
- *     groups_request() or groups_tick() or groups_topic_deleted()     decides
- *     if fx->records_n > 0:
- *         append fx->records: all of them, or none                    the log
- *             in a transaction of fx->producer, if it has an id
- *         groups_appended(gs, fx, E_OK or what a client is told)      applies
- *     send fx->answers at once
- *     send fx->answers_committed when the high watermark has passed all that the partition has appended so far,
- *         this step's records and those of earlier steps; if that fails or takes too long, group_refuse() first
- *     set the timer to groups_due()
- *
- * Loop:   all of it on the DISK loop that owns the partition.
- * Memory: a struct group_request is lent from groups_request() until it is in one of the lists of answers, maybe much later
- *         and in the step of another request. The caller keeps `in`, `out` and `arena` until it has sent the answer. The
- *         records and lists of the effects last until their next reset.
- *         A request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. The limit
+ * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. The limit
  *         applies to the whole heap of groups_new(), which other partitions may share.
- * Always: 1. Every lent request is answered once: its wait ends by an event, by a deadline, or by groups_close().
- *         2. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
+ * Always: 1. What is stored changes only by records: groups_appended() applies the records of a step, groups_replay() those
  *            of the log, and both by the same code.
- *         3. A classic group that is Stable has a leader among its members, a protocol that all members know, and its
+ *         2. A classic group that is Stable has a leader among its members, a protocol that all members know, and its
  *            generation with all assignments is in the log.
- *         4. The generation never goes back, also not when a coordinator is replaced.
- *         5. groups_due() is never later than the first deadline. */
+ *         3. The generation never goes back, also not when a coordinator is replaced.
+ *         4. groups_due() is never later than the first deadline. */
 #pragma once
-#include "base/err.h"
-#include "base/list.h"
-#include "base/mem.h"
-#include "proto/batch.h"
-#include "proto/uuid.h"
+#include "broker/step/step.h"
 
 struct ListGroupsRequest;
 struct groups;
-struct group_request;
 struct image;
-
-/* Deadlines go by `ms`, which is monotonic; timestamps in records, and the age of an offset, by `wall_ms`. */
-struct group_time {
-    int64_t ms;
-    int64_t wall_ms;
-};
 
 /* Settings of the new protocol. A group may have its own: consumer.session.timeout.ms and so on. */
 struct group_consumer_config {
@@ -73,14 +46,14 @@ struct group_config {
      * E_INVALID_REGULAR_EXPRESSION: it has an error, or matching takes too long. E_BUSY: the topics aren't known
      * yet; a later heartbeat asks again. NULL: regular expressions aren't supported. */
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
-                                const struct group_request *by, struct arena *a, struct slice **topics,
+                                const struct step_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n);
     /* Puts a group's own settings over the broker's, which are in `config`. NULL: no group has its own. */
     void (*consumer_of)(void *arg, struct slice group, struct group_consumer_config *config);
     void *arg;
 };
 
-/* A request, or the part of one that concerns groups of this partition. `in` and `out` are the generated structs of `api`:
+/* `in` and `out` of a struct step_request are the generated structs of its `api`:
  *
  *   JoinGroup SyncGroup Heartbeat LeaveGroup OffsetDelete    as the client sent it
  *   OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
@@ -92,56 +65,16 @@ struct group_config {
  *   ConsumerGroupDescribe     only the groups of this partition; the answer has them in the same order
  *
  * LeaveGroup of version 0-2 may come as it is. The handler leaves out topics that don't exist or that the
- * client may not see, and groups that the client may not use. It adds their errors to the answer. */
-struct group_producer {
-    int64_t id; /* -1: none */
-    int16_t epoch;
-};
-struct group_request {
-    struct list link; /* the core's while the request waits; then in a list of the effects */
-    int16_t api;      /* API_JoinGroup … */
-    int16_t version;
-    struct slice client_id;                /* read during groups_request() only; null is "" */
-    struct slice client_host;              /* as Kafka writes it: "/127.0.0.1" */
-    struct uuid random;                    /* never the same: a new member's id is made of it */
-    const struct group_producer *producer; /* of an OffsetCommit in a transaction; else NULL */
-    bool matched_earlier;                  /* topics_matching() answers with the topics of an older image */
-    const void *in;      /* read during groups_request() only, but `out` may point into it */
-    void *out;           /* with defaults; filled in when the request is answered */
-    struct arena *arena; /* for what `out` points to; its allowance also limits the records */
-};
+ * client may not see, and groups that the client may not use. It adds their errors to the response.
+ * `in` and `client_id` are read during groups_request() only, but `out` may point into `in`. The allowance of the request's arena
+ * also limits its records. */
 
 /* Puts an error of the coordinator (COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE
  * …) into the answer, where Kafka has it for that API: at the top, or for each group, topic, partition or
  * member. Overwrites `out`. */
-void group_refuse(struct group_request *r, enum err err);
+void group_refuse(struct step_request *r, enum err err);
 /* Returns an equivalent ListGroups request with short filters, because each group is compared with each entry. Any loop. */
 const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a);
-
-/* What the caller has to do for a step. */
-struct group_effects {
-    struct batch_record *records; /* for batch_build(); a value that is null deletes the key */
-    int32_t records_n;
-    int32_t records_room;
-    struct group_producer producer; /* the records belong to its transaction */
-    struct list answers;            /* struct group_request.link: answers that depend on no record */
-    struct list answers_committed;  /* answers that wait for the high watermark */
-    struct slice no_memory_for;     /* this group wasn't allowed to grow; null: none. Lent by the request */
-    struct arena arena;             /* the records' bytes */
-    /* The allowance of the step's request. If it is exceeded, records are missing, so the caller must append none. */
-    struct allowance *allowance;
-    struct bytes scratch;   /* this and the fields below are private to the core */
-    struct group *assigned; /* the record with this group's assignments is among the records */
-    /* the session of this group's member begins when the records are applied */
-    struct slice heard_group;
-    struct slice heard_member;
-    /* heard_group was a classic group; its members still use the classic protocol */
-    bool upgraded;
-    struct groups *downgraded; /* has the classic group that replaces a consumer group */
-};
-void group_effects_init(struct group_effects *fx, struct heap *heap);
-void group_effects_reset(struct group_effects *fx); /* the lists must be empty */
-void group_effects_drop(struct group_effects *fx);
 
 /* `seed` is for hash maps. Settings may change later. */
 struct groups *groups_new(struct heap *heap, uint64_t seed, const struct group_config *config);
@@ -150,39 +83,37 @@ void groups_configure(struct groups *gs, const struct group_config *config);
  * groups_loaded(). Groups of the new protocol notice with their next heartbeat that their topics have changed. */
 void groups_adopt_image(struct groups *gs, const struct image *image);
 /* For a partition that this broker doesn't lead any more, or when the broker stops: answers the waiting
- * requests with `err` in fx->answers, and frees all state. */
-void groups_close(struct groups *gs, enum err err, struct group_effects *fx);
+ * requests with `err` in fx->responses, and frees all state. */
+void groups_close(void *core, enum err err, struct step_effects *fx);
 
 /* Loads the partition: call it for each record in order, then groups_loaded(), which restarts the members'
  * session timeouts. Until then the caller refuses every request. A null value is a tombstone. Records of kinds
  * that weir doesn't know are skipped. Any error means that the record can't be read; nothing of it was applied
  * and loading may go on. */
-enum err groups_replay(struct groups *gs, struct slice key, struct slice value);
+enum err groups_replay(void *core, struct slice key, struct slice value);
 /* The same for a record in a transaction. It takes effect when the transaction is committed. */
-enum err groups_replay_pending(struct groups *gs, int64_t producer_id, struct slice key, struct slice value);
-void groups_loaded(struct groups *gs, struct group_time now);
+enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value);
+void groups_loaded(void *core, struct step_time now, struct step_effects *fx);
 /* The log has the end of a transaction, now or while it is loaded. */
-void groups_transaction_ended(struct groups *gs, int64_t producer_id, bool commit);
+void groups_transaction_ended(void *core, int64_t producer_id, bool commit);
 
 /* Decides a request. It is in a list of `fx` afterwards, or waits. From then on, `in` and `client_id` of a
  * JoinGroup or SyncGroup aren't used, and `out` doesn't point into them. */
-void groups_request(struct groups *gs, struct group_request *r, struct group_time now,
-                    struct group_effects *fx);
+void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
 /* Returns the regular expression that groups_request() would match against the topics now. The caller can then do that search
  * first, in steps. Empty: none. It lasts as long as the request, or until the next change of the groups. */
-struct slice groups_regex_due(const struct groups *gs, const struct group_request *r, struct group_time now);
+struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now);
 /* Does what is due for one group, so that a step stays short. Call it while groups_due() <= now.ms. */
-void groups_tick(struct groups *gs, struct group_time now, struct group_effects *fx);
-int64_t groups_due(const struct groups *gs); /* INT64_MAX: nothing is due */
-/* Deletes the offsets that were committed for a deleted topic, but not those for a later topic of that
- * name. true: there are more; call it again as a new step. */
-bool groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id,
-                          struct group_effects *fx);
+void groups_tick(void *core, struct step_time now, struct step_effects *fx);
+int64_t groups_due(const void *core); /* INT64_MAX: nothing is due */
+/* The next ticks delete the offsets that were committed for this topic, but not those for a later topic of that name. Call it while
+ * the groups are being loaded, too: their log may have offsets from before the deletion. */
+void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id);
 
 /* Applies the step's records once they are in the log; its answers are final then. If the append failed,
- * refuses the requests that depend on the records with `err`, in fx->answers, and changes nothing else. The
+ * refuses the requests that depend on the records with `err`, in fx->responses, and changes nothing else. The
  * loop does nothing else between the step and this call. */
-void groups_appended(struct groups *gs, struct group_effects *fx, enum err err, struct group_time now);
+void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
 
 /* ---- Reading all committed offsets in steps, for the metrics ---- */
 

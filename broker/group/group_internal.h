@@ -29,9 +29,20 @@ enum { NESTED_ELEMENTS_MAX = 50000 };
 /* One call of the core: its time, and the records and answers that result from it. */
 struct step {
     struct groups *gs;
-    struct group_time now;
-    struct group_effects *fx;
+    struct step_time now;
+    struct step_effects *fx;
     bool too_many_topics; /* its records would take a group beyond limits_allow_topics() */
+};
+
+/* What a step has left for groups_appended() to finish. */
+struct unfinished {
+    struct group *assigned; /* the record with this classic group's assignments is among the records */
+    /* The session of this group's member begins when the records are applied. */
+    struct slice heard_group;
+    struct slice heard_member;
+    bool upgraded; /* heard_group was a classic group; its members still use the classic protocol */
+    struct groups *downgraded; /* has the classic group that replaces a consumer group */
+    bool deletes_topic;        /* the records delete offsets of the first of groups.deleted_topics */
 };
 
 struct groups {
@@ -43,13 +54,16 @@ struct groups {
     struct map by_topic;     /* name → the oldest struct topic_offsets of that topic, in any group */
     uint64_t commits;        /* counts the records of offsets */
     struct arena scratch;    /* for the record that is being applied */
-    struct group_time now;   /* of the last step */
     const struct image *image;
     uint32_t images;            /* grows with each adopted image */
     uint32_t topic_sets;        /* grows when topics have been created or deleted */
     struct deadlines deadlines; /* struct group.due */
     int64_t check_due;          /* when to look for expired offsets */
     uint32_t check_from;        /* where that search goes on, as in map_next() */
+    struct list deleted_topics; /* struct deleted_topic.link: their offsets are still to be deleted */
+    int64_t deletion_due;       /* when the next step of that may run */
+    bool loaded;
+    struct unfinished unfinished; /* of the last step */
 };
 
 /* ---- groups.c ---- */
@@ -122,8 +136,8 @@ void group_drop(struct groups *gs, struct group *g);
 void group_wake(struct groups *gs, struct group *g, int64_t ms);
 
 /* The lists of the effects. */
-void group_answer(struct step *s, struct group_request *r);
-void group_answer_committed(struct step *s, struct group_request *r);
+void group_respond(struct step *s, struct step_request *r);
+void group_respond_committed(struct step *s, struct step_request *r);
 
 /* value == NULL: a tombstone. */
 enum { LEGACY_OFFSET_COMMIT_RECORD = 0, OFFSET_COMMIT_RECORD = 1, GROUP_METADATA_RECORD = 2 };
@@ -147,10 +161,10 @@ struct member {
     struct slice assignment;
     int32_t rebalance_timeout_ms;
     int32_t session_timeout_ms;
-    int64_t deadline;           /* the member is removed then, unless it waits for an answer */
-    struct group_request *join; /* waits for the end of the rebalance */
-    struct group_request *sync; /* waits for the leader's assignment */
-    bool is_new;                /* never had an answer to its JoinGroup, so it can't send heartbeats */
+    int64_t deadline;          /* the member is removed then, unless it waits for an answer */
+    struct step_request *join; /* waits for the end of the rebalance */
+    struct step_request *sync; /* waits for the leader's assignment */
+    bool is_new;               /* never had an answer to its JoinGroup, so it can't send heartbeats */
     bool yet_to_sync;
 };
 
@@ -199,11 +213,11 @@ bool group_subscription(const struct groups *gs, const struct group *g, struct a
 
 /* ---- classic.c ---- */
 
-void classic_join(struct step *s, struct group_request *r);
-void classic_join_refuse(struct step *s, struct group_request *r, struct slice member_id, enum err err);
-void classic_sync(struct step *s, struct group_request *r);
-void classic_heartbeat(struct step *s, struct group_request *r);
-void classic_leave(struct step *s, struct group_request *r);
+void classic_join(struct step *s, struct step_request *r);
+void classic_join_refuse(struct step *s, struct step_request *r, struct slice member_id, enum err err);
+void classic_sync(struct step *s, struct step_request *r);
+void classic_heartbeat(struct step *s, struct step_request *r);
+void classic_leave(struct step *s, struct step_request *r);
 void classic_tick(struct step *s, struct group *g);
 void classic_loaded(struct step *s, struct group *g);
 void classic_rebalance(struct step *s, struct group *g);
@@ -360,7 +374,7 @@ void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struc
 /* Sets m->topics. Matches its regular expression with the topics if nobody has done so lately. If the result
  * is new, returns it, and its record tells the other members that have the expression. Otherwise NULL. */
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
-                                    const struct group_request *r, struct consumer *m);
+                                    const struct step_request *r, struct consumer *m);
 /* Removes the expressions that no member has any more. Members in `gone` don't count; m does, unless it is
  * NULL. */
 void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
@@ -400,19 +414,19 @@ void reconcile(const struct reconcile *r, struct consumer *m);
 
 /* ---- consumer.c ---- */
 
-void consumer_heartbeat(struct step *s, struct group_request *r);
-void consumer_describe(struct step *s, struct group_request *r);
+void consumer_heartbeat(struct step *s, struct step_request *r);
+void consumer_describe(struct step *s, struct step_request *r);
 void consumer_tick(struct step *s, struct group *g);
 /* Decides a heartbeat, or a JoinGroup in the form of one: r->in is a ConsumerGroupHeartbeatRequest. *m begins
  * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. news: m's record
  * is written even if the request changes nothing. */
 void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct group_request *r, struct consumer *m, bool news);
+                      const struct step_request *r, struct consumer *m, bool news);
 /* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
 void consumer_take_place(struct step *s, struct slice group, const struct consumer *old, struct slice id,
                          struct consumer *m);
 /* Decides a ConsumerGroupHeartbeat. g == NULL: `cg` is the group as the records so far will make it. */
-void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct group_request *r);
+void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct step_request *r);
 void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
 void consumer_loaded(struct step *s, struct group *g);
 void consumer_heard(struct step *s, struct group *g, struct consumer *m);
@@ -424,26 +438,28 @@ const char *consumer_group_state(const struct consumer_group *cg);
 
 bool migration_may_upgrade(const struct groups *gs, const struct group *g);
 /* Turns a classic group into one of the new protocol, because a member that uses the new protocol joins it. */
-void migration_upgrade(struct step *s, struct group *g, struct group_request *r);
+void migration_upgrade(struct step *s, struct group *g, struct step_request *r);
 /* Makes the records that turn a group into a classic one. false: the members that are left don't all use the
  * classic protocol, or have no assignor in common. */
 bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
 /* Those records have been appended, or the append failed with `err`. */
 void migration_downgraded(struct step *s, enum err err);
 /* Members of the classic protocol in a group of the new one. */
-void mixed_join(struct step *s, struct group *g, struct group_request *r);
-void mixed_sync(struct step *s, struct group *g, struct group_request *r);
-void mixed_heartbeat(struct step *s, struct group *g, struct group_request *r);
-void mixed_leave(struct step *s, struct group *g, struct group_request *r);
+void mixed_join(struct step *s, struct group *g, struct step_request *r);
+void mixed_sync(struct step *s, struct group *g, struct step_request *r);
+void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r);
+void mixed_leave(struct step *s, struct group *g, struct step_request *r);
 
 /* ---- offsets.c ---- */
 
-void offsets_commit(struct step *s, struct group_request *r);
-void offsets_fetch(struct step *s, struct group_request *r);
-void offsets_delete(struct step *s, struct group_request *r);
-void groups_delete(struct step *s, struct group_request *r);
+void offsets_commit(struct step *s, struct step_request *r);
+void offsets_fetch(struct step *s, struct step_request *r);
+void offsets_delete(struct step *s, struct step_request *r);
+void groups_delete(struct step *s, struct step_request *r);
 /* Deletes expired offsets, beginning where the last such step ended. true: all groups have been looked at. */
 bool offsets_expire(struct step *s);
+/* Deletes offsets of a deleted topic, but not more than one step may. It adds no record if none are left. */
+void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id);
 
 /* ---- committed.c ---- */
 
@@ -505,12 +521,12 @@ bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t 
 bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
                                const struct names *topics);
 /* Call this before a request is decided. false: the request has been refused. */
-bool limits_admit(struct step *s, struct group_request *r);
+bool limits_admit(struct step *s, struct step_request *r);
 /* Call this after it is decided. If its records would add too much to a group of the new protocol, drops them and refuses the request. */
-void limits_review(struct step *s, struct group_request *r);
+void limits_review(struct step *s, struct step_request *r);
 
 /* ---- describe.c ---- */
 
 const char *group_state_name(const struct group *g);
-void groups_list(struct step *s, struct group_request *r);
-void groups_describe(struct step *s, struct group_request *r);
+void groups_list(struct step *s, struct step_request *r);
+void groups_describe(struct step *s, struct step_request *r);

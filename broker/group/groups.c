@@ -6,70 +6,76 @@
 
 static const char TOPIC[] = "__consumer_offsets";
 
-/* In one step a record is copied, compressed, written and applied. So it counts as several times its size. */
-enum { RECORD_COST = 8 };
+enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
-/* ---- Effects ---- */
+struct deleted_topic {
+    struct list link;
+    struct uuid id;
+    struct slice name;
+    uint8_t text[];
+};
 
-void group_effects_init(struct group_effects *fx, struct heap *heap)
+/* ---- Steps ---- */
+
+static struct step step_begin(struct groups *gs, struct step_time now, struct step_effects *fx)
 {
-    *fx = (struct group_effects){.producer = {.id = -1}};
-    list_init(&fx->answers);
-    list_init(&fx->answers_committed);
-    arena_init(&fx->arena, heap, SIZE_MAX);
-    bytes_init(&fx->scratch, heap);
+    ASSERT(!gs->unfinished.downgraded);
+    gs->unfinished = (struct unfinished){0};
+    return (struct step){.gs = gs, .now = now, .fx = fx};
 }
 
-void group_effects_reset(struct group_effects *fx)
+void group_respond(struct step *s, struct step_request *r)
 {
-    ASSERT(list_empty(&fx->answers) && list_empty(&fx->answers_committed));
-    fx->records_n = 0;
-    fx->producer.id = -1;
-    fx->allowance = NULL;
-    fx->assigned = NULL;
-    fx->heard_group = fx->heard_member = SLICE_NULL;
-    fx->upgraded = false;
-    fx->no_memory_for = SLICE_NULL;
-    ASSERT(!fx->downgraded);
-    arena_reset(&fx->arena);
+    list_add(&s->fx->responses, &r->link);
 }
 
-void group_effects_drop(struct group_effects *fx)
+void group_respond_committed(struct step *s, struct step_request *r)
 {
-    group_effects_reset(fx);
-    heap_free(fx->arena.heap, fx->records);
-    bytes_drop(&fx->scratch);
-    arena_drop(&fx->arena);
-}
-
-void group_answer(struct step *s, struct group_request *r)
-{
-    list_add(&s->fx->answers, &r->link);
-}
-
-void group_answer_committed(struct step *s, struct group_request *r)
-{
-    list_add(&s->fx->answers_committed, &r->link);
+    list_add(&s->fx->responses_committed, &r->link);
 }
 
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value)
 {
-    const struct proto_record *row = proto_record_find(SLICE(TOPIC), type);
-    struct group_effects *fx = s->fx;
-    struct batch_record *r;
-
     /* Only offset records can be much larger than their request. Other records are never skipped: the step may read them again. */
-    if (type == OFFSET_COMMIT_RECORD && fx->records_n > 0 && allowance_exceeded(fx->allowance))
+    if (type == OFFSET_COMMIT_RECORD && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
         return;
-    if (fx->records_n == fx->records_room) {
-        fx->records_room = fx->records_room ? 2 * fx->records_room : 8;
-        fx->records =
-            heap_resize(fx->arena.heap, fx->records, (size_t)fx->records_room * sizeof(fx->records[0]));
-    }
-    r = &fx->records[fx->records_n++];
-    *r = stored_record(row, key, value_version, value, &fx->arena, &fx->scratch);
-    r->timestamp = s->now.wall_ms;
-    allowance_count(fx->allowance, RECORD_COST * (r->key.len + r->value.len));
+    step_add_record(s->fx, proto_record_find(SLICE(TOPIC), type), key, value_version, value, s->now.wall_ms);
+}
+
+/* ---- Deleted topics ---- */
+
+void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id)
+{
+    struct deleted_topic *t;
+
+    if (gs->loaded && !map_get(&gs->by_topic, topic))
+        return;
+    t = heap_alloc(gs->heap, sizeof(*t) + topic.len);
+    t->id = topic_id;
+    t->name = slice_of(memcpy(t->text, topic.p, topic.len), topic.len);
+    list_add(&gs->deleted_topics, &t->link);
+}
+
+static void deleted_topic_drop(struct groups *gs, struct deleted_topic *t)
+{
+    list_remove(&t->link);
+    heap_free(gs->heap, t);
+}
+
+static int64_t deletion_due(const struct groups *gs)
+{
+    return list_empty(&gs->deleted_topics) ? NEVER : gs->deletion_due;
+}
+
+static void deletion_tick(struct step *s)
+{
+    struct deleted_topic *t = list_first(&s->gs->deleted_topics, struct deleted_topic, link);
+
+    offsets_delete_topic(s, t->name, t->id);
+    if (s->fx->records.n == 0)
+        deleted_topic_drop(s->gs, t);
+    else
+        s->gs->unfinished.deletes_topic = true;
 }
 
 /* ---- Deadlines ---- */
@@ -79,19 +85,24 @@ void group_wake(struct groups *gs, struct group *g, int64_t ms)
     deadline_set_earlier(&gs->deadlines, &g->due, ms);
 }
 
-int64_t groups_due(const struct groups *gs)
+int64_t groups_due(const void *core)
 {
+    const struct groups *gs = core;
     int64_t first = deadlines_due(&gs->deadlines);
 
+    if (deletion_due(gs) < first)
+        first = deletion_due(gs);
     return first < gs->check_due ? first : gs->check_due;
 }
 
-void groups_tick(struct groups *gs, struct group_time now, struct group_effects *fx)
+void groups_tick(void *core, struct step_time now, struct step_effects *fx)
 {
-    struct step s = {.gs = gs, .now = now, .fx = fx};
+    struct groups *gs = core;
+    struct step s = step_begin(gs, now, fx);
 
-    gs->now = now;
-    if (deadlines_due(&gs->deadlines) <= now.ms) {
+    if (deletion_due(gs) <= now.ms) {
+        deletion_tick(&s);
+    } else if (deadlines_due(&gs->deadlines) <= now.ms) {
         struct group *g = container_of(deadlines_first(&gs->deadlines), struct group, due);
         deadline_set(&gs->deadlines, &g->due, NEVER);
         if (g->consumer)
@@ -116,6 +127,7 @@ struct groups *groups_new(struct heap *heap, uint64_t seed, const struct group_c
     map_init(&gs->by_id, heap, seed);
     map_init(&gs->by_topic, heap, seed);
     map_init(&gs->transactions, heap, seed);
+    list_init(&gs->deleted_topics);
     deadlines_init(&gs->deadlines, heap);
     arena_init(&gs->scratch, heap, SIZE_MAX);
     return gs;
@@ -205,8 +217,9 @@ void group_drop(struct groups *gs, struct group *g)
     heap_free(gs->heap, g);
 }
 
-void groups_close(struct groups *gs, enum err err, struct group_effects *fx)
+void groups_close(void *core, enum err err, struct step_effects *fx)
 {
+    struct groups *gs = core;
     struct step s = {.gs = gs, .fx = fx};
 
     map_each (struct group, g, &gs->by_id) {
@@ -216,6 +229,8 @@ void groups_close(struct groups *gs, enum err err, struct group_effects *fx)
     map_drop(&gs->by_id);
     map_drop(&gs->by_topic);
     transactions_forget(gs);
+    list_each_safe (it, &gs->deleted_topics)
+        deleted_topic_drop(gs, container_of(it, struct deleted_topic, link));
     deadlines_drop(&gs->deadlines);
     arena_drop(&gs->scratch);
     heap_free(gs->heap, gs);
@@ -297,75 +312,71 @@ static enum err replay(struct groups *gs, int64_t producer_id, struct slice key,
     }
 }
 
-enum err groups_replay(struct groups *gs, struct slice key, struct slice value)
+enum err groups_replay(void *core, struct slice key, struct slice value)
 {
-    return replay(gs, -1, key, value, false);
+    return replay(core, -1, key, value, false);
 }
 
-enum err groups_replay_pending(struct groups *gs, int64_t producer_id, struct slice key, struct slice value)
+enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value)
 {
-    return replay(gs, producer_id, key, value, false);
+    return replay(core, producer_id, key, value, false);
 }
 
-void groups_loaded(struct groups *gs, struct group_time now)
+void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
 {
-    struct group_effects fx; /* stays empty: no request waits yet */
-    struct step s = {.gs = gs, .now = now, .fx = &fx};
+    struct groups *gs = core;
+    struct step s = step_begin(gs, now, fx);
 
-    gs->now = now;
-    group_effects_init(&fx, gs->heap);
     map_each (struct group, g, &gs->by_id) {
         if (g->consumer)
             consumer_loaded(&s, g);
         else
             classic_loaded(&s, g);
     }
-    ASSERT(fx.records_n == 0);
-    group_effects_drop(&fx);
+    gs->loaded = true;
     gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
 }
 
-void groups_appended(struct groups *gs, struct group_effects *fx, enum err err, struct group_time now)
+void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now)
 {
+    struct groups *gs = core;
     struct step s = {.gs = gs, .now = now, .fx = fx};
     struct consumer *m;
     struct group *g;
 
     if (err) {
-        list_each (it, &fx->answers_committed)
-            group_refuse(container_of(it, struct group_request, link), err);
-        list_take(&fx->answers, &fx->answers_committed);
-        fx->records_n = 0;
+        step_fail(fx, group_refuse, err);
+        if (gs->unfinished.deletes_topic)
+            gs->deletion_due = now.ms + DELETION_RETRY_MS;
         if (gs->check_due <= now.ms)
             gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
-    for (int32_t i = 0; i < fx->records_n; i++)
-        ASSERT(!replay(gs, fx->producer.id, fx->records[i].key, fx->records[i].value, true));
-    if (fx->assigned)
-        classic_assigned(&s, fx->assigned, err);
-    fx->assigned = NULL;
-    if (fx->downgraded)
+    for (int32_t i = 0; i < fx->records.n; i++)
+        ASSERT(!replay(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
+    if (gs->unfinished.assigned)
+        classic_assigned(&s, gs->unfinished.assigned, err);
+    gs->unfinished.assigned = NULL;
+    if (gs->unfinished.downgraded)
         migration_downgraded(&s, err);
-    g = err ? NULL : group_find(gs, fx->heard_group);
-    if (g && fx->upgraded)
+    g = err ? NULL : group_find(gs, gs->unfinished.heard_group);
+    if (g && gs->unfinished.upgraded)
         consumer_loaded(&s, g);
-    m = g && g->consumer ? map_get(&g->consumer->members, fx->heard_member) : NULL;
+    m = g && g->consumer ? map_get(&g->consumer->members, gs->unfinished.heard_member) : NULL;
     if (m) {
         consumer_heard(&s, g, m);
         if (m->classic) /* it has joined, and must ask for its assignment */
             consumer_must_act(&s, g, m);
     }
-    fx->heard_group = fx->heard_member = SLICE_NULL;
+    gs->unfinished.heard_group = gs->unfinished.heard_member = SLICE_NULL;
 }
 
 /* ---- Requests ---- */
 
-void groups_request(struct groups *gs, struct group_request *r, struct group_time now,
-                    struct group_effects *fx)
+void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
 {
-    struct step s = {.gs = gs, .now = now, .fx = fx};
+    struct groups *gs = core;
+    struct step s = step_begin(gs, now, fx);
 
-    gs->now = now;
     fx->allowance = r->arena->allowance;
     if (!limits_admit(&s, r))
         return;

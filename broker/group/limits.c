@@ -41,7 +41,7 @@ static size_t protocols_size(const member_protocol *v, int32_t n)
     return size;
 }
 
-static size_t join_growth(const struct group *g, const struct group_request *r)
+static size_t join_growth(const struct group *g, const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     size_t size = protocols_size(in->protocols.v, in->protocols.n);
@@ -68,7 +68,7 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
 }
 
 /* A partition with a committed offset may have one pending offset for free, so transactions still commit when memory is full. */
-static size_t commit_growth(const struct group *g, const struct group_request *r)
+static size_t commit_growth(const struct group *g, const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     size_t bytes = 0;
@@ -101,7 +101,7 @@ static bool exceeds_record(const struct groups *gs, const struct group *g, size_
 }
 
 /* Null: the request can't add to a group. */
-static struct slice growing_group(const struct group_request *r)
+static struct slice growing_group(const struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *beat = r->in;
 
@@ -119,7 +119,7 @@ static struct slice growing_group(const struct group_request *r)
     }
 }
 
-bool limits_admit(struct step *s, struct group_request *r)
+bool limits_admit(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);
     const struct group *g = id.p ? group_find(s->gs, id) : NULL;
@@ -139,7 +139,7 @@ bool limits_admit(struct step *s, struct group_request *r)
     } else {
         return true;
     }
-    group_answer(s, r);
+    group_respond(s, r);
     return false;
 }
 
@@ -178,7 +178,7 @@ bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, 
 /* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
  * members, which must go on in a large group and when memory is full. They can add the new partitions of a topic, too, so they stop at
  * one and a half times the total limit. A record counts in full even if it replaces an older one. */
-void limits_review(struct step *s, struct group_request *r)
+void limits_review(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);
     struct groups *gs = s->gs;
@@ -189,8 +189,8 @@ void limits_review(struct step *s, struct group_request *r)
         groups_appended(gs, s->fx, E_GROUP_MAX_SIZE_REACHED, s->now);
         return;
     }
-    for (int32_t i = 0; id.p && i < s->fx->records_n; i++) {
-        const struct batch_record *record = &s->fx->records[i];
+    for (int32_t i = 0; id.p && i < s->fx->records.n; i++) {
+        const struct batch_record *record = &s->fx->records.v[i];
         int type = get_be16(record->key.p);
 
         if (type >= CONSUMER_GROUP_RECORD && record->value.p) {

@@ -159,29 +159,29 @@ static bool record_upgrade(struct step *s, struct group *g)
     return true;
 }
 
-void migration_upgrade(struct step *s, struct group *g, struct group_request *r)
+void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
-    struct group_effects *fx = s->fx;
+    struct step_effects *fx = s->fx;
     struct groups *then; /* the group as the records make it, for the member that joins */
     int32_t first;
 
     group_record_end(s, g);
-    first = fx->records_n;
+    first = fx->records.n;
     if (!record_upgrade(s, g)) {
-        fx->records_n = 0;
+        fx->records.n = 0;
         group_refuse(r, E_GROUP_ID_NOT_FOUND);
-        group_answer(s, r);
+        group_respond(s, r);
         return;
     }
     then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
-    for (int32_t i = first; i < fx->records_n; i++)
-        ASSERT(!groups_replay(then, fx->records[i].key, fx->records[i].value));
+    for (int32_t i = first; i < fx->records.n; i++)
+        ASSERT(!groups_replay(then, fx->records.v[i].key, fx->records.v[i].value));
     consumer_beat(s, NULL, group_find(then, g->id)->consumer, r);
-    fx->upgraded = fx->heard_member.p != NULL;
-    if (fx->upgraded)
+    s->gs->unfinished.upgraded = s->gs->unfinished.heard_member.p != NULL;
+    if (s->gs->unfinished.upgraded)
         classic_close(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
     else
-        fx->records_n = 0; /* it was refused */
+        fx->records.n = 0; /* it was refused */
     groups_close(then, E_NOT_COORDINATOR, fx);
 }
 
@@ -259,17 +259,17 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
             to, m,
             write_assignment(s, &s->fx->arena, assignment_of(&s->fx->arena, c), c->classic->v[0].metadata));
     }
-    s->fx->downgraded = then;
+    s->gs->unfinished.downgraded = then;
     return true;
 }
 
 void migration_downgraded(struct step *s, enum err err)
 {
-    struct groups *then = s->fx->downgraded;
+    struct groups *then = s->gs->unfinished.downgraded;
     uint32_t first = 0;
     struct group *g = map_next(&then->by_id, &first), *had = group_find(s->gs, g->id);
 
-    s->fx->downgraded = NULL;
+    s->gs->unfinished.downgraded = NULL;
     if (!err) {
         map_remove(&then->by_id, g->id);
         if (had) { /* it has offsets */
@@ -319,7 +319,7 @@ static enum err find_classic(const struct consumer_group *cg, struct slice id, s
 }
 
 /* Translates a JoinGroup into a ConsumerGroupHeartbeat. */
-static void as_heartbeat(const struct step *s, const struct group_request *r,
+static void as_heartbeat(const struct step *s, const struct step_request *r,
                          const struct ConsumerProtocolSubscription *sub,
                          struct ConsumerGroupHeartbeatRequest *to)
 {
@@ -354,13 +354,13 @@ static struct member_protocols *lent_protocols(struct arena *a, const struct Joi
 }
 
 static void join(struct step *s, struct group *g, struct consumer *old, struct slice id,
-                 const struct ConsumerProtocolSubscription *sub, struct group_request *r)
+                 const struct ConsumerProtocolSubscription *sub, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct JoinGroupResponse *out = r->out;
     struct consumer m = {.state = CONSUMER_STABLE};
     struct ConsumerGroupHeartbeatRequest beat;
-    struct group_request as = *r;
+    struct step_request as = *r;
     bool news = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
                 !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
 
@@ -377,16 +377,16 @@ static void join(struct step *s, struct group *g, struct consumer *old, struct s
     out->protocol_type = SLICE("consumer");
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
     out->member_id = arena_copy(r->arena, id);
-    if (s->fx->records_n == 0) {
+    if (s->fx->records.n == 0) {
         consumer_heard(s, g, old);
         consumer_must_act(s, g, old);
     }
-    s->fx->heard_group = in->group_id;
-    s->fx->heard_member = arena_copy(&s->fx->arena, id);
-    group_answer_committed(s, r);
+    s->gs->unfinished.heard_group = in->group_id;
+    s->gs->unfinished.heard_member = arena_copy(&s->fx->arena, id);
+    group_respond_committed(s, r);
 }
 
-void mixed_join(struct step *s, struct group *g, struct group_request *r)
+void mixed_join(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct consumer_group *cg = g->consumer;
@@ -418,7 +418,7 @@ void mixed_join(struct step *s, struct group *g, struct group_request *r)
         join(s, g, old, id, &sub, r);
 }
 
-static enum err sync_check(struct step *s, struct group *g, const struct group_request *r,
+static enum err sync_check(struct step *s, struct group *g, const struct step_request *r,
                            struct consumer **out)
 {
     const struct SyncGroupRequest *in = r->in;
@@ -438,7 +438,7 @@ static enum err sync_check(struct step *s, struct group *g, const struct group_r
     return E_REBALANCE_IN_PROGRESS;
 }
 
-void mixed_sync(struct step *s, struct group *g, struct group_request *r)
+void mixed_sync(struct step *s, struct group *g, struct step_request *r)
 {
     const struct SyncGroupRequest *in = r->in;
     struct SyncGroupResponse *out = r->out;
@@ -453,7 +453,7 @@ void mixed_sync(struct step *s, struct group *g, struct group_request *r)
         out->protocol_name = arena_copy(r->arena, in->protocol_name);
         out->assignment = write_assignment(s, r->arena, m->assigned, m->classic->v[0].metadata);
     }
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* True if other members still hold a partition of m's target. */
@@ -466,7 +466,7 @@ static bool waits_for_others(const struct consumer_group *cg, const struct consu
     return false;
 }
 
-void mixed_heartbeat(struct step *s, struct group *g, struct group_request *r)
+void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
 {
     const struct HeartbeatRequest *in = r->in;
     const struct consumer_group *cg = g->consumer;
@@ -484,7 +484,7 @@ void mixed_heartbeat(struct step *s, struct group *g, struct group_request *r)
         }
     }
     ((struct HeartbeatResponse *)r->out)->error_code = err_wire(err);
-    group_answer(s, r);
+    group_respond(s, r);
 }
 
 /* An admin removes a static member by its instance id alone, whatever its protocol. */
@@ -502,7 +502,7 @@ static enum err leave(const struct consumer_group *cg, struct slice id, struct s
     return E_OK;
 }
 
-void mixed_leave(struct step *s, struct group *g, struct group_request *r)
+void mixed_leave(struct step *s, struct group *g, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
     struct LeaveGroupResponse *out = r->out;
@@ -528,5 +528,5 @@ void mixed_leave(struct step *s, struct group *g, struct group_request *r)
     map_drop(&gone);
     if (n > 0)
         consumer_remove(s, g, list, n);
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }

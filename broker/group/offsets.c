@@ -19,7 +19,7 @@ static void record_deletion(struct step *s, const struct group *g, struct slice 
 
 /* A commit may have an older epoch of the member if the member already had the partitions in that epoch. */
 static enum err consumer_commit_check(const struct step *s, const struct consumer_group *cg,
-                                      const struct group_request *r)
+                                      const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     const struct consumer *m = map_get(&cg->members, in->member_id);
@@ -51,7 +51,7 @@ static enum err consumer_commit_check(const struct step *s, const struct consume
 
 /* A consumer that assigns partitions to itself commits without a generation. It may do so while its group has
  * no members. */
-static enum err commit_check(struct step *s, struct group *g, const struct group_request *r)
+static enum err commit_check(struct step *s, struct group *g, const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     struct member *m;
@@ -115,7 +115,7 @@ static int64_t expires_ms(int64_t now_ms, int64_t retention_ms)
     return retention_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + retention_ms;
 }
 
-void offsets_commit(struct step *s, struct group_request *r)
+void offsets_commit(struct step *s, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     struct OffsetCommitResponse *out = r->out;
@@ -124,7 +124,7 @@ void offsets_commit(struct step *s, struct group_request *r)
 
     if (err) {
         group_refuse(r, err);
-        group_answer(s, r);
+        group_respond(s, r);
         return;
     }
     PROTO_ARRAY_NEW(r->arena, OffsetCommitResponse_OffsetCommitResponseTopic, out->topics, in->topics.n);
@@ -143,7 +143,7 @@ void offsets_commit(struct step *s, struct group_request *r)
     }
     if (r->producer)
         s->fx->producer = *r->producer;
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- OffsetFetch ---- */
@@ -255,7 +255,7 @@ static void prove_leadership(struct step *s, struct slice group)
     group_record_add(s, OFFSET_COMMIT_RECORD, &key, 0, NULL);
 }
 
-void offsets_fetch(struct step *s, struct group_request *r)
+void offsets_fetch(struct step *s, struct step_request *r)
 {
     const struct OffsetFetchRequest *in = r->in;
     struct OffsetFetchResponse *out = r->out;
@@ -275,7 +275,7 @@ void offsets_fetch(struct step *s, struct group_request *r)
         else
             fetch_some(s->gs, r->arena, g, in->require_stable, &in->groups.v[i], &out->groups.v[i]);
     }
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- Reading in steps ---- */
@@ -380,7 +380,7 @@ static void delete_topic(struct step *s, const struct group *g, const struct sub
     }
 }
 
-void offsets_delete(struct step *s, struct group_request *r)
+void offsets_delete(struct step *s, struct step_request *r)
 {
     const struct OffsetDeleteRequest *in = r->in;
     struct OffsetDeleteResponse *out = r->out;
@@ -390,7 +390,7 @@ void offsets_delete(struct step *s, struct group_request *r)
 
     if (in->group_id.len == 0 || !g) {
         out->error_code = err_wire(g || in->group_id.len ? E_GROUP_ID_NOT_FOUND : E_INVALID_GROUP_ID);
-        group_answer(s, r);
+        group_respond(s, r);
         return;
     }
     subscription_read(s->gs, g, &sub);
@@ -401,10 +401,10 @@ void offsets_delete(struct step *s, struct group_request *r)
     for (int32_t i = 0; i < out->topics.n; i++)
         delete_topic(s, g, &sub, &in->topics.v[i], r->arena, &out->topics.v[i]);
     subscription_drop(&sub);
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
-void groups_delete(struct step *s, struct group_request *r)
+void groups_delete(struct step *s, struct step_request *r)
 {
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
@@ -422,14 +422,14 @@ void groups_delete(struct step *s, struct group_request *r)
                 record_deletion(s, g, t->name, committed_partition(c));
         group_record_end(s, g);
     }
-    group_answer_committed(s, r);
+    group_respond_committed(s, r);
 }
 
 /* ---- Old offsets, deleted topics ---- */
 
-static bool is_full(const struct group_effects *fx)
+static bool is_full(const struct step_effects *fx)
 {
-    return fx->records_n >= STEP_RECORDS;
+    return fx->records.n >= STEP_RECORDS;
 }
 
 /* An empty group's offsets age from the moment when it became empty. */
@@ -500,24 +500,21 @@ static bool pending_for_another(const struct committed *c, struct uuid topic_id)
     return false;
 }
 
-bool groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id,
-                          struct group_effects *fx)
+void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id)
 {
-    struct step s = {.gs = gs, .now = gs->now, .fx = fx};
-    const struct topic_offsets *oldest = map_get(&gs->by_topic, topic), *t = oldest;
+    const struct topic_offsets *oldest = map_get(&s->gs->by_topic, topic), *t = oldest;
 
     if (!t)
-        return false;
+        return;
     do {
         map_each (struct committed, c, &t->partitions) {
             const struct committed *of = c->count > 0 ? c : c->pending->commit;
             if (other_topic(of->topic_id, topic_id) || pending_for_another(c, topic_id))
                 continue;
-            if (is_full(fx))
-                return true;
-            record_deletion(&s, t->group, topic, committed_partition(c));
+            if (is_full(s->fx))
+                return;
+            record_deletion(s, t->group, topic, committed_partition(c));
         }
         t = container_of(t->same_topic.next, struct topic_offsets, same_topic);
     } while (t != oldest);
-    return false;
 }

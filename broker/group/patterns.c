@@ -166,7 +166,7 @@ static void record_pattern(struct step *s, struct slice group, struct slice rege
     group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, &value);
 }
 
-static bool is_due(const struct groups *gs, const struct pattern *p, struct group_time now)
+static bool is_due(const struct groups *gs, const struct pattern *p, struct step_time now)
 {
     int64_t age = p ? now.wall_ms - p->resolved_ms : 0;
 
@@ -174,7 +174,7 @@ static bool is_due(const struct groups *gs, const struct pattern *p, struct grou
            age >= gs->config.regex_refresh_ms;
 }
 
-struct slice groups_regex_due(const struct groups *gs, const struct group_request *r, struct group_time now)
+struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct group *g;
@@ -225,7 +225,7 @@ static bool has_room(const struct step *s, struct slice group, const struct cons
 }
 
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
-                                    const struct group_request *r, struct consumer *m)
+                                    const struct step_request *r, struct consumer *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct group_config *c = &s->gs->config;

@@ -1,6 +1,7 @@
 #include "broker/monitor/group_lag.h"
 #include "base/check.h"
-#include "broker/coordinator/group_coordinator.h"
+#include "broker/coordinator/coordinator.h"
+#include "broker/group/group.h"
 #include <proto_gen.h>
 
 enum {
@@ -307,7 +308,9 @@ static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
 static void copy_step(struct msg *msg)
 {
     struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
-    const struct groups *gs = group_coordinator_groups(c->disk->groups, c->partition);
+    struct coordinator *led;
+    const struct groups *gs =
+        coordinator_find(c->disk, &group_coordinator, c->partition, &led) ? NULL : led->core;
     struct partition_offset room[PIECE_OFFSETS];
 
     for (int cost = 0; cost < STEP_COST && !c->complete;) {

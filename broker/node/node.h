@@ -28,7 +28,7 @@
 struct authorizer;
 struct client_security;
 struct control;
-struct group_coordinator;
+struct coordinators;
 struct observers;
 struct handler;
 struct isr_changes;
@@ -42,7 +42,6 @@ struct topic_rules_cache;
 struct throttles;
 struct unpacker;
 struct transaction_checks;
-struct transaction_coordinator;
 struct producer_ids;
 struct quotas;
 struct fetch_sessions;
@@ -126,9 +125,8 @@ struct disk_loop {
     const struct image *image;
     const struct config *config;
     struct list long_shards; /* replica/scatter.c: shards that take several steps, and those behind them */
-    struct partitions *partitions;                /* replica/partitions.h */
-    struct group_coordinator *groups;             /* coordinator/group_coordinator.h */
-    struct transaction_coordinator *transactions; /* coordinator/transaction_coordinator.h */
+    struct partitions *partitions;     /* replica/partitions.h */
+    struct coordinators *coordinators; /* coordinator/coordinator.h */
 };
 
 struct node {

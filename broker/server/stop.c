@@ -1,8 +1,7 @@
 /* Stops a node: listeners, coordinators, connections, partitions, and the metadata quorum last. STOP_STAGES has the order. */
 #include "base/unpacker.h"
-#include "broker/coordinator/group_coordinator.h"
+#include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
-#include "broker/coordinator/transaction_coordinator.h"
 #include "broker/peer/client_security.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
@@ -34,8 +33,7 @@ static void close_listeners(struct server *s, struct msg *call)
 
 static void stop_coordinators(struct disk_loop *d, struct msg *call)
 {
-    group_coordinator_stop(d->groups);
-    transaction_coordinator_stop(d->transactions, call);
+    coordinators_stop(d->coordinators, call);
 }
 
 static void stop_replication(struct disk_loop *d, struct msg *call)

@@ -5,9 +5,8 @@
 #include "broker/api/fetch_session.h"
 #include "broker/api/init_producer_id.h"
 #include "broker/api/topic_rules.h"
-#include "broker/coordinator/group_coordinator.h"
+#include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
-#include "broker/coordinator/transaction_coordinator.h"
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
@@ -34,8 +33,7 @@ void disk_loop_adopted(struct image_slot *slot, const struct published *old, con
     d->image = now->image;
     d->config = now->config;
     partitions_adopted(d->partitions, old, now);
-    group_coordinator_adopted(d->groups, old, now);
-    transaction_coordinator_adopted(d->transactions, old, now);
+    coordinators_adopted(d->coordinators, old, now);
     if (!old)
         partitions_run(d->partitions);
 }
@@ -61,8 +59,7 @@ struct disk_loop *disk_loop_start(struct server *s, int index)
         if (s->log_dirs.dirs[i].offline)
             partitions_unlisted(d->partitions, i);
     heap_free(n->heap, dirs);
-    d->groups = group_coordinator_new(d);
-    d->transactions = transaction_coordinator_new(d);
+    d->coordinators = coordinators_new(d);
     return d;
 }
 
@@ -116,8 +113,7 @@ void loops_free(struct server *s)
     }
     heap_free(n->heap, n->net);
     for (int i = 0; n->disks && i < n->disks->n; i++) {
-        group_coordinator_drop(n->disks->v[i]->groups);
-        transaction_coordinator_drop(n->disks->v[i]->transactions);
+        coordinators_drop(n->disks->v[i]->coordinators);
         partitions_drop(n->disks->v[i]->partitions);
         heap_free(n->heap, n->disks->v[i]);
     }

@@ -28,13 +28,13 @@ static bool is_used_up(const struct TransactionLogValue *v)
 }
 
 /* Returns NO_ID if the request has no new producer id yet. The caller then gets one and asks again. */
-static int64_t take_producer_id(struct step *s, struct transaction_request *r)
+static int64_t take_producer_id(struct step *s, struct step_request *r)
 {
     int64_t id = r->new_producer_id;
 
     r->wants_producer_id = id == NO_ID;
     if (r->wants_producer_id)
-        transaction_answer_now(s, r, E_OK);
+        transaction_respond_now(s, r, E_OK);
     r->new_producer_id = NO_ID;
     return id;
 }
@@ -56,7 +56,7 @@ static void replace_producer_id(struct TransactionLogValue *v, int64_t id)
 }
 
 /* The request is decided again when the transaction has ended. */
-static void wait_for_end(struct step *s, struct transaction *t, struct transaction_request *r)
+static void wait_for_end(struct step *s, struct transaction *t, struct step_request *r)
 {
     r->deadline_ms = s->now.ms + s->ts->config.wait_ms;
     list_add(&t->waiting, &r->link);
@@ -64,12 +64,12 @@ static void wait_for_end(struct step *s, struct transaction *t, struct transacti
 }
 
 /* false: there is no memory for that, and the request has been refused. */
-static bool admit(struct step *s, struct transaction_request *r, struct slice id, struct growth growth)
+static bool admit(struct step *s, struct step_request *r, struct slice id, struct growth growth)
 {
     if (growth_fits(growth, heap_used(s->ts->heap), s->ts->config.memory_max))
         return true;
     s->fx->no_memory_for = id;
-    transaction_answer_now(s, r, E_COORDINATOR_NOT_AVAILABLE);
+    transaction_respond_now(s, r, E_COORDINATOR_NOT_AVAILABLE);
     return false;
 }
 
@@ -132,7 +132,7 @@ static bool has_new_id(const struct TransactionLogValue *v, int64_t producer_id,
            v->producer_epoch == 0;
 }
 
-static void answer_end(struct step *s, struct transaction_request *r, struct TransactionLogValue v)
+static void answer_end(struct step *s, struct step_request *r, struct TransactionLogValue v)
 {
     struct EndTxnResponse *out = r->out;
 
@@ -140,33 +140,33 @@ static void answer_end(struct step *s, struct transaction_request *r, struct Tra
         set_complete(&v); /* the producer id and epoch that the producer continues with */
     out->producer_id = v.producer_id;
     out->producer_epoch = v.producer_epoch;
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
 }
 
-static void end_version_1(struct step *s, struct transaction_request *r, struct transaction *t)
+static void end_version_1(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct EndTxnRequest *in = r->in;
     int8_t same = in->committed ? TRANSACTION_COMPLETE_COMMIT : TRANSACTION_COMPLETE_ABORT;
     struct TransactionLogValue v;
 
     if (t->is.producer_id != in->producer_id) {
-        transaction_answer(s, r, E_INVALID_PRODUCER_ID_MAPPING);
+        transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
     } else if (t->is.producer_epoch != in->producer_epoch) {
-        transaction_answer(s, r, E_PRODUCER_FENCED);
+        transaction_respond(s, r, E_PRODUCER_FENCED);
     } else if (is_ending(t->is.transaction_status)) {
         wait_for_end(s, t, r);
     } else if (t->is.transaction_status != TRANSACTION_ONGOING) {
-        transaction_answer(s, r, t->is.transaction_status == same ? E_OK : E_INVALID_TXN_STATE);
+        transaction_respond(s, r, t->is.transaction_status == same ? E_OK : E_INVALID_TXN_STATE);
     } else {
         v = ended(s, t, in->committed, 0, false, NO_ID);
         transaction_record(s, t->id, &v);
-        transaction_answer(s, r, E_OK);
+        transaction_respond(s, r, E_OK);
     }
 }
 
 /* A producer's epoch rises when its transaction ends. So the epoch in the request tells whether it ends the
  * current transaction, or repeats the request that ended the last one. */
-static void end_version_2(struct step *s, struct transaction_request *r, struct transaction *t)
+static void end_version_2(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct EndTxnRequest *in = r->in;
     const struct TransactionLogValue *is = &t->is;
@@ -178,12 +178,12 @@ static void end_version_2(struct step *s, struct transaction_request *r, struct 
     if (is_ending(is->transaction_status)) {
         wait_for_end(s, t, r);
     } else if (is->producer_id != in->producer_id && !is_new) {
-        transaction_answer(s, r, E_INVALID_PRODUCER_ID_MAPPING);
+        transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
     } else if (again ? !is_complete(is->transaction_status) : in->producer_epoch != is->producer_epoch) {
-        transaction_answer(s, r, E_PRODUCER_FENCED);
+        transaction_respond(s, r, E_PRODUCER_FENCED);
     } else if (again ? in->committed != (is->transaction_status == TRANSACTION_COMPLETE_COMMIT)
                      : in->committed && is->transaction_status != TRANSACTION_ONGOING) {
-        transaction_answer(s, r, E_INVALID_TXN_STATE);
+        transaction_respond(s, r, E_INVALID_TXN_STATE);
     } else if (again && is->producer_epoch <= EPOCH_MAX) {
         answer_end(s, r, *is);
     } else if (!is_used_up(is) || (id = take_producer_id(s, r)) != NO_ID) {
@@ -196,15 +196,15 @@ static void end_version_2(struct step *s, struct transaction_request *r, struct 
     }
 }
 
-void transaction_end(struct step *s, struct transaction_request *r)
+void transaction_end(struct step *s, struct step_request *r)
 {
     const struct EndTxnRequest *in = r->in;
     struct transaction *t = transaction_find(s->ts, in->transactional_id);
 
     if (in->transactional_id.len == 0)
-        transaction_answer_now(s, r, E_INVALID_REQUEST);
+        transaction_respond_now(s, r, E_INVALID_REQUEST);
     else if (!t)
-        transaction_answer(s, r, E_INVALID_PRODUCER_ID_MAPPING);
+        transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
     else if (r->version >= 5)
         end_version_2(s, r, t);
     else
@@ -214,12 +214,12 @@ void transaction_end(struct step *s, struct transaction_request *r)
 /* ---- AddPartitionsToTxn ---- */
 
 /* Before a broker appends a producer's batch, it asks whether the partition belongs to the transaction. */
-static void verify(struct step *s, struct transaction_request *r, const struct transaction *t)
+static void verify(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out = r->out;
 
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
     for (int32_t i = 0; i < in->topics.n; i++)
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
             if (!transaction_has(&t->is, in->topics.v[i].name, in->topics.v[i].partitions.v[j]))
@@ -227,7 +227,7 @@ static void verify(struct step *s, struct transaction_request *r, const struct t
                     err_wire(E_TRANSACTION_ABORTABLE);
 }
 
-static void add(struct step *s, struct transaction_request *r, const struct transaction *t)
+static void add(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     bool is_new = t->is.transaction_status != TRANSACTION_ONGOING;
@@ -245,33 +245,33 @@ static void add(struct step *s, struct transaction_request *r, const struct tran
         v.client_transaction_version = r->version >= 4 ? 2 : 0;
         transaction_record(s, t->id, &v);
     }
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
 }
 
 /* Brokers send the requests of all their producers over one connection, and the answers keep the order. So
  * producers whose transaction takes long to end ask again, and don't hold up the others. */
-static void wait_shortly(struct step *s, struct transaction *t, struct transaction_request *r)
+static void wait_shortly(struct step *s, struct transaction *t, struct step_request *r)
 {
     if (s->now.wall_ms - t->is.transaction_last_update_timestamp_ms < s->ts->config.wait_ms)
         wait_for_end(s, t, r);
     else
-        transaction_answer_now(s, r, E_CONCURRENT_TRANSACTIONS);
+        transaction_respond_now(s, r, E_CONCURRENT_TRANSACTIONS);
 }
 
-void transaction_add_partitions(struct step *s, struct transaction_request *r)
+void transaction_add_partitions(struct step *s, struct step_request *r)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     struct transaction *t = transaction_find(s->ts, in->transactional_id);
     bool ending = t && is_ending(t->is.transaction_status);
 
     if (in->transactional_id.len == 0)
-        transaction_answer_now(s, r, E_INVALID_REQUEST);
+        transaction_respond_now(s, r, E_INVALID_REQUEST);
     else if (ending && !in->verify_only)
         wait_shortly(s, t, r); /* the producer may already use the id and epoch that it gets at the end */
     else if (!t || t->is.producer_id != in->producer_id)
-        transaction_answer(s, r, E_INVALID_PRODUCER_ID_MAPPING);
+        transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
     else if (t->is.producer_epoch != in->producer_epoch)
-        transaction_answer(s, r, E_PRODUCER_FENCED);
+        transaction_respond(s, r, E_PRODUCER_FENCED);
     else if (ending)
         wait_shortly(s, t, r);
     else if (in->verify_only)
@@ -297,7 +297,7 @@ static enum err init_check(const struct transaction_config *c, const struct Init
 }
 
 /* Answers InitProducerId with the producer id and epoch in `v`. */
-static void give(struct step *s, struct transaction_request *r, struct TransactionLogValue v)
+static void give(struct step *s, struct step_request *r, struct TransactionLogValue v)
 {
     const struct InitProducerIdRequest *in = r->in;
     struct InitProducerIdResponse *out = r->out;
@@ -310,12 +310,12 @@ static void give(struct step *s, struct transaction_request *r, struct Transacti
     transaction_record(s, in->transactional_id, &v);
     out->producer_id = v.producer_id;
     out->producer_epoch = v.producer_epoch;
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
 }
 
 /* Chooses the epoch for InitProducerId. A producer that continues after an error sends its producer id; a new
  * one sends none. */
-static void next_epoch(struct step *s, struct transaction_request *r, const struct transaction *t)
+static void next_epoch(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;
     struct TransactionLogValue v = changed(s, t);
@@ -327,7 +327,7 @@ static void next_epoch(struct step *s, struct transaction_request *r, const stru
     int64_t id;
 
     if (goes_on && !present && !again) {
-        transaction_answer(s, r, E_PRODUCER_FENCED);
+        transaction_respond(s, r, E_PRODUCER_FENCED);
         return;
     }
     if (again && v.producer_epoch <= EPOCH_MAX) {
@@ -345,7 +345,7 @@ static void next_epoch(struct step *s, struct transaction_request *r, const stru
 }
 
 /* A new producer uses the transactional id. The open transaction of the previous one is aborted first. */
-static void take_over(struct step *s, struct transaction_request *r, struct transaction *t)
+static void take_over(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;
     int16_t version = s->ts->config.version;
@@ -355,7 +355,7 @@ static void take_over(struct step *s, struct transaction_request *r, struct tran
     /* An old epoch means a late request, which must not abort this transaction. Kafka would abort it. */
     if (in->producer_id != NO_ID &&
         (in->producer_id != t->is.producer_id || in->producer_epoch != t->is.producer_epoch)) {
-        transaction_answer(s, r, E_PRODUCER_FENCED);
+        transaction_respond(s, r, E_PRODUCER_FENCED);
         return;
     }
     if (version >= 2 && is_used_up(&t->is)) {
@@ -368,7 +368,7 @@ static void take_over(struct step *s, struct transaction_request *r, struct tran
     wait_for_end(s, t, r);
 }
 
-void transaction_init_producer(struct step *s, struct transaction_request *r)
+void transaction_init_producer(struct step *s, struct step_request *r)
 {
     const struct InitProducerIdRequest *in = r->in;
     struct transaction *t = transaction_find(s->ts, in->transactional_id);
@@ -376,7 +376,7 @@ void transaction_init_producer(struct step *s, struct transaction_request *r)
     struct TransactionLogValue v;
 
     if (err) {
-        transaction_answer_now(s, r, err);
+        transaction_respond_now(s, r, err);
     } else if (!t) {
         if (!admit(s, r, in->transactional_id,
                    (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))

@@ -86,7 +86,7 @@ static bool is_asked(const struct ListTransactionsRequest *in, const struct Tran
            (in->duration_filter < 0 || now_ms - is->transaction_start_timestamp_ms > in->duration_filter);
 }
 
-void transactions_list(struct step *s, struct transaction_request *r)
+void transactions_list(struct step *s, struct step_request *r)
 {
     const struct ListTransactionsRequest *in = r->in;
     struct ListTransactionsResponse *out = r->out;
@@ -104,7 +104,7 @@ void transactions_list(struct step *s, struct transaction_request *r)
         out->transaction_states.v[i].producer_id = t->is.producer_id;
         out->transaction_states.v[i].transaction_state = SLICE(names[t->is.transaction_status]);
     }
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
 }
 
 /* ---- DescribeTransactions ---- */
@@ -129,7 +129,7 @@ static void describe(struct arena *a, const struct TransactionLogValue *is,
     }
 }
 
-void transactions_describe(struct step *s, struct transaction_request *r)
+void transactions_describe(struct step *s, struct step_request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct DescribeTransactionsResponse *out = r->out;
@@ -144,12 +144,12 @@ void transactions_describe(struct step *s, struct transaction_request *r)
         out->transaction_states.v[i].error_code = 0;
         describe(r->arena, &t->is, &out->transaction_states.v[i]);
     }
-    transaction_answer(s, r, E_OK);
+    transaction_respond(s, r, E_OK);
 }
 
 /* ---- Errors ---- */
 
-static void refuse_partitions(struct transaction_request *r, int16_t code)
+static void refuse_partitions(struct step_request *r, int16_t code)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out = r->out;
@@ -169,7 +169,7 @@ static void refuse_partitions(struct transaction_request *r, int16_t code)
     }
 }
 
-static void refuse_describe(struct transaction_request *r, int16_t code)
+static void refuse_describe(struct step_request *r, int16_t code)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct DescribeTransactionsResponse *out = r->out;
@@ -183,14 +183,14 @@ static void refuse_describe(struct transaction_request *r, int16_t code)
 }
 
 /* Old clients don't know PRODUCER_FENCED. */
-static enum err known_error(const struct transaction_request *r, enum err err)
+static enum err known_error(const struct step_request *r, enum err err)
 {
     int16_t since = r->api == API_InitProducerId ? 4 : 2;
 
     return err == E_PRODUCER_FENCED && r->version < since ? E_INVALID_PRODUCER_EPOCH : err;
 }
 
-void transaction_refuse(struct transaction_request *r, enum err err)
+void transaction_refuse(struct step_request *r, enum err err)
 {
     int16_t code = err_wire(known_error(r, err));
 

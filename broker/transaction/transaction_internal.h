@@ -49,7 +49,7 @@ enum {
 struct transaction {
     struct slice id;
     struct TransactionLogValue is;
-    /* struct transaction_request.link: requests that wait for the transaction's end; the first has the first
+    /* struct step_request.link: requests that wait for the transaction's end; the first has the first
      * deadline */
     struct list waiting;
     bool marked; /* all markers are written, but the record that says so isn't yet */
@@ -68,8 +68,8 @@ struct transactions {
 /* One call of the core: its time, and the records and answers that result from it. */
 struct step {
     struct transactions *ts;
-    struct transaction_time now;
-    struct transaction_effects *fx;
+    struct step_time now;
+    struct step_effects *fx;
 };
 
 /* ---- transactions.c ---- */
@@ -79,15 +79,15 @@ struct transaction *transaction_find(const struct transactions *ts, struct slice
 void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
 /* Answers the request when all in-sync replicas have everything that the answer depends on. E_OK: `out` is
  * filled in. */
-void transaction_answer(struct step *s, struct transaction_request *r, enum err err);
+void transaction_respond(struct step *s, struct step_request *r, enum err err);
 /* Answers at once, for answers that don't depend on stored state. */
-void transaction_answer_now(struct step *s, struct transaction_request *r, enum err err);
+void transaction_respond_now(struct step *s, struct step_request *r, enum err err);
 
 /* ---- decide.c ---- */
 
-void transaction_init_producer(struct step *s, struct transaction_request *r);
-void transaction_add_partitions(struct step *s, struct transaction_request *r);
-void transaction_end(struct step *s, struct transaction_request *r);
+void transaction_init_producer(struct step *s, struct step_request *r);
+void transaction_add_partitions(struct step *s, struct step_request *r);
+void transaction_end(struct step *s, struct step_request *r);
 void transaction_complete(struct step *s, struct transaction *t); /* all markers are written */
 void transaction_time_out(struct step *s, struct transaction *t);
 
@@ -105,5 +105,5 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
 
 /* ---- describe.c ---- */
 
-void transactions_list(struct step *s, struct transaction_request *r);
-void transactions_describe(struct step *s, struct transaction_request *r);
+void transactions_list(struct step *s, struct step_request *r);
+void transactions_describe(struct step *s, struct step_request *r);

@@ -25,69 +25,33 @@ static const struct proto_record *record_row(void)
 
 /* ---- Effects ---- */
 
-void transaction_effects_init(struct transaction_effects *fx, struct heap *heap)
-{
-    *fx = (struct transaction_effects){0};
-    list_init(&fx->answers);
-    list_init(&fx->answers_committed);
-    list_init(&fx->again);
-    arena_init(&fx->arena, heap, SIZE_MAX);
-    bytes_init(&fx->scratch, heap);
-}
-
-void transaction_effects_reset(struct transaction_effects *fx)
-{
-    ASSERT(list_empty(&fx->answers) && list_empty(&fx->answers_committed) && list_empty(&fx->again));
-    fx->records_n = 0;
-    fx->ended_n = 0;
-    fx->no_memory_for = SLICE_NULL;
-    arena_reset(&fx->arena);
-}
-
-void transaction_effects_drop(struct transaction_effects *fx)
-{
-    transaction_effects_reset(fx);
-    heap_free(fx->arena.heap, fx->records);
-    heap_free(fx->arena.heap, fx->ended);
-    bytes_drop(&fx->scratch);
-    arena_drop(&fx->arena);
-}
-
-void transaction_answer(struct step *s, struct transaction_request *r, enum err err)
+void transaction_respond(struct step *s, struct step_request *r, enum err err)
 {
     if (err || r->api == API_AddPartitionsToTxn)
         transaction_refuse(r, err);
-    list_add(&s->fx->answers_committed, &r->link);
+    list_add(&s->fx->responses_committed, &r->link);
 }
 
-void transaction_answer_now(struct step *s, struct transaction_request *r, enum err err)
+void transaction_respond_now(struct step *s, struct step_request *r, enum err err)
 {
     if (err)
         transaction_refuse(r, err);
-    list_add(&s->fx->answers, &r->link);
+    list_add(&s->fx->responses, &r->link);
 }
 
 void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v)
 {
     const struct TransactionLogKey key = {.transactional_id = id};
-    struct transaction_effects *fx = s->fx;
-    struct batch_record *r;
 
-    if (fx->records_n == fx->records_room) {
-        fx->records_room = fx->records_room ? 2 * fx->records_room : 8;
-        fx->records =
-            heap_resize(fx->arena.heap, fx->records, (size_t)fx->records_room * sizeof(fx->records[0]));
-    }
-    r = &fx->records[fx->records_n++];
-    *r = stored_record(record_row(), &key, 1, v, &fx->arena, &fx->scratch);
-    r->timestamp = s->now.wall_ms;
+    step_add_record(s->fx, record_row(), &key, 1, v, s->now.wall_ms);
 }
 
-static void add_ended(struct transaction_effects *fx, const struct transaction *t)
+static void add_ended(struct step_effects *fx, const struct transaction *t)
 {
     struct TransactionLogValue is = t->is;
     int32_t n = is.transaction_partitions.n;
     struct transaction_topic *topics = arena_alloc(&fx->arena, (size_t)n * sizeof(topics[0]));
+    struct transaction_end *end = arena_alloc(&fx->arena, sizeof(*end));
 
     for (int32_t i = 0; i < n; i++) {
         const struct TransactionLogValue_PartitionsSchema *from = &is.transaction_partitions.v[i];
@@ -96,18 +60,14 @@ static void add_ended(struct transaction_effects *fx, const struct transaction *
         topics[i].partitions = (const int32_t *)(const void *)arena_copy(&fx->arena, ids).p;
         topics[i].n = from->partition_ids.n;
     }
-    if (fx->ended_n == fx->ended_room) {
-        fx->ended_room = fx->ended_room ? 2 * fx->ended_room : 4;
-        fx->ended = heap_resize(fx->arena.heap, fx->ended, (size_t)fx->ended_room * sizeof(fx->ended[0]));
-    }
-    fx->ended[fx->ended_n++] =
-        (struct transaction_end){.transactional_id = arena_copy(&fx->arena, t->id),
-                                 .producer_id = is.producer_id,
-                                 .epoch = is.producer_epoch,
-                                 .version = is.client_transaction_version,
-                                 .commit = is.transaction_status == TRANSACTION_PREPARE_COMMIT,
-                                 .topics = topics,
-                                 .topics_n = n};
+    *end = (struct transaction_end){.transactional_id = arena_copy(&fx->arena, t->id),
+                                    .producer_id = is.producer_id,
+                                    .epoch = is.producer_epoch,
+                                    .version = is.client_transaction_version,
+                                    .commit = is.transaction_status == TRANSACTION_PREPARE_COMMIT,
+                                    .topics = topics,
+                                    .topics_n = n};
+    *vector_add(fx->arena.heap, &fx->tasks) = end;
 }
 
 /* ---- Transactional ids ---- */
@@ -144,15 +104,17 @@ static void forget(struct transactions *ts, struct transaction *t)
     heap_free(ts->heap, t);
 }
 
-static void refuse_waiting(struct transaction *t, enum err err, struct transaction_effects *fx)
+static void refuse_waiting(struct transaction *t, enum err err, struct step_effects *fx)
 {
     list_each (it, &t->waiting)
-        transaction_refuse(container_of(it, struct transaction_request, link), err);
-    list_take(&fx->answers, &t->waiting);
+        transaction_refuse(container_of(it, struct step_request, link), err);
+    list_take(&fx->responses, &t->waiting);
 }
 
-void transactions_close(struct transactions *ts, enum err err, struct transaction_effects *fx)
+void transactions_close(void *core, enum err err, struct step_effects *fx)
 {
+    struct transactions *ts = core;
+
     map_each (struct transaction, t, &ts->by_id) {
         refuse_waiting(t, err, fx);
         forget(ts, t);
@@ -166,11 +128,10 @@ void transactions_close(struct transactions *ts, enum err err, struct transactio
 /* ---- Time ---- */
 
 /* Sets the deadline of a transactional id. A step whose append failed is repeated at retry_ms. */
-static void schedule(struct transactions *ts, struct transaction *t, struct transaction_time now,
-                     int64_t retry_ms)
+static void schedule(struct transactions *ts, struct transaction *t, struct step_time now, int64_t retry_ms)
 {
     const struct TransactionLogValue *is = &t->is;
-    const struct transaction_request *first = list_first(&t->waiting, struct transaction_request, link);
+    const struct step_request *first = list_first(&t->waiting, struct step_request, link);
     int64_t due, wall;
 
     if (is_ending(is->transaction_status)) {
@@ -190,7 +151,7 @@ static void schedule(struct transactions *ts, struct transaction *t, struct tran
     deadline_set(&ts->deadlines, &t->due, due);
 }
 
-static struct transaction *first_due(const struct transactions *ts, struct transaction_time now)
+static struct transaction *first_due(const struct transactions *ts, struct step_time now)
 {
     return deadlines_due(&ts->deadlines) <= now.ms
                ? container_of(deadlines_first(&ts->deadlines), struct transaction, due)
@@ -202,18 +163,19 @@ static void expire(struct step *s)
 {
     struct transaction *t = first_due(s->ts, s->now);
 
-    while (t && is_idle(t->is.transaction_status) && s->fx->records_n < EXPIRE_MAX) {
+    while (t && is_idle(t->is.transaction_status) && s->fx->records.n < EXPIRE_MAX) {
         deadline_set(&s->ts->deadlines, &t->due, NEVER);
         transaction_record(s, t->id, NULL);
         t = first_due(s->ts, s->now);
     }
 }
 
-void transactions_tick(struct transactions *ts, struct transaction_time now, struct transaction_effects *fx)
+void transactions_tick(void *core, struct step_time now, struct step_effects *fx)
 {
+    struct transactions *ts = core;
     struct step s = {.ts = ts, .now = now, .fx = fx};
     struct transaction *t = first_due(ts, now);
-    struct transaction_request *r;
+    struct step_request *r;
 
     if (!t)
         return;
@@ -225,9 +187,9 @@ void transactions_tick(struct transactions *ts, struct transaction_time now, str
         transaction_time_out(&s, t);
         return;
     }
-    while ((r = list_first(&t->waiting, struct transaction_request, link)) && r->deadline_ms <= now.ms) {
+    while ((r = list_first(&t->waiting, struct step_request, link)) && r->deadline_ms <= now.ms) {
         list_remove(&r->link);
-        transaction_answer_now(&s, r, E_CONCURRENT_TRANSACTIONS);
+        transaction_respond_now(&s, r, E_CONCURRENT_TRANSACTIONS);
     }
     if (t->marked)
         transaction_complete(&s, t);
@@ -235,8 +197,10 @@ void transactions_tick(struct transactions *ts, struct transaction_time now, str
         schedule(ts, t, now, now.ms);
 }
 
-int64_t transactions_due(const struct transactions *ts)
+int64_t transactions_due(const void *core)
 {
+    const struct transactions *ts = core;
+
     return deadlines_due(&ts->deadlines);
 }
 
@@ -298,16 +262,19 @@ static enum err apply(struct transactions *ts, struct slice key, struct slice va
     return E_OK;
 }
 
-enum err transactions_replay(struct transactions *ts, struct slice key, struct slice value)
+enum err transactions_replay(void *core, struct slice key, struct slice value)
 {
+    struct transactions *ts = core;
     struct TransactionLogValue was;
     struct transaction *t;
 
     return apply(ts, key, value, &t, &was);
 }
 
-void transactions_loaded(struct transactions *ts, struct transaction_time now, struct transaction_effects *fx)
+void transactions_loaded(void *core, struct step_time now, struct step_effects *fx)
 {
+    struct transactions *ts = core;
+
     map_each (struct transaction, t, &ts->by_id) {
         if (is_ending(t->is.transaction_status))
             add_ended(fx, t);
@@ -317,24 +284,20 @@ void transactions_loaded(struct transactions *ts, struct transaction_time now, s
 
 /* Refuses the requests that wait for an abort that couldn't be appended. Requests that wait for markers still
  * wait. */
-static void not_appended(struct transactions *ts, struct transaction_effects *fx, enum err err,
-                         struct transaction_time now)
+static void not_appended(struct transactions *ts, struct step_effects *fx, enum err err, struct step_time now)
 {
     struct TransactionLogKey k;
 
-    for (int32_t i = 0; i < fx->records_n; i++) {
+    for (int32_t i = 0; i < fx->records.n; i++) {
         struct transaction *t;
-        ASSERT(!proto_record_key_read(record_row(), fx->records[i].key, &ts->scratch, &k));
+        ASSERT(!proto_record_key_read(record_row(), fx->records.v[i].key, &ts->scratch, &k));
         t = transaction_find(ts, k.transactional_id);
         if (t && !is_ending(t->is.transaction_status))
             refuse_waiting(t, err, fx);
         if (t)
             schedule(ts, t, now, now.ms + RETRY_MS);
     }
-    list_each (it, &fx->answers_committed)
-        transaction_refuse(container_of(it, struct transaction_request, link), err);
-    list_take(&fx->answers, &fx->answers_committed);
-    fx->records_n = 0;
+    step_fail(fx, transaction_refuse, err);
 }
 
 static void check_step(const struct transaction *t, const struct TransactionLogValue *was)
@@ -351,17 +314,18 @@ static void check_step(const struct transaction *t, const struct TransactionLogV
     ASSERT(is_ending(is->transaction_status) || list_empty(&t->waiting));
 }
 
-void transactions_appended(struct transactions *ts, struct transaction_effects *fx, enum err err,
-                           struct transaction_time now)
+void transactions_appended(void *core, struct step_effects *fx, enum err err, struct step_time now)
 {
+    struct transactions *ts = core;
+
     if (err) {
         not_appended(ts, fx, err, now);
         return;
     }
-    for (int32_t i = 0; i < fx->records_n; i++) {
+    for (int32_t i = 0; i < fx->records.n; i++) {
         struct TransactionLogValue was;
         struct transaction *t;
-        ASSERT(!apply(ts, fx->records[i].key, fx->records[i].value, &t, &was));
+        ASSERT(!apply(ts, fx->records.v[i].key, fx->records.v[i].value, &t, &was));
         if (!t)
             continue;
         if (is_ending(t->is.transaction_status))
@@ -375,9 +339,9 @@ void transactions_appended(struct transactions *ts, struct transaction_effects *
 
 /* ---- Requests and markers ---- */
 
-void transactions_request(struct transactions *ts, struct transaction_request *r, struct transaction_time now,
-                          struct transaction_effects *fx)
+void transactions_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
 {
+    struct transactions *ts = core;
     struct step s = {.ts = ts, .now = now, .fx = fx};
 
     switch (r->api) {
@@ -402,7 +366,7 @@ void transactions_request(struct transactions *ts, struct transaction_request *r
 }
 
 void transactions_marked(struct transactions *ts, struct slice transactional_id, int64_t producer_id,
-                         int16_t epoch, struct transaction_time now, struct transaction_effects *fx)
+                         int16_t epoch, struct step_time now, struct step_effects *fx)
 {
     struct step s = {.ts = ts, .now = now, .fx = fx};
     struct transaction *t = transaction_find(ts, transactional_id);

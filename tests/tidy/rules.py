@@ -12,7 +12,7 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
           "tools": ["base", "proto", "log", "metadata", "quorum", "broker"],
           "tests": ["base", "proto", "log", "metadata", "quorum", "broker", "tools"]}
 # Inside broker/ a folder includes from itself and from those before it.
-BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration storage replica group "
+BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration storage replica step group "
                 "transaction coordinator monitor api server").split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto"}

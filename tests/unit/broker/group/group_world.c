@@ -19,14 +19,14 @@ void group_world_init(struct group_world *w)
     };
     w->state = heap_part(w->heap);
     arena_init(&w->arena, w->heap, SIZE_MAX);
-    group_effects_init(&w->fx, w->heap);
+    step_effects_init(&w->fx, w->heap);
     list_init(&w->asks);
     grave_init(&w->grave, w->heap);
     w->image = image_new(&w->grave);
     image_seal(w->image);
     w->groups = groups_new(w->state, 7, &w->config);
     groups_adopt_image(w->groups, w->image);
-    groups_loaded(w->groups, w->now);
+    groups_loaded(w->groups, w->now, &w->fx);
 }
 
 static struct group_ask *ask_of(struct list *link)
@@ -35,7 +35,7 @@ static struct group_ask *ask_of(struct list *link)
 }
 
 /* A handler has to turn the answer into the form of old versions. */
-static bool has_old_form(const struct group_request *r)
+static bool has_old_form(const struct step_request *r)
 {
     return r->api == API_OffsetFetch && r->version < 8;
 }
@@ -46,7 +46,7 @@ static void take_answers(struct group_world *w, struct list *from)
 
     bytes_init(&frame, w->heap);
     list_each (it, from) {
-        const struct group_request *r = &ask_of(it)->r;
+        const struct step_request *r = &ask_of(it)->r;
         frame.len = 0;
         if (!has_old_form(r))
             CHECK_OK(proto_response_frame(proto_api(r->api), r->version, 1, r->out, &frame, NULL));
@@ -60,13 +60,13 @@ static void take_answers(struct group_world *w, struct list *from)
 
 void group_world_drop(struct group_world *w)
 {
-    group_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.answers);
+    take_answers(w, &w->fx.responses);
     CHECK_EQ(w->answered, w->asked);
     list_each_safe (it, &w->asks)
         arena_drop(&ask_of(it)->arena);
-    group_effects_drop(&w->fx);
+    step_effects_drop(&w->fx);
     image_unref(w->image, &w->grave);
     while (grave_step(&w->grave, 1000))
         ;
@@ -88,25 +88,25 @@ static void log_add(struct group_world *w, struct group_logged l)
 /* What the caller of the core does after each step. */
 static void finish_step(struct group_world *w)
 {
-    struct group_effects *fx = &w->fx;
+    struct step_effects *fx = &w->fx;
 
-    for (int i = 0; !w->append && i < fx->records_n; i++)
-        log_add(w, (struct group_logged){.key = arena_copy(&w->arena, fx->records[i].key),
-                                         .value = arena_copy(&w->arena, fx->records[i].value),
+    for (int i = 0; !w->append && i < fx->records.n; i++)
+        log_add(w, (struct group_logged){.key = arena_copy(&w->arena, fx->records.v[i].key),
+                                         .value = arena_copy(&w->arena, fx->records.v[i].value),
                                          .producer_id = fx->producer.id});
-    w->appends += fx->records_n > 0;
-    if (fx->records_n > 0)
+    w->appends += fx->records.n > 0;
+    if (fx->records.n > 0)
         groups_appended(w->groups, fx, w->append, w->now);
-    take_answers(w, &fx->answers);
-    list_each (it, &fx->answers_committed)
+    take_answers(w, &fx->responses);
+    list_each (it, &fx->responses_committed)
         ask_of(it)->committed = true;
-    take_answers(w, &fx->answers_committed);
+    take_answers(w, &fx->responses_committed);
 }
 
 static void tick(struct group_world *w)
 {
     while (groups_due(w->groups) <= w->now.ms) {
-        group_effects_reset(&w->fx);
+        step_effects_reset(&w->fx);
         groups_tick(w->groups, w->now, &w->fx);
         finish_step(w);
     }
@@ -126,9 +126,9 @@ void group_world_run(struct group_world *w, int64_t ms)
 
 void group_world_failover(struct group_world *w)
 {
-    group_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.answers);
+    take_answers(w, &w->fx.responses);
     w->groups = groups_new(w->state, 8, &w->config);
     groups_adopt_image(w->groups, w->image);
     for (int i = 0; i < w->log_n; i++) {
@@ -141,7 +141,7 @@ void group_world_failover(struct group_world *w)
         else
             CHECK_OK(groups_replay(w->groups, l->key, l->value));
     }
-    groups_loaded(w->groups, w->now);
+    groups_loaded(w->groups, w->now, &w->fx);
 }
 
 void group_world_transaction_ended(struct group_world *w, int64_t producer_id, bool commit)
@@ -185,17 +185,17 @@ struct group_ask *group_world_ask(struct group_world *w, int16_t api, int16_t ve
 
     arena_init(&a->arena, w->heap, SIZE_MAX);
     a->arena.allowance = w->allowance;
-    a->r = (struct group_request){.api = api,
-                                  .version = version,
-                                  .client_id = SLICE("client"),
-                                  .client_host = SLICE("/127.0.0.1"),
-                                  .producer = w->producer,
-                                  .in = in,
-                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
-                                  .arena = &a->arena};
+    a->r = (struct step_request){.api = api,
+                                 .version = version,
+                                 .client_id = SLICE("client"),
+                                 .client_host = SLICE("/127.0.0.1"),
+                                 .producer = w->producer,
+                                 .in = in,
+                                 .out = proto_new(proto_api(api)->response, &a->arena, 1),
+                                 .arena = &a->arena};
     put_be32(a->r.random.b, ++w->ids);
     w->asked++;
-    group_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     groups_request(w->groups, &a->r, w->now, &w->fx);
     finish_step(w);
     tick(w);

@@ -6,7 +6,7 @@
 #include "tests/check.h"
 
 struct group_ask {
-    struct group_request r;
+    struct step_request r;
     struct arena arena;
     bool answered;
     bool committed; /* … when all that was appended before had committed */
@@ -24,15 +24,15 @@ struct group_world {
     struct heap *state; /* the part of it that the groups have */
     struct groups *groups;
     struct group_config config;
-    struct group_effects fx;
-    struct group_time now;
+    struct step_effects fx;
+    struct step_time now;
     struct grave grave;
     struct image *image;
     struct arena arena; /* of requests and of the log */
     struct group_logged *log;
     int log_n, log_room;
-    const struct group_producer *producer; /* of the next OffsetCommits; NULL: they are in no transaction */
-    enum err append;                       /* what the next appends end with */
+    const struct step_producer *producer; /* of the next OffsetCommits; NULL: they are in no transaction */
+    enum err append;                      /* what the next appends end with */
     int appends;
     struct allowance *allowance; /* of the next requests; NULL: none */
     uint32_t ids;

@@ -464,7 +464,7 @@ TEST(group, small_group_is_small)
     for (int i = 0; i < w.log_n; i++)
         CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value));
     CHECK(heap_used(heap) / N < 4096);
-    group_effects_reset(&w.fx);
+    step_effects_reset(&w.fx);
     groups_close(loaded, E_NOT_COORDINATOR, &w.fx);
     heap_drop(heap);
     group_world_drop(&w);

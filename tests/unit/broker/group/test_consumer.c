@@ -64,7 +64,7 @@ TEST(consumer_group, subscription_may_change)
 
 /* The broker's part: an expression is a set of letters here, and matches the topics that begin with one of them. */
 static enum err matching(void *arg, const struct image *image, struct slice regex,
-                         const struct group_request *by, struct arena *a, struct slice **topics, int32_t *n)
+                         const struct step_request *by, struct arena *a, struct slice **topics, int32_t *n)
 {
     struct image_topics walk;
     const struct image_topic *t;
@@ -417,9 +417,9 @@ TEST(consumer_group, small_group_is_small)
     for (int i = 0; i < w.log_n; i++)
         CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value));
     groups_adopt_image(loaded, w.image);
-    groups_loaded(loaded, w.now);
+    groups_loaded(loaded, w.now, &w.fx);
     CHECK(heap_used(heap) / N < 4096);
-    group_effects_reset(&w.fx);
+    step_effects_reset(&w.fx);
     groups_close(loaded, E_NOT_COORDINATOR, &w.fx);
     heap_drop(heap);
     group_world_drop(&w);

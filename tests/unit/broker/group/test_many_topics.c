@@ -52,7 +52,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
     struct step s = {.fx = &w.fx};
 
     group_world_init(&w);
-    group_effects_reset(&w.fx);
+    step_effects_reset(&w.fx);
     for (int i = 0; i < MEMBERS; i++) {
         struct consumer m = {.id = name_of(&w.arena, "m", i),
                              .client_id = SLICE(""),
@@ -62,7 +62,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
         for (int j = 0; j < N; j++)
             m.own.v[j] = name_of(&w.arena, "t", i * N + j);
         consumer_record_member(&s, SLICE("g"), &m);
-        CHECK_OK(groups_replay(w.groups, w.fx.records[i].key, w.fx.records[i].value));
+        CHECK_OK(groups_replay(w.groups, w.fx.records.v[i].key, w.fx.records.v[i].value));
     }
     CHECK_EQ(subscribe(&w, MEMBERS, 0, N), 0);
     CHECK_EQ(subscribe(&w, 1, 1, N - 1), 0);
@@ -72,7 +72,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
 
 /* Matches as many topics as `arg` says. */
 static enum err matches_many(void *arg, const struct image *image, struct slice regex,
-                             const struct group_request *by, struct arena *a, struct slice **topics,
+                             const struct step_request *by, struct arena *a, struct slice **topics,
                              int32_t *n)
 {
     if (!image)
@@ -133,10 +133,11 @@ TEST(group_topics, offsets_of_a_deleted_topic_are_found_by_its_name)
     group_drop(w.groups, group_find(w.groups, SLICE("a")));
     all = w.groups->by_id;
     map_init(&w.groups->by_id, w.heap, 1);
-    group_effects_reset(&w.fx);
-    CHECK(!groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){0}, &w.fx));
+    step_effects_reset(&w.fx);
+    groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){0});
+    groups_tick(w.groups, w.now, &w.fx);
     w.groups->by_id = all;
-    CHECK_EQ(w.fx.records_n, 2);
+    CHECK_EQ(w.fx.records.n, 2);
     groups_appended(w.groups, &w.fx, E_OK, w.now);
     CHECK_EQ(group_world_committed(&w, "b", "t", 0), -1);
     CHECK_EQ(group_world_committed(&w, "c", "t", 0), -1);

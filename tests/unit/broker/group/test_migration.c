@@ -169,7 +169,7 @@ TEST_EACH(consumer_group, consumers_change_protocol_one_by_one, failovers)
 /* A transaction that was open when the group changed its protocol ends in the new one, with all that was committed. */
 TEST(consumer_group, offsets_move_to_the_other_protocol)
 {
-    static const struct group_producer producer = {.id = 100};
+    static const struct step_producer producer = {.id = 100};
     struct group_client c[MOVERS] = {{.id = "m", .topics = 1}};
     struct group_world w;
 

@@ -222,9 +222,10 @@ TEST(group, offsets_go_with_their_topic)
     in.group_id = SLICE("b");
     t.topic_id = new;
     (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
-    group_effects_reset(&w.fx);
-    CHECK(!groups_topic_deleted(w.groups, SLICE("t"), old, &w.fx));
-    CHECK_EQ(w.fx.records[0].timestamp, w.now.wall_ms);
+    step_effects_reset(&w.fx);
+    groups_topic_deleted(w.groups, SLICE("t"), old);
+    groups_tick(w.groups, w.now, &w.fx);
+    CHECK_EQ(w.fx.records.v[0].timestamp, w.now.wall_ms);
     groups_appended(w.groups, &w.fx, E_OK, w.now);
     CHECK_EQ(group_world_committed(&w, "a", "t", 0), -1);
     CHECK_EQ(group_world_committed(&w, "b", "t", 0), 4);

@@ -9,7 +9,7 @@ static int16_t commit_as(struct group_world *w, int64_t producer_id, const char 
                          int32_t generation, int64_t offset)
 {
     struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
-    struct group_producer producer = {.id = producer_id, .epoch = 0};
+    struct step_producer producer = {.id = producer_id, .epoch = 0};
     const struct OffsetCommitResponse *out;
 
     in->group_id = SLICE(group);
@@ -309,9 +309,10 @@ TEST(group_transactions, deleted_offset_does_not_come_back)
             CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetDelete, 0, &offset), OffsetDelete)->error_code,
                      0);
         } else {
-            group_effects_reset(&w.fx);
-            CHECK(!groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){.b = {1}}, &w.fx));
-            CHECK_EQ(w.fx.records_n, 1);
+            step_effects_reset(&w.fx);
+            groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){.b = {1}});
+            groups_tick(w.groups, w.now, &w.fx);
+            CHECK_EQ(w.fx.records.n, 1);
             groups_appended(w.groups, &w.fx, E_OK, w.now);
         }
         CHECK(is_stable(&w));

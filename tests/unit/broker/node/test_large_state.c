@@ -65,7 +65,7 @@ static clock_t remove_the_first_key_again_and_again(int n)
 /* ---- Groups ---- */
 
 static enum err matches_nothing(void *arg, const struct image *image, struct slice regex,
-                                const struct group_request *by, struct arena *a, struct slice **topics,
+                                const struct step_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n)
 {
     (void)arg, (void)regex, (void)by, (void)a;
@@ -207,7 +207,7 @@ static void commit_in_transaction(struct group_world *w, int64_t producer, int t
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
                     times);
-    w->producer = &(struct group_producer){.id = producer};
+    w->producer = &(struct step_producer){.id = producer};
     CHECK_EQ(GROUP_OUT(group_world_ask(w, API_OffsetCommit, 8, in), OffsetCommit)
                  ->topics.v[0]
                  .partitions.v[0]
@@ -421,9 +421,9 @@ TEST(large_state, expiry_looks_at_a_part_of_the_groups_in_one_step)
     for (int i = 0; i < 10000; i++)
         CHECK_EQ(group_world_commit(&w, arena_printf(&w.arena, "g%d", i), "t", 0, 1), 0);
     for (w.now.ms = groups_due(w.groups); groups_due(w.groups) <= w.now.ms; steps_n++) {
-        group_effects_reset(&w.fx);
+        step_effects_reset(&w.fx);
         groups_tick(w.groups, w.now, &w.fx);
-        CHECK(w.fx.records_n == 0 && steps_n < 100);
+        CHECK(w.fx.records.n == 0 && steps_n < 100);
     }
     CHECK(steps_n > 2);
     group_world_drop(&w);

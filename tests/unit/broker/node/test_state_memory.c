@@ -53,7 +53,7 @@ static int16_t add_offset(struct group_world *w, const char *group, int i)
 
 static int16_t add_pending_offset(struct group_world *w, const char *group, int i)
 {
-    struct group_producer producer = {.id = i};
+    struct step_producer producer = {.id = i};
     int16_t code;
 
     w->producer = &producer;
@@ -181,8 +181,7 @@ TEST(state_memory, large_group_fits_on_a_small_node)
 
 /* Matches as many topics as `arg` says. */
 static enum err many_topics(void *arg, const struct image *image, struct slice regex,
-                            const struct group_request *by, struct arena *a, struct slice **topics,
-                            int32_t *n)
+                            const struct step_request *by, struct arena *a, struct slice **topics, int32_t *n)
 {
     if (!image)
         return E_OK;

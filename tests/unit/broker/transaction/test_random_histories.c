@@ -19,7 +19,7 @@ struct judge {
     int turns[IDS];        /* how often a producer took the id over */
     uint32_t written[IDS]; /* partitions of the open transaction, as bits */
     struct pending_end last[IDS];
-    struct transaction_request past[PAST]; /* as they were sent */
+    struct step_request past[PAST]; /* as they were sent */
     int commits, aborts;
 };
 
@@ -137,7 +137,7 @@ static void fail_over(struct judge *j)
 /* In version 2 a request that arrives after its producer has gone on changes nothing. */
 static void repeat_past(struct judge *j)
 {
-    const struct transaction_request *r = &j->past[test_random_below(&j->random, PAST)];
+    const struct step_request *r = &j->past[test_random_below(&j->random, PAST)];
     const struct EndTxnRequest *in = r->in;
     const char *before;
     int id;

@@ -13,7 +13,7 @@ void transaction_world_init(struct transaction_world *w, int16_t version)
         .producer_ids = 1000,
     };
     arena_init(&w->arena, w->heap, SIZE_MAX);
-    transaction_effects_init(&w->fx, w->heap);
+    step_effects_init(&w->fx, w->heap);
     list_init(&w->asks);
     w->ts = transactions_new(w->heap, 7, &w->config);
     transactions_loaded(w->ts, w->now, &w->fx);
@@ -38,13 +38,13 @@ static void take_answers(struct transaction_world *w, struct list *from)
 
 void transaction_world_drop(struct transaction_world *w)
 {
-    transaction_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     transactions_close(w->ts, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.answers);
+    take_answers(w, &w->fx.responses);
     CHECK_EQ(w->answered, w->asked);
     list_each_safe (it, &w->asks)
         arena_drop(&ask_of(it)->arena);
-    transaction_effects_drop(&w->fx);
+    step_effects_drop(&w->fx);
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
     heap_drop(w->heap); /* nothing is left */
@@ -62,8 +62,8 @@ static void log_add(struct transaction_world *w, const struct batch_record *r)
 
 static void take_ends(struct transaction_world *w, bool loading)
 {
-    for (int i = 0; i < w->fx.ended_n; i++) {
-        const struct transaction_end *from = &w->fx.ended[i];
+    for (int i = 0; i < w->fx.tasks.n; i++) {
+        const struct transaction_end *from = w->fx.tasks.v[i];
         struct pending_end *to = &w->ends[w->ends_n++];
         CHECK(w->ends_n <= 64);
         *to = (struct pending_end){.id = arena_str(&w->arena, from->transactional_id),
@@ -83,26 +83,26 @@ static void request(struct transaction_world *w, struct transaction_ask *a);
 /* What the caller of the core does after each step. */
 static void finish_step(struct transaction_world *w)
 {
-    struct transaction_effects *fx = &w->fx;
+    struct step_effects *fx = &w->fx;
     struct list again;
 
-    for (int i = 0; !w->append && i < fx->records_n; i++)
-        log_add(w, &fx->records[i]);
-    if (fx->records_n > 0)
+    for (int i = 0; !w->append && i < fx->records.n; i++)
+        log_add(w, &fx->records.v[i]);
+    if (fx->records.n > 0)
         transactions_appended(w->ts, fx, w->append, w->now);
     take_ends(w, false);
     list_init(&again);
-    list_each_safe (it, &fx->answers) {
+    list_each_safe (it, &fx->responses) {
         if (!ask_of(it)->r.wants_producer_id)
             continue;
         list_remove(it);
         ask_of(it)->r.new_producer_id = w->producer_ids++;
         list_add(&again, it);
     }
-    take_answers(w, &fx->answers);
-    list_each (it, &fx->answers_committed)
+    take_answers(w, &fx->responses);
+    list_each (it, &fx->responses_committed)
         ask_of(it)->committed = true;
-    take_answers(w, &fx->answers_committed);
+    take_answers(w, &fx->responses_committed);
     list_take(&again, &fx->again);
     while (!list_empty(&again)) {
         struct transaction_ask *a = ask_of(again.next);
@@ -113,7 +113,7 @@ static void finish_step(struct transaction_world *w)
 
 static void request(struct transaction_world *w, struct transaction_ask *a)
 {
-    transaction_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     transactions_request(w->ts, &a->r, w->now, &w->fx);
     finish_step(w);
 }
@@ -124,7 +124,7 @@ void transaction_world_mark(struct transaction_world *w)
         struct pending_end e = w->ends[0];
         memmove(w->ends, w->ends + 1, (size_t)--w->ends_n * sizeof(e));
         w->marked += e.partitions;
-        transaction_effects_reset(&w->fx);
+        step_effects_reset(&w->fx);
         transactions_marked(w->ts, SLICE(e.id), e.producer_id, e.epoch, w->now, &w->fx);
         finish_step(w);
     }
@@ -136,7 +136,7 @@ static void settle(struct transaction_world *w)
         if (!w->hold_markers)
             transaction_world_mark(w);
         while (transactions_due(w->ts) <= w->now.ms) {
-            transaction_effects_reset(&w->fx);
+            step_effects_reset(&w->fx);
             transactions_tick(w->ts, w->now, &w->fx);
             finish_step(w);
         }
@@ -173,15 +173,15 @@ static void compact(struct transaction_world *w)
 
 void transaction_world_failover(struct transaction_world *w)
 {
-    transaction_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     transactions_close(w->ts, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.answers);
+    take_answers(w, &w->fx.responses);
     w->ends_n = 0;
     compact(w);
     w->ts = transactions_new(w->heap, 8, &w->config);
     for (int i = 0; i < w->log_n; i++)
         CHECK_OK(transactions_replay(w->ts, w->log[i].key, w->log[i].value));
-    transaction_effects_reset(&w->fx);
+    step_effects_reset(&w->fx);
     transactions_loaded(w->ts, w->now, &w->fx);
     take_ends(w, true);
     settle(w);
@@ -196,12 +196,12 @@ struct transaction_ask *transaction_world_ask(struct transaction_world *w, int16
                                        : proto_api(api)->response;
 
     arena_init(&a->arena, w->heap, SIZE_MAX);
-    a->r = (struct transaction_request){.api = api,
-                                        .version = version,
-                                        .new_producer_id = -1,
-                                        .in = in,
-                                        .out = proto_new(out, &a->arena, 1),
-                                        .arena = &a->arena};
+    a->r = (struct step_request){.api = api,
+                                 .version = version,
+                                 .new_producer_id = -1,
+                                 .in = in,
+                                 .out = proto_new(out, &a->arena, 1),
+                                 .arena = &a->arena};
     a->who = w->who;
     w->asked++;
     request(w, a);

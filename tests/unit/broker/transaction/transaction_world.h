@@ -6,7 +6,7 @@
 #include "tests/check.h"
 
 struct transaction_ask {
-    struct transaction_request r;
+    struct step_request r;
     struct arena arena;
     void *who; /* transaction_world.who when it was asked */
     bool answered;
@@ -26,8 +26,8 @@ struct transaction_world {
     struct heap *heap;
     struct transactions *ts;
     struct transaction_config config;
-    struct transaction_effects fx;
-    struct transaction_time now;
+    struct step_effects fx;
+    struct step_time now;
     struct arena arena; /* of requests and of the log */
     struct batch_record *log;
     int log_n, log_room;

@@ -1,0 +1,6 @@
+/* Which protocols the members of groups may use. */
+#pragma once
+#include "broker/net/request.h"
+
+/* True if the new group protocol (KIP-848) is on. group.version and group.coordinator.rebalance.protocols decide that. */
+bool consumer_protocol_on(const struct request *r);

@@ -1,0 +1,155 @@
+#include "broker/coordinator/calls.h"
+
+/* ---- on the DISK loop ---- */
+
+void coordinator_call_run(struct coordinator_call *call)
+{
+    struct coordinator *c;
+    struct step_time now;
+    enum err err = coordinator_find(call->shard->disk, call->calls->kind, call->item.partition, &c);
+
+    if (err) {
+        coordinator_call_return(call, err);
+        return;
+    }
+    if (c->kind->defer && c->kind->defer(c, call))
+        return;
+    now = coordinator_now(c);
+    c->kind->request(c->core, &call->request, now, c->fx);
+    coordinator_finish_step(c, now);
+}
+
+void coordinator_call_return(struct coordinator_call *call, enum err err)
+{
+    if (err)
+        call->calls->kind->refuse(&call->request, err);
+    shard_release(call->shard);
+}
+
+static void call_arrived(struct shard *shard, struct scatter_item *item)
+{
+    struct coordinator_call *call = container_of(item, struct coordinator_call, item);
+
+    shard_hold(shard); /* until coordinator_call_return() */
+    call->shard = shard;
+    call->request.arena = &shard->arena;
+    call->calls->run(call);
+}
+
+static void all_arrived(struct shard *shard)
+{
+    struct coordinator_calls *calls = shard->scatter->state;
+
+    if (calls->release_frame && shard->holds > 1)
+        request_release_frame(calls->from, &calls->release, true);
+    shard_release(shard);
+}
+
+/* ---- on the NET loop ---- */
+
+static void all_returned(struct scatter *s)
+{
+    const struct coordinator_calls *calls = s->state;
+
+    calls->done(calls->from);
+}
+
+struct coordinator_calls *coordinator_calls_new(struct request *r, const struct coordinator_kind *kind,
+                                                void (*done)(struct request *r))
+{
+    struct coordinator_calls *calls = arena_alloc(&r->arena, sizeof(*calls));
+
+    calls->from = r;
+    calls->kind = kind;
+    calls->common = (struct step_request){.api = r->handler->key,
+                                          .version = r->version,
+                                          .arena = &r->arena,
+                                          .client_id = r->client_id,
+                                          .new_producer_id = -1};
+    calls->run = coordinator_call_run;
+    calls->scatter = scatter_new(r, call_arrived, all_arrived, all_returned);
+    calls->scatter->state = calls;
+    calls->done = done;
+    return calls;
+}
+
+static struct coordinator_call *call_new(struct coordinator_calls *calls, const void *in, void *out)
+{
+    struct coordinator_call *call = arena_alloc(&calls->from->arena, sizeof(*call));
+
+    call->calls = calls;
+    call->request = calls->common;
+    call->request.in = in;
+    call->request.out = out;
+    list_init(&call->request.link);
+    return call;
+}
+
+static const struct image_topic *topic_of(const struct coordinator_calls *calls)
+{
+    return image_topic_by_name(calls->from->net->image, SLICE(calls->kind->topic));
+}
+
+static bool is_led_here(const struct coordinator_calls *calls, const struct image_partition *p)
+{
+    return p && p->leader == calls->from->net->node->id;
+}
+
+static void route(struct coordinator_call *call, const struct image_partition *p)
+{
+    call->item.partition = partition_index(p);
+    scatter_aim(&call->item, topic_of(call->calls));
+    scatter_add(call->calls->scatter, &call->item);
+}
+
+struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, struct slice key,
+                                               const void *in, void *out)
+{
+    const struct image_partition *p = coordinator_partition(calls->from->net->image, calls->kind, key);
+    struct coordinator_call *call = call_new(calls, in, out);
+
+    if (is_led_here(calls, p))
+        route(call, p);
+    else
+        calls->kind->refuse(&call->request, E_NOT_COORDINATOR);
+    return call;
+}
+
+void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in)
+{
+    const struct image_topic *topic = topic_of(calls);
+    struct request *r = calls->from;
+
+    for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
+        const struct image_partition *p = image_partition(topic, i);
+
+        if (is_led_here(calls, p))
+            route(call_new(calls, in, proto_new(r->handler->out, &r->arena, 1)), p);
+    }
+}
+
+void coordinator_calls_refuse(const struct coordinator_calls *calls, const void *in, void *out, enum err err)
+{
+    struct step_request request = calls->common;
+
+    request.in = in;
+    request.out = out;
+    calls->kind->refuse(&request, err);
+}
+
+void coordinator_calls_send(struct coordinator_calls *calls)
+{
+    scatter_go(calls->scatter);
+}
+
+struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
+                                                const struct coordinator_call *after)
+{
+    const struct scatter *s = calls->scatter;
+    struct scatter_item *item = after ? after->item.next : NULL;
+    int shard = after ? disk_of(calls->from->net->node, after->item.key)->index + 1 : 0;
+
+    while (!item && shard < s->n_shards)
+        item = s->shards[shard++].first;
+    return item ? container_of(item, struct coordinator_call, item) : NULL;
+}

@@ -1,0 +1,67 @@
+/* Takes a request to its coordinators and brings the responses back. A request becomes one call for each group or transactional id
+ * that it names.
+ *
+ *     NET    coordinator_calls_new(), coordinator_calls_add() for each key, coordinator_calls_send()
+ *     DISK   coordinator_call_run(): the core decides; coordinator_finish_step(): append, apply, wait for the high watermark
+ *     DISK   coordinator_call_return(), at once or minutes later
+ *     NET    done(), when all calls have returned
+ *
+ * Memory: from the request's arena. `in` and `out` of a call are lent until done(); what the coordinator puts into `out` lasts as
+ *         long as the request.
+ * Order:  done() runs once for each coordinator_calls_send(), and never inside it. A request that has exceeded its memory fails
+ *         without done().
+ * Always: a call's `out` has its result or its error, also where this broker isn't the coordinator. */
+#pragma once
+#include "broker/coordinator/coordinator.h"
+#include "broker/replica/scatter.h"
+
+/* The calls of one request. */
+struct coordinator_calls {
+    struct request *from;
+    const struct coordinator_kind *kind;
+    /* The handler may change these three before it adds a call. */
+    struct step_request
+        common; /* each call's request begins as a copy; it has the client's API, version and id */
+    bool
+        release_frame; /* the core copies what it needs, so a call that waits needn't keep the request's bytes */
+    void (*run)(struct coordinator_call *call); /* the first step on the DISK loop: coordinator_call_run() */
+    /* private */
+    struct scatter *scatter;
+    struct frame_release release;
+    void (*done)(struct request *r);
+};
+
+struct coordinator_call {
+    struct coordinator_calls *calls;
+    struct scatter_item item; /* the partition of the kind's topic */
+    struct shard *shard;      /* set on the DISK loop */
+    struct step_request request;
+    struct coordinator_wait wait;
+};
+
+/* ---- On the request's NET loop ---- */
+
+struct coordinator_calls *coordinator_calls_new(struct request *r, const struct coordinator_kind *kind,
+                                                void (*done)(struct request *r));
+/* Adds a call for the coordinator of `key`. The core's header says what `in` and `out` are. */
+struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, struct slice key,
+                                               const void *in, void *out);
+/* Adds a call with a response of its own for every partition of the kind's topic that this broker leads. */
+void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in);
+/* Instead of a call: puts an error into `out`, where the coordinator would put it. */
+void coordinator_calls_refuse(const struct coordinator_calls *calls, const void *in, void *out, enum err err);
+void coordinator_calls_send(struct coordinator_calls *calls); /* may be called again once done() has run */
+
+/* Iterates over the calls that were sent. */
+#define coordinator_calls_each(call, calls)                                                                  \
+    for (struct coordinator_call *call = coordinator_calls_next(calls, NULL); call;                          \
+         call = coordinator_calls_next(calls, call))
+struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
+                                                const struct coordinator_call *after);
+
+/* ---- On the call's DISK loop ---- */
+
+/* Has the partition's coordinator decide the call, and return it. */
+void coordinator_call_run(struct coordinator_call *call);
+/* An error replaces the response. The call may be freed from now on. */
+void coordinator_call_return(struct coordinator_call *call, enum err err);

@@ -51,11 +51,18 @@ static bool all_in(struct ids small, struct ids large)
 const struct uuid DIR_UNASSIGNED = {{[15] = 1}};
 enum { DIR_LOST = 2 };
 
+bool directories_recorded(const struct image *i)
+{
+    return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_DIRECTORIES;
+}
+
 struct uuid directory_for(const struct image *tip, int32_t broker)
 {
     const struct image_broker *b = image_broker(tip, broker);
 
-    return b && b->reg.dirs.n == 1 ? b->reg.dirs.v[0] : DIR_UNASSIGNED;
+    if (b && b->reg.dirs.n == 1)
+        return b->reg.dirs.v[0];
+    return directories_recorded(tip) ? DIR_UNASSIGNED : (struct uuid){{0}};
 }
 
 bool directory_online(const struct image_broker *b, struct uuid dir)

@@ -88,6 +88,8 @@ bool ids_equal(struct ids a, struct ids b);
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone);
 struct ids ids_copy(struct arena *a, struct ids v);
 
+/* False while metadata.version is too old: brokers then have no directories, and those of replicas are all zeros. */
+bool directories_recorded(const struct image *i);
 /* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
 extern const struct uuid DIR_UNASSIGNED;
 struct uuid directory_for(const struct image *tip, int32_t broker);

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
-#include "metadata/requests.h"
 #include "proto/wire.h"
 
 /* Invariants, numbered as in controller.h:
@@ -43,12 +42,10 @@ struct controller {
     int first;
     int n_flight;
     struct ctl_request *current;
-    ctl_decide_fn deciding; /* current's own, or request_retell() for a kept answer */
-    struct ctl_out out;     /* of current: records from `at` on aren't proposed */
+    struct ctl_out out; /* of current: records from `at` on aren't proposed */
     int at;
-    bool begun;       /* current is a transaction */
-    int written;      /* records of current in batches */
-    int64_t clock_ms; /* of kept answers */
+    bool begun;  /* current is a transaction */
+    int written; /* records of current in batches */
     struct arena work;
     struct filling filling;
     struct quota_spending spending; /* of current */
@@ -152,18 +149,6 @@ void ctl_lead(struct controller *c, int32_t epoch, int64_t next_offset)
     c->epoch = epoch;
     c->next_offset = next_offset;
     c->committed = next_offset - 1;
-    c->clock_ms = requests_clock(c->tip);
-}
-
-void ctl_elapsed(struct controller *c, int64_t ms)
-{
-    ASSERT(ms >= 0);
-    c->clock_ms += ms;
-}
-
-bool ctl_keeps(const struct controller *c)
-{
-    return c->tip->requests.count > 0;
 }
 
 void ctl_skip(struct controller *c, int64_t next_offset)
@@ -274,7 +259,7 @@ bool ctl_cancel(struct controller *c, struct ctl_request *r)
 static void hold(struct controller *c, struct ctl_request *r, int64_t last)
 {
     r->after = last;
-    r->changed = c->written > 0 || c->out.retold;
+    r->changed = c->written > 0;
     list_add(&c->held, &r->link);
 }
 
@@ -293,20 +278,10 @@ static const struct image *newest(const struct controller *c)
     return c->filling.draft ? c->filling.draft : c->tip;
 }
 
-/* After each step. The answer is complete, and is kept, when the last step has run. */
-static void keep_answer(struct controller *c, const struct ctl_request *r)
-{
-    if (r->again == CTL_AGAIN_ANSWERED && !c->out.together)
-        c->out.together = r->api->name;
-    if (!c->out.more && c->written + c->out.n > 0)
-        request_keep(r, c->clock_ms, &c->out);
-}
-
 /* Runs the next step of the current decision on the newest state. Its records wait in c->out. */
 static void decide_step(struct controller *c)
 {
     struct ctl_request *r = c->current;
-    const struct image *tip = newest(c);
 
     arena_reset(&c->work);
     c->out.base_offset = c->next_offset + c->filling.n;
@@ -316,13 +291,11 @@ static void decide_step(struct controller *c)
     c->out.reserved = 0;
     c->out.more = false;
     c->at = 0;
-    c->deciding(tip, r->in, r->out, &c->out);
+    r->decide(newest(c), r->in, r->out, &c->out);
     if (allowance_exceeded(r->arena->allowance)) {
         r->err = E_NOMEM;
         c->out.n = 0;
         c->out.more = false;
-    } else if (c->deciding == r->decide && request_keeps(tip, r, &c->out)) {
-        keep_answer(c, r);
     }
     if (c->out.no_memory && !c->out.more && c->ops->no_memory)
         c->ops->no_memory(c->arg);
@@ -353,18 +326,9 @@ static void decide_next(struct controller *c, int64_t now_ms)
                               .work = &c->work,
                               .now_ms = now_ms,
                               .version = r->version,
-                              .id = r->id,
                               .quota = spending_of(c, r, now_ms)};
     c->at = c->written = 0;
-    c->deciding = r->decide;
-    r->err = request_done_before(newest(c), r);
-    c->out.retold = !r->err;
-    if (!r->err)
-        c->deciding = request_retell(r);
-    else if (r->err == E_NOENT)
-        r->err = E_OK;
-    if (r->err || !c->deciding)
-        return;
+    r->err = E_OK;
     c->ops->random(c->arg, c->out.seed);
     decide_step(c);
 }
@@ -457,7 +421,7 @@ static void begin_if_large(struct controller *c, int64_t now_ms)
     struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION};
 
     if (!c->out.together || c->begun || c->written || !c->out.n || (!c->out.more && !too_large(c)) ||
-        image_feature(newest(c), FEATURE_WEIR) < WEIR_VERSION_TRANSACTIONS)
+        image_feature(newest(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
         return;
     r.begin_transaction.name = SLICE(c->out.together);
     fill_record(c, &r, now_ms);
@@ -536,31 +500,19 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
     return filled(c);
 }
 
-/* Drops answers that no broker will ask for any more. */
-static void forget_due(struct controller *c, int64_t now_ms)
-{
-    struct meta_record r;
-
-    if (!c->current && requests_due(newest(c), c->clock_ms, &r))
-        fill_record(c, &r, now_ms);
-}
-
 bool ctl_turn(struct controller *c, int64_t now_ms)
 {
-    struct meta_record due;
     bool full;
 
     if (!c->leads || c->n_flight == CTL_FLIGHT_MAX)
         return false;
     undo_found(c, now_ms);
-    forget_due(c, now_ms);
     full = decide_turn(c, now_ms);
     if (c->filling.draft && (full || !c->current))
         propose(c, now_ms);
     release(c);
     ASSERT(invariant(c));
-    return c->n_flight < CTL_FLIGHT_MAX &&
-           (c->current || !list_empty(&c->waiting) || requests_due(c->tip, c->clock_ms, &due));
+    return c->n_flight < CTL_FLIGHT_MAX && (c->current || !list_empty(&c->waiting));
 }
 
 bool ctl_committed(struct controller *c, int64_t offset)

@@ -14,8 +14,8 @@
  * 5. If the batches of a decision must apply together or not at all, they become a metadata transaction. `tip`
  *    shows them at once, `image` when the end of the transaction has committed. A new leader first aborts a
  *    transaction that it finds open.
- * 6. A request that may be repeated is first looked up on the tip, and its answer is stored with its records
- *    (requests.h).
+ * 6. A request that a broker sends again is decided again, as in Kafka: a repeated CreateTopics gets
+ *    E_TOPIC_ALREADY_EXISTS.
  * 7. When leadership is lost, the tip falls back to `image`, and all waiting requests end with E_NOT_CONTROLLER.
  * 8. The requests of nodes are decided before those of clients, each kind in the order of its arrival.
  *
@@ -45,6 +45,7 @@ struct ctl_topic_config {
 /* What decisions need to know about settings and defaults. The broker provides it: constant data and pure functions. */
 struct ctl_rules {
     const void *arg;
+    const char *cluster_id;     /* from meta.properties */
     int32_t node_id;            /* whose dynamic settings apply to defaults */
     int32_t default_partitions; /* num.partitions */
     int32_t default_replication_factor;
@@ -76,7 +77,6 @@ struct ctl_out {
     int64_t now_ms;      /* wall clock */
     int64_t base_offset; /* of the first record */
     int16_t version;     /* of the request */
-    struct uuid id;      /* of the request; the same when it is repeated; zero: none */
     uint8_t seed[16];    /* random, new for each decision; for topic ids */
     uint64_t drawn;
     struct meta_record *records;
@@ -88,10 +88,9 @@ struct ctl_out {
     bool no_memory;               /* a change was refused for lack of memory */
     void *state;                  /* kept between the steps of a long decision, from `arena` */
     bool more;                    /* call the decision again */
-    bool retold;                  /* the answer repeats one that was lost */
     struct quota_spending *quota; /* controller_mutation_rate of the client; NULL: there is no limit */
     /* Set in the first step: all records apply together or not at all, even if they need several batches. The text names the purpose.
-     * (Ignored while weir.version has no transactions.) */
+     * (Below METADATA_VERSION_BEGIN_END each batch applies by itself.) */
     const char *together;
 };
 /* Returns true if this step has done enough work. The decision must then return. It is called again on a tip
@@ -110,29 +109,18 @@ struct uuid ctl_uuid(struct ctl_out *o);
 /* Reads `tip` and `in` (a generated request), writes `out` (its response, with defaults) and records. Pure. */
 typedef void (*ctl_decide_fn)(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* What happens to a request that is repeated with the same id after it was done. */
-enum ctl_again {
-    CTL_AGAIN_ANSWERED, /* it gets the first answer (requests.h); its records apply together or not at all */
-    CTL_AGAIN_IN_PARTS  /* the same; but if a lost leader had done a part of it, the rest is decided */
-};
-
 struct ctl_request {
     struct list link;
     ctl_decide_fn decide;
     const void *in;
     void *out;
     int16_t version;
-    struct uuid id;              /* ctl_out.id */
-    const struct proto_api *api; /* of the response `out`, if the request may be repeated; else NULL */
-    enum ctl_again again;
-    int32_t keep_ms;                   /* how long its answer is kept */
     const struct quota_client *client; /* its controller_mutation_rate applies; NULL: no quota applies */
     bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
     struct arena *arena;               /* the reply's pieces */
-    /* E_OK: `out` is the reply. E_NOT_CONTROLLER: this node doesn't lead. E_REQUEST_TIMED_OUT: it was done before but its answer is no
-     * longer known, or too many answers are kept (requests.h). E_NOMEM: the arena's allowance is exceeded. The step that
+    /* E_OK: `out` is the reply. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
      * exceeded it writes nothing, and a transaction of earlier steps is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
     enum err err;  /* private: for `done` */
@@ -174,9 +162,6 @@ void ctl_lead(struct controller *c, int32_t epoch, int64_t next_offset);
 /* The quorum has appended a control batch: the next record gets this offset. Not inside a callback. */
 void ctl_skip(struct controller *c, int64_t next_offset);
 void ctl_lost(struct controller *c);
-/* Advances the clock by which kept answers are dropped (requests.h). */
-void ctl_elapsed(struct controller *c, int64_t ms);
-bool ctl_keeps(const struct controller *c); /* are any answers kept? */
 
 void ctl_submit(struct controller *c,
                 struct ctl_request *r); /* done may run inside if this node doesn't lead */
@@ -274,9 +259,8 @@ struct initial_users {
     int n;
 };
 struct bootstrap {
-    struct slice cluster_id;
     struct initial_features features;
     struct initial_users users;
 };
-/* The first records of a new cluster. in: struct bootstrap; out: unused. Writes nothing if the cluster has an id. */
+/* The first records of a new cluster. in: struct bootstrap; out: unused. Writes nothing if metadata.version is set. */
 void decide_bootstrap(const struct image *tip, const void *in, void *out, struct ctl_out *o);

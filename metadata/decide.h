@@ -56,10 +56,6 @@ size_t configs_growth(const struct image *tip, enum config_resource type, struct
  * min.insync.replicas for all brokers. */
 void elr_begins(const struct image *tip, struct ctl_out *o);
 
-/* Removes the new topics' settings from CreateTopics' answer before it is kept (requests.h), and fills them in again, in steps. */
-const void *create_topics_slim(const void *out, struct arena *a);
-void create_topics_retell(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-
 /* ---- placement.c ---- */
 
 struct placer;

@@ -4,14 +4,6 @@
 
 enum { COMPARED_PER_COST = 16 }; /* comparing this many ACLs with a filter costs as much as one record */
 
-static struct api_error check_level(const struct image *tip, struct ctl_out *o)
-{
-    return image_feature(tip, FEATURE_WEIR) >= WEIR_VERSION_ACCESS
-               ? API_OK
-               : api_error(o, E_UNSUPPORTED_VERSION, "ACLs need level %d of " FEATURE_WEIR ".",
-                           WEIR_VERSION_ACCESS);
-}
-
 static const char *name_or_unknown(const char *name)
 {
     return name ? name : "UNKNOWN";
@@ -105,12 +97,9 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
     for (; *at < req->creations.n && !ctl_pause(o); ++*at) {
         struct CreateAclsResponse_AclCreationResult *r = &resp->results.v[*at];
         struct AccessControlEntryRecord acl = acl_of(&req->creations.v[*at]);
-        struct api_error e = check_level(tip, o);
-        bool adds;
+        struct api_error e = check_acl(o, &acl);
+        bool adds = !e.err && is_new(tip, o, &acl);
 
-        if (!e.err)
-            e = check_acl(o, &acl);
-        adds = !e.err && is_new(tip, o, &acl);
         if (adds)
             e = reserve_memory(tip, o,
                                (struct growth){.bytes = sizeof(struct image_acl) + 2 * acl.resource_name.len +

@@ -9,19 +9,16 @@ enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
 static void emit_feature(struct ctl_out *o, const char *name, int16_t level)
 {
     if (level > 0)
-        ctl_emit(o, RECORD_FEATURE, true)->feature =
+        ctl_emit(o, RECORD_FEATURE, o->n > 0)->feature =
             (struct FeatureLevelRecord){.name = SLICE(name), .feature_level = level};
 }
 
 void decide_bootstrap(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct bootstrap *b = in;
-    struct meta_record *r;
 
-    if (tip->cluster_id[0])
+    if (image_feature(tip, FEATURE_METADATA) > 0)
         return;
-    r = ctl_emit(o, RECORD_CLUSTER, false);
-    r->cluster.cluster_id = b->cluster_id;
     emit_feature(o, FEATURE_METADATA, b->features.metadata);
     emit_feature(o, FEATURE_WEIR, WEIR_VERSION);
     emit_feature(o, FEATURE_GROUP, b->features.group);
@@ -42,7 +39,10 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
     struct image_brokers w = image_brokers_all(tip);
     const struct image_broker *b;
 
-    if (req->broker_id < 0 || dirs.n <= 0 || dirs.n > DIRS_MAX)
+    /* The failure of one directory of several couldn't be recorded. */
+    if (!directories_recorded(tip))
+        return dirs.n > 1 ? E_UNSUPPORTED_VERSION : E_OK;
+    if (dirs.n <= 0 || dirs.n > DIRS_MAX)
         return E_INVALID_REGISTRATION;
     for (int i = 0; i < dirs.n; i++)
         if (directory_reserved(&dirs.v[i]) || uuids_have((struct uuids){dirs.v, i}, dirs.v[i]))
@@ -152,7 +152,8 @@ static bool begin_anew(const struct image *tip, const struct image_broker *old,
 }
 
 /* Builds the record without the broker's epoch, which the caller sets. */
-static struct meta_record registration_of(const struct BrokerRegistrationRequest *req,
+static struct meta_record registration_of(const struct image *tip,
+                                          const struct BrokerRegistrationRequest *req,
                                           const struct image_broker *old, bool same, struct ctl_out *o)
 {
     struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
@@ -168,33 +169,33 @@ static struct meta_record registration_of(const struct BrokerRegistrationRequest
         f[i] = (struct feature_range){.name = req->features.v[i].name,
                                       .min = req->features.v[i].min_supported_version,
                                       .max = req->features.v[i].max_supported_version};
-    r.register_broker =
-        (struct record_register_broker){.id = req->broker_id,
-                                        .incarnation = req->incarnation_id,
-                                        .endpoints = e,
-                                        .n_endpoints = req->listeners.n,
-                                        .features = f,
-                                        .n_features = req->features.n,
-                                        .rack = req->rack,
-                                        .fenced = !same || old->reg.fenced,
-                                        .in_controlled_shutdown = same && old->reg.in_controlled_shutdown,
-                                        .dirs = {req->log_dirs.v, req->log_dirs.n}};
+    r.register_broker = (struct record_register_broker){
+        .id = req->broker_id,
+        .incarnation = req->incarnation_id,
+        .endpoints = e,
+        .n_endpoints = req->listeners.n,
+        .features = f,
+        .n_features = req->features.n,
+        .rack = req->rack,
+        .fenced = !same || old->reg.fenced,
+        .in_controlled_shutdown = same && old->reg.in_controlled_shutdown,
+        .dirs = {req->log_dirs.v, directories_recorded(tip) ? req->log_dirs.n : 0}};
     return r;
 }
 
 static enum err check_registration(const struct image *tip, const struct image_broker *old,
-                                   const struct broker_registration *in)
+                                   const struct broker_registration *in, const struct ctl_rules *rules)
 {
     const struct BrokerRegistrationRequest *req = in->request;
     enum err err;
 
-    if (!slice_eq(req->cluster_id, SLICE(tip->cluster_id)))
+    if (!slice_eq(req->cluster_id, SLICE(rules->cluster_id)))
         return E_INCONSISTENT_CLUSTER_ID;
     if (taken(old, in))
         return E_DUPLICATE_BROKER_REGISTRATION;
     if (req->is_migrating_zk_broker)
         return E_BROKER_ID_NOT_REGISTERED;
-    err = check_dirs(tip, req);
+    err = req->broker_id < 0 ? E_INVALID_REGISTRATION : check_dirs(tip, req);
     return err ? err : check_features(tip, req);
 }
 
@@ -204,8 +205,8 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     struct BrokerRegistrationResponse *resp = out;
     const struct image_broker *old = image_broker(tip, req->broker_id);
     bool same = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
-    struct meta_record r = registration_of(req, old, same, o);
-    enum err err = record_fits(o, &r) ? check_registration(tip, old, in) : E_INVALID_REGISTRATION;
+    struct meta_record r = registration_of(tip, req, old, same, o);
+    enum err err = record_fits(o, &r) ? check_registration(tip, old, in, o->rules) : E_INVALID_REGISTRATION;
 
     resp->error_code = err_wire(err);
     resp->broker_epoch = -1;
@@ -257,11 +258,11 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
     struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
     struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER};
 
-    if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_CONTROLLERS) {
-        api_error_set(api_error(o, E_UNSUPPORTED_VERSION,
-                                "Controllers register from level %d of " FEATURE_WEIR " on.",
-                                WEIR_VERSION_CONTROLLERS),
-                      &resp->error_code, &resp->error_message);
+    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS) {
+        api_error_set(
+            api_error(o, E_UNSUPPORTED_VERSION,
+                      "The current MetadataVersion is too old to support controller registrations."),
+            &resp->error_code, &resp->error_message);
         return;
     }
     if (req->controller_id < 0) {

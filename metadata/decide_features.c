@@ -116,21 +116,15 @@ static int level_then(const struct image *tip, const struct UpdateFeaturesReques
 static struct api_error check_needs(const struct image *tip, const struct UpdateFeaturesRequest *req,
                                     struct slice name, int level, struct ctl_out *o)
 {
-    static const struct {
-        const char *name;
-        int level;
-    } needs[] = {{FEATURE_METADATA, METADATA_VERSION_ELR}, {FEATURE_WEIR, WEIR_VERSION_CONTROLLERS}};
     char why[160];
 
-    for (size_t i = 0; i < 2 && level > 0 && slice_eq(name, SLICE(FEATURE_ELR)); i++) {
-        if (level_then(tip, req, needs[i].name) >= needs[i].level)
-            continue;
-        (void)snprintf(why, sizeof(why),
-                       FEATURE_ELR " could not be set to %d because it depends on %s level %d", level,
-                       needs[i].name, needs[i].level);
-        return bad_level(o, name, level, why);
-    }
-    return API_OK;
+    if (level == 0 || !slice_eq(name, SLICE(FEATURE_ELR)) ||
+        level_then(tip, req, FEATURE_METADATA) >= METADATA_VERSION_ELR)
+        return API_OK;
+    (void)snprintf(why, sizeof(why),
+                   FEATURE_ELR " could not be set to %d because it depends on " FEATURE_METADATA " level %d",
+                   level, METADATA_VERSION_ELR);
+    return bad_level(o, name, level, why);
 }
 
 /* ---- what a downgrade would lose ---- */
@@ -170,34 +164,14 @@ static void lost_elr(const struct image *tip, struct losses *l)
     }
 }
 
-static void lost_of_weir(const struct image *tip, const struct UpdateFeaturesRequest *req, int level,
-                         struct losses *l)
-{
-    struct image_controllers w = image_controllers_all(tip);
-    const struct image_controller *c;
-
-    if (level < WEIR_VERSION_ACCESS && tip->acls.count)
-        lost(l, "%u ACLs", tip->acls.count);
-    if (level < WEIR_VERSION_ACCESS && tip->quotas.count)
-        lost(l, "%u quotas", tip->quotas.count);
-    if (level >= WEIR_VERSION_CONTROLLERS)
-        return;
-    while ((c = image_controllers_next(&w)))
-        lost(l, "REGISTER_CONTROLLER %d", c->reg.id);
-    if (level_then(tip, req, FEATURE_ELR) > 0)
-        lost(l, "FEATURE " FEATURE_ELR);
-}
-
-static struct api_error check_lost(const struct image *tip, const struct UpdateFeaturesRequest *req,
-                                   struct slice name, int level, int type, struct ctl_out *o)
+static struct api_error check_lost(const struct image *tip, struct slice name, int level, int type,
+                                   struct ctl_out *o)
 {
     struct api_error e = API_OK;
     struct losses l = {0};
 
     bytes_init(&l.text, o->work->heap);
-    if (slice_eq(name, SLICE(FEATURE_WEIR)))
-        lost_of_weir(tip, req, level, &l);
-    else if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
+    if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
         lost_elr(tip, &l);
     if (l.n > LOST_TOLD_MAX)
         bytes_printf(&l.text, " and %d more", l.n - LOST_TOLD_MAX);
@@ -211,15 +185,15 @@ static struct api_error check_lost(const struct image *tip, const struct UpdateF
     return e;
 }
 
-static struct api_error check_downgrade(const struct image *tip, const struct UpdateFeaturesRequest *req,
-                                        struct slice name, int now, int level, int type, struct ctl_out *o)
+static struct api_error check_downgrade(const struct image *tip, struct slice name, int now, int level,
+                                        int type, struct ctl_out *o)
 {
     if (level >= now)
         return API_OK;
     if (slice_eq(name, SLICE(FEATURE_KRAFT)))
         return bad_level(o, name, level, "Can't downgrade the version of this feature.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
-        return check_lost(tip, req, name, level, type, o);
+        return check_lost(tip, name, level, type, o);
     if (!loses_metadata(now, level))
         return API_OK;
     return api_error(
@@ -253,15 +227,6 @@ void elr_begins(const struct image *tip, struct ctl_out *o)
             emit_min_isr(o, c->resource, SLICE_NULL);
 }
 
-/* Kept answers are needed for seconds only, so a downgrade drops them and doesn't wait. */
-static void forget_requests(struct ctl_out *o)
-{
-    struct RequestsForgetRecord *r = &ctl_emit(o, RECORD_REQUESTS_FORGET, false)->requests_forget;
-
-    r->due_ms = INT64_MAX;
-    memset(&r->last_request_id, 0xff, sizeof(r->last_request_id));
-}
-
 /* The current level. For kraft.version that is the quorum's if it is higher than the record's: a quorum may begin
  * with a level that no record has. */
 static int level_now(const struct image *tip, struct slice name, const struct ctl_out *o)
@@ -277,14 +242,11 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
 {
     int now = image_feature(tip, FEATURE_ELR), then = level_then(tip, req, FEATURE_ELR), n = 0;
 
-    if (level_then(tip, req, FEATURE_WEIR) < WEIR_VERSION_REQUESTS && tip->requests.count > 0)
-        forget_requests(o);
     if (now == 0 && then > 0)
         elr_begins(tip, o);
     if (now > 0 && then == 0)
-        ctl_emit(o, RECORD_CLEAR_ELR, false)->clear_elr = (struct ClearElrRecord){
-            .topic_name = SLICE(""),
-            .leaderless_stay = level_then(tip, req, FEATURE_WEIR) >= WEIR_VERSION_CONTROLLERS};
+        ctl_emit(o, RECORD_CLEAR_ELR, false)->clear_elr =
+            (struct ClearElrRecord){.topic_name = SLICE(""), .leaderless_stay = true};
     for (int i = 0; i < req->feature_updates.n; i++) {
         const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
 
@@ -355,7 +317,7 @@ static struct api_error check_update(const struct image *tip, const struct Updat
     if (level > now && type != UPGRADE)
         return bad_level(o, u->feature, level, "Can't downgrade to a newer version.");
     e = check_needs(tip, req, u->feature, level, o);
-    return e.err ? e : check_downgrade(tip, req, u->feature, now, level, type, o);
+    return e.err ? e : check_downgrade(tip, u->feature, now, level, type, o);
 }
 
 void decide_update_features(const struct image *tip, const void *in, void *out, struct ctl_out *o)

@@ -189,7 +189,7 @@ static bool beat_step(struct beat *s, struct changer *c, const struct image_brok
             return false;
         s->stage = REST;
     }
-    if (req->cordoned_log_dirs.n >= 0)
+    if (req->cordoned_log_dirs.n >= 0 && image_feature(c->tip, FEATURE_METADATA) >= METADATA_VERSION_CORDONED)
         dirs_cordoned(c->out, b, (struct uuids){req->cordoned_log_dirs.v, req->cordoned_log_dirs.n});
     return true;
 }

@@ -190,6 +190,10 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
     struct AssignReplicasToDirsResponse *resp = out;
     struct assignment a = {.broker = image_broker(tip, req->broker_id)};
 
+    if (!directories_recorded(tip)) {
+        resp->error_code = err_wire(E_UNSUPPORTED_VERSION);
+        return;
+    }
     if (!epoch_current(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;

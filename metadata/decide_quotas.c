@@ -177,9 +177,6 @@ void decide_alter_client_quotas(const struct image *tip, const void *in, void *o
         struct quota_part of[QUOTA_ENTITIES];
         struct api_error err = check_entry(o, e, of);
 
-        if (!err.err && image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_ACCESS)
-            err = api_error(o, E_UNSUPPORTED_VERSION, "Quotas need level %d of " FEATURE_WEIR ".",
-                            WEIR_VERSION_ACCESS);
         if (!err.err && is_repeated(s, o, of))
             err = api_error(o, E_INVALID_REQUEST, "Ignoring duplicate entity");
         if (!err.err)

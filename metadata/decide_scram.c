@@ -36,7 +36,8 @@ static struct user_change *user_of(const struct altering *s, struct slice name)
     return &s->users[*mentions_of(&s->names, name)];
 }
 
-static struct user_change *change_note(struct altering *s, struct slice name, int8_t mechanism)
+static struct user_change *change_note(const struct image *tip, struct altering *s, struct slice name,
+                                       int8_t mechanism)
 {
     struct user_change *u;
 
@@ -49,7 +50,9 @@ static struct user_change *change_note(struct altering *s, struct slice name, in
     *mentions_of(&s->names, name) = s->n_users;
     u = &s->users[s->n_users++];
     u->name = name;
-    if (name.len == 0)
+    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_SCRAM)
+        refuse(u, E_UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM");
+    else if (name.len == 0)
         refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
     else if (name.len > USER_MAX)
         refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Username is too long");
@@ -99,14 +102,14 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
         struct slice name = req->deletions.v[i].name;
         int8_t mechanism = req->deletions.v[i].mechanism;
 
-        u = change_note(s, name, mechanism);
+        u = change_note(tip, s, name, mechanism);
         if (!u->err && !image_scram(tip, name, mechanism))
             refuse(u, E_RESOURCE_NOT_FOUND, "Attempt to delete a user credential that does not exist");
     } else {
         const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set =
             &req->upsertions.v[i - req->deletions.n];
 
-        u = change_note(s, set->name, set->mechanism);
+        u = change_note(tip, s, set->name, set->mechanism);
         if (set->iterations < ITERATIONS_MIN)
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too few iterations");
         if (set->iterations > ITERATIONS_MAX)

@@ -275,36 +275,6 @@ static struct api_error check_new_configs(const struct image *tip, const new_top
     return check_configs(tip, o, CONFIG_TOPIC, t->name, v, n);
 }
 
-/* The id of the request's i-th topic. It is made from the request's id, so a request that is repeated because its
- * answer was lost recognizes the topic that it has created. */
-static struct uuid own_uuid(const struct ctl_out *o, int i)
-{
-    struct uuid u = o->id;
-
-    u.b[0] &= 0x7f; /* its text doesn't begin with a hyphen */
-    u.b[6] = (uint8_t)((u.b[6] & 0x0f) | 0x40);
-    u.b[8] = (uint8_t)((u.b[8] & 0x3f) | 0x80);
-    for (int at = 0; at < 4; at++)
-        u.b[12 + at] ^= (uint8_t)(i >> 8 * at);
-    return u;
-}
-
-static struct uuid topic_uuid(const struct image *tip, struct ctl_out *o, int i)
-{
-    struct uuid u = own_uuid(o, i);
-
-    return uuid_is_zero(o->id) || image_topic_by_id(tip, u) ? ctl_uuid(o) : u;
-}
-
-/* The topic that an earlier try of this request has created; NULL: none. */
-static const struct image_topic *made_before(const struct image *tip, const struct ctl_out *o,
-                                             struct slice name, int i)
-{
-    const struct image_topic *t = uuid_is_zero(o->id) ? NULL : image_topic_by_name(tip, name);
-
-    return t && t->partitions.count > 0 && uuid_eq(t->id, own_uuid(o, i)) ? t : NULL;
-}
-
 static void tell_topic(const struct image *tip, struct ctl_out *o, const struct config_change *configs, int n,
                        const struct spread *s, new_topic_result *result)
 {
@@ -333,25 +303,16 @@ static struct growth topic_growth(const struct image *tip, struct slice name, in
 }
 
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
-static struct api_error create_topic(const struct image *tip, const new_topic *t, int at, struct ctl_out *o,
+static struct api_error create_topic(const struct image *tip, const new_topic *t, struct ctl_out *o,
                                      const struct hand *h, struct spread *to, new_topic_result *result)
 {
     struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
-    const struct image_topic *before = made_before(tip, o, t->name, at);
-    struct api_error e = before ? API_OK : check_new_name(tip, o, t->name);
+    struct api_error e = check_new_name(tip, o, t->name);
     struct spread s;
     int n = new_configs(t, o, configs);
 
     if (!e.err)
         e = check_new_configs(tip, t, o, configs, n);
-    if (!e.err && before) {
-        s = (struct spread){.topic = before->id,
-                            .end = (int)before->partitions.count,
-                            .factor = image_partition(before, 0)->n_replicas};
-        tell_topic(tip, o, configs, n, &s, result);
-        o->retold = true;
-        return API_OK;
-    }
     if (!e.err)
         e = place_new(tip, t, o, h, &s);
     if (!e.err)
@@ -360,7 +321,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
         e = spend_mutations(o, CREATE_STRICT_SINCE, partitions_asked(t, o));
     if (e.err)
         return e;
-    s.topic = topic_uuid(tip, o, at);
+    s.topic = ctl_uuid(o);
     ctl_emit(o, RECORD_TOPIC, false)->topic = (struct TopicRecord){.name = t->name, .topic_id = s.topic};
     for (int i = 0; i < n; i++)
         ctl_emit(o, RECORD_CONFIG, true)->config = (struct ConfigRecord){.resource_type = CONFIG_TOPIC,
@@ -475,7 +436,7 @@ static void create_one(const struct image *tip, const struct CreateTopicsRequest
     else if (s->excessive)
         e = api_error(o, E_POLICY_VIOLATION, "Excessively large number of partitions per request.");
     else
-        e = create_topic(tip, t, i, o, &s->hand, &s->spread, result);
+        e = create_topic(tip, t, o, &s->hand, &s->spread, result);
     if (e.err)
         o->cost++;
     api_error_set(e, &result->error_code, &result->error_message);
@@ -510,50 +471,6 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
     resp->throttle_time_ms = mutations_delay_ms(o);
     if (req->validate_only)
         o->n = 0;
-}
-
-/* ---- CreateTopics, repeated ---- */
-
-const void *create_topics_slim(const void *out, struct arena *a)
-{
-    const struct CreateTopicsResponse *whole = out;
-    struct CreateTopicsResponse *slim = arena_alloc(a, sizeof(*slim));
-
-    *slim = *whole;
-    slim->topics.v = arena_alloc(a, ((size_t)whole->topics.n + 1) * sizeof(*slim->topics.v));
-    for (int i = 0; i < whole->topics.n; i++) {
-        slim->topics.v[i] = whole->topics.v[i];
-        if (slim->topics.v[i].configs.n > 0)
-            slim->topics.v[i].configs.n = 0;
-    }
-    return slim;
-}
-
-/* The progress. A topic that the request names twice is answered once, at its first mention. */
-struct told {
-    int asked, answered;
-};
-
-void create_topics_retell(const struct image *tip, const void *in, void *out, struct ctl_out *o)
-{
-    const struct CreateTopicsRequest *req = in;
-    const struct CreateTopicsResponse *resp = out;
-    struct told *s = o->state ? o->state : (o->state = arena_alloc(o->arena, sizeof(*s)));
-
-    for (; s->asked < req->topics.n && s->answered < resp->topics.n && !ctl_pause(o); s->asked++) {
-        const new_topic *t = &req->topics.v[s->asked];
-        new_topic_result *result = &resp->topics.v[s->answered];
-        struct config_change *configs;
-
-        o->cost++;
-        if (!slice_eq(t->name, result->name))
-            continue;
-        s->answered++;
-        if (result->error_code || o->version < 5)
-            continue;
-        configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
-        describe_configs(tip, o, configs, new_configs(t, o, configs), result);
-    }
 }
 
 /* ---- CreatePartitions ---- */

@@ -1,12 +1,12 @@
 #include "metadata/features.h"
 
-const struct feature_row FEATURES[FEATURE_COUNT] = {
+const struct feature_row FEATURES[] = {
     {FEATURE_ELR, 0, ELR_VERSION},
     {FEATURE_GROUP, 0, GROUP_VERSION},
     {FEATURE_KRAFT, 0, KRAFT_VERSION},
     {FEATURE_METADATA, METADATA_VERSION_MIN, METADATA_VERSION},
     {FEATURE_TRANSACTION, 0, TRANSACTION_VERSION},
-    {FEATURE_WEIR, WEIR_VERSION_MIN, WEIR_VERSION},
+    {FEATURE_WEIR, 0, WEIR_VERSION},
 };
 
 const struct feature_row *feature_find(struct slice name)

@@ -1,21 +1,15 @@
 /* The feature levels that this build supports, and which level needs which.
  *
- *     metadata.version   Kafka's: 7 is 3.3-IV3, 30 is 4.3-IV0. The records that weir writes don't depend on it.
- *                        It decides with which levels of Kafka's other features a new cluster begins
- *     weir.version       ours: each level adds records or fields, which are written only from that level on
- *                        1   the first records
- *                        2   REGISTER_CONTROLLER, CLEAR_ELR, and the ELR fields of partitions
- *                        3   BEGIN_TRANSACTION, END_TRANSACTION, ABORT_TRANSACTION
- *                        4   REQUEST_DONE, REQUESTS_FORGET (requests.h)
- *                        5   ACL, REMOVE_ACL, QUOTA
+ *     metadata.version   Kafka's: 7 is 3.3-IV3, 30 is 4.3-IV0. It decides which records and fields are written,
+ *                        and with which levels of the other features a new cluster begins
+ *     weir.version       ours, for records or fields that Kafka doesn't know. There are none, so it is 0. Level 0
+ *                        is neither announced nor written to the log
  *     kraft.version      whether voters can be added and removed. The quorum's own records hold it
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
  *                        higher level; the leader of the quorum then raises it
  *
- * eligible.leader.replicas.version 1 needs metadata.version 23 and weir.version 2.
- *
- * To add a record or field: a new level, a line here, and what a downgrade would lose in lost_of_weir()
- * (decide_features.c). */
+ * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
+ * on, and name what a downgrade would lose in check_lost() (decide_features.c). */
 #pragma once
 #include "base/mem.h"
 
@@ -29,16 +23,15 @@
 enum {
     METADATA_VERSION_MIN = 7,
     METADATA_VERSION = 30,
+    METADATA_VERSION_SCRAM = 11,       /* 3.5-IV2: SCRAM credentials */
+    METADATA_VERSION_BEGIN_END = 13,   /* 3.6-IV1: metadata transactions */
+    METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
+    METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
     METADATA_VERSION_GROUP = 22,       /* 4.0-IV0: a new cluster begins with the new protocol */
     METADATA_VERSION_ELR = 23,         /* 4.0-IV1: what ELR depends on */
     METADATA_VERSION_TRANSACTION = 24, /* 4.0-IV2: a new cluster begins with transaction.version 2 */
     METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
-    WEIR_VERSION_MIN = 1,
-    WEIR_VERSION_CONTROLLERS = 2,
-    WEIR_VERSION_TRANSACTIONS = 3,
-    WEIR_VERSION_REQUESTS = 4,
-    WEIR_VERSION_ACCESS = 5,
-    WEIR_VERSION = 5,
+    WEIR_VERSION = 0,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,
     TRANSACTION_VERSION = 2,
@@ -50,8 +43,8 @@ struct feature_row {
     int16_t min; /* 0: it may be off */
     int16_t max;
 };
-enum { FEATURE_COUNT = 6 };
-extern const struct feature_row FEATURES[FEATURE_COUNT];
+enum { FEATURE_COUNT = 5 + (WEIR_VERSION > 0) }; /* weir.version is the last row */
+extern const struct feature_row FEATURES[];
 const struct feature_row *feature_find(struct slice name); /* NULL: this build doesn't know it */
 
 /* The levels that a new cluster begins with. Its weir.version is the newest. */

@@ -21,8 +21,6 @@ struct image *image_new(struct grave *g)
     i->acl_rules.kind = &image_acl_rule_kind;
     i->acl_names.kind = &image_acl_name_kind;
     i->quotas.kind = &image_quota_kind;
-    i->requests.kind = &image_request_kind;
-    i->dues.kind = i->answers.kind = &image_due_kind;
     return i;
 }
 
@@ -47,9 +45,6 @@ static void content_drop(struct image *i, struct grave *g)
     pmap_drop(&i->acl_rules, g);
     pmap_drop(&i->acl_names, g);
     pmap_drop(&i->quotas, g);
-    pmap_drop(&i->requests, g);
-    pmap_drop(&i->dues, g);
-    pmap_drop(&i->answers, g);
     if (i->before)
         image_unref(i->before, g);
 }
@@ -72,9 +67,6 @@ static void content_share(struct image *i, const struct image *base)
     i->acl_rules = pmap_ref(&base->acl_rules);
     i->acl_names = pmap_ref(&base->acl_names);
     i->quotas = pmap_ref(&base->quotas);
-    i->requests = pmap_ref(&base->requests);
-    i->dues = pmap_ref(&base->dues);
-    i->answers = pmap_ref(&base->answers);
     if (base->before)
         i->before = image_ref(base->before);
 }
@@ -147,13 +139,6 @@ const struct image_controller *image_controller(const struct image *i, int32_t i
     uint8_t key[4];
 
     return (const struct image_controller *)pmap_get(&i->controllers, image_int_key(key, id));
-}
-
-const struct image_request *image_request(const struct image *i, struct uuid id, int32_t piece)
-{
-    uint8_t key[REQUEST_KEY_LEN];
-
-    return (const struct image_request *)pmap_get(&i->requests, image_request_key(key, id, piece));
 }
 
 const struct image_acl *image_acl(const struct image *i, struct uuid id)
@@ -436,21 +421,6 @@ const struct image_quota *image_quotas_next(struct image_quotas *w)
 bool image_quota_same(const struct image_quota *a, const struct image_quota *b)
 {
     return image_quota_is(a, b->quota.of, a->quota.name);
-}
-
-struct image_requests image_requests_all(const struct image *i)
-{
-    return (struct image_requests){.it = pmap_first(&i->dues)};
-}
-
-struct image_requests image_requests_answers(const struct image *i)
-{
-    return (struct image_requests){.it = pmap_first(&i->answers)};
-}
-
-const struct image_request *image_requests_next(struct image_requests *w)
-{
-    return (const struct image_request *)pmap_next(&w->it);
 }
 
 struct image_configs image_configs_of(const struct image *i, enum config_resource type, struct slice resource)

@@ -38,7 +38,7 @@ enum config_resource {
 };
 
 #define SETTING_MIN_ISR "min.insync.replicas"
-enum { CLUSTER_ID_MAX = 63, PARTITION_EPOCH_MAX = INT32_MAX / 2 };
+enum { PARTITION_EPOCH_MAX = INT32_MAX / 2 };
 enum { REFUSAL_TEXT_MAX = 512 }; /* room for the reason why a batch of records is refused */
 
 struct image {
@@ -49,7 +49,6 @@ struct image {
     int64_t append_ms;
     struct image *before; /* the image before the open transaction; NULL: none is open */
     int64_t next_producer_id;
-    char cluster_id[CLUSTER_ID_MAX + 1];
     uint32_t n_partitions;  /* of all topics */
     struct pmap topics;     /* id -> image_topic */
     struct pmap names;      /* name -> image_name */
@@ -63,10 +62,6 @@ struct image {
     struct pmap acl_rules; /* principal and resource -> image_acl, for acl_decide() */
     struct pmap acl_names; /* resource -> image_acl */
     struct pmap quotas;
-    struct pmap requests; /* id, piece -> image_request */
-    struct pmap dues;     /* time when it is dropped, id, piece -> the same */
-    struct pmap answers;  /* the same, only requests with an answer */
-    uint64_t request_bytes;
 };
 
 struct image_name {
@@ -136,13 +131,6 @@ struct image_quota {
     struct slice key;
 };
 
-/* The answer of a request that may be repeated (requests.h). */
-struct image_request {
-    struct pval ref;
-    uint8_t due[8 + sizeof(struct uuid) + 4]; /* its time, then the key: id and piece */
-    struct RequestDoneRecord done;
-};
-
 /* The image without the changes of an open transaction, which is what readers may see. Lent by the image. */
 static inline struct image *image_settled(struct image *i)
 {
@@ -161,8 +149,6 @@ struct slice image_config(const struct image *i, enum config_resource type, stru
                           const char *name);
 struct slice image_config_slice(const struct image *i, enum config_resource type, struct slice resource,
                                 struct slice name);
-const struct image_request *image_request(const struct image *i, struct uuid id,
-                                          int32_t piece);       /* NULL: none */
 int16_t image_feature(const struct image *i, const char *name); /* 0: not finalized */
 int16_t image_feature_slice(const struct image *i, struct slice name);
 const struct image_scram *image_scram(const struct image *i, struct slice user,
@@ -220,12 +206,6 @@ struct image_quotas {
 struct image_quotas image_quotas_all(const struct image *i);
 const struct image_quota *image_quotas_next(struct image_quotas *w);
 bool image_quota_same(const struct image_quota *a, const struct image_quota *b); /* of the same entities? */
-struct image_requests {
-    struct pmap_iter it;
-};
-struct image_requests image_requests_all(const struct image *i);     /* the earliest due first */
-struct image_requests image_requests_answers(const struct image *i); /* only those with an answer */
-const struct image_request *image_requests_next(struct image_requests *w);
 /* Configs of one resource; type 0 walks all resources, one after the other. */
 struct image_configs {
     struct pmap_iter it;
@@ -253,15 +233,6 @@ static inline struct ids partition_isr(const struct image_partition *p)
 static inline struct ids partition_elr(const struct image_partition *p)
 {
     return (struct ids){p->ids + p->n_replicas + p->n_isr + p->n_removing + p->n_adding, p->n_elr};
-}
-#define REQUEST_AT_MAX_MS (INT64_MAX / 2)
-static inline int64_t request_due_ms(const struct RequestDoneRecord *r)
-{
-    return r->at_ms + r->keep_ms;
-}
-static inline size_t request_size(const struct image_request *q)
-{
-    return sizeof(*q) + q->done.answer.len;
 }
 struct uuids partition_dirs(const struct image_partition *p);
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
@@ -297,7 +268,7 @@ void image_replay(struct image *draft, struct grave *g, const struct meta_record
 /* What changed between two images; NULL before: it is new, NULL after: it is gone. Callbacks may be NULL.
  * `topic` is called for every topic in which anything changed, before its partitions. All partitions of a new or deleted topic are
  * reported too. Subtrees that both images share are skipped. Order: features, brokers, controllers, topics (by id) with their
- * partitions, configs, SCRAM credentials, ACLs, quotas, requests. */
+ * partitions, configs, SCRAM credentials, ACLs, quotas. */
 struct image_diff {
     void (*feature)(void *arg, const struct image_feature *before, const struct image_feature *after);
     void (*broker)(void *arg, const struct image_broker *before, const struct image_broker *after);
@@ -310,7 +281,6 @@ struct image_diff {
     void (*scram)(void *arg, const struct image_scram *before, const struct image_scram *after);
     void (*acl)(void *arg, const struct image_acl *before, const struct image_acl *after);
     void (*quota)(void *arg, const struct image_quota *before, const struct image_quota *after);
-    void (*request)(void *arg, const struct image_request *before, const struct image_request *after);
     void *arg;
 };
 void image_diff(const struct image *before, const struct image *after,
@@ -336,7 +306,6 @@ struct image_records {
     struct image_scrams scrams;
     struct image_acls acls;
     struct image_quotas quotas;
-    struct image_requests requests;
 };
 struct image_records image_records(const struct image *i);
 bool image_records_next(struct image_records *w,

@@ -232,30 +232,6 @@ static const char *refuse_abort_transaction(const struct image *i, const struct 
     return refuse_end_transaction(i, r, a);
 }
 
-static const char *refuse_request_done(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    const struct RequestDoneRecord *d = &r->request_done;
-
-    return d->at_ms < 0 || d->at_ms > REQUEST_AT_MAX_MS || d->keep_ms < 0 || d->piece < 0 ||
-                   d->piece > d->last_piece
-               ? arena_printf(
-                     a, "piece %d of %d of the answer to request %s is kept from %" PRId64 " ms for %d ms",
-                     d->piece, d->last_piece, id_text(d->request_id, a), d->at_ms, d->keep_ms)
-               : NULL;
-}
-
-static const char *refuse_requests_forget(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return NULL;
-}
-
-static const char *refuse_cluster(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    size_t len = r->cluster.cluster_id.len;
-
-    return len <= CLUSTER_ID_MAX ? NULL : arena_printf(a, "the cluster's id has %zu bytes", len);
-}
-
 const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     switch (r->type) {

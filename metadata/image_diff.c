@@ -61,13 +61,6 @@ static void each_quota(void *arg, const struct pval *before, const struct pval *
     w->ops->quota(w->ops->arg, (const struct image_quota *)before, (const struct image_quota *)after);
 }
 
-static void each_request(void *arg, const struct pval *before, const struct pval *after)
-{
-    struct diff_walk *w = arg;
-
-    w->ops->request(w->ops->arg, (const struct image_request *)before, (const struct image_request *)after);
-}
-
 static void each_partition(void *arg, const struct pval *before, const struct pval *after)
 {
     struct diff_walk *w = arg;
@@ -105,8 +98,7 @@ void image_diff(const struct image *before, const struct image *after, const str
                                          .scrams = {.kind = &image_scram_kind},
                                          .features = {.kind = &image_feature_kind},
                                          .acls = {.kind = &image_acl_kind},
-                                         .quotas = {.kind = &image_quota_kind},
-                                         .requests = {.kind = &image_request_kind}};
+                                         .quotas = {.kind = &image_quota_kind}};
 
     if (!before)
         before = &nothing;
@@ -126,14 +118,11 @@ void image_diff(const struct image *before, const struct image *after, const str
         pmap_diff(&before->acls, &after->acls, each_acl, &w);
     if (ops->quota)
         pmap_diff(&before->quotas, &after->quotas, each_quota, &w);
-    if (ops->request)
-        pmap_diff(&before->requests, &after->requests, each_request, &w);
 }
 
 /* ---- as records ---- */
 
 enum {
-    STAGE_CLUSTER,
     STAGE_FEATURES,
     STAGE_BROKERS,
     STAGE_CONTROLLERS,
@@ -143,7 +132,6 @@ enum {
     STAGE_ACLS,
     STAGE_QUOTAS,
     STAGE_PRODUCER_IDS,
-    STAGE_REQUESTS,
     STAGE_END
 };
 
@@ -157,13 +145,7 @@ struct image_records image_records(const struct image *i)
                                   .configs = image_configs_all(i),
                                   .scrams = image_scrams_all(i),
                                   .acls = image_acls_all(i),
-                                  .quotas = image_quotas_all(i),
-                                  .requests = image_requests_all(i)};
-}
-
-static struct meta_record cluster_record(const struct image *i)
-{
-    return (struct meta_record){.type = RECORD_CLUSTER, .cluster = {.cluster_id = SLICE(i->cluster_id)}};
+                                  .quotas = image_quotas_all(i)};
 }
 
 static struct meta_record feature_record(const struct image_feature *f)
@@ -215,11 +197,6 @@ static struct meta_record producer_ids_record(const struct image *i)
     return (struct meta_record){
         .type = RECORD_PRODUCER_IDS,
         .producer_ids = {.broker_id = -1, .broker_epoch = -1, .next_producer_id = i->next_producer_id}};
-}
-
-static struct meta_record request_record(const struct image_request *q)
-{
-    return (struct meta_record){.type = RECORD_REQUEST_DONE, .request_done = q->done};
 }
 
 static bool feature_next(struct image_records *w, struct meta_record *out)
@@ -302,25 +279,10 @@ static bool quota_next(struct image_records *w, struct meta_record *out)
     return q != NULL;
 }
 
-static bool request_next(struct image_records *w, struct meta_record *out)
-{
-    const struct image_request *q = image_requests_next(&w->requests);
-
-    if (q)
-        *out = request_record(q);
-    return q != NULL;
-}
-
 bool image_records_next(struct image_records *w, struct meta_record *out)
 {
     for (;; w->stage++) {
         switch (w->stage) {
-        case STAGE_CLUSTER:
-            if (!w->image->cluster_id[0])
-                continue;
-            *out = cluster_record(w->image);
-            w->stage++;
-            return true;
         case STAGE_FEATURES:
             if (feature_next(w, out))
                 return true;
@@ -359,10 +321,6 @@ bool image_records_next(struct image_records *w, struct meta_record *out)
             *out = producer_ids_record(w->image);
             w->stage++;
             return true;
-        case STAGE_REQUESTS:
-            if (request_next(w, out))
-                return true;
-            continue;
         default:
             return false;
         }
@@ -436,7 +394,6 @@ HASH_CHANGE(config)
 HASH_CHANGE(scram)
 HASH_CHANGE(acl)
 HASH_CHANGE(quota)
-HASH_CHANGE(request)
 
 static void hash_partition(void *arg, const struct image_topic *topic, const struct image_partition *before,
                            const struct image_partition *after)
@@ -455,10 +412,6 @@ static uint64_t hash_single(struct hash_walk *w, const struct image *i)
     struct meta_record r;
     uint64_t sum = 0;
 
-    if (i->cluster_id[0]) {
-        r = cluster_record(i);
-        sum += hash_of(w, &r);
-    }
     if (i->next_producer_id) {
         r = producer_ids_record(i);
         sum += hash_of(w, &r);
@@ -479,7 +432,6 @@ uint64_t image_hash_after(uint64_t hash, const struct image *before, const struc
                                    .scram = hash_scram,
                                    .acl = hash_acl,
                                    .quota = hash_quota,
-                                   .request = hash_request,
                                    .arg = &w};
 
     bytes_init(&w.b, h);

@@ -4,8 +4,8 @@
 #include "metadata/image.h"
 
 extern const struct pmap_kind image_topic_kind, image_name_kind, image_partition_kind, image_broker_kind,
-    image_controller_kind, image_config_kind, image_feature_kind, image_request_kind, image_due_kind,
-    image_acl_kind, image_acl_rule_kind, image_acl_name_kind, image_quota_kind, image_scram_kind;
+    image_controller_kind, image_config_kind, image_feature_kind, image_acl_kind, image_acl_rule_kind,
+    image_acl_name_kind, image_quota_kind, image_scram_kind;
 
 struct image_topic *image_topic_make(struct grave *g, const struct TopicRecord *r);
 struct image_name *image_name_make(struct grave *g, struct slice key, struct slice name, struct uuid id);
@@ -16,14 +16,13 @@ struct image_config *image_config_make(struct grave *g, const struct ConfigRecor
 struct image_scram *image_scram_make(struct grave *g, const struct UserScramCredentialRecord *r);
 struct image_feature *image_feature_make(struct grave *g, const struct FeatureLevelRecord *r);
 struct image_quota *image_quota_make(struct grave *g, const struct record_quota *r);
-/* These two have one reference for each map that they belong in. */
+/* It has one reference for each map that it belongs in. */
 struct image_acl *image_acl_make(struct grave *g, const struct AccessControlEntryRecord *r);
-struct image_request *image_request_make(struct grave *g, const struct RequestDoneRecord *r);
 
 /* Keys for looking up. */
 enum { SCRAM_KEY_MAX = 1024 };
 struct slice image_scram_key(uint8_t to[SCRAM_KEY_MAX], struct slice user, int8_t mechanism);
-enum { CONFIG_KEY_HEAD = 3, NAME_KEY_MAX = 2 * 256, REQUEST_KEY_LEN = sizeof(struct uuid) + 4 };
+enum { CONFIG_KEY_HEAD = 3, NAME_KEY_MAX = 2 * 256 };
 struct slice image_config_key(uint8_t *to, size_t room, enum config_resource type, struct slice resource,
                               struct slice name); /* null: it needs more room */
 struct slice image_quota_key(uint8_t *to, size_t room, const struct quota_part of[QUOTA_ENTITIES],
@@ -31,7 +30,6 @@ struct slice image_quota_key(uint8_t *to, size_t room, const struct quota_part o
 bool image_quota_is(const struct image_quota *q, const struct quota_part of[QUOTA_ENTITIES],
                     struct slice name);
 struct slice image_int_key(uint8_t to[4], int32_t n);
-struct slice image_request_key(uint8_t to[REQUEST_KEY_LEN], struct uuid id, int32_t piece);
 /* Returns true if the name has '.' or '_'. *key is then the beginning of its key in `collisions`, which names
  * that collide share. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key);

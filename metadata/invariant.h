@@ -21,8 +21,6 @@
  * 12. Settings of a topic belong to a topic that exists.
  * 13. With ELR on, min.insync.replicas has a default for all brokers, and no single broker has its own value.
  * 14. This build supports the level of each finalized feature.
- * 16. Each request that is remembered (requests.h) is found by its id and by the time when it is forgotten. If
- *     its answer is still kept, it is in `answers` too. request_bytes is the size of all of them.
  * Of two images, the later after the earlier:
  * 15. While a partition exists, its leader epoch and partition epoch never go down. A topic never loses
  *     partitions. Epochs of brokers never go down, and neither does the next producer id. */

@@ -4,7 +4,7 @@
 #include "proto_gen.h"
 
 /* For the rows CONVERTED of record.def: write_…() fills a message from our struct, and read_…() does the reverse. The message
- * points into the struct. Both return false if the arena is full. */
+ * points into the struct. write_…() returns the oldest version that holds the content; read_…() returns false if the arena is full. */
 
 #define LIST_WRITE(to, from)         ((to).v = (void *)(from).v, (to).n = (from).n)
 /* Kafka writes null where a list that may be null is empty. */
@@ -51,8 +51,8 @@
     (r)->features = features;                                                                                \
     (r)->n_features = (m)->features.n
 
-static void write_register_broker(const struct record_register_broker *r, struct RegisterBrokerRecord *m,
-                                  struct arena *a)
+static int16_t write_register_broker(const struct record_register_broker *r, struct RegisterBrokerRecord *m,
+                                     struct arena *a)
 {
     m->broker_id = r->id;
     m->incarnation_id = r->incarnation;
@@ -64,6 +64,7 @@ static void write_register_broker(const struct record_register_broker *r, struct
     LIST_WRITE_OR_NULL(m->cordoned_log_dirs, r->cordoned);
     ENDPOINTS_WRITE(a, r, m, RegisterBrokerRecord_BrokerEndpoint);
     FEATURES_WRITE(a, r, m, RegisterBrokerRecord_BrokerFeature);
+    return r->cordoned.n > 0 ? 4 : r->dirs.n > 0 ? 3 : 1;
 }
 
 static bool read_register_broker(const struct RegisterBrokerRecord *m, struct record_register_broker *r,
@@ -82,13 +83,14 @@ static bool read_register_broker(const struct RegisterBrokerRecord *m, struct re
     return endpoints && features;
 }
 
-static void write_register_controller(const struct record_register_controller *r,
-                                      struct RegisterControllerRecord *m, struct arena *a)
+static int16_t write_register_controller(const struct record_register_controller *r,
+                                         struct RegisterControllerRecord *m, struct arena *a)
 {
     m->controller_id = r->id;
     m->incarnation_id = r->incarnation;
     ENDPOINTS_WRITE(a, r, m, RegisterControllerRecord_ControllerEndpoint);
     FEATURES_WRITE(a, r, m, RegisterControllerRecord_ControllerFeature);
+    return 0;
 }
 
 static bool read_register_controller(const struct RegisterControllerRecord *m,
@@ -100,8 +102,8 @@ static bool read_register_controller(const struct RegisterControllerRecord *m,
     return endpoints && features;
 }
 
-static void write_broker_change(const struct record_broker_change *r,
-                                struct BrokerRegistrationChangeRecord *m, struct arena *a)
+static int16_t write_broker_change(const struct record_broker_change *r,
+                                   struct BrokerRegistrationChangeRecord *m, struct arena *a)
 {
     m->broker_id = r->id;
     m->broker_epoch = r->epoch;
@@ -110,6 +112,7 @@ static void write_broker_change(const struct record_broker_change *r,
     if (r->dirs.n > 0)
         LIST_WRITE(m->log_dirs, r->dirs);
     LIST_WRITE(m->cordoned_log_dirs, r->cordoned);
+    return r->cordoned.n >= 0 ? 3 : r->dirs.n > 0 ? 2 : 1;
 }
 
 static bool read_broker_change(const struct BrokerRegistrationChangeRecord *m, struct record_broker_change *r,
@@ -136,8 +139,18 @@ static bool read_dirs(struct uuids dirs, int32_t replicas, struct arena *a, stru
     return out->v != NULL;
 }
 
-static void write_partition(const struct record_partition *r, struct PartitionRecord *m, struct arena *a)
+static bool names_dirs(struct uuids dirs)
 {
+    for (int i = 0; i < dirs.n; i++)
+        if (!uuid_is_zero(dirs.v[i]))
+            return true;
+    return false;
+}
+
+static int16_t write_partition(const struct record_partition *r, struct PartitionRecord *m, struct arena *a)
+{
+    int16_t version = r->elr.n > 0 || r->last_elr.n > 0 ? 2 : names_dirs(r->dirs) ? 1 : 0;
+
     m->topic_id = r->topic;
     m->partition_id = r->index;
     m->leader = r->leader;
@@ -150,7 +163,9 @@ static void write_partition(const struct record_partition *r, struct PartitionRe
     LIST_WRITE(m->adding_replicas, r->adding);
     LIST_WRITE_OR_NULL(m->eligible_leader_replicas, r->elr);
     LIST_WRITE_OR_NULL(m->last_known_elr, r->last_elr);
-    LIST_WRITE(m->directories, r->dirs);
+    if (version >= 1)
+        LIST_WRITE(m->directories, r->dirs);
+    return version;
 }
 
 static bool read_partition(const struct PartitionRecord *m, struct record_partition *r, struct arena *a)
@@ -170,9 +185,12 @@ static bool read_partition(const struct PartitionRecord *m, struct record_partit
     return read_dirs(UUIDS(m->directories), r->replicas.n, a, &r->dirs);
 }
 
-static void write_partition_change(const struct record_partition_change *r, struct PartitionChangeRecord *m,
-                                   struct arena *a)
+static int16_t write_partition_change(const struct record_partition_change *r,
+                                      struct PartitionChangeRecord *m, struct arena *a)
 {
+    bool dirs_implied = r->dirs.n < 0 || (r->dirs.n == r->replicas.n && !names_dirs(r->dirs));
+    int16_t version = r->elr.n >= 0 || r->last_elr.n >= 0 ? 2 : dirs_implied ? 0 : 1;
+
     m->topic_id = r->topic;
     m->partition_id = r->index;
     m->leader = r->leader;
@@ -183,7 +201,9 @@ static void write_partition_change(const struct record_partition_change *r, stru
     LIST_WRITE(m->adding_replicas, r->adding);
     LIST_WRITE(m->eligible_leader_replicas, r->elr);
     LIST_WRITE(m->last_known_elr, r->last_elr);
-    LIST_WRITE(m->directories, r->dirs);
+    if (version >= 1)
+        LIST_WRITE(m->directories, r->dirs);
+    return version;
 }
 
 static bool read_partition_change(const struct PartitionChangeRecord *m, struct record_partition_change *r,
@@ -224,7 +244,7 @@ bool quota_entity_find(struct slice name, enum quota_entity *out)
     return false;
 }
 
-static void write_quota(const struct record_quota *r, struct ClientQuotaRecord *m, struct arena *a)
+static int16_t write_quota(const struct record_quota *r, struct ClientQuotaRecord *m, struct arena *a)
 {
     *m = (struct ClientQuotaRecord){.key = r->name, .value = r->value, .remove = r->remove};
     PROTO_ARRAY_NEW(a, ClientQuotaRecord_EntityData, m->entity, QUOTA_ENTITIES);
@@ -234,6 +254,7 @@ static void write_quota(const struct record_quota *r, struct ClientQuotaRecord *
             m->entity.v[m->entity.n++] = (struct ClientQuotaRecord_EntityData){
                 .entity_type = SLICE(quota_entities[i]),
                 .entity_name = r->of[i].how == QUOTA_NAMED ? r->of[i].name : SLICE_NULL};
+    return 0;
 }
 
 /* If a record names a kind of entity that this node doesn't
@@ -276,8 +297,9 @@ union converted {
 #undef RECORD
 };
 
-/* The record's message. `room` is for one that has to be converted. */
-static struct record_message message_of(const struct meta_record *r, union converted *room, struct arena *a)
+/* The record's message. `converted` is for one that has to be converted. */
+static struct record_message message_of(const struct meta_record *r, union converted *converted,
+                                        struct arena *a)
 {
     struct record_message out = {.type = (int16_t)r->type};
 
@@ -290,15 +312,14 @@ static struct record_message message_of(const struct meta_record *r, union conve
 #define CONVERTED(NAME, name, message, number)                                                               \
     case RECORD_##NAME:                                                                                      \
         out.schema = &message##_type;                                                                        \
-        out.v = &room->name;                                                                                 \
-        proto_defaults(out.schema, &room->name);                                                             \
-        write_##name(&r->name, &room->name, a);                                                              \
+        out.v = &converted->name;                                                                            \
+        proto_defaults(out.schema, &converted->name);                                                        \
+        out.version = write_##name(&r->name, &converted->name, a);                                           \
         break;
 #include "metadata/record.def"
 #undef RECORD
     }
     ASSERT(out.v);
-    out.version = out.schema->versions.last;
     return out;
 }
 
@@ -306,11 +327,11 @@ void record_encode(const struct meta_record *r, struct bytes *out)
 {
     uint8_t head[3 * VARINT32_MAX], *end = head;
     struct record_message m;
-    union converted room;
+    union converted converted;
     struct arena a;
 
     arena_init(&a, out->heap, SIZE_MAX);
-    m = message_of(r, &room, &a);
+    m = message_of(r, &converted, &a);
     end = varint_write(end, RECORD_FRAME);
     end = varint_write(end, (uint64_t)r->type);
     end = varint_write(end, (uint64_t)m.version);

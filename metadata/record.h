@@ -1,5 +1,5 @@
 /* Metadata records, and their conversion from and to bytes. They are Kafka's own (proto/records), so Kafka's tools
- * read our metadata log, and our tools read Kafka's. Only the three types from 1000 on are ours. Most are used as
+ * read our metadata log, and our tools read Kafka's. Most are used as
  * the generated struct; those below have a handier one.
  *
  * A record's value in its batch:   varint  RECORD_FRAME
@@ -8,9 +8,9 @@
  *                                  ...     the message in that version
  *
  * Memory: decoding lends the input and allocates in the arena; encoding borrows the struct.
- * Always: decoding returns what was encoded. A new field, or a new version of a message, is written only when the
- *         finalized features say that every node knows it. A node that didn't know it would leave it out of its
- *         snapshots. */
+ * Always: decoding returns what was encoded. A record is written in the oldest version that holds its content.
+ *         Decisions fill a field only if metadata.version has it (features.h), so every node of the cluster,
+ *         weir or Kafka, knows that version. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"

@@ -81,10 +81,9 @@ static void bootstrap_done(struct ctl_request *r, enum err err)
 
 void control_bootstrap(struct control *c)
 {
-    if (c->bootstrapping || ctl_image(c->ctl)->cluster_id[0])
+    if (c->bootstrapping || image_feature(ctl_image(c->ctl), FEATURE_METADATA) > 0)
         return;
     c->bootstrapping = true;
-    c->bootstrap.cluster_id = SLICE(c->node->cluster_id);
     c->bootstrap.features = c->settings.features;
     c->bootstrap.users = c->settings.users;
     arena_reset(&c->bootstrap_arena);
@@ -126,11 +125,11 @@ struct control *control_start(struct node *node, const struct control_settings *
     list_init(&c->decided);
     list_init(&c->held);
     list_init(&c->waiting_for_image);
-    control_calls_init(c);
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         c->flight[i].control = c;
     arena_init(&c->bootstrap_arena, node->heap, SIZE_MAX);
     config_rules(cfg, &c->rules);
+    c->rules.cluster_id = node->cluster_id;
     c->rules.memory_max = state_memory_max(node->io, STATE_METADATA);
     c->ctl = ctl_new(node->heap, &c->rules, &ctl_ops, c);
     c->image_trace = (struct image_trace){.node = node, .grave = ctl_grave(c->ctl)};
@@ -209,7 +208,6 @@ static void quorum_stopped(struct msg *msg)
     if (c->leads)
         ctl_lost(c->ctl);
     auto_join_drop(c->auto_join);
-    timer_stop(&c->answer_clock);
     controller_channel_drop(c->channel);
     controller_channel_drop(c->forwarding);
     liveness_client_drop(c->liveness);

@@ -2,7 +2,8 @@
  * Loop:     control_request() and control_call() are called on a NET loop, and `done` runs there. Everything
  *           else belongs to the control loop.
  * Forward:  if another node is the active controller, the request goes there (controller/forward.h). During an
- *           election the request waits, at most until its timeout. So clients don't notice elections.
+ *           election the request waits, at most until its timeout. A request whose response was lost is sent and
+ *           decided again, so a CreateTopics may get TOPIC_ALREADY_EXISTS, as in Kafka.
  * Versions: a request in a version that the active controller lacks gets E_UNSUPPORTED_VERSION in its answer.
  *           (Kafka's broker closes the connection instead, so that the client asks for the versions again.)
  * Timeouts: a request that can't be decided in time, for example because the metadata disk is full, ends with
@@ -49,9 +50,7 @@ struct control_call {
     struct arena *arena;
     struct ctl_request ctl;
     struct channel_call forwarded;
-    struct uuid id;     /* stays the same when the call is sent again */
-    bool may_be_resent; /* it came from a broker, which may send it again */
-    struct addr peer;   /* the client's address; its connection may end meanwhile */
+    struct addr peer; /* the client's address; its connection may end meanwhile */
     struct principal principal;
     struct quota_client quota_client;
     struct timer timer;

@@ -1,17 +1,11 @@
 #include "broker/controller/control_internal.h"
-#include "metadata/requests.h"
 
 /* Requests to the active controller, from clients and from this node itself. If this node is the active
  * controller, they are decided here. If not, they are forwarded to it. */
 
 enum {
     CALL_WAIT_MS = 30000,
-    ANSWER_CLOCK_MS = 1000,
     RECORD_COST_BYTES = 64, /* reading this many bytes of a request costs as much as one record */
-    /* How much longer than the request's time an answer is kept: the sender may wait a little longer, and the
-     * clock of kept answers moves in steps. */
-    KEPT_ANSWER_GRACE_MS = CHANNEL_GRACE_MS + 2 * ANSWER_CLOCK_MS,
-    CALL_WAIT_MAX_MS = REQUEST_KEEP_MAX_MS - KEPT_ANSWER_GRACE_MS
 };
 
 static void call_back(struct msg *msg)
@@ -82,56 +76,6 @@ static void call_forward(struct control_call *call)
     controller_channel_send(is_of_client(call) ? c->forwarding : c->channel, &call->forwarded);
 }
 
-/* ---- answers that are kept because the request may be sent again ---- */
-
-static void answer_clock_fire(struct timer *timer)
-{
-    struct control *c = container_of(timer, struct control, answer_clock);
-
-    if (c->leads && !c->stopped) {
-        ctl_elapsed(c->ctl, (loop_now(c->loop) - c->answer_clock_since) / NS_PER_MS);
-        control_turn(c);
-    }
-    c->answer_clock_since = 0;
-}
-
-/* This clock moves in steps of a second and only while answers are kept. Heartbeats of brokers restart it. */
-static void answer_clock_start(struct control *c)
-{
-    if (c->answer_clock_since || c->stopped || !ctl_keeps(c->ctl))
-        return;
-    c->answer_clock_since = loop_now(c->loop);
-    timer_set(c->loop, &c->answer_clock, c->answer_clock_since + (int64_t)ANSWER_CLOCK_MS * NS_PER_MS);
-}
-
-void control_calls_init(struct control *c)
-{
-    c->answer_clock.fire = answer_clock_fire;
-    list_init(&c->answer_clock.link);
-}
-
-/* Only requests that a broker forwards to another controller can be sent again. */
-static void call_keep(struct control_call *call)
-{
-    const struct control *c = call->node->control;
-
-    if (!call->may_be_resent && !(forward_allowed(call) && c->n_voters > 1))
-        return;
-    call->ctl.api = forward_answer_kept(call, &call->ctl.again);
-    if (call->ctl.api) /* only then is its time limited */
-        call->ctl.keep_ms =
-            (int32_t)((call->deadline - loop_now(c->loop)) / NS_PER_MS) + KEPT_ANSWER_GRACE_MS;
-}
-
-/* A request isn't sent again after its answer has been dropped, so its time is limited. */
-static int64_t call_wait_ms(const struct control_call *call)
-{
-    int64_t ms = call->timeout_ms > 0 ? call->timeout_ms : CALL_WAIT_MS;
-    enum ctl_again again;
-
-    return ms > CALL_WAIT_MAX_MS && forward_answer_kept(call, &again) ? CALL_WAIT_MAX_MS : ms;
-}
-
 /* ---- deciding ---- */
 
 static void call_confirmed(struct quorum_confirm *confirm, enum err err)
@@ -154,6 +98,15 @@ void control_call_end(struct control_call *call, enum err err)
         call_answer(call);
 }
 
+/* The offset from which images agree with the response; 0: all do. A client's request that has changed nothing may
+ * be the repetition of one that has. */
+static int64_t visible_from(const struct control_call *call)
+{
+    if (call->ctl.changed)
+        return call->ctl.after;
+    return is_of_client(call) ? ctl_image(call->node->control->ctl)->offset : 0;
+}
+
 /* An answer without records could come from a controller that has lost its leadership. A majority must
  * confirm it first. */
 static void call_decided(struct ctl_request *r, enum err err)
@@ -162,9 +115,8 @@ static void call_decided(struct ctl_request *r, enum err err)
     struct control *c = call->node->control;
 
     timer_stop(&call->timer);
-    answer_clock_start(c);
     call->err = err;
-    call->shown_from = !err && r->changed ? r->after : 0;
+    call->shown_from = err ? 0 : visible_from(call);
     if (!err)
         controller_tasks_after_decision(c->tasks, call);
     if (err == E_NOT_CONTROLLER) {
@@ -225,7 +177,6 @@ static void call_submit(struct control_call *call)
                                      .in = call->in,
                                      .out = call->out,
                                      .version = call->version,
-                                     .id = call->id,
                                      .arena = call->arena,
                                      .of_client = is_of_client(call),
                                      .done = call_decided};
@@ -234,7 +185,6 @@ static void call_submit(struct control_call *call)
         call->ctl.client = &call->quota_client;
         call->ctl.quota_permissive =
             call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */
-        call_keep(call);
     }
     if (c->leads)
         controller_tasks_before_decision(c->tasks, call);
@@ -249,10 +199,9 @@ static void call_start(struct msg *msg)
 {
     struct control_call *call = container_of(msg, struct control_call, msg);
 
-    if (call->request && uuid_is_zero(call->id))
-        io_random(call->node->io, call->id.b, sizeof(call->id.b));
     call->timer = (struct timer){.fire = on_call_timeout};
-    call->deadline = loop_now(call->node->control->loop) + call_wait_ms(call) * NS_PER_MS;
+    call->deadline = loop_now(call->node->control->loop) +
+                     (call->timeout_ms > 0 ? call->timeout_ms : CALL_WAIT_MS) * NS_PER_MS;
     call_submit(call);
 }
 
@@ -262,8 +211,6 @@ void control_call(struct control_call *c)
         c->peer = *c->request->peer;
         c->principal = *c->request->principal;
         c->quota_client = (struct quota_client){c->principal.name, c->request->client_id};
-        c->id = c->request->id;
-        c->may_be_resent = !uuid_is_zero(c->id);
         if (c->request->time_left_ms > 0 && (c->timeout_ms <= 0 || c->timeout_ms > c->request->time_left_ms))
             c->timeout_ms = c->request->time_left_ms;
     }

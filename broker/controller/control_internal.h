@@ -60,11 +60,9 @@ struct control {
     bool answered_before_image; /* an answer was sent before this broker showed the change */
     bool on_reserve;            /* the metadata disk is full: the log uses its reserve */
     struct list held;           /* struct control_call.ctl.link: requests that wait for disk space */
-    struct timer answer_clock;  /* runs while answers are kept */
-    int64_t answer_clock_since;
-    bool leads;      /* this node leads the quorum */
-    bool publishing; /* control_publish() was called */
-    bool ending;     /* control_end_calls() was called */
+    bool leads;                 /* this node leads the quorum */
+    bool publishing;            /* control_publish() was called */
+    bool ending;                /* control_end_calls() was called */
     struct msg *stopped;
     struct msg quorum_stopped;
 };
@@ -78,7 +76,6 @@ void control_publish_image(struct control *c);
 void control_bootstrap(struct control *c); /* this node leads: write the first records if there are none */
 
 /* ---- control_calls.c ---- */
-void control_calls_init(struct control *c);
 /* Ends the calls that wait for disk space with `err`; E_OK: decides them in order. */
 void control_release_held(struct control *c, enum err err);
 void control_send_answers(struct control *c);        /* sends all answers whose image has been published */

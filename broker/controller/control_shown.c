@@ -9,8 +9,8 @@
  * 1. An answer waits at most SHOWN_WAIT_MS, and never past its request's deadline. Then it is sent as it is:
  *    a success doesn't become an error because this node is behind. The log says once that answers are sent
  *    before the image is adopted.
- * 2. Errors and answers without a change don't wait. Neither do answers on the controller listener or to this
- *    broker's own requests.
+ * 2. A response without a change waits too, for the state that it was decided on: it may be the response to a
+ *    repeated request. Responses on the controller listener or to this broker's own requests don't wait.
  * 3. On the active controller, the newest image is enough. Higher offsets belong to later answers, or to
  *    records that change no image (voters, control records).
  * 4. Some changes aren't part of an image. control_call.shows checks whether they are visible. For

@@ -22,14 +22,6 @@ bool forward_version_known(const struct control_call *call)
            leader_apis_intersect(&call->request->net->controller, call->handler->key, &min, &max);
 }
 
-const struct proto_api *forward_answer_kept(const struct control_call *call, enum ctl_again *again)
-{
-    if (!(call->handler->traits & (ANSWER_KEPT | ANSWER_KEPT_PARTS)))
-        return NULL;
-    *again = call->handler->traits & ANSWER_KEPT ? CTL_AGAIN_ANSWERED : CTL_AGAIN_IN_PARTS;
-    return proto_api(call->handler->key);
-}
-
 /* ---- Envelope ---- */
 
 static bool is_ipv4(const struct addr *a)
@@ -73,7 +65,6 @@ static enum err envelope_make(struct channel_call *forwarded)
     in->client_host_address = is_ipv4(&call->peer)
                                   ? slice_of(call->peer.ip + IPV4_AT, sizeof(call->peer.ip) - IPV4_AT)
                                   : slice_of(call->peer.ip, sizeof(call->peer.ip));
-    in->request_id = call->id;
     forwarded->in = in;
     forwarded->left_ms = &in->time_left_ms;
     bytes_drop(&b);

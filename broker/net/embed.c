@@ -28,7 +28,6 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.listener = outer->listener;
     q->r.principal = asks->principal;
     q->r.peer = asks->peer;
-    q->r.id = asks->id;
     q->r.time_left_ms = asks->time_left_ms;
     q->r.came = outer->came;
     q->r.version = head.version;

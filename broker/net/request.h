@@ -55,9 +55,8 @@ struct request {
     struct out sent;  /* the answer that is being sent */
     bool ended;
     bool silent;          /* ended by request_skip() */
-    struct uuid id;       /* stays the same when a broker sends it again (Envelope); zero: none yet */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
-    int64_t shown_from;   /* its change is visible in images from this offset on; 0: it changed nothing */
+    int64_t shown_from;   /* images agree with the response from this offset on; 0: all do */
     bool not_controller;  /* the answer is NOT_CONTROLLER */
     bool abandoned;       /* this node stops: the client gets no answer, so that it asks another broker */
 };
@@ -73,12 +72,8 @@ enum served_on {
 /* How the controller treats a request. */
 enum handler_trait {
     FORWARDED = 1, /* any broker forwards a client's request to the active controller, in an Envelope */
-    /* repeating it would do harm: the answer is kept in case the request is sent again
-     * (metadata/requests.h) */
-    ANSWER_KEPT = 2,
-    ANSWER_KEPT_PARTS = 4, /* the same, but only the part that is done already would do harm */
     /* decided also while the metadata disk is full, because it frees room or a broker must be heard */
-    ON_FULL_DISK = 8
+    ON_FULL_DISK = 2
 };
 enum { OWN_API_FIRST = 0x7000 }; /* from here on: APIs that Kafka lacks */
 struct handler {
@@ -118,7 +113,6 @@ void request_abort(struct request *r); /* closes the connection, as Kafka does a
  * lent for the call. `outer` and what `asks` points to must last until then. `done` doesn't run after an
  * error: E_INVALID_REQUEST (not served there), E_UNSUPPORTED_VERSION, or a decoding error. */
 struct request_origin {
-    struct uuid id;
     int32_t time_left_ms;
     const struct principal *principal;
     const struct addr *peer;

@@ -10,9 +10,8 @@
  * Timeout: a call without an answer ends with E_REQUEST_TIMED_OUT. A call that has been sent may take
  *          CHANNEL_GRACE_MS longer: the controller has the same time limit, and its answer says more than this
  *          error. One attempt takes controller.socket.timeout.ms at most.
- * Retry:   a call whose answer was lost is sent again with the same id and the remaining time. A new leader gets
- *          it at once, the same leader after a delay. If a request must not be done twice, the controller keeps
- *          its answer and repeats that (metadata/requests.h). */
+ * Retry:   a call whose answer was lost is sent again with the remaining time. A new leader gets it at once,
+ *          the same leader after a delay. The controller then decides it again. */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/peer/client.h"

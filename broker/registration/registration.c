@@ -180,7 +180,8 @@ static void register_controller(struct registration *r, const struct image *imag
     struct controller_registration *t = &r->controller_registration;
 
     if (!r->begun || !t->request || t->asking || t->waiting || r->stopped ||
-        controller_registered(r, image) || image_feature(image, FEATURE_WEIR) < WEIR_VERSION_CONTROLLERS)
+        controller_registered(r, image) ||
+        image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS)
         return;
     t->asking = true;
     arena_reset(&t->arena);

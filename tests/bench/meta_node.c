@@ -308,7 +308,8 @@ static void start_fn(void *arg)
                                              .retention_bytes = 100 << 20,
                                              .retention_ms = 604800000};
 
-    n.rules = (struct ctl_rules){.node_id = 1,
+    n.rules = (struct ctl_rules){.cluster_id = "cluster",
+                                 .node_id = 1,
                                  .default_partitions = 1,
                                  .default_replication_factor = 1,
                                  .delete_topics = true,

@@ -430,8 +430,7 @@ static void many_changes(void)
 
 static void build_body(void)
 {
-    struct bootstrap b = {.cluster_id = SLICE("cluster"),
-                          .features = {.metadata = METADATA_VERSION, .elr = ELR_VERSION}};
+    struct bootstrap b = {.features = {.metadata = METADATA_VERSION, .elr = ELR_VERSION}};
     struct arena a;
 
     node_start();

@@ -106,7 +106,9 @@ class BusyCluster:
         self.wait_progress()
 
     def level(self):
-        return int(re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))[1])
+        """A version that supports only level 0 doesn't list the feature."""
+        listed = re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))
+        return int(listed[1]) if listed else 0
 
     def end_and_check(self):
         load.end_and_check_transactions(self.machines, *self.writers)

@@ -46,21 +46,16 @@ static void record_make(int i, struct meta_record *r)
             (struct TopicRecord){.name = i % 4 ? SLICE("a") : SLICE("b.c"), .topic_id = {{(uint8_t)(i + 1)}}};
         break;
     case 2:
-        r->type = RECORD_REQUEST_DONE;
-        r->request_done = (struct RequestDoneRecord){.request_id = {{(uint8_t)i}},
-                                                     .at_ms = 100 * i,
-                                                     .keep_ms = 5000,
-                                                     .api_key = 19,
-                                                     .answer = SLICE("answer")};
+        r->type = RECORD_CONFIG;
+        r->config = (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE("value")};
         break;
     default:
-        r->type = RECORD_REQUESTS_FORGET;
-        r->requests_forget =
-            (struct RequestsForgetRecord){.due_ms = 100 * i, .last_request_id = {{(uint8_t)i}}};
+        r->type = RECORD_CONFIG;
+        r->config = (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE_NULL};
     }
 }
 
-/* A topic of each name once, answers that are kept and dropped. */
+/* A topic of each name once, and a setting that is set and removed. */
 static enum err append(struct quorum_files *d, int i)
 {
     struct batch_place at = {.base_offset = log_end(d->log), .epoch = 1 + i / 5, .now_ms = 1000 + i};

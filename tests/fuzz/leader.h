@@ -112,8 +112,6 @@ static void make_any_record(struct maker *m, const struct image *tip, struct met
         r->broker_change.epoch = b->reg.epoch;
     } else if (r->type == RECORD_REGISTER_BROKER && one_in(m, 4)) {
         r->register_broker.id = 1;
-    } else if (r->type == RECORD_REQUEST_DONE && one_in(m, 2)) {
-        r->request_done.at_ms = REQUEST_AT_MAX_MS;
     }
 }
 

@@ -57,6 +57,9 @@ def wait_for_topics(brokers, topics):
 Creation = namedtuple("Creation", "topic began ended error")  # error: 0 for success, None if the connection failed
 
 
+TOPIC_ALREADY_EXISTS = 36
+
+
 class TopicCreator(Worker):
     """Creates one topic after the other through one listener. pause: between two requests; timeout: of a request; both in seconds."""
 
@@ -83,6 +86,8 @@ class TopicCreator(Worker):
         while not self.ending.is_set():
             topic, began = f"{prefix}-{len(self.results)}", time.monotonic()
             error = self.create(topic)
+            if error == TOPIC_ALREADY_EXISTS:  # the name is new, so the broker has lost the response and repeated the request
+                error = 0
             self.results.append(Creation(topic, began, time.monotonic(), error))
             self.ending.wait(self.pause if error == 0 else 0.05)
         self._disconnect()

@@ -14,8 +14,7 @@ from real.controllers import TopicCreator, create_topics, end_creators, others, 
 
 @pytest.mark.tsan
 def test_forwarded_requests_survive_the_active_controller(cluster):
-    """Topics are created at two brokers while the third, the active controller, is killed. A request that the broker sends again doesn't
-    fail because its topic exists."""
+    """Topics are created at two brokers while the third, the active controller, is killed. Every request creates its topic."""
     for _ in range(5):
         leader = cluster.active_controller()
         creators = [TopicCreator(node.bootstrap).start() for node in others(cluster.nodes, leader)]
@@ -50,7 +49,7 @@ class LibrdkafkaCreator(TopicCreator):
             self._admin.create_topics([NewTopic(topic, 3, 1)])[topic].result()
             return 0
         except KafkaException as e:
-            return str(e)
+            return e.args[0].code()
 
 
 def knows_a_leader(controller):

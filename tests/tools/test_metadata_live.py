@@ -49,7 +49,7 @@ def test_diff_compares_two_states_in_the_order_of_the_arguments(node):
     assert "topic a: deleted" in metadata("diff", "=".join(live(node)), node.data, before)
     assert "topic a: deleted" in metadata("diff", *live(node), "end", before)
     assert len(metadata("diff", node.data, *live(node)).splitlines()) == 2
-    assert "cluster: is named" in metadata("diff", Path(__file__).parent / "metadata/kafka", *live(node))
+    assert "topic a: created" in metadata("diff", Path(__file__).parent / "metadata/kafka", *live(node))
     assert "needs two states" in weir("metadata", "diff", *live(node), code=2).stderr
 
 
@@ -88,7 +88,7 @@ def test_a_directory_is_read_while_its_node_runs_and_afterwards(node):
     for event in ("topic a: created", "topic a: deleted, with 2 partitions", "retention.ms back to its default (was 1000)"):
         assert event in history
     image = json.loads(metadata("at", node.data, "--json"))
-    assert [topic["name"] for topic in image["topics"]] == ["b"] and image["clusterId"]
+    assert [topic["name"] for topic in image["topics"]] == ["b"]
 
 
 def test_no_command_shows_a_password(node):

@@ -27,20 +27,25 @@ static void node_found(struct lab *lab, int32_t id, uint16_t port, bool votes)
     lab->n++;
 }
 
-/* Controllers register since weir.version 2. If the metadata has none, the first brokers become the voters. */
+/* Controllers register from metadata.version 3.7-IV0 on. If the metadata has none, the first brokers become the voters. */
 static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port)
 {
     const struct image_broker *b;
     const struct image_controller *c;
+    struct image_features features = image_features_all(image);
+    const struct image_feature *f;
     bool registered = image->controllers.count > 0;
 
     for (struct image_controllers w = image_controllers_all(image); (c = image_controllers_next(&w));)
         node_found(lab, c->reg.id, port, true);
     for (struct image_brokers w = image_brokers_all(image); (b = image_brokers_next(&w));)
         node_found(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
-    if (image_feature(image, FEATURE_WEIR) == 0)
+    while ((f = image_features_next(&features)) && feature_find(f->name))
+        continue;
+    if (f)
         tool_fail(lab->t,
-                  "the copy is from Apache Kafka, and `weir lab` needs the metadata of a weir cluster");
+                  "the copy is from Apache Kafka and has the feature %.*s, which weir doesn't support",
+                  (int)f->name.len, (const char *)f->name.p);
     else if (lab->n == 0 || lab->n > LAB_NODES_MAX)
         tool_fail(lab->t, "the copy has %d nodes, and `weir lab` can run 1 to %d", lab->n, LAB_NODES_MAX);
     return !lab->t->ended;
@@ -56,13 +61,11 @@ static struct endpoint *here(struct lab *lab, const char *name, int port)
     return e;
 }
 
-static struct image *image_here(struct lab *lab, const struct image *copy, const char *cluster_id,
-                                struct grave *g)
+static struct image *image_here(struct lab *lab, const struct image *copy, struct grave *g)
 {
     struct image *draft = image_draft(copy, g);
-    struct meta_record r = {.type = RECORD_CLUSTER, .cluster = {.cluster_id = SLICE(cluster_id)}};
+    struct meta_record r;
 
-    image_replay(draft, g, &r);
     for (int i = 0; i < lab->n; i++) {
         const struct lab_node *n = &lab->v[i];
         const struct image_broker *b = image_broker(copy, n->id);
@@ -170,7 +173,7 @@ static bool create(struct lab *lab, const struct image *copy, struct grave *g, c
         if (!node_make(lab, &lab->v[i], cluster_id, quorum, b ? b->reg.dirs : (struct uuids){0}, sets))
             return false;
     }
-    image = image_here(lab, copy, cluster_id, g);
+    image = image_here(lab, copy, g);
     done = snapshot_write(lab, first, image);
     image_unref(image, g);
     return done;

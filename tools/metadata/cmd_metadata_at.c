@@ -49,7 +49,6 @@ static void json_image(struct tool *t, const struct image *i, const char *topic)
     json_int(&j, "offset", i->offset);
     json_int(&j, "epoch", i->epoch);
     json_int(&j, "timestamp", i->append_ms);
-    json_str(&j, "clusterId", i->cluster_id[0] ? i->cluster_id : NULL);
     json_int(&j, "nextProducerId", i->next_producer_id);
     json_open(&j, "features", '[');
     while ((f = image_features_next(&features)))
@@ -87,8 +86,6 @@ static void text_head(struct tool *t, const struct image *i)
     const struct image_controller *r;
 
     bytes_printf(&t->out, "%s\n", meta_image_place(i, &t->arena));
-    if (i->cluster_id[0])
-        bytes_printf(&t->out, "cluster %s\n", i->cluster_id);
     while ((f = image_features_next(&features)))
         bytes_printf(&t->out, "feature %.*s: %d\n", TEXT(f->name), f->level);
     if (i->next_producer_id)

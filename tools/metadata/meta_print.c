@@ -44,24 +44,6 @@ void meta_json_feature(struct json *j, const char *name, const struct image_feat
     json_close(j, '}');
 }
 
-void meta_json_request(struct json *j, const char *name, const struct image_request *q)
-{
-    const struct RequestDoneRecord *d = &q->done;
-    const struct proto_api *api = proto_api(d->api_key);
-
-    json_open(j, name, '{');
-    json_uuid(j, "requestId", d->request_id);
-    json_int(j, "atMs", d->at_ms);
-    json_int(j, "keepMs", d->keep_ms);
-    json_int(j, "apiKey", d->api_key);
-    json_text(j, "apiName", api ? SLICE(api->name) : SLICE_NULL);
-    json_int(j, "apiVersion", d->api_version);
-    json_int(j, "answerBytes", d->answer.p ? (int64_t)d->answer.len : -1);
-    json_int(j, "piece", d->piece);
-    json_int(j, "lastPiece", d->last_piece);
-    json_close(j, '}');
-}
-
 static void json_endpoints(struct json *j, const struct endpoint *v, int32_t n)
 {
     json_open(j, "endpoints", '[');

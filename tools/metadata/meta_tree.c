@@ -21,7 +21,6 @@ enum kind {
     BY_ID,
     CONFIGS,
     PRODUCER_IDS,
-    REQUESTS,
     ACLS,
     QUOTAS,
     TOPIC_BY_NAME, /* from here on: entries of the image */
@@ -30,7 +29,6 @@ enum kind {
     QUOTA_ENTITY,
     VERSION, /* from here on: files */
     PROVENANCE,
-    CLUSTER_ID,
     NEXT_PRODUCER_ID,
     TOPIC_NAME,
     TOPIC_ID,
@@ -39,7 +37,6 @@ enum kind {
     CONTROLLER,
     FEATURE,
     CONFIG,
-    REQUEST,
     ACL,
     QUOTA
 };
@@ -59,11 +56,9 @@ static const struct {
              {IMAGE, "features", FEATURE_DIR},
              {IMAGE, "producerIds", PRODUCER_IDS},
              {IMAGE, "provenance", PROVENANCE},
-             {IMAGE, "requests", REQUESTS},
              {IMAGE, "topics", TOPICS},
              {CLUSTER, "brokers", BROKERS},
              {CLUSTER, "controllers", CONTROLLERS},
-             {CLUSTER, "id", CLUSTER_ID},
              {TOPICS, "byId", BY_ID},
              {TOPICS, "byName", BY_NAME},
              {PRODUCER_IDS, "nextProducerId", NEXT_PRODUCER_ID},
@@ -224,19 +219,6 @@ static void list_configs(struct listing *l, const struct image_config *of)
             return;
 }
 
-static void list_requests(struct listing *l)
-{
-    struct image_requests w = image_requests_all(l->image);
-    struct tree_node n = node(REQUEST);
-    char id[UUID_TEXT_LEN + 1];
-
-    while ((n.request = image_requests_next(&w))) {
-        uuid_text(n.request->done.request_id, id);
-        if (n.request->done.piece == 0 && !tell(l, SLICE(id), n))
-            return;
-    }
-}
-
 static void list_acls(struct listing *l)
 {
     struct image_acls w = image_acls_all(l->image);
@@ -297,9 +279,6 @@ static void list_own(struct listing *l, const struct tree_node *dir)
         break;
     case RESOURCE:
         list_configs(l, dir->config);
-        break;
-    case REQUESTS:
-        list_requests(l);
         break;
     case ACLS:
         list_acls(l);
@@ -455,8 +434,6 @@ static void cat_json(const struct tree *t, const struct tree_node *f, struct byt
         meta_json_partition(&j, NULL, t->image, f->partition);
     else if (f->kind == CONTROLLER)
         meta_json_controller(&j, NULL, f->controller);
-    else if (f->kind == REQUEST)
-        meta_json_request(&j, NULL, f->request);
     else
         meta_json_broker(&j, NULL, f->broker);
     bytes_printf(out, "\n");
@@ -483,9 +460,6 @@ void tree_cat(const struct tree *t, const struct tree_node *f, struct bytes *out
         bytes_printf(out, "offset %" PRId64 ", epoch %d, %s\n", t->image->offset, t->image->epoch,
                      meta_time(t->image->append_ms, text));
         break;
-    case CLUSTER_ID:
-        bytes_printf(out, "%s\n", t->image->cluster_id);
-        break;
     case NEXT_PRODUCER_ID:
         bytes_printf(out, "%" PRId64 "\n", t->image->next_producer_id);
         break;
@@ -500,7 +474,6 @@ void tree_cat(const struct tree *t, const struct tree_node *f, struct bytes *out
     case PARTITION:
     case BROKER:
     case CONTROLLER:
-    case REQUEST:
         cat_json(t, f, out);
         break;
     case ACL:

@@ -1,11 +1,10 @@
 /* Shows a metadata image as a tree of files, laid out as in Kafka's metadata shell. Pure.
  *
- *     /image/cluster/id                           /image/topics/byName/<topic>/{id,<partition>…}
+ *                                                 /image/topics/byName/<topic>/{id,<partition>…}
  *     /image/cluster/{brokers,controllers}/<id>   /image/topics/byId/<topic id>/{name,<partition>…}
  *     /image/features/<name>                      /image/configs/<TOPIC:orders, BROKER, …>/<setting>
  *     /image/producerIds/nextProducerId           /image/provenance      /local/version
  *     /image/acls/<acl id>                        /image/clientQuotas/<user alice, client-id default>/<quota>
- *     /image/requests/<request id>                a request that was done and may be repeated
  *
  * Loop:   any. Memory: nodes are values that borrow the image; names are lent for a callback.
  * Names:  a '/' inside one is written %2F, a '%' %25. */
@@ -23,7 +22,6 @@ struct tree_node {
     const struct image_config *config; /* of a resource: any one of its settings */
     const struct image_acl *acl;
     const struct image_quota *quota; /* of an entity: any one of its quotas */
-    const struct image_request *request;
 };
 
 struct tree {

@@ -410,38 +410,11 @@ static void quota(void *arg, const struct image_quota *before, const struct imag
     arena_reset(a);
 }
 
-/* Reports that the answer of a request was saved or dropped, once for all of its pieces. */
-static void request(void *arg, const struct image_request *before, const struct image_request *after)
-{
-    struct words *w = arg;
-    struct arena *a = &w->arena;
-    const struct RequestDoneRecord *d = after ? &after->done : &before->done;
-    const struct proto_api *api = proto_api(d->api_key);
-    const char *name = api ? api->name : arena_printf(a, "API %d", d->api_key),
-               *id = id_text(d->request_id, a);
-
-    if (d->piece > 0 ||
-        (before && after && before->done.at_ms == d->at_ms && slice_eq(before->done.answer, d->answer)))
-        return;
-    tell(
-        w, "request", id, "answer", after ? NULL : name, after ? name : NULL,
-        after && !d->answer.p
-            ? arena_printf(a, "%s has been answered, which the cluster remembers for %d ms", name, d->keep_ms)
-        : after ? arena_printf(a, "the response to %s is kept for %d ms, in case the request is repeated",
-                               name, d->keep_ms)
-                : arena_printf(a, "the response to %s isn't kept any more", name));
-    arena_reset(a);
-}
-
 static void alone(struct words *w)
 {
     struct arena *a = &w->arena;
-    const char *was = w->before ? w->before->cluster_id : "", *is = w->after->cluster_id;
     int64_t from = w->before ? w->before->next_producer_id : 0, to = w->after->next_producer_id;
 
-    if (strcmp(was, is) != 0)
-        tell(w, "cluster", "", "id", *was ? was : NULL, *is ? is : NULL,
-             *was ? arena_printf(a, "id %s -> %s", was, is) : arena_printf(a, "is named %s", is));
     if (from != to)
         tell_change(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),
                     arena_printf(a, "%" PRId64, to));
@@ -461,7 +434,6 @@ void meta_changes(const struct image *before, const struct image *after, struct 
                                    .scram = scram,
                                    .acl = acl,
                                    .quota = quota,
-                                   .request = request,
                                    .arg = &w};
 
     arena_init(&w.arena, h, SIZE_MAX);

@@ -11,7 +11,7 @@
 #include "metadata/image.h"
 
 struct meta_change {
-    const char *kind;           /* cluster feature broker controller topic partition config producer-ids */
+    const char *kind;           /* feature broker controller topic partition config producer-ids */
     const char *subject;        /* "orders-0", "2", "topic orders" */
     const char *what;           /* leader isr fenced … created deleted */
     const char *before, *after; /* the old and the new value; NULL: none */

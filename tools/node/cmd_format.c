@@ -249,6 +249,9 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     if (!t->ended && out->elr > 0 && out->metadata < METADATA_VERSION_ELR)
         tool_usage(t, "%s needs release version %s", FEATURE_ELR,
                    features_version_name(METADATA_VERSION_ELR));
+    if (!t->ended && flag_given(&t->flags, "add-scram") && out->metadata < METADATA_VERSION_SCRAM)
+        tool_fail(t, "SCRAM is only supported in metadata.version %s or later.",
+                  features_version_name(METADATA_VERSION_SCRAM));
     return !t->ended;
 }
 

@@ -14,10 +14,8 @@ struct tool {
 /* Tagged fields of ours, which Kafka's classes keep but can't name, have their defaults. */
 static void without_ours(const struct proto_type *t, void *msg)
 {
-    if (t == &EnvelopeRequest_type) {
-        memset(&((struct EnvelopeRequest *)msg)->request_id, 0, sizeof(struct uuid));
+    if (t == &EnvelopeRequest_type)
         ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
-    }
     if (t == &EnvelopeResponse_type)
         ((struct EnvelopeResponse *)msg)->shown_from = 0;
     if (t == &ClearElrRecord_type)
@@ -63,9 +61,6 @@ static void make_line(struct tool *w, const struct proto_type *t, int version, s
 /* Ours, which Kafka has no class for. */
 static bool ours(const struct proto_type *t)
 {
-    for (int i = 0; i < proto_metadata_n; i++)
-        if (proto_metadata[i].type == t && proto_metadata[i].key >= METADATA_ClusterRecord)
-            return true;
     return strncmp(t->name, "Raft", 4) == 0 || strncmp(t->name, "Node", 4) == 0;
 }
 

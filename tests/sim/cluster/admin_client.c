@@ -1,5 +1,6 @@
 #include "admin_client_internal.h"
 #include "base/check.h"
+#include "broker/peer/controller_channel.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
@@ -78,7 +79,7 @@ static void delete (struct asker *a, enum question q)
     struct slice *names = arena_alloc(&a->ask.arena, sizeof(*names));
     char name[TRUTH_NAME];
 
-    if (q == ASK_DELETE && a->owned[a->at].asked_again)
+    if (q == ASK_DELETE && (a->owned[a->at].asked_again || a->owned[a->at].stays))
         return;
     owned_name(a, a->at, name);
     names[0] = arena_copy(&a->ask.arena, SLICE(name));
@@ -172,7 +173,7 @@ static void create_or_delete(struct asker *a)
     int n = 0;
 
     for (int i = 0; i < a->n_owned; i++)
-        n += a->owned[i].is == OWN_SURE;
+        n += a->owned[i].is == OWN_SURE && !a->owned[i].stays;
     if (n < OWNED_SURE)
         create_new(a, 1 + (int)sim_below(a->c->s, (uint64_t)a->c->n_brokers));
     else if (asker_pick(a, OWN_SURE))
@@ -314,6 +315,7 @@ static void done(struct wire_ask *ask)
 {
     struct asker *a = ask->arg;
 
+    a->may_arrive_late = !a->direct && loop_now(a->c->loop) - ask->asked >= FORMER_LEADER_WAIT_MS * NS_PER_MS;
     if (ask->err)
         a->c->tally.unanswered++;
     else

@@ -47,6 +47,8 @@ struct owned {
      * broker that is paused or starts, and would create the topic if it were deleted by then. So it isn't deleted
      * meanwhile. */
     bool asked_again;
+    /* A request to create it may arrive late, so it is never deleted. */
+    bool stays;
 };
 
 struct asker {
@@ -61,6 +63,8 @@ struct asker {
     enum question question;
     int at; /* the topic that it is about */
     bool only_look;
+    /* The response took so long that the broker may have given up on a former leader and repeated the request. */
+    bool may_arrive_late;
     char value[24];
     int64_t since; /* what had committed when it asked */
     int part, target;

@@ -43,11 +43,6 @@ struct host {
     struct heard heard[TRUTH_NODES];
 };
 
-struct forwarded {
-    struct uuid id;
-    int from; /* 0: free */
-};
-
 struct cwire {
     struct sim *sim;
     struct heap *heap;
@@ -56,8 +51,6 @@ struct cwire {
     const struct truth *truth;
     struct line **lines; /* by connection */
     size_t lines_room;
-    struct forwarded *ids; /* a hash table, at most half full */
-    size_t ids_room, n_ids;
     struct host hosts[TRUTH_NODES];
     struct cwire_seen seen;
 };
@@ -94,46 +87,6 @@ void cwire_ending(struct cwire *w, int node)
 
 /* ---- what is forwarded ---- */
 
-static struct forwarded *id_place(const struct cwire *w, const struct uuid *id)
-{
-    size_t at;
-
-    for (at = get_be32(id->b) % w->ids_room; w->ids[at].from; at = (at + 1) % w->ids_room)
-        if (uuid_eq(w->ids[at].id, *id))
-            break;
-    return &w->ids[at];
-}
-
-static void ids_grow(struct cwire *w)
-{
-    struct forwarded *old = w->ids;
-    size_t room = w->ids_room;
-
-    w->ids_room = room ? 2 * room : 1024;
-    w->ids = heap_alloc(w->heap, w->ids_room * sizeof(*w->ids));
-    memset(w->ids, 0, w->ids_room * sizeof(*w->ids));
-    for (size_t i = 0; i < room; i++)
-        if (old[i].from)
-            *id_place(w, &old[i].id) = old[i];
-    heap_free(w->heap, old);
-}
-
-static void id_judge(struct cwire *w, int from, const struct uuid *id)
-{
-    static const struct uuid none;
-    struct forwarded *f;
-
-    JUDGE(!uuid_eq(*id, none), "node %d forwards a request without an id", from);
-    if (2 * w->n_ids >= w->ids_room)
-        ids_grow(w);
-    f = id_place(w, id);
-    JUDGE(f->from == 0 || f->from == from, "node %d forwards a request with an id of node %d's", from,
-          f->from);
-    w->seen.resent += f->from != 0;
-    w->n_ids += f->from == 0;
-    *f = (struct forwarded){.id = *id, .from = from};
-}
-
 static void forwards(struct cwire *w, int from, const struct EnvelopeRequest *e, struct arena *a)
 {
     struct addr client = sim_addr(w->clients, 0);
@@ -150,7 +103,6 @@ static void forwards(struct cwire *w, int from, const struct EnvelopeRequest *e,
               memcmp(e->client_host_address.p, client.ip + sizeof(client.ip) - 4, 3) == 0 &&
               (e->client_host_address.p[3] == w->clients || e->client_host_address.p[3] == w->clients + 1),
           "node %d forwards a request from another address than its client's", from);
-    id_judge(w, from, &e->request_id);
     w->seen.forwarded++;
 }
 

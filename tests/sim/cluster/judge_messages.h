@@ -1,7 +1,6 @@
 /* What brokers and controllers say to each other, as bytes on the wire, and what a controller says of a broker's end.
  *
- * Always: what a broker forwards names the client who asked and where it is, and each request has an id of its own, the same
- *         when it is sent again, by that broker alone;
+ * Always: what a broker forwards names the client who asked and where it is;
  *         a controller fences a broker for its session no earlier than that time after it has answered its last heartbeat;
  *         it fences a broker as dead only if the process has ended or was about to; a paused one hasn't.
  * Memory: its own heap. A disagreement ends the process by JUDGE(). */
@@ -11,7 +10,7 @@
 struct cwire;
 
 struct cwire_seen {
-    uint64_t forwarded, resent, heartbeats, fenced_by_evidence, fenced_by_session;
+    uint64_t forwarded, heartbeats, fenced_by_evidence, fenced_by_session;
 };
 
 /* The clients are at 10.0.0.<clients>, and at the next address. */

@@ -1,6 +1,6 @@
 /* Compares answers to clients of a cluster with the committed log: admin_client.h. No other client touches a
- * client's topics. So if a broker repeats a request because it lost the answer, the answer is that of the first time:
- * a topic that was deleted isn't reported as unknown. */
+ * client's topics. So if a broker repeats a request because it lost the answer, the request finds what it has
+ * done itself, as in Kafka: the topic exists, is unknown, or has the partitions already. */
 #include "admin_client_internal.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
@@ -73,20 +73,34 @@ static void is_gone(struct asker *a)
           a->number, a->at);
 }
 
+/* True if `code` is the refusal that a broker's repeated request gets, and the log shows that the request was done at
+ * offset `done_at`. A client that asks the controller itself never gets it. */
+static bool was_repeated(struct asker *a, int16_t code, enum err refusal, int64_t done_at)
+{
+    bool repeated = code == err_wire(refusal) && !a->direct && done_at > a->since && done_at < TRUTH_EVER;
+
+    a->c->tally.repeated += repeated;
+    return repeated;
+}
+
 static void created(struct asker *a)
 {
     const struct CreateTopicsResponse *out = a->ask.out;
     struct owned *o = &a->owned[a->at];
+    const struct truth_topic *t = own_topic(a);
     int16_t code;
+    bool repeated;
 
     JUDGE(out->topics.n == 1, "shape");
     code = out->topics.v[0].error_code;
-    if (!asker_went_well(a, code)) {
+    repeated = t && was_repeated(a, code, E_TOPIC_ALREADY_EXISTS, t->made);
+    if (!repeated && !asker_went_well(a, code)) {
         asker_unknown(a, code, E_INVALID_REPLICATION_FACTOR);
         return;
     }
     o->is = OWN_SURE;
-    o->id = out->topics.v[0].topic_id;
+    o->id = repeated ? t->id : out->topics.v[0].topic_id;
+    o->stays = a->may_arrive_late;
     is_there(a);
     shows_from(a, own_topic(a)->made);
     a->c->tally.made++;
@@ -108,6 +122,7 @@ static void created_again(struct asker *a)
     /* A request that timed out at a broker may still be in a controller's socket. */
     if (!a->only_look && code != err_wire(E_REQUEST_TIMED_OUT))
         a->owned[a->at].asked_again = false;
+    a->owned[a->at].stays |= !a->only_look && a->may_arrive_late;
 }
 
 static void created_gone(struct asker *a)
@@ -128,6 +143,8 @@ static void deleted(struct asker *a)
 
     JUDGE(out->responses.n == 1, "shape");
     code = out->responses.v[0].error_code;
+    if (a->question == ASK_DELETE && was_repeated(a, code, E_UNKNOWN_TOPIC_OR_PARTITION, own_topic(a)->gone))
+        code = 0;
     if (a->question == ASK_DELETE_GONE) {
         JUDGE(code != 0, "client %d: topic %d was deleted, and node %d does it again", a->number, a->at,
               a->broker);
@@ -146,10 +163,13 @@ static void grown(struct asker *a)
 {
     const struct CreatePartitionsResponse *out = a->ask.out;
     struct owned *o = &a->owned[a->at];
+    const struct truth_topic *t = own_topic(a);
     int16_t code;
 
     JUDGE(out->results.n == 1, "shape");
     code = out->results.v[0].error_code;
+    if (t->n_parts > o->parts && was_repeated(a, code, E_INVALID_PARTITIONS, t->parts_from[o->parts]))
+        code = 0;
     if (!asker_went_well(a, code)) {
         asker_unknown(a, code, E_INVALID_REPLICATION_FACTOR); /* too few are unfenced */
         return;

@@ -216,7 +216,7 @@ static void tell(const struct world *w)
     tally_add(TALLY_cluster_snapshots_fetched, (uint64_t)seen->installs);
     tally_add(TALLY_cluster_snapshots_fetched_outside, (uint64_t)seen->copies);
     tally_add(TALLY_cluster_forwarded, wire->forwarded);
-    tally_add(TALLY_cluster_forwarded_again, wire->resent);
+    tally_add(TALLY_cluster_forwarded_again, t->repeated);
     tally_add(TALLY_cluster_heartbeats, wire->heartbeats);
     tally_add(TALLY_cluster_fenced_by_evidence, wire->fenced_by_evidence);
     tally_add(TALLY_cluster_fenced_by_session, wire->fenced_by_session);

@@ -101,10 +101,12 @@ static void value_add(struct qnode *n, struct bytes *out)
 {
     size_t len = 1 + (size_t)sim_below(n->sim, BIG_MAX);
     uint8_t *text = heap_alloc(io_heap(n->io), len);
-    struct meta_record r = {.type = RECORD_REQUEST_DONE, .request_done.keep_ms = INT32_MAX};
+    struct meta_record r = {
+        .type = RECORD_SCRAM,
+        .scram = {.name = SLICE("large"), .stored_key = SLICE(""), .server_key = SLICE("")}};
 
     memset(text, 'a' + (int)sim_below(n->sim, 26), len);
-    r.request_done.answer = slice_of(text, len);
+    r.scram.salt = slice_of(text, len);
     record_encode(&r, out);
     heap_free(io_heap(n->io), text);
 }

@@ -19,7 +19,12 @@ static const struct ctl_ops HEIR_OPS = {.propose = heir_proposes, .random = heir
 
 void cluster_start(struct cluster *c)
 {
-    struct bootstrap b = {.cluster_id = SLICE("cluster"), .features = {.metadata = METADATA_VERSION}};
+    cluster_start_at(c, METADATA_VERSION);
+}
+
+void cluster_start_at(struct cluster *c, int16_t metadata_version)
+{
+    struct bootstrap b = {.features = {.metadata = metadata_version}};
 
     memset(c, 0, sizeof(*c));
     c->dirs = 1;

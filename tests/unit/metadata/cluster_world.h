@@ -17,6 +17,7 @@ struct cluster {
 };
 
 void cluster_start(struct cluster *c);
+void cluster_start_at(struct cluster *c, int16_t metadata_version);
 void cluster_stop(struct cluster *c);
 /* Decides, commits, follows, checks. Any error is in `out`. */
 void cluster_call(struct cluster *c, ctl_decide_fn decide, const void *in, void *out, int16_t version);

@@ -164,20 +164,6 @@ static void random_quota(struct test_random *r, struct arena *a, struct meta_rec
     out->quota.of[QUOTA_USER] = (struct quota_part){.how = QUOTA_NAMED, .name = random_name(r, a)};
 }
 
-static void random_answer(struct test_random *r, struct arena *a, struct meta_record *out)
-{
-    out->type = RECORD_REQUEST_DONE;
-    out->request_done = (struct RequestDoneRecord){.request_id.b = {(uint8_t)test_random_below(r, 8)},
-                                                   .at_ms = 1 + (int64_t)test_random_below(r, 300),
-                                                   .keep_ms = (int32_t)test_random_below(r, 200),
-                                                   .api_key = 20,
-                                                   .piece = (int32_t)test_random_below(r, 3),
-                                                   .last_piece = 2,
-                                                   .answer = random_name(r, a)};
-    if (test_random_below(r, 4) == 0)
-        out->request_done.answer = SLICE_NULL;
-}
-
 static void random_scram(struct test_random *r, struct arena *a, struct meta_record *out)
 {
     struct slice name = random_name(r, a);
@@ -201,19 +187,9 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
     struct image_brokers w = image_brokers_all(i);
     const struct image_broker *b = image_brokers_next(&w);
 
-    switch (test_random_below(r, 11)) {
-    case 10:
+    switch (test_random_below(r, 8)) {
+    case 2:
         random_scram(r, a, out);
-        break;
-    case 9:
-        out->type = RECORD_REQUESTS_FORGET;
-        out->requests_forget =
-            (struct RequestsForgetRecord){.due_ms = (int64_t)test_random_below(r, 400),
-                                          .last_request_id.b = {(uint8_t)test_random_below(r, 8)},
-                                          .answers_only = test_random_below(r, 2)};
-        break;
-    case 8:
-        random_answer(r, a, out);
         break;
     case 7:
         out->type = !i->before                ? RECORD_BEGIN_TRANSACTION
@@ -239,10 +215,6 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
         out->type = RECORD_PRODUCER_IDS;
         out->producer_ids =
             (struct ProducerIdsRecord){.broker_id = 1, .next_producer_id = i->next_producer_id + 1000};
-        break;
-    case 2:
-        out->type = RECORD_CLUSTER;
-        out->cluster.cluster_id = random_name(r, a);
         break;
     case 3:
         if (!b)
@@ -364,6 +336,7 @@ void ctl_world_start_empty(struct ctl_world *w)
                                   .default_partitions = 1,
                                   .default_replication_factor = 1,
                                   .delete_topics = true,
+                                  .cluster_id = "cluster",
                                   .check = world_check,
                                   .is_list = world_is_list,
                                   .fallback = world_fallback,
@@ -375,7 +348,7 @@ void ctl_world_start_empty(struct ctl_world *w)
 
 void ctl_world_start(struct ctl_world *w)
 {
-    struct bootstrap b = {.cluster_id = SLICE("cluster"), .features = {.metadata = METADATA_VERSION}};
+    struct bootstrap b = {.features = {.metadata = METADATA_VERSION}};
 
     ctl_world_start_empty(w);
     ctl_world_call(w, decide_bootstrap, &b, NULL, 0);

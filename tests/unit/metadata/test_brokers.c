@@ -24,24 +24,24 @@ struct registration_row {
     int n_dirs; /* all the same */
     bool connected, session, zk;
     int16_t metadata_min, metadata_max; /* 0, 0: not told */
-    int16_t weir_max;
+    int16_t weir_min;
     enum err err;
 };
 static const struct registration_row REGISTRATIONS[] = {
-    {1, "cluster", OWN_DIR, 1, false, true, false, 7, 30, WEIR_VERSION, E_OK},
-    {1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, WEIR_VERSION, E_OK},
-    {1, "cluster", OWN_DIR, 1, true, true, false, 7, 30, WEIR_VERSION, E_DUPLICATE_BROKER_REGISTRATION},
-    {1, "cluster", OTHER_DIR, 1, false, true, false, 7, 30, WEIR_VERSION, E_DUPLICATE_BROKER_REGISTRATION},
-    {1, "another", OWN_DIR, 1, false, false, false, 7, 30, WEIR_VERSION, E_INCONSISTENT_CLUSTER_ID},
-    {1, "cluster", OWN_DIR, 1, false, false, true, 7, 30, WEIR_VERSION, E_BROKER_ID_NOT_REGISTERED},
-    {1, "cluster", OWN_DIR, 0, false, false, false, 7, 30, WEIR_VERSION, E_INVALID_REGISTRATION},
-    {1, "cluster", OWN_DIR, 2, false, false, false, 7, 30, WEIR_VERSION, E_INVALID_REGISTRATION},
-    {1, "cluster", TWOS_DIR, 1, false, false, false, 7, 30, WEIR_VERSION, E_INVALID_REGISTRATION},
-    {1, "cluster", 0, 1, false, false, false, 7, 30, WEIR_VERSION, E_INVALID_REGISTRATION}, /* Kafka's own */
-    {1, "cluster", OWN_DIR, 1, false, false, false, 0, 0, WEIR_VERSION, E_INVALID_REGISTRATION},
-    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 29, WEIR_VERSION, E_UNSUPPORTED_VERSION},
+    {1, "cluster", OWN_DIR, 1, false, true, false, 7, 30, 0, E_OK},
+    {1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, 0, E_OK},
+    {1, "cluster", OWN_DIR, 1, true, true, false, 7, 30, 0, E_DUPLICATE_BROKER_REGISTRATION},
+    {1, "cluster", OTHER_DIR, 1, false, true, false, 7, 30, 0, E_DUPLICATE_BROKER_REGISTRATION},
+    {1, "another", OWN_DIR, 1, false, false, false, 7, 30, 0, E_INCONSISTENT_CLUSTER_ID},
+    {1, "cluster", OWN_DIR, 1, false, false, true, 7, 30, 0, E_BROKER_ID_NOT_REGISTERED},
+    {1, "cluster", OWN_DIR, 0, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", OWN_DIR, 2, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", TWOS_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", 0, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION}, /* Kafka's own */
+    {1, "cluster", OWN_DIR, 1, false, false, false, 0, 0, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 29, 0, E_UNSUPPORTED_VERSION},
     {1, "cluster", OWN_DIR, 1, false, false, false, 7, 30, 1, E_UNSUPPORTED_VERSION},
-    {-1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, WEIR_VERSION, E_INVALID_REGISTRATION},
+    {-1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
 };
 
 /* A registration replaces one that has ended, and only that; what can't be is refused with Kafka's code. */
@@ -66,7 +66,7 @@ TEST_EACH(brokers, registration, REGISTRATIONS)
     if (row->metadata_max)
         req.features.v[n++] = (struct BrokerRegistrationRequest_Feature){
             SLICE(FEATURE_METADATA), row->metadata_min, row->metadata_max};
-    req.features.v[n++] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), 1, row->weir_max};
+    req.features.v[n++] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), row->weir_min, 1};
     req.features.n = n;
     req.log_dirs.v = arena_alloc(&c.w.arena, 2 * sizeof(struct uuid));
     req.log_dirs.n = row->n_dirs;

@@ -463,7 +463,7 @@ static void new_incarnation(bool kept)
     reg.features.v[0] = (struct BrokerRegistrationRequest_Feature){
         .name = SLICE(FEATURE_METADATA), .min_supported_version = 7, .max_supported_version = 30};
     reg.features.v[1] = (struct BrokerRegistrationRequest_Feature){
-        .name = SLICE(FEATURE_WEIR), .min_supported_version = 1, .max_supported_version = WEIR_VERSION};
+        .name = SLICE(FEATURE_WEIR), .min_supported_version = 0, .max_supported_version = WEIR_VERSION};
     reg.log_dirs.v = arena_alloc(&w.arena, sizeof(struct uuid));
     reg.log_dirs.n = 1;
     memset(reg.log_dirs.v, 9, sizeof(struct uuid));

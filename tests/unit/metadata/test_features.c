@@ -73,7 +73,8 @@ static const struct update_row ROWS[] = {
      "this version."},
     {{FEATURE_ELR, 1, UPGRADE}, NULL},
     {{FEATURE_GROUP, 1, UPGRADE}, NULL},
-    {{FEATURE_WEIR, 1, SAFE}, NULL},
+    {{FEATURE_WEIR, 1, UPGRADE},
+     "Invalid update version 1 for feature weir.version. Local controller 1 does not support this feature."},
     {{FEATURE_KRAFT, 2, UPGRADE},
      "Invalid update version 2 for feature kraft.version. Local controller 1 only supports versions 0-1"},
     {{FEATURE_KRAFT, 1, SAFE},
@@ -105,25 +106,24 @@ TEST_EACH(features, update, ROWS)
 TEST(features, all_or_none)
 {
     const struct update bad[] = {{FEATURE_ELR, 1, UPGRADE}, {FEATURE_METADATA, 99, UPGRADE}};
-    const struct update down[] = {{FEATURE_WEIR, 1, SAFE}};
     const struct update alone[] = {{FEATURE_ELR, 1, UPGRADE}};
-    const struct update both[] = {{FEATURE_ELR, 1, UPGRADE}, {FEATURE_WEIR, 2, UPGRADE}};
+    const struct update both[] = {{FEATURE_ELR, 1, UPGRADE}, {FEATURE_METADATA, 23, UPGRADE}};
     struct cluster c;
 
-    cluster_start(&c);
+    cluster_start_at(&c, 22);
     cluster_join(&c, 1, NULL);
     CHECK(update(&c, bad, 2, false)->error_code);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 0);
-    CHECK_EQ(update(&c, down, 1, false)->error_code, 0);
-    check_words(&c, update(&c, alone, 1, false),
-                "Invalid update version 1 for feature eligible.leader.replicas.version. "
-                "eligible.leader.replicas.version could not be set to 1 because it depends on weir.version "
-                "level 2");
+    check_words(
+        &c, update(&c, alone, 1, false),
+        "Invalid update version 1 for feature eligible.leader.replicas.version. "
+        "eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version "
+        "level 23");
     CHECK_EQ(update(&c, both, 2, true)->error_code, 0);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 0); /* a dry run */
     CHECK_EQ(update(&c, both, 2, false)->error_code, 0);
     CHECK(image_feature(ctl_image(c.w.c), FEATURE_ELR) == 1 &&
-          image_feature(ctl_image(c.w.c), FEATURE_WEIR) == 2);
+          image_feature(ctl_image(c.w.c), FEATURE_METADATA) == 23);
     cluster_stop(&c);
 }
 
@@ -153,10 +153,7 @@ TEST(features, a_name_said_often_counts_once)
 TEST(features, a_downgrade_says_what_it_would_lose)
 {
     static const int32_t two[] = {1, 2};
-    const struct update weir = {FEATURE_WEIR, 1, SAFE}, elr = {FEATURE_ELR, 0, SAFE},
-                        anyway = {FEATURE_ELR, 0, UNSAFE};
-    struct ControllerRegistrationRequest req;
-    struct ControllerRegistrationResponse resp;
+    const struct update elr = {FEATURE_ELR, 0, SAFE}, anyway = {FEATURE_ELR, 0, UNSAFE};
     struct cluster c;
 
     cluster_start(&c);
@@ -167,28 +164,12 @@ TEST(features, a_downgrade_says_what_it_would_lose)
     cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
     CHECK(cluster_fence(&c, 2));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/1 L1 E0 elr 2");
-    proto_defaults(&ControllerRegistrationRequest_type, &req);
-    proto_defaults(&ControllerRegistrationResponse_type, &resp);
-    req.controller_id = 7;
-    PROTO_ARRAY_NEW(&c.w.arena, ControllerRegistrationRequest_Feature, req.features, FEATURE_COUNT);
-    for (int i = 0; i < FEATURE_COUNT; i++)
-        req.features.v[i] = (struct ControllerRegistrationRequest_Feature){SLICE(FEATURES[i].name),
-                                                                           FEATURES[i].min, FEATURES[i].max};
-    cluster_call(&c, decide_controller_registration, &req, &resp, 0);
-    check_words(
-        &c, update(&c, &weir, 1, false),
-        "Invalid update version 1 for feature weir.version. Refusing to perform the requested downgrade "
-        "because it would delete: REGISTER_CONTROLLER 7, FEATURE eligible.leader.replicas.version");
     check_words(
         &c, update(&c, &elr, 1, false),
         "Invalid update version 0 for feature eligible.leader.replicas.version. Refusing to perform the "
         "requested downgrade because it would delete: the eligible leaders of PARTITION t-0");
     CHECK_EQ(update(&c, &anyway, 1, false)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/1 L1 E0");
-    check_words(
-        &c, update(&c, &weir, 1, false),
-        "Invalid update version 1 for feature weir.version. Refusing to perform the requested downgrade "
-        "because it would delete: REGISTER_CONTROLLER 7");
     cluster_stop(&c);
 }
 
@@ -207,7 +188,7 @@ TEST(features, brokers_must_be_able_to)
     req.cluster_id = SLICE("cluster");
     PROTO_ARRAY_NEW(&c.w.arena, BrokerRegistrationRequest_Feature, req.features, 2);
     req.features.v[0] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_METADATA), 7, 30};
-    req.features.v[1] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), 1, WEIR_VERSION};
+    req.features.v[1] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), 0, WEIR_VERSION};
     req.log_dirs.v = (struct uuid[]){{{4, 4}}};
     req.log_dirs.n = 1;
     cluster_call(&c, decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4);
@@ -295,7 +276,7 @@ TEST(features, a_release_names_what_is_missing)
  * it there is none. */
 TEST(features, kraft_version_is_the_quorums)
 {
-    const struct update both[] = {{FEATURE_KRAFT, 1, UPGRADE}, {FEATURE_WEIR, WEIR_VERSION, UPGRADE}};
+    const struct update both[] = {{FEATURE_KRAFT, 1, UPGRADE}, {FEATURE_GROUP, 1, UPGRADE}};
     const struct update down[] = {{FEATURE_KRAFT, 0, SAFE}};
     struct UpdateFeaturesRequest_FeatureUpdateKey keys[] = {
         {.feature = SLICE(FEATURE_KRAFT), .max_version_level = 1}, {.feature = SLICE(FEATURE_KRAFT)}};
@@ -325,5 +306,85 @@ TEST(features, kraft_version_is_the_quorums)
     offset = ctl_image(c.w.c)->offset;
     CHECK_EQ(update(&c, both, 1, false)->error_code, 0);
     CHECK_EQ(ctl_image(c.w.c)->offset, offset);
+    cluster_stop(&c);
+}
+
+/* ---- what depends on metadata.version ---- */
+
+/* weir.version 0 isn't in the log, not even after a request for it. */
+TEST(features, weir_version_0_writes_no_record)
+{
+    struct cluster c;
+
+    cluster_start(&c);
+    CHECK_EQ(cluster_feature(&c, FEATURE_WEIR, 0, UPGRADE), 0);
+    CHECK_EQ(ctl_image(c.w.c)->offset, 1); /* only metadata.version */
+    cluster_stop(&c);
+}
+
+/* The newest versions that Kafka reads at a level of metadata.version; -1: the record doesn't exist yet. */
+static const struct level_row {
+    int16_t level;
+    int16_t broker, partition, controller, scram;
+} LEVELS[] = {{7, 1, 0, -1, -1}, {10, 2, 0, -1, -1}, {11, 2, 0, -1, 0}, {14, 2, 0, -1, 0}, {15, 2, 0, 0, 0},
+              {16, 2, 0, 0, 0},  {17, 3, 1, 0, 0},   {29, 3, 2, 0, 0},  {30, 4, 2, 0, 0}};
+
+/* The newest version in which the image's records of this type are written; -1: there is none. */
+static int version_written(struct cluster *c, enum record_type type)
+{
+    struct image_records all = image_records(ctl_image(c->w.c));
+    struct record_message m;
+    struct meta_record r;
+    struct bytes b;
+    int newest = -1;
+
+    for (bytes_init(&b, c->w.heap); image_records_next(&all, &r); b.len = 0) {
+        record_encode(&r, &b);
+        CHECK_OK(record_message_decode(bytes_slice(&b), &c->w.arena, &m));
+        if (r.type == type && m.version > newest)
+            newest = m.version;
+    }
+    bytes_drop(&b);
+    return newest;
+}
+
+/* The controller writes no record, and no version of a record, that is newer than the cluster's metadata.version. */
+TEST_EACH(features, records_fit_the_metadata_version, LEVELS)
+{
+    struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion user = {.name = SLICE("u"),
+                                                                             .mechanism = SCRAM_SHA_256,
+                                                                             .iterations = 4096,
+                                                                             .salt = SLICE("s"),
+                                                                             .salted_password = SLICE("p")};
+    struct uuid dir = {{1, 1}};
+    struct BrokerHeartbeatRequest beat = {.cordoned_log_dirs = {&dir, 1}};
+    struct cluster c;
+
+    cluster_start_at(&c, row->level);
+    cluster_join(&c, 1, NULL);
+    CHECK_EQ(cluster_create(&c, "t", 1, 1), 0);
+    (void)cluster_beat(&c, 1, &beat);
+    cluster_call(&c, decide_controller_registration,
+                 &(struct ControllerRegistrationRequest){.controller_id = 7},
+                 &(struct ControllerRegistrationResponse){0}, 0);
+    cluster_call(&c, decide_alter_scram, &(struct AlterUserScramCredentialsRequest){.upsertions = {&user, 1}},
+                 &(struct AlterUserScramCredentialsResponse){0}, 0);
+    CHECK(version_written(&c, RECORD_REGISTER_BROKER) <= row->broker);
+    CHECK(version_written(&c, RECORD_PARTITION) <= row->partition);
+    CHECK_EQ(version_written(&c, RECORD_REGISTER_CONTROLLER), row->controller);
+    CHECK_EQ(version_written(&c, RECORD_SCRAM), row->scram);
+    cluster_stop(&c);
+}
+
+/* Before metadata.version records log directories, a broker may have only one. */
+TEST(features, several_log_directories_need_their_metadata_version)
+{
+    struct cluster c;
+
+    cluster_start_at(&c, METADATA_VERSION_DIRECTORIES - 1);
+    c.dirs = 2;
+    CHECK_EQ(cluster_register(&c, 1, NULL, false), E_UNSUPPORTED_VERSION);
+    CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, METADATA_VERSION_DIRECTORIES, UPGRADE), 0);
+    CHECK_OK(cluster_register(&c, 1, NULL, false));
     cluster_stop(&c);
 }

@@ -97,7 +97,7 @@ static int16_t huge_broker(struct cluster *c)
     struct BrokerRegistrationResponse *out = message(c, &BrokerRegistrationResponse_type);
 
     in->broker_id = 2;
-    in->cluster_id = SLICE(ctl_image(c->w.c)->cluster_id);
+    in->cluster_id = SLICE(c->w.rules.cluster_id);
     in->log_dirs.v = (struct uuid *)(void *)filler(c, sizeof(struct uuid)).p;
     in->log_dirs.n = 1;
     PROTO_ARRAY_NEW(&c->w.arena, BrokerRegistrationRequest_Feature, in->features, FEATURE_COUNT);

@@ -233,24 +233,6 @@ static void patch_quota(void *arg, const struct image_quota *before, const struc
     apply(arg, &r);
 }
 
-/* One alone goes when it is due before all others. */
-static void patch_request(void *arg, const struct image_request *before, const struct image_request *after)
-{
-    struct meta_record forget = {.type = RECORD_REQUESTS_FORGET,
-                                 .requests_forget.last_request_id =
-                                     before ? before->done.request_id : after->done.request_id};
-    struct meta_record done = {.type = RECORD_REQUEST_DONE,
-                               .request_done.request_id = forget.requests_forget.last_request_id};
-
-    if (!after)
-        done.request_done.piece = done.request_done.last_piece = before->done.piece;
-    if (after)
-        done.request_done = after->done;
-    apply(arg, &done);
-    if (!after)
-        apply(arg, &forget);
-}
-
 /* What a diff between two images tells turns the first into the second. */
 TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
 {
@@ -272,13 +254,11 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
                                   .scram = patch_scram,
                                   .acl = patch_acl,
                                   .quota = patch_quota,
-                                  .request = patch_request,
                                   .arg = &p};
 
         image_diff(a, b, &gone); /* a name may be taken again in the same stretch */
         image_diff(a, b, &rest);
         p.draft->next_producer_id = b->next_producer_id;
-        memcpy(p.draft->cluster_id, b->cluster_id, sizeof(b->cluster_id));
         CHECK(image_equal(p.draft, b, h.heap));
         image_unref(p.draft, &h.g);
     }

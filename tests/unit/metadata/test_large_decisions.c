@@ -149,26 +149,17 @@ TEST(controller, follower_sees_transactions_as_the_leader_does)
     ctl_world_stop(&leader);
 }
 
-/* Where weir.version has no transactions yet, the topic grows batch by batch, each complete in itself. */
+/* Where metadata.version has no transactions yet, the topic grows batch by batch, each complete in itself. */
 TEST(controller, large_topic_before_transactions)
 {
-    struct UpdateFeaturesRequest req;
-    struct UpdateFeaturesResponse done;
+    const struct bootstrap old = {.features.metadata = METADATA_VERSION_BEGIN_END - 1};
     struct CreateTopicsResponse resp;
     struct ctl_call call;
     struct ctl_world w;
 
-    ctl_world_start(&w);
+    ctl_world_start_empty(&w);
+    ctl_world_call(&w, decide_bootstrap, &old, NULL, 0);
     ctl_world_broker(&w, 1, NULL);
-    proto_defaults(&UpdateFeaturesRequest_type, &req);
-    proto_defaults(&UpdateFeaturesResponse_type, &done);
-    PROTO_ARRAY_NEW(&w.arena, UpdateFeaturesRequest_FeatureUpdateKey, req.feature_updates, 1);
-    req.feature_updates.v[0] =
-        (struct UpdateFeaturesRequest_FeatureUpdateKey){.feature = SLICE(FEATURE_WEIR),
-                                                        .max_version_level = WEIR_VERSION_TRANSACTIONS - 1,
-                                                        .upgrade_type = 2};
-    ctl_world_call(&w, decide_update_features, &req, &done, 1);
-    CHECK_EQ(done.error_code, 0);
     submit_large(&w, &call, &resp);
     while (w.n_proposed) {
         const struct image_topic *t;

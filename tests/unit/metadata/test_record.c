@@ -82,7 +82,7 @@ static const struct golden GOLDEN[] = {
                     .replicas = {THREE, 3},
                     .isr = {THREE, 2},
                     .dirs = {DIRS, 3}}},
-     "0103020000000409000000000000000000000000000000040000000100000002"
+     "0103010000000409000000000000000000000000000000040000000100000002"
      "0000000303000000010000000201010000000100000002000000030401000000"
      "0000000000000000000000000200000000000000000000000000000003000000"
      "00000000000000000000000000"},
@@ -102,7 +102,7 @@ static const struct golden GOLDEN[] = {
      "0101"},
     {{.type = RECORD_BROKER_CHANGE,
       .broker_change = {.id = 1, .epoch = 7, .fenced = -1, .dirs = {.n = -1}, .cordoned = {.n = -1}}},
-     "011103000000010000000000000007010001ff"},
+     "011101000000010000000000000007010001ff"},
     {{.type = RECORD_UNREGISTER_BROKER, .unregister_broker = {.broker_id = 1, .broker_epoch = 7}},
      "01010000000001000000000000000700"},
     {{.type = RECORD_NO_OP}, "01140000"},
@@ -111,26 +111,6 @@ static const struct golden GOLDEN[] = {
     {{.type = RECORD_END_TRANSACTION}, "01180000"},
     {{.type = RECORD_ABORT_TRANSACTION, .abort_transaction = {.reason = {(uint8_t *)"r", 1}}},
      "0119000100020272"},
-    {{.type = RECORD_REQUEST_DONE,
-      .request_done = {.request_id = {{9}},
-                       .at_ms = 7,
-                       .keep_ms = 30,
-                       .api_key = 20,
-                       .api_version = 6,
-                       .answer = {(uint8_t *)"a", 1}}},
-     "01e907000900000000000000000000000000000000000000000000070000001e"
-     "001400060261000000000000000000"},
-    {{.type = RECORD_REQUEST_DONE,
-      .request_done =
-          {.request_id = {{9}}, .api_key = 20, .answer = {(uint8_t *)"a", 1}, .piece = 1, .last_piece = 3}},
-     "01e9070009000000000000000000000000000000000000000000000000000000"
-     "001400000261000000010000000300"},
-    {{.type = RECORD_REQUESTS_FORGET, .requests_forget = {.due_ms = 37, .last_request_id = {{9}}}},
-     "01ea07000000000000000025090000000000000000000000000000000000"},
-    {{.type = RECORD_REQUESTS_FORGET,
-      .requests_forget = {.due_ms = 37, .last_request_id = {{9}}, .answers_only = true}},
-     "01ea07000000000000000025090000000000000000000000000000000100"},
-    {{.type = RECORD_CLUSTER, .cluster = {.cluster_id = {(uint8_t *)"c", 1}}}, "01e80700026300"},
 };
 
 static void check_hex(struct slice got, const char *want)

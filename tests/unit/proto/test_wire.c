@@ -165,6 +165,7 @@ TEST(proto, damaged_messages_do_no_harm)
         CHECK_OK(proto_encode(t, v, msg, &w.out, NULL));
         for (int n = 0; n < 20 && w.out.len; n++) {
             w.out.p[test_random_below(&r, w.out.len)] = (uint8_t)test_random_next(&r);
+            arena_reset(&w.arena); /* the last attempt may have filled it */
             refused += decode_exact(&w, t, v, bytes_slice(&w.out)) != E_OK;
         }
     }

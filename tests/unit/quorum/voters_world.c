@@ -613,12 +613,15 @@ static void done(struct quorum_entry *e, enum err err)
 
 static void fat_add(const struct vnode *n, struct bytes *out)
 {
-    struct meta_record r = {.type = RECORD_REQUEST_DONE};
+    struct meta_record r = {.type = RECORD_SCRAM,
+                            .scram = {.stored_key = SLICE(""), .server_key = SLICE("")}};
+    char user[24];
     char *text = heap_alloc(io_heap(n->io), (size_t)n->world->fat);
 
     memset(text, 'f', (size_t)n->world->fat);
-    io_random(n->io, &r.request_done.request_id, sizeof(r.request_done.request_id));
-    r.request_done.answer = slice_of(text, (size_t)n->world->fat);
+    snprintf(user, sizeof(user), "%lld", (long long)n->next);
+    r.scram.name = SLICE(user);
+    r.scram.salt = slice_of(text, (size_t)n->world->fat);
     record_encode(&r, out);
     heap_free(io_heap(n->io), text);
 }

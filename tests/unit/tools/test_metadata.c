@@ -61,7 +61,6 @@ static const struct endpoint AT = {
 static void pair_start(struct pair *p)
 {
     const struct meta_record first[] = {
-        {.type = RECORD_CLUSTER, .cluster = {.cluster_id = SLICE("c")}},
         {.type = RECORD_FEATURE, .feature = {.name = SLICE("weir.version"), .feature_level = 1}},
         {.type = RECORD_REGISTER_BROKER,
          .register_broker = {.id = 1, .epoch = 5, .endpoints = &AT, .n_endpoints = 1}},
@@ -199,7 +198,7 @@ static const struct {
      "/image/topics/byName:\na\n/image/cluster/brokers:\n1\n2\n", false},
     {"cat image/../image/./topics/byName/a/id", "AQAAAAAAAAAAAAAAAAAAAA\n", false},
     {"cat /image/topics/byId/AQAAAAAAAAAAAAAAAAAAAA/name", "a\n", false},
-    {"cat /image/cluster/id /image/features/*", "c\n1\n", false},
+    {"cat /image/producerIds/nextProducerId /image/features/*", "0\n1\n", false},
     {"ls /image/configs", "TOPIC:a\nGROUP:g%2F1\n", false},
     {"cat /image/configs/GROUP:g%2F1/x", "y\n", false},
     {"find /image/topics/byName",
@@ -209,10 +208,10 @@ static const struct {
     {"tree /image/producerIds", "/image/producerIds:\n  nextProducerId\n", false},
     {"cat /image", "cat: /image: is a directory\n", true},
     {"ls nix", "ls: nix: no such file or directory\n", true},
-    {"cat /image/cluster/id/below", "cat: /image/cluster/id/below: no such file or directory\n", true},
+    {"cat /local/version/below", "cat: /local/version/below: no such file or directory\n", true},
     {"cat /image/topics/byName/a/99999999999",
      "cat: /image/topics/byName/a/99999999999: no such file or directory\n", true},
-    {"cd /image/cluster/id", "cd: /image/cluster/id: not a directory\n", true},
+    {"cd /local/version", "cd: /local/version: not a directory\n", true},
     {"rm x", "rm: no such command: help lists them\n", true},
     {"# a comment", "", false},
     {"", "", false},

@@ -299,27 +299,21 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
     node_world_drop(w);
 }
 
-/* A broker that lost the answer asks again by the same id, and is told of what was done; another request isn't. */
-TEST(api_quorum, a_request_that_comes_again_is_not_done_twice)
+/* A repeated request is decided again, as in Kafka. Its response names the offset from which the topic is visible. */
+TEST(api_quorum, a_repeated_create_finds_its_topic)
 {
-    static const uint8_t first[16] = {0xff, 1, 2, 3}, other[16] = {0xff, 1, 2, 4};
     struct node_world *w = quorum_world(9);
-    struct uuid made = {{0}};
+    int64_t created_at = 0;
 
-    for (int i = 0; i < 3; i++) {
-        struct EnvelopeRequest *in = envelope_topic(w, "again");
+    for (int i = 0; i < 2; i++) {
+        const struct EnvelopeResponse *out = node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "again"));
         struct arena *a = &w->asks[THE_CONTROLLERS_WIRE].arena;
         struct CreateTopicsResponse created;
-        const struct EnvelopeResponse *out;
 
-        memcpy(in->request_id.b, i < 2 ? first : other, sizeof(in->request_id.b));
-        out = node_ask(w, THE_CONTROLLERS_WIRE, 0, in);
         CHECK_OK(proto_response_body(proto_api(API_CreateTopics), 7, out->response_data, a, &created));
-        CHECK_EQ(created.topics.v[0].error_code, i < 2 ? 0 : err_wire(E_TOPIC_ALREADY_EXISTS));
-        if (i == 0)
-            made = created.topics.v[0].topic_id;
-        if (i == 1)
-            CHECK(uuid_eq(made, created.topics.v[0].topic_id) && created.topics.v[0].num_partitions == 1);
+        CHECK_EQ(created.topics.v[0].error_code, i == 0 ? 0 : err_wire(E_TOPIC_ALREADY_EXISTS));
+        CHECK(out->shown_from > 0 && out->shown_from >= created_at);
+        created_at = out->shown_from;
     }
     node_world_drop(w);
 }

@@ -199,25 +199,23 @@ TEST(hostile_leader, the_largest_numbers_can_be_continued)
 {
     static const int32_t brokers[] = {1, 2, 3};
     static const struct uuid dirs[3];
-    struct meta_record v[] = {
-        {.type = RECORD_TOPIC, .topic = {SLICE("t"), {{7}}}},
-        {.type = RECORD_PARTITION,
-         .partition = {.topic = {{7}},
-                       .leader = 1,
-                       .leader_epoch = PARTITION_EPOCH_MAX,
-                       .partition_epoch = PARTITION_EPOCH_MAX,
-                       .replicas = {brokers, 3},
-                       .isr = {brokers, 3},
-                       .dirs = {dirs, 3}}},
-        {.type = RECORD_REQUEST_DONE, .request_done = {.at_ms = REQUEST_AT_MAX_MS, .keep_ms = INT32_MAX}}};
+    struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("t"), {{7}}}},
+                              {.type = RECORD_PARTITION,
+                               .partition = {.topic = {{7}},
+                                             .leader = 1,
+                                             .leader_epoch = PARTITION_EPOCH_MAX,
+                                             .partition_epoch = PARTITION_EPOCH_MAX,
+                                             .replicas = {brokers, 3},
+                                             .isr = {brokers, 3},
+                                             .dirs = {dirs, 3}}}};
     struct trio w;
     int leader, follower;
 
     trio_init(&w, 4);
-    leader = forge_and_crash(&w, v, 3);
+    leader = forge_and_crash(&w, v, 2);
     follower = w.v[(leader + 1) % N]->io ? (leader + 1) % N : (leader + 2) % N;
     for (int n = 0; n < 3; n++) {
-        trio_run(&w, 5000); /* the former leader is fenced, and the clock of kept answers runs */
+        trio_run(&w, 5000); /* the former leader is fenced */
         trio_create_begin(&w, follower);
         trio_created(&w, follower, 20000);
     }

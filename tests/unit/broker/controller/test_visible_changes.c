@@ -79,8 +79,8 @@ TEST(visible_changes, a_broker_without_news_answers_late)
     trio_drop(&w);
 }
 
-/* An error doesn't wait, because nothing changed. */
-TEST(visible_changes, errors_dont_wait)
+/* A broker reports that a topic exists only when it shows the topic: the request may be a repeated one that has created it. */
+TEST(visible_changes, a_topic_that_exists_is_visible)
 {
     const struct CreateTopicsResponse *out;
     struct trio w;
@@ -88,17 +88,15 @@ TEST(visible_changes, errors_dont_wait)
 
     trio_init(&w, 6);
     f = follower(&w);
-    trio_create_begin(&w, f);
-    trio_created(&w, f, 1000);
-    stall(&w, f, NEVER_MS);
+    stall(&w, f, STALL_MS);
     trio_create_begin(&w, (f + 1) % N);
-    trio_created(&w, (f + 1) % N, 1000);
-    w.topics -= 2;
+    trio_created(&w, (f + 1) % N, 100);
+    w.topics--;
     trio_create_begin(&w, f);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 50 * NS_PER_MS));
+    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 2 * STALL_MS * NS_PER_MS));
     out = w.asks[f].out;
     CHECK_EQ(out->topics.v[0].error_code, err_wire(E_TOPIC_ALREADY_EXISTS));
-    trio_run(&w, NEVER_MS);
+    CHECK(shows(&w, f));
     trio_drop(&w);
 }
 

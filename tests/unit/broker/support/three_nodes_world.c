@@ -233,7 +233,7 @@ void trio_create_begin(struct trio *w, int i)
     trio_ask_begin(w, i, in);
 }
 
-/* It was trio_created, within that time. */
+/* Checks that the topic is created within that time. Its name is new, so only a repeated request finds that it exists. */
 void trio_created(struct trio *w, int i, int64_t ms)
 {
     const struct CreateTopicsResponse *out;
@@ -241,7 +241,8 @@ void trio_created(struct trio *w, int i, int64_t ms)
     CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], ms * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     out = w->asks[i].out;
-    CHECK_EQ(out->topics.v[0].error_code, 0);
+    if (out->topics.v[0].error_code != err_wire(E_TOPIC_ALREADY_EXISTS))
+        CHECK_EQ(out->topics.v[0].error_code, 0);
 }
 
 int64_t trio_offset(const struct trio *w, int i)

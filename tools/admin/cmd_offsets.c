@@ -26,8 +26,6 @@ struct offsets {
     struct range *ranges;
     int n_ranges;
     int64_t time;
-    struct client_call *metadata;
-    struct positions_asked asked;
 };
 
 static bool is_wanted(const struct offsets *s, struct slice topic, int32_t partition)
@@ -37,16 +35,6 @@ static bool is_wanted(const struct offsets *s, struct slice topic, int32_t parti
             (!s->ranges[i].topic || pattern_matches(s->ranges[i].topic, topic)))
             return true;
     return s->n_ranges == 0;
-}
-
-static void metadata_ask(struct tool *t)
-{
-    struct offsets *s = t->state;
-    struct MetadataRequest *in = tool_request(t, API_Metadata);
-
-    in->topics.n = -1;
-    in->allow_auto_topic_creation = false;
-    s->metadata = tool_ask(t, client_any(), API_Metadata, in);
 }
 
 static struct positions partitions_choose(struct tool *t, const struct MetadataResponse *m)
@@ -73,27 +61,10 @@ static struct positions partitions_choose(struct tool *t, const struct MetadataR
     return out;
 }
 
-static void offsets_ask(struct tool *t)
+static void offsets_print(struct tool *t, const struct positions *at)
 {
-    struct offsets *s = t->state;
-    const struct MetadataResponse *m = tool_answer(t, s->metadata);
-
-    if (!m)
-        return;
-    struct positions wanted = partitions_choose(t, m);
-    if (wanted.n == 0)
-        tool_fail(t, "no partition matches; `weir topics --describe` shows all partitions");
-    else
-        positions_ask(t, &s->asked, wanted, s->time);
-}
-
-static void offsets_print(struct tool *t)
-{
-    const struct offsets *s = t->state;
-    const struct positions *at = &s->asked.at;
     struct json j = tool_json(t);
 
-    positions_read(t, &s->asked);
     if (t->json)
         json_open(&j, NULL, '[');
     for (int i = 0; i < at->n; i++) {
@@ -114,6 +85,24 @@ static void offsets_print(struct tool *t)
         json_close(&j, ']');
         bytes_printf(&t->out, "\n");
     }
+}
+
+static void offsets_get(struct tool *t, const struct offsets *s)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    in->topics.n = -1;
+    in->allow_auto_topic_creation = false;
+    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    if (!m)
+        return;
+    struct positions wanted = partitions_choose(t, m);
+    if (wanted.n == 0)
+        tool_fail(t, "no partition matches; `weir topics --describe` shows all partitions");
+    if (t->ended)
+        return;
+    wanted = positions_offsets(t, &wanted, s->time);
+    offsets_print(t, &wanted);
 }
 
 /* ---- Arguments ---- */
@@ -199,7 +188,6 @@ static void partitions_parse(struct tool *t, struct offsets *s)
 
 void cmd_get_offsets(struct tool *t)
 {
-    static const tool_step steps[] = {metadata_ask, offsets_ask, offsets_print, NULL};
     struct offsets *s = arena_alloc(&t->arena, sizeof(*s));
     const char *ranges = flag_text(&t->flags, "topic-partitions"), *time = flag_text(&t->flags, "time");
 
@@ -214,6 +202,6 @@ void cmd_get_offsets(struct tool *t)
         ranges_parse(t, s, ranges);
     else
         partitions_parse(t, s);
-    if (!t->ended)
-        tool_steps(t, steps);
+    if (!t->ended && session_begin(t))
+        offsets_get(t, s);
 }

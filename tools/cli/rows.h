@@ -89,6 +89,12 @@ void row_json(struct rows *r, const char *key, struct slice json); /* a value th
 /* A field that only templates see. With the key of an earlier field, it replaces that field's text. */
 void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
+/* false with --json. Only for text that isn't a rendering of the command's rows, such as a screen that is redrawn. */
+static inline bool rows_are_text(const struct rows *r)
+{
+    return r->format != ROWS_JSON;
+}
+
 /* Text that is printed at once. JSON output leaves it out. */
 void row_print(struct rows *r, const char *template);
 void row_print_table(struct rows *r, const struct layout *layout); /* a table of one row: the open one */

@@ -43,11 +43,7 @@ void positions_place(const struct positions *s, const struct MetadataResponse *m
 
 bool positions_parse(struct tool *t, const struct flag_value *words, struct positions *out)
 {
-    size_t room = 0;
-
-    for (int i = 0; i < words->n; i++)
-        room += strlen(words->list[i]);
-    *out = (struct positions){.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out->v))};
+    *out = (struct positions){0};
     for (int i = 0; i < words->n; i++) {
         const char *word = words->list[i], *colon = strchr(word, ':');
         struct slice topic = slice_of(word, colon ? (size_t)(colon - word) : strlen(word));
@@ -59,101 +55,75 @@ bool positions_parse(struct tool *t, const struct flag_value *words, struct posi
             return false;
         }
         for (int k = 0; k < n; k++)
-            out->v[out->n++] = (struct position){.topic = topic, .partition = ids[k], .leader = NO_PARTITION};
+            *vector_add(&t->arena, out) =
+                (struct position){.topic = topic, .partition = ids[k], .leader = NO_PARTITION};
     }
     positions_sort(out);
     return true;
 }
 
-struct client_call *positions_topics(struct tool *t, const struct positions *s)
+const struct MetadataResponse *positions_metadata(struct tool *t, const struct positions *s)
 {
-    struct MetadataRequest *in = tool_request(t, API_Metadata);
+    struct MetadataRequest *in = session_request(t, API_Metadata);
 
     in->allow_auto_topic_creation = false;
-    PROTO_ARRAY_NEW(&t->arena, MetadataRequest_MetadataRequestTopic, in->topics, s->n);
+    PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, s->n);
     in->topics.n = 0;
     for (int i = 0; i < s->n; i++)
         if (i == 0 || !slice_eq(s->v[i - 1].topic, s->v[i].topic))
             in->topics.v[in->topics.n++].name = s->v[i].topic;
-    return tool_ask(t, client_any(), API_Metadata, in);
+    return session_ask(t, client_any(), API_Metadata, in);
 }
 
 struct positions positions_expand(struct tool *t, const struct positions *s, const struct MetadataResponse *m)
 {
     struct positions out = {0};
-    size_t room = (size_t)s->n;
 
-    for (int i = 0; i < m->topics.n; i++)
-        room += (size_t)m->topics.v[i].partitions.n;
-    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
     for (int i = 0; i < s->n; i++)
         if (s->v[i].partition >= 0)
-            out.v[out.n++] = s->v[i];
+            *vector_add(session_arena(t), &out) = s->v[i];
     for (int i = 0; i < m->topics.n; i++) {
         struct position *whole = positions_find(s, m->topics.v[i].name, -1);
 
         if (whole && m->topics.v[i].partitions.n == 0)
-            out.v[out.n++] = *whole;
+            *vector_add(session_arena(t), &out) = *whole;
         for (int k = 0; whole && k < m->topics.v[i].partitions.n; k++)
-            out.v[out.n++] = (struct position){.topic = whole->topic,
-                                               .partition = m->topics.v[i].partitions.v[k].partition_index};
+            *vector_add(session_arena(t), &out) = (struct position){
+                .topic = whole->topic, .partition = m->topics.v[i].partitions.v[k].partition_index};
     }
     positions_sort(&out);
     positions_place(&out, m);
     return out;
 }
 
-static void leader_ask(struct tool *t, struct positions_asked *s, int32_t leader, int64_t time)
+static struct client_call *leader_request(struct tool *t, const struct positions *s, int32_t leader,
+                                          int64_t time)
 {
-    struct ListOffsetsRequest *in = tool_request(t, API_ListOffsets);
+    struct ListOffsetsRequest *in = session_request(t, API_ListOffsets);
     struct ListOffsetsRequest_ListOffsetsTopic *topic = NULL;
 
     in->replica_id = -1;
-    PROTO_ARRAY_NEW(&t->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, s->at.n);
+    PROTO_ARRAY_NEW(session_arena(t), ListOffsetsRequest_ListOffsetsTopic, in->topics, s->n);
     in->topics.n = 0;
-    for (int i = 0; i < s->at.n; i++) {
-        const struct position *p = &s->at.v[i];
+    for (int i = 0; i < s->n; i++) {
+        const struct position *p = &s->v[i];
 
         if (p->leader != leader)
             continue;
         if (!topic || !slice_eq(topic->name, p->topic) || topic->partitions.n == CLIENT_PORTION) {
             int n = 0;
 
-            while (i + n < s->at.n && n < CLIENT_PORTION && slice_eq(s->at.v[i + n].topic, p->topic))
+            while (i + n < s->n && n < CLIENT_PORTION && slice_eq(s->v[i + n].topic, p->topic))
                 n++;
             topic = &in->topics.v[in->topics.n++];
             topic->name = p->topic;
-            PROTO_ARRAY_NEW(&t->arena, ListOffsetsRequest_ListOffsetsPartition, topic->partitions, n);
+            PROTO_ARRAY_NEW(session_arena(t), ListOffsetsRequest_ListOffsetsPartition, topic->partitions, n);
             topic->partitions.n = 0;
         }
         topic->partitions.v[topic->partitions.n].partition_index = p->partition;
         topic->partitions.v[topic->partitions.n++].timestamp = time;
     }
-    s->calls[s->n_calls++] = tool_ask(t, client_node(leader), API_ListOffsets, in);
-}
-
-static bool was_asked(const struct positions_asked *s, int32_t leader)
-{
-    for (int i = 0; i < s->n_calls; i++)
-        if (s->calls[i]->route.node == leader)
-            return true;
-    return false;
-}
-
-void positions_ask(struct tool *t, struct positions_asked *s, struct positions at, int64_t time)
-{
-    *s = (struct positions_asked){.at = {arena_alloc(&t->arena, ((size_t)at.n + 1) * sizeof(*at.v)), at.n}};
-    s->calls = arena_alloc(&t->arena, ((size_t)at.n + 1) * sizeof(struct client_call *));
-    for (int i = 0; i < at.n; i++) {
-        s->at.v[i] = at.v[i];
-        s->at.v[i].offset = -1;
-        if (at.v[i].leader == NO_LEADER)
-            tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", (int)at.v[i].topic.len,
-                      at.v[i].topic.p, at.v[i].partition);
-    }
-    for (int i = 0; i < at.n; i++)
-        if (at.v[i].leader >= 0 && !was_asked(s, at.v[i].leader))
-            leader_ask(t, s, at.v[i].leader, time);
+    return session_add(t, client_node(leader), API_ListOffsets, in);
 }
 
 static void position_read(struct tool *t, const struct positions *s, struct slice topic,
@@ -168,13 +138,32 @@ static void position_read(struct tool *t, const struct positions *s, struct slic
         p->offset = from->offset;
 }
 
-void positions_read(struct tool *t, const struct positions_asked *s)
+struct positions positions_offsets(struct tool *t, const struct positions *s, int64_t time)
 {
-    for (int c = 0; c < s->n_calls; c++) {
-        const struct ListOffsetsResponse *out = tool_answer(t, s->calls[c]);
+    struct arena *a = session_arena(t);
+    VECTOR(struct client_call *) calls = {0}; /* one for each leader */
+    struct positions at = {0};
+
+    for (const struct position *p = s->v; p < s->v + s->n; p++) {
+        int c = 0;
+
+        *vector_add(a, &at) = *p;
+        at.v[at.n - 1].offset = -1;
+        if (p->leader == NO_LEADER)
+            tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", (int)p->topic.len,
+                      p->topic.p, p->partition);
+        while (c < calls.n && calls.v[c]->route.node != p->leader)
+            c++;
+        if (p->leader >= 0 && c == calls.n)
+            *vector_add(a, &calls) = leader_request(t, s, p->leader, time);
+    }
+    session_wait(t);
+    for (int c = 0; c < calls.n; c++) {
+        const struct ListOffsetsResponse *out = tool_answer(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++)
-                position_read(t, &s->at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
+                position_read(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
     }
+    return at;
 }

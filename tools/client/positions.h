@@ -1,7 +1,8 @@
 /* Lists of partitions with an offset each, and requests that ask the leaders for offsets.
- * Loop: a tool's steps. Memory: from t->arena. */
+ * Loop: the main thread, with a session. Memory: from session_arena(); that of positions_parse() is from t->arena. */
 #pragma once
-#include "tools/cli/tool.h"
+#include "base/vector.h"
+#include "tools/client/session.h"
 
 enum { NO_LEADER = -1, NO_PARTITION = -2 };
 struct position {
@@ -11,15 +12,15 @@ struct position {
     int64_t offset;    /* -1: unknown */
     int32_t epoch;     /* the leader epoch that was committed with the offset; -1: none */
 };
-struct positions {
+struct positions { /* a vector */
     struct position *v;
-    int n;
+    int n, capacity;
 };
 
 /* Parses the values of --topic, such as orders or orders:0,2. false after tool_usage(). */
 bool positions_parse(struct tool *t, const struct flag_value *words, struct positions *out);
-/* Asks for the metadata of the topics in a sorted list. */
-struct client_call *positions_topics(struct tool *t, const struct positions *s);
+/* Requests the metadata of the topics in a sorted list. NULL after tool_fail(). */
+const struct MetadataResponse *positions_metadata(struct tool *t, const struct positions *s);
 /* Replaces partition -1 with all partitions of the topic, unless the topic doesn't exist. Sets the leaders. */
 struct positions positions_expand(struct tool *t, const struct positions *s,
                                   const struct MetadataResponse *m);
@@ -31,13 +32,7 @@ struct position *positions_find(const struct positions *s, struct slice topic, i
 /* Sets the leaders in a sorted list. */
 void positions_place(const struct positions *s, const struct MetadataResponse *m);
 
-/* Asks each leader once for the offsets of a sorted list. `at` is a copy of the list. */
-struct positions_asked {
-    struct positions at;
-    struct client_call **calls;
-    int n_calls;
-};
 enum { POSITION_LATEST = -1, POSITION_EARLIEST = -2 }; /* or a timestamp in ms */
-void positions_ask(struct tool *t, struct positions_asked *s, struct positions at, int64_t time);
-/* Sets the offsets in s->at, and prints a warning for each partition whose offset is unknown. */
-void positions_read(struct tool *t, const struct positions_asked *s);
+/* Returns a copy of a sorted list with the offsets that the leaders report for `time`. Prints a warning for each partition whose
+ * offset is unknown. If a leader doesn't respond, it calls tool_fail() and still returns the other offsets. */
+struct positions positions_offsets(struct tool *t, const struct positions *s, int64_t time);

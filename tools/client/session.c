@@ -1,8 +1,9 @@
 #include "tools/client/session.h"
 #include "base/check.h"
+#include "base/time.h"
 #include <semaphore.h>
 
-enum { CONTROLLER_ENDPOINTS = 2 };
+enum { CONTROLLER_ENDPOINTS = 2, RETRY_MS = 50 };
 
 struct added {
     struct client_call call;
@@ -13,6 +14,8 @@ struct session {
     struct tool *t;
     struct arena arena;
     bool controllers;
+    bool retry;                 /* session_retry() has ended the action */
+    int64_t retry_until;        /* 0: no retry yet */
     struct added *first, **end; /* calls that were added and not sent yet */
     sem_t back;                 /* posted by the loop when the main thread may use the fields below again */
     struct msg msg;
@@ -49,6 +52,20 @@ static void run_begin(struct msg *msg)
 
     s->err = client_new(&s->t->options, &s->t->client);
     done(s);
+}
+
+static void client_replace(void *arg)
+{
+    struct session *s = arg;
+
+    run_begin(&s->msg);
+}
+
+static void run_reconnect(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    client_close(s->t->client, client_replace, s);
 }
 
 static void run_calls(struct msg *msg)
@@ -111,7 +128,7 @@ static void run_pause(struct msg *msg)
     struct session *s = container_of(msg, struct session, msg);
 
     s->timer.fire = pause_over;
-    timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * 1000000ll);
+    timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * NS_PER_MS);
 }
 
 static void gone(void *arg)
@@ -272,6 +289,39 @@ void session_call(struct tool *t, struct client_call *call)
     call->arg = s;
     s->call = call;
     wait(s, run_call);
+}
+
+bool session_retry(struct tool *t)
+{
+    struct session *s = t->session;
+    int64_t now = session_now(t);
+
+    if (!s->retry_until)
+        s->retry_until = now + t->options.timeout_ns;
+    if (now > s->retry_until)
+        return false;
+    t->ended = s->retry = true;
+    return true;
+}
+
+bool session_again(struct tool *t)
+{
+    if (!t->session->retry) {
+        t->session->retry_until = 0;
+        return false;
+    }
+    session_restart(t, RETRY_MS);
+    return true;
+}
+
+void session_restart(struct tool *t, int ms)
+{
+    tool_flush(t);
+    session_pause(t, ms);
+    wait(t->session, run_reconnect);
+    session_forget(t);
+    t->ended = t->session->retry = false;
+    t->exit = EXIT_OK;
 }
 
 void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port)

@@ -39,6 +39,19 @@ void session_wait(struct tool *t);
 /* Sends a call that the caller has initialised, and waits for the response. */
 void session_call(struct tool *t, struct client_call *call);
 
+/* A temporary error, such as a coordinator that is moving, is handled by running the whole action again:
+ *
+ *     do
+ *         action(t);                              // if (is_temporary(err) && session_retry(t)) return;
+ *     while (session_again(t));
+ *
+ * session_retry() ends the action as tool_fail() does, but prints nothing. false: the timeout is over, and the caller has to
+ * report the error. session_again() returns true after session_retry(), when it has restarted the session. */
+bool session_retry(struct tool *t);
+bool session_again(struct tool *t);
+/* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
+void session_restart(struct tool *t, int ms);
+
 void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port); /* see client_place() */
 void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
 void session_refresh(

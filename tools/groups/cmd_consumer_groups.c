@@ -43,22 +43,6 @@ const struct flag flags_consumer_groups[] = {
 
 /* ---- delete ---- */
 
-static void delete_ask(struct tool *t)
-{
-    const struct groups *g = t->state;
-
-    if (!groups_located(t) || !screen_confirm(t, "The groups will be deleted with their committed offsets."))
-        return;
-    for (int i = 0; i < g->n_coordinators; i++) {
-        struct coordinator *c = &g->coordinators[i];
-        struct DeleteGroupsRequest *in = tool_request(t, API_DeleteGroups);
-
-        in->groups_names.v = c->ids;
-        in->groups_names.n = c->n;
-        c->deleted = tool_ask(t, client_node(c->node), API_DeleteGroups, in);
-    }
-}
-
 static const char *delete_error(struct tool *t, int16_t code)
 {
     switch (err_of_wire(code)) {
@@ -71,82 +55,81 @@ static const char *delete_error(struct tool *t, int16_t code)
     }
 }
 
-static void delete_print(struct tool *t)
+static void delete_groups(struct tool *t)
 {
-    const struct groups *g = t->state;
+    VECTOR(struct client_call *) calls = {0};
+    struct groups g;
     struct bytes done;
-    struct json j = tool_json(t);
 
+    if (!groups_locate(t, &g) ||
+        !screen_confirm(t, "The groups will be deleted with their committed offsets."))
+        return;
+    for (int i = 0; i < g.coordinators.n; i++) {
+        const struct coordinator *c = &g.coordinators.v[i];
+        struct DeleteGroupsRequest *in = session_request(t, API_DeleteGroups);
+
+        in->groups_names.v = c->ids.v;
+        in->groups_names.n = c->ids.n;
+        *vector_add(session_arena(t), &calls) = session_add(t, client_node(c->node), API_DeleteGroups, in);
+    }
+    session_wait(t);
     bytes_init(&done, t->arena.heap);
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < g->n_coordinators; i++) {
-        const struct DeleteGroupsResponse *out = tool_answer(t, g->coordinators[i].deleted);
+    rows_begin(&t->rows, NULL, NULL);
+    for (int i = 0; i < calls.n; i++) {
+        const struct DeleteGroupsResponse *out = tool_answer(t, calls.v[i]);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
 
-            if (r->error_code)
+            if (r->error_code) {
                 tool_fail(t, "group %.*s wasn't deleted: %s", (int)r->group_id.len, r->group_id.p,
                           delete_error(t, r->error_code));
-            else if (t->json)
-                json_text(&j, NULL, r->group_id);
-            else
-                bytes_printf(&done, "%s%.*s", done.len ? ", " : "", (int)r->group_id.len, r->group_id.p);
+                continue;
+            }
+            row_text(&t->rows, NULL, r->group_id);
+            bytes_printf(&done, "%s%.*s", done.len ? ", " : "", (int)r->group_id.len, r->group_id.p);
         }
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else if (done.len) {
-        bytes_printf(&t->out, "Deletion of requested consumer groups ('%.*s') was successful.\n",
-                     (int)done.len, done.p);
-    }
+    rows_end(&t->rows);
+    if (done.len)
+        rows_printf(&t->rows, "Deletion of requested consumer groups ('%.*s') was successful.\n",
+                    (int)done.len, done.p);
     bytes_drop(&done);
+}
+
+static void consumer_groups_delete(struct tool *t)
+{
+    if (!session_begin(t))
+        return;
+    do
+        delete_groups(t);
+    while (session_again(t));
 }
 
 /* ---- delete-offsets ---- */
 
-struct offset_deletion {
-    struct positions typed, at;
-    struct client_call *topics, *call;
-};
-
-static void topics_ask(struct tool *t)
+static struct OffsetDeleteRequest *offset_delete_request(struct tool *t, struct slice group,
+                                                         const struct positions *at)
 {
-    struct groups *g = t->state;
-
-    g->deletion->topics = positions_topics(t, &g->deletion->typed);
-}
-
-static void offset_delete_ask(struct tool *t)
-{
-    struct groups *g = t->state;
-    struct offset_deletion *f = g->deletion;
-    const struct MetadataResponse *m = tool_answer(t, f->topics);
-    struct OffsetDeleteRequest *in;
+    struct OffsetDeleteRequest *in = session_request(t, API_OffsetDelete);
     struct OffsetDeleteRequest_OffsetDeleteRequestTopic *topic = NULL;
 
-    if (!m || !groups_located(t))
-        return;
-    f->at = positions_expand(t, &f->typed, m);
-    in = tool_request(t, API_OffsetDelete);
-    in->group_id = g->v[0].id;
-    PROTO_ARRAY_NEW(&t->arena, OffsetDeleteRequest_OffsetDeleteRequestTopic, in->topics, f->at.n);
+    in->group_id = group;
+    PROTO_ARRAY_NEW(session_arena(t), OffsetDeleteRequest_OffsetDeleteRequestTopic, in->topics, at->n);
     in->topics.n = 0;
-    for (int i = 0; i < f->at.n; i++) {
-        if (f->at.v[i].partition < 0)
+    for (int i = 0; i < at->n; i++) {
+        if (at->v[i].partition < 0)
             continue;
-        if (!topic || !slice_eq(topic->name, f->at.v[i].topic)) {
+        if (!topic || !slice_eq(topic->name, at->v[i].topic)) {
             topic = &in->topics.v[in->topics.n++];
-            topic->name = f->at.v[i].topic;
-            PROTO_ARRAY_NEW(&t->arena, OffsetDeleteRequest_OffsetDeleteRequestPartition, topic->partitions,
-                            f->at.n - i);
+            topic->name = at->v[i].topic;
+            PROTO_ARRAY_NEW(session_arena(t), OffsetDeleteRequest_OffsetDeleteRequestPartition,
+                            topic->partitions, at->n - i);
             topic->partitions.n = 0;
         }
-        topic->partitions.v[topic->partitions.n++].partition_index = f->at.v[i].partition;
+        topic->partitions.v[topic->partitions.n++].partition_index = at->v[i].partition;
     }
-    f->call = tool_ask(t, client_node(g->v[0].coordinator->node_id), API_OffsetDelete, in);
+    return in;
 }
 
 /* Why a partition's offset wasn't deleted. NULL: it was. */
@@ -166,70 +149,71 @@ static const char *offset_delete_error(struct tool *t, const struct OffsetDelete
     return "there is no such topic";
 }
 
-static void offset_delete_print(struct tool *t)
+static void offset_delete_print(struct tool *t, const char *group, const struct positions *at,
+                                const struct OffsetDeleteResponse *out)
 {
-    static const int widths[] = {15, 10, 15};
-    const struct groups *g = t->state;
-    const struct offset_deletion *f = g->deletion;
-    const struct OffsetDeleteResponse *out = tool_answer(t, f->call);
-    struct table table;
-    struct json j = tool_json(t);
+    static const struct column columns[] = {COLUMN("TOPIC", "{topic}", 15),
+                                            COLUMN("PARTITION", "{partition}", 10),
+                                            COLUMN("STATUS", "{error|Successful}", 15),
+                                            {0}};
+    static const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS};
+    struct rows *r = &t->rows;
     int failed = 0;
 
-    if (!out || coordinator_retry(t, out->error_code))
-        return;
-    if (out->error_code) {
-        tool_fail(t, "no offset of group %s was deleted: %s", g->names->list[0],
-                  delete_error(t, out->error_code));
-        return;
-    }
-    table_init(&table, t->heap, 3);
-    table_cell(&table, "TOPIC");
-    table_cell(&table, "PARTITION");
-    table_cell(&table, "STATUS");
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < f->at.n; i++) {
-        const struct position *p = &f->at.v[i];
+    rows_begin(r, NULL, &layout);
+    for (const struct position *p = at->v; p < at->v + at->n; p++) {
         const char *why = offset_delete_error(t, out, p);
 
         failed += why != NULL;
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_text(&j, "topic", p->topic);
-            json_int(&j, "partition", p->partition);
-            json_str(&j, "error", why);
-            json_close(&j, '}');
-        }
-        table_cell(&table, "%.*s", (int)p->topic.len, p->topic.p);
-        table_cell(&table, p->partition < 0 ? "-" : "%d", p->partition);
-        table_cell(&table, "%s%s", why ? "Error: " : "Successful", why ? why : "");
+        row_begin(r, NULL);
+        row_text(r, "topic", p->topic);
+        row_int(r, "partition", p->partition);
+        row_str(r, "error", why);
+        if (p->partition < 0)
+            row_label(r, "partition", "-");
+        if (why)
+            row_label(r, "error", "Error: %s", why);
+        row_end(r);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else {
-        if (!failed)
-            bytes_printf(&t->out, "Request succeeded for deleting offsets from group %s.\n",
-                         g->names->list[0]);
-        bytes_printf(&t->out, "\n");
-        screen_table_wide(t, &table, widths);
-    }
-    table_drop(&table);
+    if (!failed)
+        rows_printf(r, "Request succeeded for deleting offsets from group %s.\n", group);
+    rows_printf(r, "\n");
+    rows_end(r); /* prints the table */
     if (failed)
-        tool_fail(t, "%d of %d offsets weren't deleted", failed, f->at.n);
+        tool_fail(t, "%d of %d offsets weren't deleted", failed, at->n);
 }
 
-static void offsets_delete(struct tool *t)
+static void delete_offsets(struct tool *t, const char *group, const struct positions *named)
 {
-    static const tool_step steps[] = {STEPS_LOCATE, topics_ask, offset_delete_ask, offset_delete_print, NULL};
-    struct groups *g = t->state;
+    const struct MetadataResponse *m;
+    struct groups g;
 
-    g->deletion = arena_alloc(&t->arena, sizeof(*g->deletion));
-    if (g->names->n != 1 || !flag_given(&t->flags, "topic"))
+    if (!groups_locate(t, &g) || !(m = positions_metadata(t, named)))
+        return;
+    struct positions at = positions_expand(t, named, m);
+    const struct OffsetDeleteResponse *out =
+        session_ask(t, client_node(g.v[0].coordinator->node_id), API_OffsetDelete,
+                    offset_delete_request(t, SLICE(group), &at));
+    if (!out || coordinator_retry(t, out->error_code))
+        return;
+    if (out->error_code)
+        tool_fail(t, "no offset of group %s was deleted: %s", group, delete_error(t, out->error_code));
+    else
+        offset_delete_print(t, group, &at, out);
+}
+
+static void consumer_groups_delete_offsets(struct tool *t)
+{
+    const struct flag_value *groups = flag_list(&t->flags, "group");
+    struct positions named;
+
+    if (groups->n != 1 || !flag_given(&t->flags, "topic"))
         tool_usage(t, "--delete-offsets takes one --group NAME, and --topic NAME or NAME:0,1");
-    else if (positions_parse(t, flag_list(&t->flags, "topic"), &g->deletion->typed))
-        tool_steps(t, steps);
+    if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &named) || !session_begin(t))
+        return;
+    do
+        delete_offsets(t, groups->list[0], &named);
+    while (session_again(t));
 }
 
 /* ---- Arguments ---- */
@@ -245,13 +229,6 @@ static void regex_validate(struct tool *t)
     bytes_printf(&t->out, "The regular expression `%s` is valid.\n", text);
 }
 
-static void groups_delete(struct tool *t)
-{
-    static const tool_step steps[] = {STEPS_LOCATE, delete_ask, delete_print, NULL};
-
-    tool_steps(t, steps);
-}
-
 enum { LIST = 1, DESCRIBE = 2, RESET = 4, DELETE = 8, DELETE_OFFSETS = 16, REGEX = 32 };
 
 static const struct action {
@@ -262,8 +239,8 @@ static const struct action {
                {"describe", DESCRIBE, consumer_groups_describe},
                {"watch", DESCRIBE, consumer_groups_describe},
                {"reset-offsets", RESET, consumer_groups_reset},
-               {"delete", DELETE, groups_delete},
-               {"delete-offsets", DELETE_OFFSETS, offsets_delete},
+               {"delete", DELETE, consumer_groups_delete},
+               {"delete-offsets", DELETE_OFFSETS, consumer_groups_delete_offsets},
                {"validate-regex", REGEX, regex_validate}};
 
 /* Flags that only some actions take. */
@@ -308,11 +285,9 @@ static const struct action *action_find(struct tool *t)
 
 void cmd_consumer_groups(struct tool *t)
 {
-    struct groups *g = t->state = arena_alloc(&t->arena, sizeof(*g));
     const struct action *action = action_find(t);
     int64_t timeout = flag_number(&t->flags, "timeout");
 
-    g->names = flag_list(&t->flags, "group");
     t->timeout_ms = (int)timeout;
     if (!action)
         return;

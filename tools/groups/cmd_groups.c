@@ -1,7 +1,6 @@
 /* `weir groups --list` and `weir consumer-groups --list`: list the groups of a cluster. */
 #include "base/text.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/screen.h"
 #include "tools/groups/groups.h"
 
 /* clang-format off */
@@ -37,32 +36,23 @@ static const char *known(const char *const *words, struct slice text)
     return word ? word : "Unknown";
 }
 
-static void list_json(struct tool *t)
+static void groups_print(struct rows *r, const listed_groups *g, const struct layout *layout)
 {
-    const struct groups *g = t->state;
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '[');
-    for (int i = 0; i < g->n_listed; i++) {
-        json_open(&j, NULL, '{');
-        json_text(&j, "group", g->listed[i].group_id);
-        json_str(&j, "type", known(types, g->listed[i].group_type));
-        json_text(&j, "protocol", g->listed[i].protocol_type);
-        json_str(&j, "state", known(states, g->listed[i].group_state));
-        json_close(&j, '}');
+    rows_begin(r, NULL, layout);
+    for (int i = 0; i < g->n; i++) {
+        row_begin(r, NULL);
+        row_text(r, "group", g->v[i].group_id);
+        row_str(r, "type", known(types, g->v[i].group_type));
+        row_text(r, "protocol", g->v[i].protocol_type);
+        row_str(r, "state", known(states, g->v[i].group_state));
+        row_end(r);
     }
-    json_close(&j, ']');
-    bytes_printf(&t->out, "\n");
-}
-
-static void text_cell(struct table *table, struct slice text)
-{
-    table_cell(table, "%.*s", (int)text.len, text.p);
+    rows_end(r);
 }
 
 /* ---- groups ---- */
 
-static bool is_shown(const struct tool *t, const listed_group *l)
+static bool is_selected(const struct tool *t, const listed_group *l)
 {
     const char *type = flag_text(&t->flags, "group-type"), *protocol = flag_text(&t->flags, "protocol");
 
@@ -76,54 +66,37 @@ static bool is_shown(const struct tool *t, const listed_group *l)
            (!protocol || slice_eq(l->protocol_type, SLICE(protocol)));
 }
 
-static void all_print(struct tool *t)
+static void list_all(struct tool *t)
 {
-    struct groups *g = t->state;
-    struct table table;
-    int n = 0;
+    static const struct column columns[] = {
+        COLUMN("GROUP", "{group}", 20), COLUMN("TYPE", "{type}"), COLUMN("PROTOCOL", "{protocol}"), {0}};
+    listed_groups all, selected = {0};
 
-    if (!groups_listed(t))
+    if (!groups_read_list(t, &(struct group_filter){0}, &all))
         return;
-    for (int i = 0; i < g->n_listed; i++)
-        if (is_shown(t, &g->listed[i]))
-            g->listed[n++] = g->listed[i];
-    g->n_listed = n;
-    if (t->json) {
-        list_json(t);
-        return;
-    }
-    table_init(&table, t->heap, 3);
-    table_cell(&table, "GROUP");
-    table_cell(&table, "TYPE");
-    table_cell(&table, "PROTOCOL");
-    for (int i = 0; i < n; i++) {
-        text_cell(&table, g->listed[i].group_id);
-        table_cell(&table, "%s", known(types, g->listed[i].group_type));
-        text_cell(&table, g->listed[i].protocol_type);
-    }
-    if (screen_shown(t))
-        screen_table(t, &table);
-    else
-        table_print_even(&table, 20, &t->out);
-    table_drop(&table);
+    for (int i = 0; i < all.n; i++)
+        if (is_selected(t, &all.v[i]))
+            *vector_add(session_arena(t), &selected) = all.v[i];
+    groups_print(&t->rows, &selected, &(struct layout){.columns = columns, .padding = PAD_EVEN});
 }
 
 void cmd_groups(struct tool *t)
 {
-    static const tool_step steps[] = {STEPS_LIST, all_print, NULL};
     const char *type = flag_text(&t->flags, "group-type");
     int kinds = flag_given(&t->flags, "consumer") + flag_given(&t->flags, "share") +
                 flag_given(&t->flags, "streams") + (type || flag_given(&t->flags, "protocol"));
 
-    t->state = arena_alloc(&t->arena, sizeof(struct groups));
     if (!flag_given(&t->flags, "list"))
         tool_usage(t, "groups does what? --list");
     else if (kinds > 1)
         tool_usage(t, "--consumer, --share, --streams, and --group-type with --protocol can't be combined");
     else if (type && !word_of(types, SLICE(type)))
         tool_usage(t, "--group-type takes classic, consumer, share or streams, not \"%s\"", type);
-    else
-        tool_steps(t, steps);
+    if (t->ended || !session_begin(t))
+        return;
+    do
+        list_all(t);
+    while (session_again(t));
 }
 
 /* ---- consumer-groups --list ---- */
@@ -149,59 +122,36 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
     return !t->ended;
 }
 
-static void list_print(struct tool *t)
+static void list_consumers(struct tool *t, const struct group_filter *filter)
 {
-    const struct groups *g = t->state;
     bool type = flag_given(&t->flags, "type"), state = flag_given(&t->flags, "state");
-    int widths[3] = {25, 20, 20};
-    struct table table;
+    struct column columns[] = {COLUMN("GROUP", "{group}", 25),
+                               COLUMN("TYPE", "{type}", 20, .hidden = !type),
+                               COLUMN("STATE", "{state}", 20, .hidden = !state),
+                               {0}};
+    const struct layout table = {.columns = columns, .padding = PAD_WIDTHS}, names = {.line = "{group}\n"};
+    listed_groups all, selected = {0};
 
-    table_init(&table, t->heap, 1 + type + state);
-    if (type || state) {
-        table_cell(&table, "GROUP");
-        if (type)
-            table_cell(&table, "TYPE");
-        if (state)
-            table_cell(&table, "STATE");
-    } else {
-        widths[0] = 0;
-    }
-    for (int i = 0; i < g->n_listed; i++) {
-        if (widths[0] && (int)g->listed[i].group_id.len + 10 > widths[0])
-            widths[0] = (int)g->listed[i].group_id.len + 10;
-        text_cell(&table, g->listed[i].group_id);
-        if (type)
-            table_cell(&table, "%s", known(types, g->listed[i].group_type));
-        if (state)
-            table_cell(&table, "%s", known(states, g->listed[i].group_state));
-    }
-    screen_table_wide(t, &table, widths);
-    table_drop(&table);
-}
-
-static void consumers_print(struct tool *t)
-{
-    struct groups *g = t->state;
-    int n = 0;
-
-    if (!groups_listed(t))
+    if (!groups_read_list(t, filter, &all))
         return;
-    for (int i = 0; i < g->n_listed; i++)
-        if (is_consumers_group(&g->listed[i]))
-            g->listed[n++] = g->listed[i];
-    g->n_listed = n;
-    if (t->json)
-        list_json(t);
-    else
-        list_print(t);
+    for (int i = 0; i < all.n; i++) {
+        if (!is_consumers_group(&all.v[i]))
+            continue;
+        *vector_add(session_arena(t), &selected) = all.v[i];
+        if ((int)all.v[i].group_id.len + 10 > columns[0].width)
+            columns[0].width = (int)all.v[i].group_id.len + 10;
+    }
+    groups_print(&t->rows, &selected, type || state ? &table : &names);
 }
 
 void consumer_groups_list(struct tool *t)
 {
-    static const tool_step steps[] = {STEPS_LIST, consumers_print, NULL};
-    struct groups *g = t->state;
+    struct group_filter filter = {0};
 
-    if (filter_parse(t, "state", states, &g->states, &g->n_states) &&
-        filter_parse(t, "type", types, &g->types, &g->n_types))
-        tool_steps(t, steps);
+    if (!filter_parse(t, "state", states, &filter.states, &filter.n_states) ||
+        !filter_parse(t, "type", types, &filter.types, &filter.n_types) || !session_begin(t))
+        return;
+    do
+        list_consumers(t, &filter);
+    while (session_again(t));
 }

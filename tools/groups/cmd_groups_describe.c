@@ -1,15 +1,14 @@
 /* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. */
+#include "base/time.h"
 #include "base/utf8.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/screen.h"
 #include "tools/groups/groups.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { WATCH_MS = 1000 };
 
 /* A partition that a member has, or that the group has committed an offset of. */
-struct row {
+struct lag {
     const struct group *group;
     const struct group_member *member; /* NULL: no member has it */
     const struct position *committed;  /* NULL: nothing */
@@ -18,9 +17,9 @@ struct row {
     int64_t end; /* of the log; -1: unknown */
 };
 
-struct lag_rows {
-    struct row *v;
-    int n;
+struct lags { /* a vector */
+    struct lag *v;
+    int n, capacity;
 };
 
 /* ---- Offsets and lag ---- */
@@ -32,15 +31,16 @@ static int most_partitions_first(const void *a, const void *b)
     return x->assigned.n != y->assigned.n ? y->assigned.n - x->assigned.n : slice_cmp(x->id, y->id);
 }
 
-static void row_add(struct lag_rows *rows, const struct group *group, const struct group_member *m,
-                    const struct position *p)
+static void lag_add(struct tool *t, struct lags *lags, const struct group *group,
+                    const struct group_member *m, const struct position *p)
 {
-    rows->v[rows->n++] = (struct row){.group = group,
-                                      .member = m,
-                                      .committed = positions_find(&group->committed, p->topic, p->partition),
-                                      .topic = p->topic,
-                                      .partition = p->partition,
-                                      .end = -1};
+    *vector_add(session_arena(t), lags) =
+        (struct lag){.group = group,
+                     .member = m,
+                     .committed = positions_find(&group->committed, p->topic, p->partition),
+                     .topic = p->topic,
+                     .partition = p->partition,
+                     .end = -1};
 }
 
 static bool is_assigned(const struct group *group, const struct position *p)
@@ -51,161 +51,99 @@ static bool is_assigned(const struct group *group, const struct position *p)
     return false;
 }
 
-static struct lag_rows rows_of(struct tool *t, const struct group *group)
+/* Lists the partitions of all groups, group by group, and reads the end offsets of their logs. An end offset stays unknown
+ * if its leader doesn't respond. */
+static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
 {
-    struct lag_rows rows = {0};
-    size_t room = (size_t)group->committed.n;
+    struct positions ends = {0};
+    const struct MetadataResponse *m;
 
-    for (int i = 0; i < group->n_members; i++)
-        room += (size_t)group->members[i].assigned.n;
-    rows.v = arena_alloc(&t->arena, (room + 1) * sizeof(*rows.v));
-    for (int i = 0; i < group->n_members; i++)
-        for (int k = 0; k < group->members[i].assigned.n; k++)
-            row_add(&rows, group, &group->members[i], &group->members[i].assigned.v[k]);
-    for (int i = 0; i < group->committed.n; i++)
-        if (!is_assigned(group, &group->committed.v[i]))
-            row_add(&rows, group, NULL, &group->committed.v[i]);
-    return rows;
-}
-
-static void ends_topics(struct tool *t)
-{
-    struct groups *g = t->state;
-    struct positions all = {0};
-    size_t room = 0;
-
-    for (int i = 0; i < g->n; i++)
-        room += (size_t)rows_of(t, &g->v[i]).n;
-    all.v = arena_alloc(&t->arena, (room + 1) * sizeof(*all.v));
-    for (int i = 0; i < g->n; i++) {
-        struct lag_rows rows = rows_of(t, &g->v[i]);
-
-        for (int k = 0; k < rows.n; k++)
-            all.v[all.n++] = (struct position){
-                .topic = rows.v[k].topic, .partition = rows.v[k].partition, .leader = NO_PARTITION};
+    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+        for (int i = 0; i < group->n_members; i++)
+            for (int k = 0; k < group->members[i].assigned.n; k++)
+                lag_add(t, lags, group, &group->members[i], &group->members[i].assigned.v[k]);
+        for (int i = 0; i < group->committed.n; i++)
+            if (!is_assigned(group, &group->committed.v[i]))
+                lag_add(t, lags, group, NULL, &group->committed.v[i]);
     }
-    positions_sort(&all);
-    g->ends.at = all;
-    g->topics = positions_topics(t, &all);
+    for (int i = 0; i < lags->n; i++)
+        *vector_add(session_arena(t), &ends) = (struct position){
+            .topic = lags->v[i].topic, .partition = lags->v[i].partition, .leader = NO_PARTITION};
+    positions_sort(&ends);
+    if (!(m = positions_metadata(t, &ends)))
+        return false;
+    positions_place(&ends, m);
+    ends = positions_offsets(t, &ends, POSITION_LATEST);
+    for (int i = 0; i < lags->n; i++)
+        lags->v[i].end = positions_find(&ends, lags->v[i].topic, lags->v[i].partition)->offset;
+    return true;
 }
 
-static void ends_ask(struct tool *t)
+/* Takes the partitions of a group from the front of the list. */
+static struct lags lags_take(struct lags *rest, const struct group *group)
 {
-    struct groups *g = t->state;
-    const struct MetadataResponse *m = tool_answer(t, g->topics);
+    struct lags own = {.v = rest->v};
 
-    if (!m)
-        return;
-    positions_place(&g->ends.at, m);
-    positions_ask(t, &g->ends, g->ends.at, POSITION_LATEST);
+    for (; rest->n > 0 && rest->v->group == group; rest->v++, rest->n--)
+        own.n++;
+    return own;
 }
 
-static void number_cell(struct table *table, int64_t number)
-{
-    table_cell(table, number < 0 ? "-" : "%" PRId64, number);
-}
-
-static void text_cell(struct table *table, struct slice text)
-{
-    table_cell(table, "%.*s", (int)text.len, text.p);
-}
-
-static int64_t committed_of(const struct row *r)
+static int64_t committed_of(const struct lag *r)
 {
     return r->committed ? r->committed->offset : -1;
 }
 
-static bool has_lag(const struct row *r)
+static bool has_lag(const struct lag *r)
 {
     return r->committed && r->end >= 0;
 }
 
-static void lag_cell(struct table *table, const struct row *r)
+/* A negative number is unknown. */
+static void row_known(struct rows *r, const char *key, int64_t number)
 {
-    if (has_lag(r))
-        table_cell(table, "%" PRId64, r->end - r->committed->offset);
-    else
-        table_cell(table, "-");
+    row_optional(r, key, number >= 0, number);
 }
 
-static void offsets_text(struct tool *t, struct lag_rows rows)
+static void lag_fields(struct rows *r, const struct lag *l)
 {
-    static const char *const names[] = {"GROUP",          "TOPIC",          "PARTITION", "LEADER-EPOCH",
-                                        "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG",       "CONSUMER-ID",
-                                        "HOST",           "CLIENT-ID"};
-    static const int widths[] = {15, 15, 10, 15, 15, 15, 15, 15, 15, 0};
-    enum { N = 10, EPOCH = 3 };
-    bool verbose = flag_given(&t->flags, "verbose");
-    int shown[N], n = 0;
-    struct table table;
+    row_text(r, "topic", l->topic);
+    row_int(r, "partition", l->partition);
+    row_known(r, "leaderEpoch", l->committed ? l->committed->epoch : -1);
+    row_known(r, "currentOffset", committed_of(l));
+    row_known(r, "logEndOffset", l->end);
+    row_optional(r, "lag", has_lag(l), l->end - committed_of(l));
+    row_text(r, "consumerId", l->member ? l->member->id : SLICE_NULL);
+    row_text(r, "host", l->member ? l->member->host : SLICE_NULL);
+    row_text(r, "clientId", l->member ? l->member->client : SLICE_NULL);
+}
 
-    table_init(&table, t->heap, verbose ? N : N - 1);
-    for (int c = 0; c < N; c++)
-        if (c != EPOCH || verbose) {
-            shown[n++] = widths[c];
-            table_cell(&table, "%s", names[c]);
-        }
-    for (int i = 0; i < rows.n; i++) {
-        const struct row *r = &rows.v[i];
+static void offsets_print(struct tool *t, struct lags lags)
+{
+    const struct column columns[] = {
+        COLUMN("GROUP", "{group}", 15),
+        COLUMN("TOPIC", "{topic}", 15),
+        COLUMN("PARTITION", "{partition}", 10),
+        COLUMN("LEADER-EPOCH", "{leaderEpoch|-}", 15, .hidden = !flag_given(&t->flags, "verbose")),
+        COLUMN("CURRENT-OFFSET", "{currentOffset|-}", 15),
+        COLUMN("LOG-END-OFFSET", "{logEndOffset|-}", 15),
+        COLUMN("LAG", "{lag|-}", 15),
+        COLUMN("CONSUMER-ID", "{consumerId|-}", 15),
+        COLUMN("HOST", "{host|-}", 15),
+        COLUMN("CLIENT-ID", "{clientId|-}"),
+        {0}};
+    const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS, .empty = ""};
+    struct rows *r = &t->rows;
 
-        text_cell(&table, r->group->id);
-        text_cell(&table, r->topic);
-        number_cell(&table, r->partition);
-        if (verbose)
-            number_cell(&table, r->committed ? r->committed->epoch : -1);
-        number_cell(&table, committed_of(r));
-        number_cell(&table, r->end);
-        lag_cell(&table, r);
-        text_cell(&table, r->member ? r->member->id : SLICE("-"));
-        text_cell(&table, r->member ? r->member->host : SLICE("-"));
-        text_cell(&table, r->member ? r->member->client : SLICE("-"));
+    if (lags.n)
+        rows_printf(r, "\n");
+    rows_begin(r, "partitions", &layout);
+    for (int i = 0; i < lags.n; i++) {
+        row_begin(r, NULL);
+        lag_fields(r, &lags.v[i]);
+        row_end(r);
     }
-    bytes_printf(&t->out, "\n");
-    screen_table_wide(t, &table, shown);
-    table_drop(&table);
-}
-
-static void offset_json(struct json *j, const char *name, int64_t offset)
-{
-    if (offset < 0)
-        json_str(j, name, NULL);
-    else
-        json_int(j, name, offset);
-}
-
-static void offsets_json(struct json *j, struct lag_rows rows)
-{
-    json_open(j, "partitions", '[');
-    for (int i = 0; i < rows.n; i++) {
-        const struct row *r = &rows.v[i];
-
-        json_open(j, NULL, '{');
-        json_text(j, "topic", r->topic);
-        json_int(j, "partition", r->partition);
-        offset_json(j, "leaderEpoch", r->committed ? r->committed->epoch : -1);
-        offset_json(j, "currentOffset", committed_of(r));
-        offset_json(j, "logEndOffset", r->end);
-        if (has_lag(r))
-            json_int(j, "lag", r->end - r->committed->offset);
-        else
-            json_str(j, "lag", NULL);
-        json_text(j, "consumerId", r->member ? r->member->id : SLICE_NULL);
-        json_text(j, "host", r->member ? r->member->host : SLICE_NULL);
-        json_text(j, "clientId", r->member ? r->member->client : SLICE_NULL);
-        json_close(j, '}');
-    }
-    json_close(j, ']');
-}
-
-/* The partitions of a group, with the end offsets of their logs. */
-static struct lag_rows rows_complete(struct tool *t, const struct group *group)
-{
-    const struct groups *g = t->state;
-    struct lag_rows rows = rows_of(t, group);
-
-    for (int i = 0; i < rows.n; i++)
-        rows.v[i].end = positions_find(&g->ends.at, rows.v[i].topic, rows.v[i].partition)->offset;
-    return rows;
+    rows_end(r);
 }
 
 /* ---- Members ---- */
@@ -224,7 +162,7 @@ static const char *assignment_text(struct tool *t, const struct positions *p)
         else
             bytes_printf(&out, "%s%.*s:%d", i ? ";" : "", (int)p->v[i].topic.len, p->v[i].topic.p,
                          p->v[i].partition);
-    const char *text = arena_str(&t->arena, bytes_slice(&out));
+    const char *text = arena_str(session_arena(t), bytes_slice(&out));
     bytes_drop(&out);
     return text;
 }
@@ -249,138 +187,89 @@ static struct member_columns member_columns(const struct tool *t, const struct g
     return c;
 }
 
-static void member_cells(struct tool *t, struct table *table, struct member_columns c,
-                         const struct group *group, const struct group_member *m)
+static void assignment_field(struct tool *t, const char *key, const struct positions *p)
 {
-    text_cell(table, group->id);
-    text_cell(table, m->id);
-    if (c.instance)
-        text_cell(table, m->instance);
-    text_cell(table, m->host);
-    text_cell(table, m->client);
-    number_cell(table, m->assigned.n);
-    if (c.verbose) {
-        number_cell(table, m->epoch);
-        table_cell(table, "%s", assignment_text(t, &m->assigned));
-        number_cell(table, group->target_epoch);
-        table_cell(table, "%s", assignment_text(t, &m->target));
+    struct rows *r = &t->rows;
+
+    rows_begin(r, key, NULL);
+    for (int i = 0; i < p->n; i++) {
+        row_begin(r, NULL);
+        row_text(r, "topic", p->v[i].topic);
+        row_int(r, "partition", p->v[i].partition);
+        row_end(r);
     }
-    if (c.upgraded)
-        table_cell(table, "%s", m->upgraded < 0 ? "-" : m->upgraded ? "true" : "false");
+    rows_end(r);
+    row_label(r, key, "%s", assignment_text(t, p));
 }
 
-static void members_text(struct tool *t, const struct group *group)
+/* The members have a table only with --members. */
+static void members_print(struct tool *t, const struct group *group)
 {
     struct member_columns c = member_columns(t, group);
-    const struct {
-        const char *name;
-        int width;
-        bool shown;
-    } columns[] = {{"GROUP", 15, true},
-                   {"CONSUMER-ID", 15, true},
-                   {"GROUP-INSTANCE-ID", 17, c.instance},
-                   {"HOST", 15, true},
-                   {"CLIENT-ID", 15, true},
-                   {"#PARTITIONS", c.verbose ? 15 : 16, true},
-                   {"CURRENT-EPOCH", 15, c.verbose},
-                   {"CURRENT-ASSIGNMENT", 20, c.verbose},
-                   {"TARGET-EPOCH", 15, c.verbose},
-                   {"TARGET-ASSIGNMENT", 20, c.verbose},
-                   {"UPGRADED", 0, c.upgraded}};
-    enum { N = sizeof(columns) / sizeof(columns[0]) };
-    int widths[N], n = 0;
-    struct table table;
+    const struct column columns[] = {
+        COLUMN("GROUP", "{group}", 15),
+        COLUMN("CONSUMER-ID", "{consumerId}", 15),
+        COLUMN("GROUP-INSTANCE-ID", "{groupInstanceId}", 17, .hidden = !c.instance),
+        COLUMN("HOST", "{host}", 15),
+        COLUMN("CLIENT-ID", "{clientId}", 15),
+        COLUMN("#PARTITIONS", "{count}", c.verbose ? 15 : 16),
+        COLUMN("CURRENT-EPOCH", "{epoch|-}", 15, .hidden = !c.verbose),
+        COLUMN("CURRENT-ASSIGNMENT", "{assignment}", 20, .hidden = !c.verbose),
+        COLUMN("TARGET-EPOCH", "{targetAssignmentEpoch|-}", 15, .hidden = !c.verbose),
+        COLUMN("TARGET-ASSIGNMENT", "{targetAssignment}", 20, .hidden = !c.verbose),
+        COLUMN("UPGRADED", "{upgraded}", .hidden = !c.upgraded),
+        {0}};
+    const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS};
+    bool table = flag_given(&t->flags, "members");
+    struct rows *r = &t->rows;
 
-    for (int i = 0; i < N; i++)
-        n += columns[i].shown;
-    table_init(&table, t->heap, n);
-    n = 0;
-    for (int i = 0; i < N; i++)
-        if (columns[i].shown) {
-            widths[n++] = columns[i].width;
-            table_cell(&table, "%s", columns[i].name);
-        }
-    for (int i = 0; i < group->n_members; i++)
-        member_cells(t, &table, c, group, &group->members[i]);
-    bytes_printf(&t->out, "\n");
-    screen_table_wide(t, &table, widths);
-    table_drop(&table);
-}
-
-static void assignment_json(struct json *j, const char *name, const struct positions *p)
-{
-    json_open(j, name, '[');
-    for (int i = 0; i < p->n; i++) {
-        json_open(j, NULL, '{');
-        json_text(j, "topic", p->v[i].topic);
-        json_int(j, "partition", p->v[i].partition);
-        json_close(j, '}');
-    }
-    json_close(j, ']');
-}
-
-static void members_json(struct json *j, const struct group *group)
-{
-    json_open(j, "members", '[');
+    if (table)
+        rows_printf(r, "\n");
+    rows_begin(r, "members", table ? &layout : NULL);
     for (int i = 0; i < group->n_members; i++) {
         const struct group_member *m = &group->members[i];
 
-        json_open(j, NULL, '{');
-        json_text(j, "consumerId", m->id);
-        json_text(j, "groupInstanceId", m->instance);
-        json_text(j, "host", m->host);
-        json_text(j, "clientId", m->client);
-        offset_json(j, "epoch", m->epoch);
-        assignment_json(j, "assignment", &m->assigned);
-        assignment_json(j, "targetAssignment", &m->target);
-        json_close(j, '}');
+        row_begin(r, NULL);
+        row_text(r, "consumerId", m->id);
+        row_text(r, "groupInstanceId", m->instance);
+        row_text(r, "host", m->host);
+        row_text(r, "clientId", m->client);
+        row_known(r, "epoch", m->epoch);
+        assignment_field(t, "assignment", &m->assigned);
+        assignment_field(t, "targetAssignment", &m->target);
+        row_label(r, "count", "%d", m->assigned.n);
+        row_label(r, "upgraded", "%s", m->upgraded < 0 ? "-" : m->upgraded ? "true" : "false");
+        row_end(r);
     }
-    json_close(j, ']');
+    rows_end(r);
 }
 
 /* ---- State ---- */
 
-static void state_text(struct tool *t, const struct group *group)
+static void state_print(struct tool *t, const struct group *group)
 {
-    static const char *const names[] = {"GROUP",   "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY",
-                                        "STATE",   "GROUP-EPOCH",      "TARGET-ASSIGNMENT-EPOCH",
-                                        "#MEMBERS"};
-    static const int wide[] = {15, 25, 20, 20, 15, 25, 0}, narrow[] = {15, 25, 20, 20, 0};
-    const struct FindCoordinatorResponse_Coordinator *c = group->coordinator;
     bool verbose = flag_given(&t->flags, "verbose");
-    struct table table;
+    const struct column columns[] = {
+        COLUMN("GROUP", "{group}", 15),
+        COLUMN("COORDINATOR (ID)", "{address}  ({coordinator})", 25),
+        COLUMN("ASSIGNMENT-STRATEGY", "{assignmentStrategy|-}", 20),
+        COLUMN("STATE", "{state}", 20),
+        COLUMN("GROUP-EPOCH", "{groupEpoch|-}", 15, .hidden = !verbose),
+        COLUMN("TARGET-ASSIGNMENT-EPOCH", "{targetAssignmentEpoch|-}", 25, .hidden = !verbose),
+        COLUMN("#MEMBERS", "{count}"),
+        {0}};
+    const struct FindCoordinatorResponse_Coordinator *c = group->coordinator;
+    struct rows *r = &t->rows;
 
-    table_init(&table, t->heap, verbose ? 7 : 5);
-    for (int i = 0; i < 7; i++)
-        if (verbose || i < 4 || i == 6)
-            table_cell(&table, "%s", names[i]);
-    text_cell(&table, group->id);
-    table_cell(&table, "%.*s:%d  (%d)", (int)c->host.len, c->host.p, c->port, c->node_id);
-    text_cell(&table, group->assignor.len ? group->assignor : SLICE("-"));
-    text_cell(&table, group->state);
-    if (verbose) {
-        number_cell(&table, group->epoch);
-        number_cell(&table, group->target_epoch);
-    }
-    table_cell(&table, "%d", group->n_members);
-    bytes_printf(&t->out, "\n");
-    screen_table_wide(t, &table, verbose ? wide : narrow);
-    table_drop(&table);
-}
-
-static void state_json(struct json *j, const struct group *group)
-{
-    json_text(j, "group", group->id);
-    json_text(j, "state", group->state);
-    json_int(j, "coordinator", group->coordinator->node_id);
-    json_text(j, "assignmentStrategy", group->assignor.len ? group->assignor : SLICE_NULL);
-    offset_json(j, "groupEpoch", group->epoch);
-    offset_json(j, "targetAssignmentEpoch", group->target_epoch);
+    row_label(r, "address", "%.*s:%d", (int)c->host.len, c->host.p, c->port);
+    row_label(r, "count", "%d", group->n_members);
+    rows_printf(r, "\n");
+    row_print_table(r, &(struct layout){.columns = columns, .padding = PAD_WIDTHS});
 }
 
 /* ---- All groups ---- */
 
-static void state_tell(struct tool *t, const struct group *group)
+static void state_warn(struct tool *t, const struct group *group)
 {
     if (slice_eq(group->state, SLICE("Empty")))
         tool_warn(t, "\nConsumer group '%.*s' has no active members.", (int)group->id.len, group->id.p);
@@ -388,58 +277,42 @@ static void state_tell(struct tool *t, const struct group *group)
         tool_warn(t, "\nWarning: Consumer group '%.*s' is rebalancing.", (int)group->id.len, group->id.p);
 }
 
-static void group_json(struct tool *t, struct json *j, const struct group *group)
+static void group_print(struct tool *t, const struct group *group, struct lags lags)
 {
-    json_open(j, NULL, '{');
-    state_json(j, group);
-    if (!flag_given(&t->flags, "state"))
-        members_json(j, group);
-    if (!flag_given(&t->flags, "state") && !flag_given(&t->flags, "members"))
-        offsets_json(j, rows_complete(t, group));
-    json_close(j, '}');
-}
+    struct rows *r = &t->rows;
 
-static void group_text(struct tool *t, const struct group *group)
-{
-    state_tell(t, group);
+    if (rows_are_text(r))
+        state_warn(t, group);
+    row_begin(r, NULL);
+    row_text(r, "group", group->id);
+    row_text(r, "state", group->state);
+    row_int(r, "coordinator", group->coordinator->node_id);
+    row_text(r, "assignmentStrategy", group->assignor.len ? group->assignor : SLICE_NULL);
+    row_known(r, "groupEpoch", group->epoch);
+    row_known(r, "targetAssignmentEpoch", group->target_epoch);
     if (flag_given(&t->flags, "state")) {
-        state_text(t, group);
-    } else if (flag_given(&t->flags, "members")) {
-        members_text(t, group);
+        state_print(t, group);
     } else {
-        struct lag_rows rows = rows_complete(t, group);
-
-        if (rows.n)
-            offsets_text(t, rows);
+        members_print(t, group);
+        if (!flag_given(&t->flags, "members"))
+            offsets_print(t, lags);
     }
+    row_end(r);
 }
 
-static void describe_print(struct tool *t)
+static void describe_print(struct tool *t, const struct groups *g, struct lags lags)
 {
-    const struct groups *g = t->state;
-    struct json j = tool_json(t);
+    rows_begin(&t->rows, NULL, NULL);
+    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+        struct lags own = lags_take(&lags, group);
 
-    positions_read(t, &g->ends);
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < g->n; i++) {
-        struct group *group = &g->v[i];
-
-        if (!group->exists) {
+        if (group->exists)
+            group_print(t, group, own);
+        else
             tool_fail(t, "there is no consumer group %.*s; `weir consumer-groups --list` shows all groups",
                       (int)group->id.len, group->id.p);
-            continue;
-        }
-        qsort(group->members, (size_t)group->n_members, sizeof(*group->members), most_partitions_first);
-        if (t->json)
-            group_json(t, &j, group);
-        else
-            group_text(t, group);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_end(&t->rows);
 }
 
 /* ---- Watching ---- */
@@ -467,36 +340,36 @@ static int sample_order(const void *a, const void *b)
     return order ? order : position_order(&x->at, &y->at);
 }
 
-static const struct sample *sample_find(const struct watch *w, const struct row *r)
+static const struct sample *sample_find(const struct watch *w, const struct lag *r)
 {
     struct sample key = {r->group->id, {.topic = r->topic, .partition = r->partition}, 0};
 
     return w->n ? bsearch(&key, w->v, (size_t)w->n, sizeof(key), sample_order) : NULL;
 }
 
-static void samples_take(struct tool *t, struct watch *w, struct lag_rows rows)
+static void samples_take(struct tool *t, struct watch *w, struct lags lags)
 {
     struct arena *a = &w->arenas[w->turn ^= 1];
 
     arena_reset(a);
-    w->v = arena_alloc(a, ((size_t)rows.n + 1) * sizeof(*w->v));
-    w->n = rows.n;
-    for (int i = 0; i < rows.n; i++)
-        w->v[i] = (struct sample){.group = arena_copy(a, rows.v[i].group->id),
-                                  .at = {.topic = arena_copy(a, rows.v[i].topic),
-                                         .partition = rows.v[i].partition,
-                                         .offset = committed_of(&rows.v[i])},
-                                  .end = rows.v[i].end};
+    w->v = arena_alloc(a, ((size_t)lags.n + 1) * sizeof(*w->v));
+    w->n = lags.n;
+    for (int i = 0; i < lags.n; i++)
+        w->v[i] = (struct sample){.group = arena_copy(a, lags.v[i].group->id),
+                                  .at = {.topic = arena_copy(a, lags.v[i].topic),
+                                         .partition = lags.v[i].partition,
+                                         .offset = committed_of(&lags.v[i])},
+                                  .end = lags.v[i].end};
     qsort(w->v, (size_t)w->n, sizeof(*w->v), sample_order);
-    w->taken = loop_now(t->net);
+    w->taken = session_now(t);
 }
 
-static void rate_cell(struct table *table, int64_t records, double seconds)
+static void rate_label(struct rows *r, const char *key, int64_t records, double seconds)
 {
     if (seconds > 0)
-        table_cell(table, "%.0f", (double)records / seconds);
+        row_label(r, key, "%.0f", (double)records / seconds);
     else
-        table_cell(table, "-");
+        row_label(r, key, "-");
 }
 
 /* What has changed since the last refresh. seconds is 0 at the first one. */
@@ -505,7 +378,7 @@ struct progress {
     double seconds;
 };
 
-static struct progress progress_of(const struct watch *w, const struct row *r, double seconds)
+static struct progress progress_of(const struct watch *w, const struct lag *r, double seconds)
 {
     const struct sample *before = sample_find(w, r);
     struct progress p = {.lag = has_lag(r) ? r->end - r->committed->offset : 0};
@@ -519,58 +392,68 @@ static struct progress progress_of(const struct watch *w, const struct row *r, d
     return p;
 }
 
-static void titles(struct table *table, const char *const *names)
+static void watch_groups(struct rows *r, const struct watch *w, const struct groups *g, struct lags lags,
+                         double seconds)
 {
-    for (; *names; names++)
-        table_cell(table, "%s", *names);
-}
+    static const struct column columns[] = {COLUMN("GROUP", "{group}"),
+                                            COLUMN("STATE", "{state}"),
+                                            COLUMN("#MEMBERS", "{members}"),
+                                            COLUMN("LAG", "{lag|-}"),
+                                            COLUMN("CONSUMED/S", "{consumed}"),
+                                            COLUMN("WRITTEN/S", "{written}"),
+                                            {0}};
+    static const struct layout layout = {.columns = columns};
 
-static void watch_text(struct tool *t, struct lag_rows rows)
-{
-    static const char *const sums[] = {"GROUP", "STATE", "#MEMBERS", "LAG", "CONSUMED/S", "WRITTEN/S", NULL};
-    static const char *const parts[] = {"GROUP",          "TOPIC", "PARTITION",  "CURRENT-OFFSET",
-                                        "LOG-END-OFFSET", "LAG",   "CONSUMED/S", "WRITTEN/S",
-                                        "CLIENT-ID",      NULL};
-    const struct groups *g = t->state;
-    double seconds = g->watch->taken ? (double)(loop_now(t->net) - g->watch->taken) / 1e9 : 0;
-    struct table groups, partitions;
-
-    table_init(&groups, t->heap, 6);
-    table_init(&partitions, t->heap, 9);
-    titles(&groups, sums);
-    titles(&partitions, parts);
-    for (int i = 0, at = 0; i < g->n; i++) {
+    rows_begin(r, NULL, &layout);
+    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+        struct lags own = lags_take(&lags, group);
         struct progress sum = {0};
 
-        for (; at < rows.n && rows.v[at].group == &g->v[i]; at++) {
-            const struct row *r = &rows.v[at];
-            struct progress p = progress_of(g->watch, r, seconds);
+        for (int i = 0; i < own.n; i++) {
+            struct progress p = progress_of(w, &own.v[i], seconds);
 
-            text_cell(&partitions, r->group->id);
-            text_cell(&partitions, r->topic);
-            number_cell(&partitions, r->partition);
-            number_cell(&partitions, committed_of(r));
-            number_cell(&partitions, r->end);
-            lag_cell(&partitions, r);
-            rate_cell(&partitions, p.consumed, p.seconds);
-            rate_cell(&partitions, p.written, p.seconds);
-            text_cell(&partitions, r->member ? r->member->client : SLICE("-"));
             sum.lag += p.lag;
             sum.consumed += p.consumed;
             sum.written += p.written;
         }
-        text_cell(&groups, g->v[i].id);
-        text_cell(&groups, g->v[i].exists ? g->v[i].state : SLICE("doesn't exist yet"));
-        number_cell(&groups, g->v[i].n_members);
-        number_cell(&groups, sum.lag);
-        rate_cell(&groups, sum.consumed, seconds);
-        rate_cell(&groups, sum.written, seconds);
+        row_begin(r, NULL);
+        row_text(r, "group", group->id);
+        row_text(r, "state", group->exists ? group->state : SLICE("doesn't exist yet"));
+        row_int(r, "members", group->n_members);
+        row_known(r, "lag", sum.lag);
+        rate_label(r, "consumed", sum.consumed, seconds);
+        rate_label(r, "written", sum.written, seconds);
+        row_end(r);
     }
-    table_print(&groups, &t->out);
-    bytes_printf(&t->out, "\n");
-    table_print(&partitions, &t->out);
-    table_drop(&groups);
-    table_drop(&partitions);
+    rows_end(r);
+}
+
+static void watch_partitions(struct rows *r, const struct watch *w, struct lags lags, double seconds)
+{
+    static const struct column columns[] = {COLUMN("GROUP", "{group}"),
+                                            COLUMN("TOPIC", "{topic}"),
+                                            COLUMN("PARTITION", "{partition}"),
+                                            COLUMN("CURRENT-OFFSET", "{currentOffset|-}"),
+                                            COLUMN("LOG-END-OFFSET", "{logEndOffset|-}"),
+                                            COLUMN("LAG", "{lag|-}"),
+                                            COLUMN("CONSUMED/S", "{consumed}"),
+                                            COLUMN("WRITTEN/S", "{written}"),
+                                            COLUMN("CLIENT-ID", "{clientId|-}"),
+                                            {0}};
+    static const struct layout layout = {.columns = columns};
+
+    rows_begin(r, NULL, &layout);
+    for (const struct lag *l = lags.v; l < lags.v + lags.n; l++) {
+        struct progress p = progress_of(w, l, seconds);
+
+        row_begin(r, NULL);
+        row_text(r, "group", l->group->id);
+        lag_fields(r, l);
+        rate_label(r, "consumed", p.consumed, p.seconds);
+        rate_label(r, "written", p.written, p.seconds);
+        row_end(r);
+    }
+    rows_end(r);
 }
 
 /* Overwrites the screen with t->out, without flicker. Lines are cut at its edge, and those below it are left out. */
@@ -594,59 +477,61 @@ static void screen_draw(struct tool *t, int lines)
     bytes_drop(&screen);
 }
 
-static void watch_print(struct tool *t)
+static void watch_print(struct tool *t, struct watch *w, const struct groups *g, struct lags lags)
 {
-    const struct groups *g = t->state;
     int lines = t->world->terminal_lines(t->world->arg);
-    struct lag_rows all = {0};
-    size_t room = 0;
+    double seconds = w->taken ? (double)(session_now(t) - w->taken) / NS_PER_S : 0;
+    struct rows plain; /* screen_draw() cuts the lines, so the tables aren't fitted */
 
-    if (t->json) {
-        describe_print(t);
-        tool_flush(t);
-        return;
-    }
-    positions_read(t, &g->ends);
-    for (int i = 0; i < g->n; i++)
-        room += (size_t)rows_of(t, &g->v[i]).n;
-    all.v = arena_alloc(&t->arena, (room + 1) * sizeof(*all.v));
-    for (int i = 0; i < g->n; i++) {
-        struct lag_rows rows = rows_complete(t, &g->v[i]);
-
-        memcpy(all.v + all.n, rows.v, (size_t)rows.n * sizeof(*rows.v));
-        all.n += rows.n;
-    }
-    watch_text(t, all);
-    samples_take(t, g->watch, all);
+    rows_init(&plain, &t->out, ROWS_PLAIN, 0);
+    watch_groups(&plain, w, g, lags, seconds);
+    rows_printf(&plain, "\n");
+    watch_partitions(&plain, w, lags, seconds);
+    rows_drop(&plain);
+    samples_take(t, w, lags);
     if (lines)
         screen_draw(t, lines);
     else
         bytes_printf(&t->out, "\n");
-    tool_flush(t);
 }
 
-/* This is the first step, so that there is another refresh even if this one fails. */
-static void watch_again(struct tool *t)
+/* ---- The action ---- */
+
+/* w: NULL without --watch. */
+static void describe(struct tool *t, struct watch *w)
 {
-    tool_repeat(t, WATCH_MS);
+    struct lags lags = {0};
+    struct groups g;
+
+    if (!groups_read_details(t, &g))
+        return;
+    for (struct group *group = g.v; group < g.v + g.n; group++)
+        if (group->n_members)
+            qsort(group->members, (size_t)group->n_members, sizeof(*group->members), most_partitions_first);
+    if (!flag_given(&t->flags, "state") && !flag_given(&t->flags, "members") && !lags_read(t, &g, &lags))
+        return;
+    if (w && rows_are_text(&t->rows))
+        watch_print(t, w, &g, lags);
+    else
+        describe_print(t, &g, lags);
 }
 
-static void watch_begin(struct tool *t, const tool_step *steps)
+/* Runs until Ctrl-C. It goes on after an error, because the cluster may come back. */
+static void watch_forever(struct tool *t)
 {
-    struct groups *g = t->state;
+    struct watch w = {0};
 
-    g->watch = arena_alloc(&t->arena, sizeof(*g->watch));
-    arena_init(&g->watch->arenas[0], t->heap, SIZE_MAX);
-    arena_init(&g->watch->arenas[1], t->heap, SIZE_MAX);
-    tool_steps(t, steps);
+    arena_init(&w.arenas[0], t->heap, SIZE_MAX);
+    arena_init(&w.arenas[1], t->heap, SIZE_MAX);
+    for (;;) {
+        describe(t, &w);
+        if (!session_again(t))
+            session_restart(t, WATCH_MS);
+    }
 }
 
 void consumer_groups_describe(struct tool *t)
 {
-    static const tool_step steps[] = {STEPS_DESCRIBE, ends_topics, ends_ask, describe_print, NULL};
-    static const tool_step members_steps[] = {STEPS_DESCRIBE, describe_print, NULL};
-    static const tool_step watch_steps[] = {watch_again, STEPS_DESCRIBE, ends_topics,
-                                            ends_ask,    watch_print,    NULL};
     bool state = flag_given(&t->flags, "state"), members = flag_given(&t->flags, "members"),
          watch = flag_given(&t->flags, "watch");
 
@@ -655,8 +540,11 @@ void consumer_groups_describe(struct tool *t)
     else if (state && *flag_text(&t->flags, "state"))
         tool_usage(t, "--describe --state takes no value: --state %s lists groups, with --list",
                    flag_text(&t->flags, "state"));
-    else if (watch)
-        watch_begin(t, watch_steps);
-    else
-        tool_steps(t, state || members ? members_steps : steps);
+    if (t->ended || !session_begin(t))
+        return;
+    if (watch)
+        watch_forever(t);
+    do
+        describe(t, NULL);
+    while (session_again(t));
 }

@@ -2,7 +2,6 @@
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
-#include "tools/cli/screen.h"
 #include "tools/groups/groups.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -28,20 +27,20 @@ struct move {
     struct position to;
 };
 
+typedef VECTOR(struct move) moves;
+
+/* The arguments. */
 struct reset {
     enum target target;
-    struct positions typed; /* by --topic */
+    const struct flag_value *groups;
+    struct positions named; /* by --topic */
     int64_t time;           /* of --to-datetime, --by-duration */
-    struct move *file;
-    int n_file;
-    /* of one run */
-    struct client_call *topics;
-    struct positions_asked first, last, timed;
-    struct move *v; /* by group, in the order of g->v */
-    int n;
-    struct client_call **commits;
-    int n_commits;
-    bool skipped; /* a group has members */
+    moves file;
+};
+
+/* The first and the end offsets of the partitions' logs, and their offsets at reset.time. */
+struct log_offsets {
+    struct positions first, last, timed;
 };
 
 /* ---- Which partitions ---- */
@@ -53,75 +52,60 @@ static bool is_inactive(const struct group *group)
 }
 
 /* The partitions of a group that get new offsets. With --from-file, they have these offsets already. */
-static struct positions scope_of(struct tool *t, const struct group *group, const struct MetadataResponse *m)
+static struct positions scope_of(struct tool *t, const struct reset *r, const struct group *group,
+                                 const struct MetadataResponse *m)
 {
-    const struct groups *g = t->state;
-    const struct reset *r = g->reset;
     struct positions out = {0};
 
+    if (!is_inactive(group))
+        return out;
     if (r->target != FROM_FILE)
-        return flag_given(&t->flags, "all-topics") ? group->committed : positions_expand(t, &r->typed, m);
-    out.v = arena_alloc(&t->arena, ((size_t)r->n_file + 1) * sizeof(*out.v));
-    for (int i = 0; i < r->n_file; i++)
-        if (slice_eq(r->file[i].group, group->id))
-            out.v[out.n++] = r->file[i].to;
+        return flag_given(&t->flags, "all-topics") ? group->committed : positions_expand(t, &r->named, m);
+    for (int i = 0; i < r->file.n; i++)
+        if (slice_eq(r->file.v[i].group, group->id))
+            *vector_add(session_arena(t), &out) = r->file.v[i].to;
     positions_sort(&out);
     return out;
 }
 
-/* The same for all groups that can be reset. */
-static struct positions scopes_join(struct tool *t, const struct MetadataResponse *m)
+/* The same for all groups together. */
+static struct positions scopes_join(struct tool *t, const struct reset *r, const struct groups *g,
+                                    const struct MetadataResponse *m)
 {
-    const struct groups *g = t->state;
-    struct positions *scopes = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(*scopes)), out = {0};
-    size_t room = 0;
+    struct positions out = {0};
 
-    for (int i = 0; i < g->n; i++)
-        if (is_inactive(&g->v[i])) {
-            scopes[i] = scope_of(t, &g->v[i], m);
-            room += (size_t)scopes[i].n;
-        }
-    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
-    for (int i = 0; i < g->n; i++)
-        for (int k = 0; k < scopes[i].n; k++) {
-            out.v[out.n] = scopes[i].v[k];
-            out.v[out.n++].leader = NO_PARTITION;
-        }
+    for (int i = 0; i < g->n; i++) {
+        struct positions scope = scope_of(t, r, &g->v[i], m);
+
+        for (int k = 0; k < scope.n; k++)
+            *vector_add(session_arena(t), &out) = (struct position){
+                .topic = scope.v[k].topic, .partition = scope.v[k].partition, .leader = NO_PARTITION};
+    }
     positions_sort(&out);
     return out;
 }
 
-static void topics_ask(struct tool *t)
+/* Prints a warning for each group that has members, and returns their number. */
+static int active_groups_warn(struct tool *t, const struct groups *g)
 {
-    const struct groups *g = t->state;
-    struct reset *r = g->reset;
-    struct positions at = r->typed;
+    int n = 0;
 
-    r->n = r->n_commits = 0;
-    r->skipped = false;
     for (int i = 0; i < g->n; i++)
         if (!is_inactive(&g->v[i])) {
             tool_warn(t,
                       "weir: the offsets of group %.*s were not changed, because it has members (%.*s); stop "
                       "its consumers first",
                       (int)g->v[i].id.len, g->v[i].id.p, (int)g->v[i].state.len, g->v[i].state.p);
-            r->skipped = true;
+            n++;
         }
-    if (!at.n)
-        at = scopes_join(t, NULL);
-    r->topics = positions_topics(t, &at);
+    return n;
 }
 
-static void offsets_ask(struct tool *t)
+static bool log_offsets_read(struct tool *t, const struct reset *r, const struct groups *g,
+                             const struct MetadataResponse *m, struct log_offsets *out)
 {
-    const struct groups *g = t->state;
-    struct reset *r = g->reset;
-    const struct MetadataResponse *m = tool_answer(t, r->topics);
-    struct positions at;
+    struct positions at = scopes_join(t, r, g, m);
 
-    if (!m)
-        return;
-    at = scopes_join(t, m);
     positions_place(&at, m);
     for (int i = 0; i < at.n && !t->ended; i++)
         if (at.v[i].partition < 0)
@@ -130,12 +114,13 @@ static void offsets_ask(struct tool *t)
         else if (at.v[i].leader == NO_PARTITION)
             tool_fail(t, "there is no partition %.*s-%d", (int)at.v[i].topic.len, at.v[i].topic.p,
                       at.v[i].partition);
-    if (t->ended)
-        return;
-    positions_ask(t, &r->first, at, POSITION_EARLIEST);
-    positions_ask(t, &r->last, at, POSITION_LATEST);
-    if (r->target == TO_DATETIME || r->target == BY_DURATION)
-        positions_ask(t, &r->timed, at, r->time);
+    if (!t->ended)
+        out->first = positions_offsets(t, &at, POSITION_EARLIEST);
+    if (!t->ended)
+        out->last = positions_offsets(t, &at, POSITION_LATEST);
+    if (!t->ended && (r->target == TO_DATETIME || r->target == BY_DURATION))
+        out->timed = positions_offsets(t, &at, r->time);
+    return !t->ended;
 }
 
 /* ---- Where to ---- */
@@ -151,12 +136,12 @@ static int64_t in_log(struct tool *t, const struct position *p, int64_t offset, 
     return out;
 }
 
-static int64_t target_of(struct tool *t, const struct group *group, const struct position *p)
+static int64_t target_of(struct tool *t, const struct reset *r, const struct log_offsets *log,
+                         const struct group *group, const struct position *p)
 {
-    const struct reset *r = ((const struct groups *)t->state)->reset;
     const struct position *committed = positions_find(&group->committed, p->topic, p->partition);
-    int64_t first = positions_find(&r->first.at, p->topic, p->partition)->offset,
-            last = positions_find(&r->last.at, p->topic, p->partition)->offset, timed;
+    int64_t first = positions_find(&log->first, p->topic, p->partition)->offset,
+            last = positions_find(&log->last, p->topic, p->partition)->offset, timed;
 
     if (first < 0 || last < 0) {
         tool_fail(t, "nothing was changed, because the offsets of %.*s-%d can't be read", (int)p->topic.len,
@@ -180,7 +165,7 @@ static int64_t target_of(struct tool *t, const struct group *group, const struct
         return -1;
     case TO_DATETIME:
     case BY_DURATION:
-        timed = positions_find(&r->timed.at, p->topic, p->partition)->offset;
+        timed = positions_find(&log->timed, p->topic, p->partition)->offset;
         if (timed < 0 && t->as_script)
             bytes_printf(
                 &t->out,
@@ -195,16 +180,42 @@ static int64_t target_of(struct tool *t, const struct group *group, const struct
     }
 }
 
-static void commit_ask(struct tool *t, const struct group *group, const struct move *v, int n)
+static bool moves_choose(struct tool *t, const struct reset *r, const struct groups *g, moves *out)
 {
-    struct reset *r = ((const struct groups *)t->state)->reset;
-    struct OffsetCommitRequest *in = tool_request(t, API_OffsetCommit);
+    struct positions topics = r->named.n ? r->named : scopes_join(t, r, g, NULL);
+    const struct MetadataResponse *m = positions_metadata(t, &topics);
+    struct log_offsets log = {0};
+
+    if (!m || !log_offsets_read(t, r, g, m, &log))
+        return false;
+    for (const struct group *group = g->v; group < g->v + g->n && !t->ended; group++) {
+        const struct positions scope = scope_of(t, r, group, m);
+
+        if (r->target == FROM_FILE && is_inactive(group) && scope.n == 0)
+            tool_fail(t, "nothing was changed, because %s doesn't mention group %.*s",
+                      flag_text(&t->flags, "from-file"), (int)group->id.len, group->id.p);
+        for (int k = 0; k < scope.n && !t->ended; k++) {
+            struct move *move = vector_add(session_arena(t), out);
+
+            *move = (struct move){group->id, scope.v[k]};
+            move->to.offset = target_of(t, r, &log, group, &scope.v[k]);
+        }
+    }
+    return !t->ended;
+}
+
+/* ---- Committing ---- */
+
+static struct client_call *commit_request(struct tool *t, const struct group *group, const struct move *v,
+                                          int n)
+{
+    struct OffsetCommitRequest *in = session_request(t, API_OffsetCommit);
     struct OffsetCommitRequest_OffsetCommitRequestTopic *topic = NULL;
     struct OffsetCommitRequest_OffsetCommitRequestPartition *partitions =
-        proto_new(&OffsetCommitRequest_OffsetCommitRequestPartition_type, &t->arena, n);
+        proto_new(&OffsetCommitRequest_OffsetCommitRequestPartition_type, session_arena(t), n);
 
     in->group_id = group->id;
-    PROTO_ARRAY_NEW(&t->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, n);
+    PROTO_ARRAY_NEW(session_arena(t), OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, n);
     in->topics.n = 0;
     for (int i = 0; i < n; i++) {
         if (!topic || !slice_eq(topic->name, v[i].to.topic)) {
@@ -219,59 +230,24 @@ static void commit_ask(struct tool *t, const struct group *group, const struct m
         p->committed_offset = v[i].to.offset;
         p->committed_metadata = SLICE("");
     }
-    r->commits[r->n_commits] = tool_ask(t, client_node(group->coordinator->node_id), API_OffsetCommit, in);
-    r->commits[r->n_commits++]->version_max = 9; /* the last that names topics */
+    struct client_call *call = session_add(t, client_node(group->coordinator->node_id), API_OffsetCommit, in);
+    call->version_max = 9; /* the last that names topics */
+    return call;
 }
 
-static void offsets_choose(struct tool *t)
+static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
 {
-    const struct groups *g = t->state;
-    struct reset *r = g->reset;
-    struct positions *scopes = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(*scopes));
-    size_t room = 0;
+    VECTOR(struct client_call *) calls = {0};
 
-    positions_read(t, &r->first);
-    positions_read(t, &r->last);
-    if (r->timed.n_calls)
-        positions_read(t, &r->timed);
-    for (int i = 0; i < g->n && !t->ended; i++)
-        if (is_inactive(&g->v[i])) {
-            scopes[i] = scope_of(t, &g->v[i], r->topics->out);
-            room += (size_t)scopes[i].n;
-        }
-    r->v = arena_alloc(&t->arena, (room + 1) * sizeof(*r->v));
-    r->commits = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(struct client_call *));
-    for (int i = 0; i < g->n && !t->ended; i++) {
-        const struct positions scope = scopes[i];
-
-        if (r->target == FROM_FILE && is_inactive(&g->v[i]) && scope.n == 0)
-            tool_fail(t, "nothing was changed, because %s doesn't mention group %.*s",
-                      flag_text(&t->flags, "from-file"), (int)g->v[i].id.len, g->v[i].id.p);
-        for (int k = 0; k < scope.n && !t->ended; k++) {
-            struct move *m = &r->v[r->n++];
-
-            *m = (struct move){g->v[i].id, scope.v[k]};
-            m->to.offset = target_of(t, &g->v[i], &scope.v[k]);
-        }
-    }
-    if (t->ended || !flag_given(&t->flags, "execute"))
-        return;
-    for (int i = 0, n; i < r->n; i += n) {
-        for (n = 0; i + n < r->n && slice_eq(r->v[i].group, r->v[i + n].group);)
+    for (int i = 0, n; i < m->n; i += n) {
+        for (n = 0; i + n < m->n && slice_eq(m->v[i].group, m->v[i + n].group);)
             n++;
-        commit_ask(t, group_named(g, r->v[i].group), &r->v[i], n);
+        *vector_add(session_arena(t), &calls) = commit_request(t, group_named(g, m->v[i].group), &m->v[i], n);
     }
-}
-
-/* ---- Results ---- */
-
-static bool commits_read(struct tool *t)
-{
-    const struct reset *r = ((const struct groups *)t->state)->reset;
-
-    for (int c = 0; c < r->n_commits; c++) {
-        const struct OffsetCommitRequest *in = r->commits[c]->in;
-        const struct OffsetCommitResponse *out = tool_answer(t, r->commits[c]);
+    session_wait(t);
+    for (int c = 0; c < calls.n; c++) {
+        const struct OffsetCommitRequest *in = calls.v[c]->in;
+        const struct OffsetCommitResponse *out = tool_answer(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
@@ -288,6 +264,8 @@ static bool commits_read(struct tool *t)
     return !t->ended;
 }
 
+/* ---- Results ---- */
+
 /* As the library of Kafka's tool writes a field: quoted if it has to be, or if it is long. */
 static void csv_field(struct bytes *out, struct slice text)
 {
@@ -303,71 +281,52 @@ static void csv_field(struct bytes *out, struct slice text)
         bytes_printf(out, "%.*s,", (int)text.len, text.p);
 }
 
-static void export_print(struct tool *t, const struct reset *r, bool one_group)
+/* With --export the text is CSV, which has a column for the group only if there are several. */
+static void moves_print(struct tool *t, const moves *m, bool one_group)
 {
-    for (int i = 0; i < r->n; i++) {
-        if (!one_group)
-            csv_field(&t->out, r->v[i].group);
-        csv_field(&t->out, r->v[i].to.topic);
-        bytes_printf(&t->out, "%d,%" PRId64 "\n", r->v[i].to.partition, r->v[i].to.offset);
+    static const struct column columns[] = {COLUMN("GROUP", "{group}", 15),
+                                            COLUMN("TOPIC", "{topic}", 15),
+                                            COLUMN("PARTITION", "{partition}", 10),
+                                            COLUMN("NEW-OFFSET", "{newOffset}"),
+                                            {0}};
+    static const struct layout table = {.columns = columns, .padding = PAD_WIDTHS};
+    bool csv = flag_given(&t->flags, "export");
+    struct rows *r = &t->rows;
+
+    rows_begin(r, NULL, csv ? NULL : &table);
+    for (const struct move *move = m->v; move < m->v + m->n; move++) {
+        row_begin(r, NULL);
+        row_text(r, "group", move->group);
+        row_text(r, "topic", move->to.topic);
+        row_int(r, "partition", move->to.partition);
+        row_int(r, "newOffset", move->to.offset);
+        if (csv) {
+            if (!one_group)
+                csv_field(rows_text(r), move->group);
+            csv_field(rows_text(r), move->to.topic);
+            row_print(r, "{partition},{newOffset}\n");
+        }
+        row_end(r);
     }
-    bytes_printf(&t->out, "\n");
+    rows_printf(r, "\n"); /* after the CSV, before the table */
+    rows_end(r);
 }
 
-static void moves_json(struct tool *t, const struct reset *r)
+static void reset(struct tool *t, const struct reset *r)
 {
-    struct json j = tool_json(t);
+    bool execute = flag_given(&t->flags, "execute");
+    struct groups g;
+    moves m = {0};
 
-    json_open(&j, NULL, '[');
-    for (int i = 0; i < r->n; i++) {
-        json_open(&j, NULL, '{');
-        json_text(&j, "group", r->v[i].group);
-        json_text(&j, "topic", r->v[i].to.topic);
-        json_int(&j, "partition", r->v[i].to.partition);
-        json_int(&j, "newOffset", r->v[i].to.offset);
-        json_close(&j, '}');
-    }
-    json_close(&j, ']');
-    bytes_printf(&t->out, "\n");
-}
-
-static void moves_text(struct tool *t, const struct reset *r)
-{
-    static const int widths[] = {15, 15, 10, 0};
-    struct table table;
-
-    table_init(&table, t->heap, 4);
-    table_cell(&table, "GROUP");
-    table_cell(&table, "TOPIC");
-    table_cell(&table, "PARTITION");
-    table_cell(&table, "NEW-OFFSET");
-    for (int i = 0; i < r->n; i++) {
-        table_cell(&table, "%.*s", (int)r->v[i].group.len, r->v[i].group.p);
-        table_cell(&table, "%.*s", (int)r->v[i].to.topic.len, r->v[i].to.topic.p);
-        table_cell(&table, "%d", r->v[i].to.partition);
-        table_cell(&table, "%" PRId64, r->v[i].to.offset);
-    }
-    bytes_printf(&t->out, "\n");
-    screen_table_wide(t, &table, widths);
-    table_drop(&table);
-}
-
-static void moves_print(struct tool *t)
-{
-    const struct groups *g = t->state;
-    const struct reset *r = g->reset;
-
-    if (!commits_read(t))
+    if (!groups_read_details(t, &g))
         return;
-    if (t->json)
-        moves_json(t, r);
-    else if (flag_given(&t->flags, "export"))
-        export_print(t, r, g->names->n == 1);
-    else
-        moves_text(t, r);
-    if (!flag_given(&t->flags, "execute") && !flag_given(&t->flags, "dry-run"))
+    int skipped = active_groups_warn(t, &g);
+    if (!moves_choose(t, r, &g, &m) || (execute && !moves_commit(t, &g, &m)))
+        return;
+    moves_print(t, &m, r->groups->n == 1);
+    if (!execute && !flag_given(&t->flags, "dry-run"))
         tool_warn(t, "nothing was changed, because --execute is missing; --dry-run hides this warning");
-    if (r->skipped)
+    if (skipped)
         t->exit = EXIT_FAILED;
 }
 
@@ -393,18 +352,17 @@ static struct slice csv_next(struct tool *t, const char **at)
 }
 
 /* [group,]topic,partition,offset */
-static bool line_parse(struct tool *t, const char *line, struct move *m)
+static bool line_parse(struct tool *t, const struct reset *r, const char *line, struct move *m)
 {
-    const struct groups *g = t->state;
     struct slice fields[5];
     int n = 0;
     char *end[2];
 
     while (*line && n < 5)
         fields[n++] = csv_next(t, &line);
-    if (n != 4 && (n != 3 || g->names->n != 1))
+    if (n != 4 && (n != 3 || r->groups->n != 1))
         return false;
-    m->group = n == 4 ? fields[0] : SLICE(g->names->list[0]);
+    m->group = n == 4 ? fields[0] : SLICE(r->groups->list[0]);
     m->to = (struct position){.topic = fields[n - 3],
                               .partition = (int32_t)strtol((const char *)fields[n - 2].p, &end[0], 10),
                               .offset = strtoll((const char *)fields[n - 1].p, &end[1], 10)};
@@ -422,10 +380,9 @@ static void plan_read(struct tool *t, struct reset *r)
     bytes_drop(&text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    r->file = arena_alloc(&t->arena, (strlen(rest) + 1) * sizeof(*r->file));
     for (int i = 1; !t->ended && (line = strsep(&rest, "\n")); i++) {
         line[strcspn(line, "\r")] = 0;
-        if (*line && !line_parse(t, line, &r->file[r->n_file++]))
+        if (*line && !line_parse(t, r, line, vector_add(&t->arena, &r->file)))
             tool_fail(t, "%s, line %d: \"%s\" isn't topic,partition,offset, nor group,topic,partition,offset",
                       path, i, line);
     }
@@ -460,20 +417,20 @@ static bool target_parse(struct tool *t, struct reset *r)
 
 void consumer_groups_reset(struct tool *t)
 {
-    static const tool_step steps[] = {STEPS_DESCRIBE, topics_ask,  offsets_ask,
-                                      offsets_choose, moves_print, NULL};
-    struct groups *g = t->state;
-    struct reset *r = g->reset = arena_alloc(&t->arena, sizeof(*r));
+    struct reset r = {.groups = flag_list(&t->flags, "group")};
 
-    if (!target_parse(t, r))
+    if (!target_parse(t, &r))
         return;
     if (flag_given(&t->flags, "dry-run") && flag_given(&t->flags, "execute"))
         tool_usage(t, "--dry-run can't be combined with --execute");
-    else if (flag_given(&t->flags, "topic") + flag_given(&t->flags, "all-topics") != (r->target != FROM_FILE))
-        tool_usage(t, r->target == FROM_FILE
+    else if (flag_given(&t->flags, "topic") + flag_given(&t->flags, "all-topics") != (r.target != FROM_FILE))
+        tool_usage(t, r.target == FROM_FILE
                           ? "--from-file can't be combined with --topic and --all-topics, because the file "
                             "names the topics"
                           : "--reset-offsets needs --topic NAME, --topic NAME:0,1 or --all-topics");
-    else if (positions_parse(t, flag_list(&t->flags, "topic"), &r->typed))
-        tool_steps(t, steps);
+    if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &r.named) || !session_begin(t))
+        return;
+    do
+        reset(t, &r);
+    while (session_again(t));
 }

@@ -7,50 +7,26 @@ bool coordinator_retry(struct tool *t, int16_t code)
 
     return (err == E_COORDINATOR_LOAD_IN_PROGRESS || err == E_COORDINATOR_NOT_AVAILABLE ||
             err == E_NOT_COORDINATOR) &&
-           tool_retry(t);
+           session_retry(t);
 }
 
-/* If the coordinator has just stopped, the steps run again, because another broker will soon be the coordinator. */
-static const void *coordinator_answer(struct tool *t, const struct client_call *call)
+/* If the coordinator has just stopped, the action runs again, because another broker will soon be the coordinator. */
+static const void *coordinator_response(struct tool *t, const struct client_call *call)
 {
-    if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && tool_retry(t))
+    if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && session_retry(t))
         return NULL;
     return tool_answer(t, call);
 }
 
 /* ---- Which groups there are ---- */
 
-void groups_find(struct tool *t)
+const struct MetadataResponse *coordinator_brokers(struct tool *t)
 {
-    struct groups *g = t->state;
-    struct MetadataRequest *in;
+    struct MetadataRequest *in = session_request(t, API_Metadata);
 
-    g->n = g->n_lists = g->n_listed = g->n_coordinators = 0;
-    if (g->names && g->names->n)
-        return;
-    in = tool_request(t, API_Metadata);
     in->topics.n = 0;
     in->allow_auto_topic_creation = false;
-    g->metadata = tool_ask(t, client_any(), API_Metadata, in);
-}
-
-void groups_list_ask(struct tool *t)
-{
-    struct groups *g = t->state;
-    const struct MetadataResponse *m;
-
-    if ((g->names && g->names->n) || !(m = tool_answer(t, g->metadata)))
-        return;
-    g->lists = arena_alloc(&t->arena, ((size_t)m->brokers.n + 1) * sizeof(struct client_call *));
-    for (int i = 0; i < m->brokers.n; i++) {
-        struct ListGroupsRequest *in = tool_request(t, API_ListGroups);
-
-        in->states_filter.v = g->states;
-        in->states_filter.n = g->n_states;
-        in->types_filter.v = g->types;
-        in->types_filter.n = g->n_types;
-        g->lists[g->n_lists++] = tool_ask(t, client_node(m->brokers.v[i].node_id), API_ListGroups, in);
-    }
+    return session_ask(t, client_any(), API_Metadata, in);
 }
 
 static int listed_order(const void *a, const void *b)
@@ -58,30 +34,37 @@ static int listed_order(const void *a, const void *b)
     return slice_cmp(((const listed_group *)a)->group_id, ((const listed_group *)b)->group_id);
 }
 
-bool groups_listed(struct tool *t)
+bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out)
 {
-    struct groups *g = t->state;
-    size_t room = 0;
+    const struct MetadataResponse *m = coordinator_brokers(t);
+    struct ListGroupsRequest *in = session_request(t, API_ListGroups);
+    VECTOR(struct client_call *) calls = {0};
 
-    for (int i = 0; i < g->n_lists; i++) {
-        const struct ListGroupsResponse *out = coordinator_answer(t, g->lists[i]);
+    *out = (listed_groups){0};
+    if (!m)
+        return false;
+    in->states_filter.v = filter->states;
+    in->states_filter.n = filter->n_states;
+    in->types_filter.v = filter->types;
+    in->types_filter.n = filter->n_types;
+    for (int i = 0; i < m->brokers.n; i++)
+        *vector_add(session_arena(t), &calls) =
+            session_add(t, client_node(m->brokers.v[i].node_id), API_ListGroups, in);
+    session_wait(t);
+    for (int i = 0; i < calls.n; i++) {
+        const struct ListGroupsResponse *list = coordinator_response(t, calls.v[i]);
 
-        if (!out || coordinator_retry(t, out->error_code))
+        if (!list || coordinator_retry(t, list->error_code))
             return false;
-        if (out->error_code) {
-            tool_fail(t, "the groups can't be listed: %s", tool_error(t, out->error_code, SLICE_NULL));
+        if (list->error_code) {
+            tool_fail(t, "the groups can't be listed: %s", tool_error(t, list->error_code, SLICE_NULL));
             return false;
         }
-        room += (size_t)out->groups.n;
+        for (int k = 0; k < list->groups.n; k++)
+            *vector_add(session_arena(t), out) = list->groups.v[k];
     }
-    g->listed = arena_alloc(&t->arena, (room + 1) * sizeof(*g->listed));
-    for (int i = 0; i < g->n_lists; i++) {
-        const struct ListGroupsResponse *out = g->lists[i]->out;
-
-        for (int k = 0; k < out->groups.n; k++)
-            g->listed[g->n_listed++] = out->groups.v[k];
-    }
-    qsort(g->listed, (size_t)g->n_listed, sizeof(*g->listed), listed_order);
+    if (out->n)
+        qsort(out->v, (size_t)out->n, sizeof(*out->v), listed_order);
     return true;
 }
 
@@ -104,55 +87,52 @@ bool is_consumers_group(const listed_group *l)
     return l->protocol_type.len == 0 || slice_eq(l->protocol_type, SLICE("consumer"));
 }
 
-void groups_locate(struct tool *t)
+/* Fills g->v with the ids of the groups. */
+static bool groups_choose(struct tool *t, struct groups *g)
 {
-    struct groups *g = t->state;
-    struct FindCoordinatorRequest *in;
+    const struct flag_value *names = flag_list(&t->flags, "group");
+    listed_groups listed = {0};
     int n = 0;
 
-    if (!groups_listed(t))
-        return;
-    g->v = arena_alloc(&t->arena, ((size_t)g->n_listed + (size_t)g->names->n + 1) * sizeof(*g->v));
-    for (int i = 0; i < g->names->n; i++)
-        g->v[g->n++].id = SLICE(g->names->list[i]);
-    for (int i = 0; i < g->n_listed; i++)
-        if (is_consumers_group(&g->listed[i]))
-            g->v[g->n++].id = g->listed[i].group_id;
-    qsort(g->v, (size_t)g->n, sizeof(*g->v), group_order);
+    if (names->n == 0 && !groups_read_list(t, &(struct group_filter){0}, &listed))
+        return false;
+    for (int i = 0; i < names->n; i++)
+        vector_add(session_arena(t), g)->id = SLICE(names->list[i]);
+    for (int i = 0; i < listed.n; i++)
+        if (is_consumers_group(&listed.v[i]))
+            vector_add(session_arena(t), g)->id = listed.v[i].group_id;
+    if (g->n)
+        qsort(g->v, (size_t)g->n, sizeof(*g->v), group_order);
     for (int i = 0; i < g->n; i++)
         if (n == 0 || !slice_eq(g->v[n - 1].id, g->v[i].id))
             g->v[n++] = g->v[i];
     g->n = n;
-    in = tool_request(t, API_FindCoordinator);
-    in->coordinator_keys.v = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(struct slice));
-    for (int i = 0; i < n; i++)
-        in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
-    g->located = n ? tool_ask(t, client_any(), API_FindCoordinator, in) : NULL;
+    return true;
 }
 
-static struct coordinator *coordinator_of(struct tool *t, int32_t node)
+static struct coordinator *coordinator_of(struct tool *t, struct groups *g, int32_t node)
 {
-    struct groups *g = t->state;
-    struct coordinator *c = g->coordinators;
-
-    while (c < g->coordinators + g->n_coordinators && c->node != node)
-        c++;
-    if (c == g->coordinators + g->n_coordinators) {
-        g->n_coordinators++;
-        *c = (struct coordinator){.node = node,
-                                  .ids = arena_alloc(&t->arena, (size_t)g->n * sizeof(struct slice))};
-    }
+    for (int i = 0; i < g->coordinators.n; i++)
+        if (g->coordinators.v[i].node == node)
+            return &g->coordinators.v[i];
+    struct coordinator *c = vector_add(session_arena(t), &g->coordinators);
+    c->node = node;
     return c;
 }
 
-bool groups_located(struct tool *t)
+bool groups_locate(struct tool *t, struct groups *g)
 {
-    struct groups *g = t->state;
-    const struct FindCoordinatorResponse *out = g->located ? tool_answer(t, g->located) : NULL;
+    struct FindCoordinatorRequest *in = session_request(t, API_FindCoordinator);
 
-    if (g->located && !out)
-        return false;
-    g->coordinators = arena_alloc(&t->arena, ((size_t)g->n + 1) * sizeof(*g->coordinators));
+    *g = (struct groups){0};
+    if (!groups_choose(t, g) || g->n == 0)
+        return !t->ended;
+    in->coordinator_keys.v = arena_alloc(session_arena(t), (size_t)g->n * sizeof(struct slice));
+    for (int i = 0; i < g->n; i++)
+        in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
+    struct client_call *call = session_add(t, client_any(), API_FindCoordinator, in);
+    session_wait(t);
+    const struct FindCoordinatorResponse *out = tool_answer(t, call);
     for (int i = 0; out && i < out->coordinators.n; i++) {
         const struct FindCoordinatorResponse_Coordinator *from = &out->coordinators.v[i];
         struct group *group = group_named(g, from->key);
@@ -164,57 +144,53 @@ bool groups_located(struct tool *t)
                       tool_error(t, from->error_code, from->error_message));
         if (from->error_code || !group || group->coordinator)
             continue;
-        struct coordinator *c = coordinator_of(t, from->node_id);
+        struct coordinator *c = coordinator_of(t, g, from->node_id);
         group->coordinator = from;
-        c->ids[c->n++] = group->id;
+        *vector_add(session_arena(t), &c->ids) = group->id;
     }
     for (int i = 0; i < g->n && !t->ended; i++)
-        (void)tool_answer_fits(t, g->located, g->v[i].coordinator != NULL);
+        (void)tool_answer_fits(t, call, g->v[i].coordinator != NULL);
     return !t->ended;
 }
 
 /* ---- What coordinators know ---- */
 
-void groups_ask(struct tool *t)
+struct describe_calls {
+    struct client_call *members, *classic, *offsets;
+};
+
+static struct describe_calls describe_request(struct tool *t, const struct coordinator *c)
 {
-    struct groups *g = t->state;
+    struct ConsumerGroupDescribeRequest *members = session_request(t, API_ConsumerGroupDescribe);
+    struct DescribeGroupsRequest *classic = session_request(t, API_DescribeGroups);
+    struct OffsetFetchRequest *offsets = session_request(t, API_OffsetFetch);
+    struct describe_calls calls;
 
-    if (!groups_located(t))
-        return;
-    for (int i = 0; i < g->n_coordinators; i++) {
-        struct coordinator *c = &g->coordinators[i];
-        struct ConsumerGroupDescribeRequest *members = tool_request(t, API_ConsumerGroupDescribe);
-        struct DescribeGroupsRequest *classic = tool_request(t, API_DescribeGroups);
-        struct OffsetFetchRequest *offsets = tool_request(t, API_OffsetFetch);
-
-        members->group_ids.v = classic->groups.v = c->ids;
-        members->group_ids.n = classic->groups.n = c->n;
-        PROTO_ARRAY_NEW(&t->arena, OffsetFetchRequest_OffsetFetchRequestGroup, offsets->groups, c->n);
-        for (int k = 0; k < c->n; k++) {
-            offsets->groups.v[k].group_id = c->ids[k];
-            offsets->groups.v[k].topics.n = -1;
-        }
-        c->members = tool_ask(t, client_node(c->node), API_ConsumerGroupDescribe, members);
-        c->classic = tool_ask(t, client_node(c->node), API_DescribeGroups, classic);
-        c->offsets = tool_ask(t, client_node(c->node), API_OffsetFetch, offsets);
-        c->offsets->version_min = 8;
-        c->offsets->version_max = 9; /* the last that names topics */
+    members->group_ids.v = classic->groups.v = c->ids.v;
+    members->group_ids.n = classic->groups.n = c->ids.n;
+    PROTO_ARRAY_NEW(session_arena(t), OffsetFetchRequest_OffsetFetchRequestGroup, offsets->groups, c->ids.n);
+    for (int k = 0; k < c->ids.n; k++) {
+        offsets->groups.v[k].group_id = c->ids.v[k];
+        offsets->groups.v[k].topics.n = -1;
     }
+    calls.members = session_add(t, client_node(c->node), API_ConsumerGroupDescribe, members);
+    calls.classic = session_add(t, client_node(c->node), API_DescribeGroups, classic);
+    calls.offsets = session_add(t, client_node(c->node), API_OffsetFetch, offsets);
+    calls.offsets->version_min = 8;
+    calls.offsets->version_max = 9; /* the last that names topics */
+    return calls;
 }
 
 static struct positions assignment_read(struct tool *t,
                                         const struct ConsumerGroupDescribeResponse_Assignment *a)
 {
     struct positions out = {0};
-    size_t room = 0;
 
     for (int i = 0; i < a->topic_partitions.n; i++)
-        room += (size_t)a->topic_partitions.v[i].partitions.n;
-    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
-    for (int i = 0; i < a->topic_partitions.n; i++)
         for (int k = 0; k < a->topic_partitions.v[i].partitions.n; k++)
-            out.v[out.n++] = (struct position){.topic = a->topic_partitions.v[i].topic_name,
-                                               .partition = a->topic_partitions.v[i].partitions.v[k]};
+            *vector_add(session_arena(t), &out) =
+                (struct position){.topic = a->topic_partitions.v[i].topic_name,
+                                  .partition = a->topic_partitions.v[i].partitions.v[k]};
     positions_sort(&out);
     return out;
 }
@@ -228,7 +204,7 @@ static void group_read(struct tool *t, struct group *group,
     group->epoch = from->group_epoch;
     group->target_epoch = from->assignment_epoch;
     group->n_members = 0;
-    group->members = arena_alloc(&t->arena, ((size_t)from->members.n + 1) * sizeof(*group->members));
+    group->members = arena_alloc(session_arena(t), ((size_t)from->members.n + 1) * sizeof(*group->members));
     for (int i = 0; i < from->members.n; i++) {
         const struct ConsumerGroupDescribeResponse_Member *m = &from->members.v[i];
 
@@ -249,18 +225,17 @@ static struct positions classic_assignment(struct tool *t, struct slice bytes)
 {
     struct ConsumerProtocolAssignment in;
     struct positions out = {0};
-    size_t used, room = 0;
+    size_t used;
 
-    if (bytes.len < 2 || proto_decode_prefix(&ConsumerProtocolAssignment_type, 0,
-                                             slice_of(bytes.p + 2, bytes.len - 2), &t->arena, &in, &used))
+    if (bytes.len < 2 ||
+        proto_decode_prefix(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2),
+                            session_arena(t), &in, &used))
         return out;
     for (int i = 0; i < in.assigned_partitions.n; i++)
-        room += (size_t)in.assigned_partitions.v[i].partitions.n;
-    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
-    for (int i = 0; i < in.assigned_partitions.n; i++)
         for (int k = 0; k < in.assigned_partitions.v[i].partitions.n; k++)
-            out.v[out.n++] = (struct position){.topic = in.assigned_partitions.v[i].topic,
-                                               .partition = in.assigned_partitions.v[i].partitions.v[k]};
+            *vector_add(session_arena(t), &out) =
+                (struct position){.topic = in.assigned_partitions.v[i].topic,
+                                  .partition = in.assigned_partitions.v[i].partitions.v[k]};
     positions_sort(&out);
     return out;
 }
@@ -278,7 +253,7 @@ static void classic_read(struct tool *t, struct group *group,
     group->assignor = from->protocol_data;
     group->epoch = group->target_epoch = -1;
     group->n_members = 0;
-    group->members = arena_alloc(&t->arena, ((size_t)from->members.n + 1) * sizeof(*group->members));
+    group->members = arena_alloc(session_arena(t), ((size_t)from->members.n + 1) * sizeof(*group->members));
     for (int i = 0; i < from->members.n; i++) {
         const struct DescribeGroupsResponse_DescribedGroupMember *m = &from->members.v[i];
 
@@ -297,51 +272,48 @@ static void committed_read(struct tool *t, struct group *group,
                            const struct OffsetFetchResponse_OffsetFetchResponseGroup *from)
 {
     struct positions *out = &group->committed;
-    size_t room = 0;
 
-    for (int i = 0; i < from->topics.n; i++)
-        room += (size_t)from->topics.v[i].partitions.n;
-    out->v = arena_alloc(&t->arena, (room + 1) * sizeof(*out->v));
     for (int i = 0; i < from->topics.n; i++)
         for (int k = 0; k < from->topics.v[i].partitions.n; k++) {
             const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p =
                 &from->topics.v[i].partitions.v[k];
 
             if (!p->error_code && p->committed_offset >= 0)
-                out->v[out->n++] = (struct position){.topic = from->topics.v[i].name,
-                                                     .partition = p->partition_index,
-                                                     .offset = p->committed_offset,
-                                                     .epoch = p->committed_leader_epoch};
+                *vector_add(session_arena(t), out) = (struct position){.topic = from->topics.v[i].name,
+                                                                       .partition = p->partition_index,
+                                                                       .offset = p->committed_offset,
+                                                                       .epoch = p->committed_leader_epoch};
         }
     positions_sort(out);
 }
 
 /* The group that a response names. NULL after tool_fail(): it wasn't asked for. */
-static struct group *group_answered(struct tool *t, const struct client_call *call, struct slice id)
+static struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
+                                       struct slice id)
 {
-    struct group *group = group_named(t->state, id);
+    struct group *group = group_named(g, id);
 
     return tool_answer_fits(t, call, group != NULL) ? group : NULL;
 }
 
-/* Reads the answers of one coordinator. If it doesn't know a group, group.exists stays false. */
-static void coordinator_read(struct tool *t, const struct coordinator *c)
+/* Reads the responses of one coordinator. If it doesn't know a group, group.exists stays false. */
+static void describe_read(struct tool *t, const struct groups *g, const struct describe_calls *c)
 {
     const struct ConsumerGroupDescribeResponse *members =
-        c->members->err == E_UNSUPPORTED_VERSION ? NULL : coordinator_answer(t, c->members);
-    const struct DescribeGroupsResponse *classic = coordinator_answer(t, c->classic);
-    const struct OffsetFetchResponse *offsets = coordinator_answer(t, c->offsets);
+        c->members->err == E_UNSUPPORTED_VERSION ? NULL : coordinator_response(t, c->members);
+    const struct DescribeGroupsResponse *classic = coordinator_response(t, c->classic);
+    const struct OffsetFetchResponse *offsets = coordinator_response(t, c->offsets);
 
     for (int i = 0; members && !t->ended && i < members->groups.n; i++) {
         const struct ConsumerGroupDescribeResponse_DescribedGroup *from = &members->groups.v[i];
-        struct group *group = from->error_code ? NULL : group_answered(t, c->members, from->group_id);
+        struct group *group = from->error_code ? NULL : group_in_response(t, g, c->members, from->group_id);
 
         if (group)
             group_read(t, group, from);
     }
     for (int i = 0; classic && !t->ended && i < classic->groups.n; i++) {
         const struct DescribeGroupsResponse_DescribedGroup *from = &classic->groups.v[i];
-        struct group *group = group_answered(t, c->classic, from->group_id);
+        struct group *group = group_in_response(t, g, c->classic, from->group_id);
 
         if (!group || group->exists || coordinator_retry(t, from->error_code))
             continue;
@@ -353,7 +325,7 @@ static void coordinator_read(struct tool *t, const struct coordinator *c)
     }
     for (int i = 0; offsets && !t->ended && i < offsets->groups.n; i++) {
         const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &offsets->groups.v[i];
-        struct group *group = group_answered(t, c->offsets, from->group_id);
+        struct group *group = group_in_response(t, g, c->offsets, from->group_id);
 
         if (!group || coordinator_retry(t, from->error_code))
             return;
@@ -365,10 +337,16 @@ static void coordinator_read(struct tool *t, const struct coordinator *c)
     }
 }
 
-void groups_read(struct tool *t)
+bool groups_read_details(struct tool *t, struct groups *g)
 {
-    const struct groups *g = t->state;
+    VECTOR(struct describe_calls) calls = {0};
 
-    for (int i = 0; i < g->n_coordinators && !t->ended; i++)
-        coordinator_read(t, &g->coordinators[i]);
+    if (!groups_locate(t, g))
+        return false;
+    for (int i = 0; i < g->coordinators.n; i++)
+        *vector_add(session_arena(t), &calls) = describe_request(t, &g->coordinators.v[i]);
+    session_wait(t);
+    for (int i = 0; i < calls.n && !t->ended; i++)
+        describe_read(t, g, &calls.v[i]);
+    return !t->ended;
 }

@@ -1,7 +1,10 @@
-/* What `groups` and `consumer-groups` share: steps that list groups, find their coordinators, and ask for members
- * and committed offsets. A command's list of steps begins with STEPS_LIST, STEPS_LOCATE or STEPS_DESCRIBE. Its
- * t->state is a struct groups.
- * Memory: from t->arena. */
+/* What `groups`, `consumer-groups` and `transactions` share: lists groups, finds their coordinators, and reads their members and
+ * committed offsets.
+ *
+ * Loop:   the main thread, with a session.
+ * Memory: from session_arena().
+ * Errors: false or NULL after tool_fail(), or after session_retry() if a coordinator is moving. So callers loop with
+ *         session_again(). */
 #pragma once
 #include "tools/client/positions.h"
 
@@ -25,60 +28,37 @@ struct group {
 
 struct coordinator {
     int32_t node;
-    struct slice *ids; /* of its groups */
-    int32_t n;
-    struct client_call *members, *classic, *offsets, *deleted;
+    VECTOR(struct slice) ids; /* of its groups */
+};
+
+struct groups {
+    struct group *v; /* a vector, sorted by id */
+    int n, capacity;
+    VECTOR(struct coordinator) coordinators;
+};
+
+struct group_filter {
+    struct slice *states, *types; /* n is 0: all */
+    int32_t n_states, n_types;
 };
 
 typedef struct ListGroupsResponse_ListedGroup listed_group;
+typedef VECTOR(listed_group) listed_groups;
 
-struct groups {
-    /* the arguments */
-    const struct flag_value *names; /* n is 0: all groups */
-    struct slice *states, *types;   /* to list; n is 0: all */
-    int32_t n_states, n_types;
-    /* what the brokers list, sorted by name */
-    struct client_call *metadata;
-    struct client_call **lists;
-    int n_lists;
-    listed_group *listed;
-    int n_listed;
-    /* the groups, sorted by name, and their coordinators */
-    struct group *v;
-    int n;
-    struct client_call *located;
-    struct coordinator *coordinators;
-    int n_coordinators;
-    /* used by one action each */
-    struct client_call *topics;
-    struct positions_asked ends;
-    struct offset_deletion *deletion; /* cmd_consumer_groups.c */
-    struct reset *reset;              /* cmd_groups_reset.c */
-    struct watch *watch;              /* NULL: one answer is enough */
-};
-
-/* Asks all brokers for their groups, unless groups were named. The next step calls groups_listed() to read the answers; if
- * that is false, the step returns. */
-#define STEPS_LIST groups_find, groups_list_ask
-void groups_find(struct tool *t);
-void groups_list_ask(struct tool *t);
-bool groups_listed(struct tool *t);
+/* Asks all brokers for their groups, and sorts these by id. */
+bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out);
 /* True also for a group that only commits offsets; false for one of Connect, for example. */
 bool is_consumers_group(const listed_group *l);
 
-/* Finds the coordinators of the named groups, or of all. The next step calls groups_located(), which fills g->v and
- * g->coordinators; if that is false, the step returns. */
-#define STEPS_LOCATE STEPS_LIST, groups_locate
-void groups_locate(struct tool *t);
-bool groups_located(struct tool *t);
+/* Finds the coordinators of the groups that --group names, or else of all consumer groups. */
+bool groups_locate(struct tool *t, struct groups *out);
+/* The same, and reads the members and committed offsets of these groups. */
+bool groups_read_details(struct tool *t, struct groups *out);
+struct group *group_named(const struct groups *g, struct slice id); /* NULL: not found */
 
-/* Fills g->v with members and committed offsets as well. */
-#define STEPS_DESCRIBE STEPS_LOCATE, groups_ask, groups_read
-void groups_ask(struct tool *t);
-void groups_read(struct tool *t);
-
-struct group *group_named(const struct groups *g, struct slice id);
-/* True if the coordinator moves or loads: the steps start again after a moment, and this one returns. */
+/* Metadata with all brokers and no topics. */
+const struct MetadataResponse *coordinator_brokers(struct tool *t);
+/* Calls session_retry() if the error says that the coordinator is moving or loading, and returns its result. */
 bool coordinator_retry(struct tool *t, int16_t code);
 
 /* Actions of consumer-groups. */

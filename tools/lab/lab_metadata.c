@@ -10,7 +10,7 @@
 #include "metadata/topic_name.h"
 #include "quorum/metadata_snapshot.h"
 #include "tools/lab/lab.h"
-#include "tools/metadata/meta_walk.h"
+#include "tools/metadata/walk.h"
 #include "tools/node/storage.h"
 
 /* ---- the nodes ---- */

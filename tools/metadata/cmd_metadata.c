@@ -1,7 +1,7 @@
 /* What the subcommands of `weir metadata` share: opening the metadata that the arguments name, and parsing
  * and printing a place in its log. */
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/meta_link.h"
+#include "tools/metadata/link.h"
 #include <inttypes.h>
 
 int meta_words(const struct tool *t)

@@ -1,7 +1,7 @@
 /* Shared by the subcommands of `weir metadata`. */
 #pragma once
 #include "tools/cli/commands.h"
-#include "tools/metadata/meta_walk.h"
+#include "tools/metadata/walk.h"
 
 enum { META_FLUSH_BYTES = 1 << 18 };
 

@@ -1,9 +1,9 @@
 /* weir metadata without files: places in time, words, blame, the tree and its shell. */
 #include "tests/unit/metadata/meta_world.h"
-#include "tools/metadata/meta_blame.h"
-#include "tools/metadata/meta_point.h"
-#include "tools/metadata/meta_shell.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/blame.h"
+#include "tools/metadata/point.h"
+#include "tools/metadata/shell.h"
+#include "tools/metadata/words.h"
 
 static const struct {
     const char *text;

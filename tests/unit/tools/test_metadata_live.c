@@ -4,9 +4,9 @@
 #include "metadata/snapshot.h"
 #include "proto_gen.h"
 #include "tests/check.h"
-#include "tools/metadata/meta_live.h"
-#include "tools/metadata/meta_state.h"
-#include "tools/metadata/meta_walk.h"
+#include "tools/metadata/live.h"
+#include "tools/metadata/state.h"
+#include "tools/metadata/walk.h"
 
 enum { BATCHES = 20, RECORDS = 10, SNAPSHOT_AT = 100 };
 

@@ -2,8 +2,8 @@
 #include "proto/bigend.h"
 #include "proto/recompress.h"
 #include "tests/unit/metadata/meta_world.h"
-#include "tools/metadata/meta_state.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/state.h"
+#include "tools/metadata/words.h"
 
 struct memory {
     struct meta_source source;

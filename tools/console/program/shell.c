@@ -2,7 +2,7 @@
  * (libedit). If the input isn't a terminal, plain lines are read. */
 #include "tools/console/program/shell.h"
 #include "base/io_uv.h"
-#include "tools/metadata/metadata_shell.h"
+#include "tools/metadata/shell_program.h"
 #include <histedit.h>
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/words.h"
 #include "broker/config/config.h"
 #include "metadata/states.h"
 #include "proto/wire.h"

@@ -4,8 +4,8 @@
  * Loop:   the main thread. Memory: the images. Order: no moment may be earlier than the one before.
  * Errors: reported by tool_fail(), once. */
 #pragma once
-#include "tools/metadata/meta_point.h"
-#include "tools/metadata/meta_state.h"
+#include "tools/metadata/point.h"
+#include "tools/metadata/state.h"
 
 struct meta_walk {
     struct tool *t;

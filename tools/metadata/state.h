@@ -6,7 +6,7 @@
  * Always: a record that makes no sense changes nothing and is reported (metadata/image_check.h). */
 #pragma once
 #include "metadata/image_check.h"
-#include "tools/metadata/meta_reader.h"
+#include "tools/metadata/reader.h"
 
 struct meta_state {
     struct grave grave;

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_live.h"
+#include "tools/metadata/live.h"
 #include "base/check.h"
 #include "broker/voters/metadata_messages.h"
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_shell.h"
+#include "tools/metadata/shell.h"
 #include <fnmatch.h>
 #include <stdio.h>
 

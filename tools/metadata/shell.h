@@ -3,7 +3,7 @@
  * Pure: lines come in, text goes out.
  * Loop: any. Memory: the shell's own few hundred bytes. The image and `out` belong to the caller. */
 #pragma once
-#include "tools/metadata/meta_tree.h"
+#include "tools/metadata/tree.h"
 
 struct meta_shell {
     struct tree tree;

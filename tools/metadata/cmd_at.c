@@ -1,7 +1,7 @@
 /* `weir metadata at`: prints the cluster's metadata as it was at an offset or a time. */
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/meta_print.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/print.h"
+#include "tools/metadata/words.h"
 #include <inttypes.h>
 
 /* clang-format off */

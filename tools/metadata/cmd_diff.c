@@ -1,7 +1,7 @@
 /* `weir metadata diff`: shows how the metadata differs between two offsets or times, or between two clusters. */
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/meta_link.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/link.h"
+#include "tools/metadata/words.h"
 
 const struct flag flags_metadata_diff[] = {FLAGS_METADATA, {0}};
 

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_walk.h"
+#include "tools/metadata/walk.h"
 #include <inttypes.h>
 
 const char *meta_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s)

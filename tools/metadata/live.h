@@ -1,6 +1,6 @@
 /* Reads the metadata of a running cluster from its controllers, like an observer: Fetch of __cluster_metadata,
  * and FetchSnapshot if the log no longer begins at 0. Callers read it as they read metadata files
- * (meta_source.h).
+ * (source.h).
  *
  *     begin    ─► Fetch at 0: the leader, the high watermark, and the snapshot if the log begins later
  *     log      ─► Fetch from there up to that high watermark; each request has the epoch of the batch before
@@ -15,7 +15,7 @@
  * Errors: as a sentence in meta_source.why. */
 #pragma once
 #include "tools/client/asker.h"
-#include "tools/metadata/meta_source.h"
+#include "tools/metadata/source.h"
 
 enum {
     LIVE_FETCH_BYTES = 1 << 20, /* asked for in one answer; a node may give less */

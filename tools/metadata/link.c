@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_link.h"
+#include "tools/metadata/link.h"
 
 bool meta_link_place(struct tool *t, struct meta_place *out)
 {

@@ -6,7 +6,7 @@
  *         an assertion. After an error, `why` names file and position, and no more records come. */
 #pragma once
 #include "metadata/batches.h"
-#include "tools/metadata/meta_source.h"
+#include "tools/metadata/source.h"
 
 enum { META_RECORD_MAX = 16 << 20 }; /* the largest record that is decompressed */
 

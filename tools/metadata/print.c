@@ -1,7 +1,7 @@
-#include "tools/metadata/meta_print.h"
+#include "tools/metadata/print.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/words.h"
 #include <inttypes.h>
 
 #define TEXT(s) (int)(s).len, (const char *)(s).p

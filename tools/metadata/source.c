@@ -1,8 +1,8 @@
-#include "tools/metadata/meta_source.h"
+#include "tools/metadata/source.h"
 #include "base/check.h"
 #include "quorum/metadata_snapshot.h"
 #include "tools/dump/dump.h"
-#include "tools/metadata/meta_live.h"
+#include "tools/metadata/live.h"
 #include <stdlib.h>
 
 #define LOG_NAME "__cluster_metadata-0"

@@ -1,4 +1,4 @@
-/* Reads batches of metadata records in order, from files or from a running cluster (tools/metadata/meta_live.h). Also finds the segments
+/* Reads batches of metadata records in order, from files or from a running cluster (tools/metadata/live.h). Also finds the segments
  * and snapshots that a path means.
  * Loop:   the main thread. Memory: a batch is valid until the next call. Files are read piece by piece.
  * Always: damaged input gives an error that says where, never a failed assertion. */

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_blame.h"
+#include "tools/metadata/blame.h"
 #include <stdlib.h>
 
 struct meta_target meta_target(const char *word)

@@ -1,7 +1,7 @@
 /* `weir metadata blame`: every change of one topic, partition, broker or setting, with the record that made it. */
+#include "tools/metadata/blame.h"
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/meta_blame.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/words.h"
 #include <inttypes.h>
 
 const struct flag flags_metadata_blame[] = {FLAGS_METADATA, {0}};

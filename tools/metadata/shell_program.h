@@ -2,7 +2,7 @@
 #pragma once
 #include "broker/config/config.h"
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/meta_shell.h"
+#include "tools/metadata/shell.h"
 
 /* clang-format off */
 #define METADATA_SHELL_FLAGS                                                                                   \

@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_point.h"
+#include "tools/metadata/point.h"
 #include "tools/cli/moment.h"
 #include <stdio.h>
 #include <stdlib.h>

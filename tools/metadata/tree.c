@@ -1,9 +1,9 @@
-#include "tools/metadata/meta_tree.h"
+#include "tools/metadata/tree.h"
 #include "base/check.h"
 #include "tools/cli/commands.h"
-#include "tools/metadata/meta_point.h"
-#include "tools/metadata/meta_print.h"
-#include "tools/metadata/meta_words.h"
+#include "tools/metadata/point.h"
+#include "tools/metadata/print.h"
+#include "tools/metadata/words.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

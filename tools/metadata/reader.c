@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_reader.h"
+#include "tools/metadata/reader.h"
 #include "broker/config/config.h"
 #include "proto/bigend.h"
 #include "tools/dump/dump.h"

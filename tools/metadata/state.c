@@ -1,4 +1,4 @@
-#include "tools/metadata/meta_state.h"
+#include "tools/metadata/state.h"
 #include "proto_gen.h"
 
 enum { GRAVE_STEP = 1000 };

@@ -114,7 +114,7 @@ static struct slice acl_name_key(const struct pval *v)
     return ((const struct image_acl *)v)->name_key;
 }
 
-static void acl_drop(struct grave *g, struct pval *v)
+static void acl_drop(struct free_list *g, struct pval *v)
 {
     heap_free(g->heap, v);
 }
@@ -140,7 +140,7 @@ static struct slice text_move(uint8_t **at, struct slice text)
     return out;
 }
 
-struct image_acl *image_acl_make(struct grave *g, const struct AccessControlEntryRecord *r)
+struct image_acl *image_acl_make(struct free_list *g, const struct AccessControlEntryRecord *r)
 {
     const bool any = r->pattern_type == ACL_LITERAL && slice_eq(r->resource_name, SLICE("*"));
     struct slice name = any ? SLICE_NULL : r->resource_name;

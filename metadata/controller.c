@@ -29,7 +29,7 @@ struct controller {
     const struct ctl_rules *rules;
     const struct ctl_ops *ops;
     void *arg;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct image *tip;
     bool leads;
@@ -62,7 +62,7 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
     c->ops = ops;
     c->arg = arg;
     c->committed = -1;
-    grave_init(&c->grave, h);
+    free_list_init(&c->free_list, h);
     list_init(&c->waiting);
     list_init(&c->held);
     arena_init(&c->work, h, SIZE_MAX);
@@ -71,7 +71,7 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
         bytes_init(&c->flight[i].bytes, h);
     }
     bytes_init(&c->filling.values, h);
-    c->image = image_new(&c->grave);
+    c->image = image_new(&c->free_list);
     image_seal(c->image);
     c->tip = image_ref(c->image);
     return c;
@@ -80,9 +80,9 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
 void ctl_drop(struct controller *c)
 {
     ASSERT(ctl_idle(c));
-    image_unref(c->tip, &c->grave);
-    image_unref(c->image, &c->grave);
-    grave_empty(&c->grave);
+    image_unref(c->tip, &c->free_list);
+    image_unref(c->image, &c->free_list);
+    free_list_drain(&c->free_list);
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_drop(&c->flight[i].bytes);
     bytes_drop(&c->filling.values);
@@ -90,9 +90,9 @@ void ctl_drop(struct controller *c)
     heap_free(c->heap, c);
 }
 
-struct grave *ctl_grave(struct controller *c)
+struct free_list *ctl_free_list(struct controller *c)
 {
-    return &c->grave;
+    return &c->free_list;
 }
 
 struct image *ctl_image(const struct controller *c)
@@ -128,7 +128,7 @@ static bool invariant(const struct controller *c)
 
 static void replace(struct controller *c, struct image **at, struct image *by)
 {
-    image_unref(*at, &c->grave);
+    image_unref(*at, &c->free_list);
     *at = by;
 }
 
@@ -199,10 +199,10 @@ void ctl_lost(struct controller *c)
     c->leads = c->begun = false;
     c->current = NULL;
     if (c->filling.draft)
-        image_unref(c->filling.draft, &c->grave);
+        image_unref(c->filling.draft, &c->free_list);
     filling_clear(&c->filling);
     for (; c->n_flight > 0; c->n_flight--) {
-        image_unref(c->flight[c->first].image, &c->grave);
+        image_unref(c->flight[c->first].image, &c->free_list);
         c->flight[c->first].busy = false;
         c->first = (c->first + 1) % CTL_FLIGHT_MAX;
     }
@@ -214,14 +214,14 @@ void ctl_lost(struct controller *c)
 
 enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
-    struct image *draft = image_draft(c->image, &c->grave);
+    struct image *draft = image_draft(c->image, &c->free_list);
     enum err err;
 
     ASSERT(!c->leads);
-    err = image_follow(draft, &c->grave, batch, &c->work, why);
+    err = image_follow(draft, &c->free_list, batch, &c->work, why);
     image_seal(draft);
     if (err) {
-        image_unref(draft, &c->grave);
+        image_unref(draft, &c->free_list);
     } else {
         c->committed = draft->offset;
         replace(c, &c->image, draft);
@@ -356,11 +356,11 @@ static void fill_record(struct controller *c, const struct meta_record *r, int64
 
     ASSERT(f->n < CTL_BATCH_MAX);
     if (!f->draft)
-        f->draft = image_draft(c->tip, &c->grave);
+        f->draft = image_draft(c->tip, &c->free_list);
     f->draft->epoch = c->epoch;
     f->draft->append_ms = now_ms;
     ASSERT(!image_refuses(f->draft, r, &c->work)); /* such a record would stop every node at every start */
-    image_replay(f->draft, &c->grave, r);
+    image_replay(f->draft, &c->free_list, r);
     record_encode(r, &f->values);
     f->ends[f->n] = f->values.len;
     f->draft->offset = c->next_offset + f->n++;
@@ -530,7 +530,7 @@ bool ctl_committed(struct controller *c, int64_t offset)
         c->n_flight--;
     }
     moved = ctl_image(c) != before;
-    image_unref(before, &c->grave);
+    image_unref(before, &c->free_list);
     if (c->n_flight == 0 && c->leads)
         c->committed = c->next_offset - 1; /* only control batches can follow our last batch */
     release(c);

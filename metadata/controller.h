@@ -148,8 +148,8 @@ struct ctl_ops {
 struct controller;
 struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const struct ctl_ops *ops,
                            void *arg);
-void ctl_drop(struct controller *c);           /* only while ctl_idle() */
-struct grave *ctl_grave(struct controller *c); /* step it when idle: grave_step(…, 1000) */
+void ctl_drop(struct controller *c);                   /* only while ctl_idle() */
+struct free_list *ctl_free_list(struct controller *c); /* step it when idle: free_list_step(…, 1000) */
 
 /* The committed image, without an open transaction; held by the controller until the next commit. Empty before ctl_load(). */
 struct image *ctl_image(const struct controller *c);

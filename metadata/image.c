@@ -4,7 +4,7 @@
 
 /* ---- holding ---- */
 
-struct image *image_new(struct grave *g)
+struct image *image_new(struct free_list *g)
 {
     struct image *i = heap_alloc(g->heap, sizeof(*i));
 
@@ -31,7 +31,7 @@ struct image *image_ref(struct image *i)
     return i;
 }
 
-static void content_drop(struct image *i, struct grave *g)
+static void content_drop(struct image *i, struct free_list *g)
 {
     pmap_drop(&i->topics, g);
     pmap_drop(&i->names, g);
@@ -71,7 +71,7 @@ static void content_share(struct image *i, const struct image *base)
         i->before = image_ref(base->before);
 }
 
-void image_unref(struct image *i, struct grave *g)
+void image_unref(struct image *i, struct free_list *g)
 {
     ASSERT(i->refs > 0);
     if (--i->refs > 0)
@@ -80,7 +80,7 @@ void image_unref(struct image *i, struct grave *g)
     heap_free(g->heap, i);
 }
 
-struct image *image_draft(const struct image *base, struct grave *g)
+struct image *image_draft(const struct image *base, struct free_list *g)
 {
     struct image *i = heap_alloc(g->heap, sizeof(*i));
 
@@ -89,7 +89,7 @@ struct image *image_draft(const struct image *base, struct grave *g)
     return i;
 }
 
-void image_return(struct image *draft, const struct image *base, struct grave *g)
+void image_return(struct image *draft, const struct image *base, struct free_list *g)
 {
     struct image was = *draft;
 

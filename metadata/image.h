@@ -2,7 +2,7 @@
  * image_replay() changes an image, and only while it is a draft. A sealed image never changes.
  *
  * Loop:   any loop may read a sealed image while somebody holds a reference for it. Readers don't count
- *         references. image_ref(), image_unref(), drafts and the grave belong to the control loop, or to the
+ *         references. image_ref(), image_unref(), drafts and the free list belong to the control loop, or to the
  *         loop that loads the image when the node starts.
  * Memory: what an accessor returns lives as long as the image that it was asked of.
  * Order:  topics are walked by name, partitions by number, brokers by id, configs by resource.
@@ -249,19 +249,20 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 
 /* ---- Holding ---- */
 
-struct image *image_new(struct grave *g); /* an empty draft */
+struct image *image_new(struct free_list *g); /* an empty draft */
 struct image *image_ref(struct image *i);
-void image_unref(struct image *i, struct grave *g); /* the last one frees it in steps (grave_step) */
+void image_unref(struct image *i, struct free_list *g); /* the last one frees it in steps (free_list_step) */
 
 /* ---- Changing ---- */
 
-struct image *image_draft(const struct image *base, struct grave *g); /* equal to base; base stays as it is */
+struct image *image_draft(const struct image *base,
+                          struct free_list *g); /* equal to base; base stays as it is */
 void image_seal(struct image *draft);
 /* Sets the draft back to the contents of `base`; its offset, epoch and time stay. */
-void image_return(struct image *draft, const struct image *base, struct grave *g);
+void image_return(struct image *draft, const struct image *base, struct free_list *g);
 /* Applies the next record to the draft. Asserts that the record is valid: decisions write no others, and records from files are checked
  * before (image_check.h). */
-void image_replay(struct image *draft, struct grave *g, const struct meta_record *r);
+void image_replay(struct image *draft, struct free_list *g, const struct meta_record *r);
 
 /* ---- Comparing ---- */
 

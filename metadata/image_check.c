@@ -244,7 +244,7 @@ const char *image_refuses(const struct image *i, const struct meta_record *r, st
     return arena_printf(a, "there is no record of type %d", r->type);
 }
 
-enum err image_replay_checked(struct image *draft, struct grave *g, const struct meta_record *r,
+enum err image_replay_checked(struct image *draft, struct free_list *g, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX])
 {
     const char *reason = image_refuses(draft, r, a);
@@ -258,7 +258,7 @@ enum err image_replay_checked(struct image *draft, struct grave *g, const struct
     return E_MALFORMED;
 }
 
-enum err image_follow(struct image *draft, struct grave *g, struct slice batch, struct arena *a,
+enum err image_follow(struct image *draft, struct free_list *g, struct slice batch, struct arena *a,
                       char why[REFUSAL_TEXT_MAX])
 {
     struct batch_content c;

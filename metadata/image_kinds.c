@@ -25,13 +25,13 @@ static struct slice pack_slice(struct packer *p, struct slice s)
     return s.p ? slice_of(pack(p, s.p, s.len, 1), s.len) : SLICE_NULL;
 }
 
-static void simple_drop(struct grave *g, struct pval *v)
+static void simple_drop(struct free_list *g, struct pval *v)
 {
     heap_free(g->heap, v);
 }
 
 /* For values that are replaced, never edited. */
-static struct pval *never_copy(struct grave *g, const struct pval *v)
+static struct pval *never_copy(struct free_list *g, const struct pval *v)
 {
     ASSERT(false);
     return NULL;
@@ -50,13 +50,13 @@ static struct slice topic_key(const struct pval *v)
     return slice_of(((const struct image_topic *)v)->id.b, sizeof(struct uuid));
 }
 
-static void topic_drop(struct grave *g, struct pval *v)
+static void topic_drop(struct free_list *g, struct pval *v)
 {
     pmap_drop(&((struct image_topic *)v)->partitions, g);
     heap_free(g->heap, v);
 }
 
-struct image_topic *image_topic_make(struct grave *g, const struct TopicRecord *r)
+struct image_topic *image_topic_make(struct free_list *g, const struct TopicRecord *r)
 {
     struct image_topic *t = heap_alloc(g->heap, sizeof(*t) + r->name.len);
     struct packer p = {.to = (uint8_t *)t, .len = sizeof(*t)};
@@ -68,7 +68,7 @@ struct image_topic *image_topic_make(struct grave *g, const struct TopicRecord *
     return t;
 }
 
-static struct pval *topic_copy(struct grave *g, const struct pval *v)
+static struct pval *topic_copy(struct free_list *g, const struct pval *v)
 {
     const struct image_topic *old = (const struct image_topic *)v;
     struct image_topic *t =
@@ -87,7 +87,7 @@ static struct slice name_key(const struct pval *v)
 
 const struct pmap_kind image_name_kind = {.key = name_key, .drop = simple_drop, .copy = never_copy};
 
-struct image_name *image_name_make(struct grave *g, struct slice key, struct slice name, struct uuid id)
+struct image_name *image_name_make(struct free_list *g, struct slice key, struct slice name, struct uuid id)
 {
     struct image_name *n = heap_alloc(g->heap, sizeof(*n) + key.len);
     struct packer p = {.to = (uint8_t *)n, .len = sizeof(*n)};
@@ -133,7 +133,7 @@ static uint16_t put_ids(int32_t **at, struct ids ids)
     return (uint16_t)ids.n;
 }
 
-struct image_partition *image_partition_make(struct grave *g, const struct record_partition *r)
+struct image_partition *image_partition_make(struct free_list *g, const struct record_partition *r)
 {
     size_t n = (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
     size_t dirs = (size_t)r->dirs.n * sizeof(struct uuid);
@@ -206,7 +206,7 @@ static void broker_pack(struct packer *p, struct image_broker *b, const struct r
     b->reg.cordoned.v = pack(p, r->cordoned.v, (size_t)r->cordoned.n * sizeof(struct uuid), 1);
 }
 
-struct image_broker *image_broker_make(struct grave *g, const struct record_register_broker *r)
+struct image_broker *image_broker_make(struct free_list *g, const struct record_register_broker *r)
 {
     struct image_broker measure = {.reg = *r}, *b;
     struct packer p = {.len = sizeof(*b)};
@@ -236,7 +236,8 @@ static void controller_pack(struct packer *p, struct image_controller *c,
     c->reg.features = pack_features(p, r->features, r->n_features);
 }
 
-struct image_controller *image_controller_make(struct grave *g, const struct record_register_controller *r)
+struct image_controller *image_controller_make(struct free_list *g,
+                                               const struct record_register_controller *r)
 {
     struct image_controller measure, *c;
     struct packer p = {.len = sizeof(*c)};
@@ -284,7 +285,7 @@ struct slice image_config_key(uint8_t *to, size_t room, enum config_resource typ
     return slice_of(to, len);
 }
 
-struct image_config *image_config_make(struct grave *g, const struct ConfigRecord *r)
+struct image_config *image_config_make(struct free_list *g, const struct ConfigRecord *r)
 {
     size_t key = CONFIG_KEY_HEAD + r->resource_name.len + r->name.len;
     struct image_config *c = heap_alloc(g->heap, sizeof(*c) + key + r->value.len);
@@ -327,7 +328,7 @@ struct slice image_scram_key(uint8_t to[SCRAM_KEY_MAX], struct slice user, int8_
     return slice_of(to, user.len + 1);
 }
 
-struct image_scram *image_scram_make(struct grave *g, const struct UserScramCredentialRecord *r)
+struct image_scram *image_scram_make(struct free_list *g, const struct UserScramCredentialRecord *r)
 {
     size_t len = r->name.len + 1 + r->salt.len + r->stored_key.len + r->server_key.len;
     struct image_scram *s = heap_alloc(g->heap, sizeof(*s) + len);
@@ -352,7 +353,7 @@ static struct slice feature_key(const struct pval *v)
 
 const struct pmap_kind image_feature_kind = {.key = feature_key, .drop = simple_drop, .copy = never_copy};
 
-struct image_feature *image_feature_make(struct grave *g, const struct FeatureLevelRecord *r)
+struct image_feature *image_feature_make(struct free_list *g, const struct FeatureLevelRecord *r)
 {
     struct image_feature *f = heap_alloc(g->heap, sizeof(*f) + r->name.len);
     struct packer p = {.to = (uint8_t *)f, .len = sizeof(*f)};
@@ -415,7 +416,7 @@ bool image_quota_is(const struct image_quota *q, const struct quota_part of[QUOT
     return slice_eq(q->quota.name, name);
 }
 
-struct image_quota *image_quota_make(struct grave *g, const struct record_quota *r)
+struct image_quota *image_quota_make(struct free_list *g, const struct record_quota *r)
 {
     size_t len = 3 * QUOTA_ENTITIES + r->name.len;
     struct image_quota *q;

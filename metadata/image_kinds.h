@@ -7,17 +7,18 @@ extern const struct pmap_kind image_topic_kind, image_name_kind, image_partition
     image_controller_kind, image_config_kind, image_feature_kind, image_acl_kind, image_acl_rule_kind,
     image_acl_name_kind, image_quota_kind, image_scram_kind;
 
-struct image_topic *image_topic_make(struct grave *g, const struct TopicRecord *r);
-struct image_name *image_name_make(struct grave *g, struct slice key, struct slice name, struct uuid id);
-struct image_partition *image_partition_make(struct grave *g, const struct record_partition *r);
-struct image_broker *image_broker_make(struct grave *g, const struct record_register_broker *r);
-struct image_controller *image_controller_make(struct grave *g, const struct record_register_controller *r);
-struct image_config *image_config_make(struct grave *g, const struct ConfigRecord *r);
-struct image_scram *image_scram_make(struct grave *g, const struct UserScramCredentialRecord *r);
-struct image_feature *image_feature_make(struct grave *g, const struct FeatureLevelRecord *r);
-struct image_quota *image_quota_make(struct grave *g, const struct record_quota *r);
+struct image_topic *image_topic_make(struct free_list *g, const struct TopicRecord *r);
+struct image_name *image_name_make(struct free_list *g, struct slice key, struct slice name, struct uuid id);
+struct image_partition *image_partition_make(struct free_list *g, const struct record_partition *r);
+struct image_broker *image_broker_make(struct free_list *g, const struct record_register_broker *r);
+struct image_controller *image_controller_make(struct free_list *g,
+                                               const struct record_register_controller *r);
+struct image_config *image_config_make(struct free_list *g, const struct ConfigRecord *r);
+struct image_scram *image_scram_make(struct free_list *g, const struct UserScramCredentialRecord *r);
+struct image_feature *image_feature_make(struct free_list *g, const struct FeatureLevelRecord *r);
+struct image_quota *image_quota_make(struct free_list *g, const struct record_quota *r);
 /* It has one reference for each map that it belongs in. */
-struct image_acl *image_acl_make(struct grave *g, const struct AccessControlEntryRecord *r);
+struct image_acl *image_acl_make(struct free_list *g, const struct AccessControlEntryRecord *r);
 
 /* Keys for looking up. */
 enum { SCRAM_KEY_MAX = 1024 };

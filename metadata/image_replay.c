@@ -5,19 +5,19 @@
 #include "metadata/image.h"
 #include "metadata/image_kinds.h"
 
-static void replay_register_broker(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_register_broker(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     pmap_put(&i->brokers, g, &image_broker_make(g, &r->register_broker)->ref);
 }
 
-static void replay_unregister_broker(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_unregister_broker(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     uint8_t key[4];
 
     ASSERT(pmap_remove(&i->brokers, g, image_int_key(key, r->unregister_broker.broker_id)));
 }
 
-static void replay_broker_change(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_broker_change(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     const struct record_broker_change *c = &r->broker_change;
     const struct image_broker *old = image_broker(i, c->id);
@@ -36,7 +36,7 @@ static void replay_broker_change(struct image *i, struct grave *g, const struct 
     pmap_put(&i->brokers, g, &image_broker_make(g, &reg)->ref);
 }
 
-static void replay_topic(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_topic(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     const struct TopicRecord *t = &r->topic;
     uint8_t room[NAME_KEY_MAX];
@@ -54,7 +54,8 @@ static void replay_topic(struct image *i, struct grave *g, const struct meta_rec
 }
 
 /* Removes a topic's settings, one at a time, because a removal invalidates the walk. */
-static void remove_configs(struct image *i, struct grave *g, enum config_resource type, struct slice resource)
+static void remove_configs(struct image *i, struct free_list *g, enum config_resource type,
+                           struct slice resource)
 {
     for (;;) {
         struct image_configs w = image_configs_of(i, type, resource);
@@ -66,7 +67,7 @@ static void remove_configs(struct image *i, struct grave *g, enum config_resourc
     }
 }
 
-static void replay_remove_topic(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_remove_topic(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
     uint8_t room[NAME_KEY_MAX];
@@ -84,7 +85,7 @@ static void replay_remove_topic(struct image *i, struct grave *g, const struct m
     ASSERT(pmap_remove(&i->topics, g, slice_of(r->remove_topic.topic_id.b, sizeof(struct uuid))));
 }
 
-static void put_partition(struct image *i, struct grave *g, const struct record_partition *r)
+static void put_partition(struct image *i, struct free_list *g, const struct record_partition *r)
 {
     struct image_topic *t =
         (struct image_topic *)pmap_edit(&i->topics, g, slice_of(r->topic.b, sizeof(r->topic.b)));
@@ -96,12 +97,12 @@ static void put_partition(struct image *i, struct grave *g, const struct record_
     i->n_partitions += t->partitions.count - before;
 }
 
-static void replay_partition(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_partition(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     put_partition(i, g, &r->partition);
 }
 
-static void replay_partition_change(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_partition_change(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     const struct record_partition_change *c = &r->partition_change;
     const struct image_topic *t = image_topic_by_id(i, c->topic);
@@ -114,7 +115,7 @@ static void replay_partition_change(struct image *i, struct grave *g, const stru
     put_partition(i, g, &now.partition);
 }
 
-static void clear_elr(struct image *i, struct grave *g, struct uuid topic, bool leaderless_stay)
+static void clear_elr(struct image *i, struct free_list *g, struct uuid topic, bool leaderless_stay)
 {
     const struct image_topic *t = image_topic_by_id(i, topic);
     int32_t n = (int32_t)t->partitions.count;
@@ -135,7 +136,7 @@ static void clear_elr(struct image *i, struct grave *g, struct uuid topic, bool 
 }
 
 /* The names don't change meanwhile, so the walk over them stays valid. */
-static void replay_clear_elr(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_clear_elr(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     struct slice name = r->clear_elr.topic_name;
     struct pmap_iter it = pmap_from(&i->names, name);
@@ -145,12 +146,12 @@ static void replay_clear_elr(struct image *i, struct grave *g, const struct meta
         clear_elr(i, g, n->id, r->clear_elr.leaderless_stay);
 }
 
-static void replay_register_controller(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_register_controller(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     pmap_put(&i->controllers, g, &image_controller_make(g, &r->register_controller)->ref);
 }
 
-static void replay_config(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_config(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     const struct ConfigRecord *c = &r->config;
     struct image_config *made = image_config_make(g, c);
@@ -163,19 +164,19 @@ static void replay_config(struct image *i, struct grave *g, const struct meta_re
     pval_unref(&image_config_kind, g, &made->ref);
 }
 
-static void replay_scram(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_scram(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     pmap_put(&i->scrams, g, &image_scram_make(g, &r->scram)->ref);
 }
 
-static void replay_remove_scram(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_remove_scram(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     uint8_t key[SCRAM_KEY_MAX];
 
     (void)pmap_remove(&i->scrams, g, image_scram_key(key, r->remove_scram.name, r->remove_scram.mechanism));
 }
 
-static void replay_feature(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_feature(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     if (r->feature.feature_level)
         pmap_put(&i->features, g, &image_feature_make(g, &r->feature)->ref);
@@ -183,7 +184,7 @@ static void replay_feature(struct image *i, struct grave *g, const struct meta_r
         (void)pmap_remove(&i->features, g, r->feature.name);
 }
 
-static void replay_acl(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_acl(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     struct image_acl *acl = image_acl_make(g, &r->acl);
 
@@ -193,7 +194,7 @@ static void replay_acl(struct image *i, struct grave *g, const struct meta_recor
     pmap_put(&i->acl_names, g, &acl->ref);
 }
 
-static void replay_remove_acl(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_remove_acl(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     struct slice id = slice_of(r->remove_acl.id.b, sizeof(r->remove_acl.id.b));
     const struct image_acl *acl = image_acl(i, r->remove_acl.id);
@@ -204,7 +205,7 @@ static void replay_remove_acl(struct image *i, struct grave *g, const struct met
     ASSERT(pmap_remove(&i->acls, g, id)); /* the last reference: `acl` is gone */
 }
 
-static void replay_quota(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_quota(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     struct image_quota *made = image_quota_make(g, &r->quota);
 
@@ -216,17 +217,17 @@ static void replay_quota(struct image *i, struct grave *g, const struct meta_rec
     pval_unref(&image_quota_kind, g, &made->ref);
 }
 
-static void replay_producer_ids(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_producer_ids(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     ASSERT(r->producer_ids.next_producer_id >= i->next_producer_id);
     i->next_producer_id = r->producer_ids.next_producer_id;
 }
 
-static void replay_no_op(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_no_op(struct image *i, struct free_list *g, const struct meta_record *r)
 {
 }
 
-static void replay_begin_transaction(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_begin_transaction(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     struct image *before;
 
@@ -238,20 +239,20 @@ static void replay_begin_transaction(struct image *i, struct grave *g, const str
     i->before = before;
 }
 
-static void replay_end_transaction(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_end_transaction(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     ASSERT(i->before);
     image_unref(i->before, g);
     i->before = NULL;
 }
 
-static void replay_abort_transaction(struct image *i, struct grave *g, const struct meta_record *r)
+static void replay_abort_transaction(struct image *i, struct free_list *g, const struct meta_record *r)
 {
     ASSERT(i->before);
     image_return(i, i->before, g);
 }
 
-void image_replay(struct image *draft, struct grave *g, const struct meta_record *r)
+void image_replay(struct image *draft, struct free_list *g, const struct meta_record *r)
 {
     ASSERT(!draft->sealed);
     switch (r->type) {

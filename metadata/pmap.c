@@ -17,7 +17,7 @@ static size_t node_size(int height, int room)
     return sizeof(struct pnode) + slots * sizeof(void *);
 }
 
-static struct pnode *node_new(struct grave *g, const struct pmap_kind *kind, int height, int n)
+static struct pnode *node_new(struct free_list *g, const struct pmap_kind *kind, int height, int n)
 {
     int room = ROOM_MIN;
     struct pnode *node;
@@ -41,7 +41,7 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
 }
 
 /* Makes *at a node that only its parent holds, with room for `more` further values in a leaf. */
-static struct pnode *own(struct grave *g, struct pnode **at, int more)
+static struct pnode *own(struct free_list *g, struct pnode **at, int more)
 {
     struct pnode *old = *at;
     int want = old->n + more < VALUES_MAX ? old->n + more : VALUES_MAX;
@@ -64,7 +64,7 @@ static struct pnode *own(struct grave *g, struct pnode **at, int more)
     return node;
 }
 
-static void node_unref(struct grave *g, struct pnode *node)
+static void node_unref(struct free_list *g, struct pnode *node)
 {
     ASSERT(node->refs > 0);
     if (--node->refs > 0)
@@ -73,7 +73,7 @@ static void node_unref(struct grave *g, struct pnode *node)
     g->first = node;
 }
 
-static bool let_go(const struct pmap_kind *kind, struct grave *g, struct pval *v)
+static bool let_go(const struct pmap_kind *kind, struct free_list *g, struct pval *v)
 {
     ASSERT(v->refs > 0);
     if (--v->refs > 0)
@@ -82,7 +82,7 @@ static bool let_go(const struct pmap_kind *kind, struct grave *g, struct pval *v
     return true;
 }
 
-void pval_unref(const struct pmap_kind *kind, struct grave *g, struct pval *v)
+void pval_unref(const struct pmap_kind *kind, struct free_list *g, struct pval *v)
 {
     (void)let_go(kind, g, v);
 }
@@ -94,9 +94,9 @@ enum {
     EMPTY_STEP = 1000
 };
 
-void grave_init(struct grave *g, struct heap *h)
+void free_list_init(struct free_list *g, struct heap *h)
 {
-    *g = (struct grave){.heap = h};
+    *g = (struct free_list){.heap = h};
 }
 
 /* The C library sorts freed memory at the next request for a larger piece, all at once: 5 ms after 250,000
@@ -106,7 +106,7 @@ static void tidy(struct heap *h)
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
 
-bool grave_step(struct grave *g, int max)
+bool free_list_step(struct free_list *g, int max)
 {
     int since = 0;
 
@@ -129,9 +129,9 @@ bool grave_step(struct grave *g, int max)
     return g->first != NULL;
 }
 
-void grave_empty(struct grave *g)
+void free_list_drain(struct free_list *g)
 {
-    while (grave_step(g, EMPTY_STEP))
+    while (free_list_step(g, EMPTY_STEP))
         ;
 }
 
@@ -142,7 +142,7 @@ struct pmap pmap_ref(const struct pmap *m)
     return *m;
 }
 
-void pmap_drop(struct pmap *m, struct grave *g)
+void pmap_drop(struct pmap *m, struct free_list *g)
 {
     if (m->root)
         node_unref(g, m->root);
@@ -220,7 +220,7 @@ static void close_slot(struct pnode *node, int i)
 
 /* Splits the full child i of `parent` (both owned). A child that grows at its end stays nearly full: keys
  * that come in order fill the tree. */
-static void split(struct grave *g, struct pnode *parent, int i, bool at_end)
+static void split(struct free_list *g, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
     int keep = at_end ? VALUES_MAX - 2 : VALUES_MAX / 2;
@@ -240,7 +240,7 @@ static void split(struct grave *g, struct pnode *parent, int i, bool at_end)
 }
 
 /* The tree grows at its root, so that a split always finds room above. */
-static void grow(struct pmap *m, struct grave *g, struct slice key)
+static void grow(struct pmap *m, struct free_list *g, struct slice key)
 {
     struct pnode *top;
     bool found;
@@ -262,7 +262,7 @@ static size_t value_size(const struct pmap *m, const struct pval *v)
     return m->kind->size ? m->kind->size(v) : 0;
 }
 
-void pmap_put(struct pmap *m, struct grave *g, struct pval *v)
+void pmap_put(struct pmap *m, struct free_list *g, struct pval *v)
 {
     struct slice key = m->kind->key(v);
     struct pnode **at = &m->root;
@@ -296,7 +296,7 @@ void pmap_put(struct pmap *m, struct grave *g, struct pval *v)
     }
 }
 
-struct pval *pmap_edit(struct pmap *m, struct grave *g, struct slice key)
+struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key)
 {
     struct pnode **at = &m->root;
 
@@ -324,7 +324,7 @@ struct pval *pmap_edit(struct pmap *m, struct grave *g, struct slice key)
 /* ---- remove ---- */
 
 /* Children i and i + 1 of `node` and the value between them become one. */
-static void merge(struct grave *g, struct pnode *node, int i)
+static void merge(struct free_list *g, struct pnode *node, int i)
 {
     int total = pnode_children(node)[i]->n + 1 + pnode_children(node)[i + 1]->n;
     struct pnode *right = own(g, &pnode_children(node)[i + 1], 0);
@@ -341,7 +341,7 @@ static void merge(struct grave *g, struct pnode *node, int i)
 }
 
 /* One value moves over `node`'s value i, from the right child to the left one. */
-static void rotate_left(struct grave *g, struct pnode *node, int i)
+static void rotate_left(struct free_list *g, struct pnode *node, int i)
 {
     struct pnode *left = own(g, &pnode_children(node)[i], 1);
     struct pnode *right = own(g, &pnode_children(node)[i + 1], 0);
@@ -357,7 +357,7 @@ static void rotate_left(struct grave *g, struct pnode *node, int i)
         memmove(pnode_children(right), &pnode_children(right)[1], (right->n + 1u) * sizeof(struct pnode *));
 }
 
-static void rotate_right(struct grave *g, struct pnode *node, int i)
+static void rotate_right(struct free_list *g, struct pnode *node, int i)
 {
     struct pnode *left = own(g, &pnode_children(node)[i], 0);
     struct pnode *right = own(g, &pnode_children(node)[i + 1], 1);
@@ -373,7 +373,7 @@ static void rotate_right(struct grave *g, struct pnode *node, int i)
 }
 
 /* Child i lost a value: if it has become small it joins a neighbour or takes from one. */
-static void refill(struct grave *g, struct pnode *node, int i)
+static void refill(struct free_list *g, struct pnode *node, int i)
 {
     struct pnode **kids = pnode_children(node);
 
@@ -390,7 +390,7 @@ static void refill(struct grave *g, struct pnode *node, int i)
 }
 
 /* Takes the largest value out of the subtree. */
-static struct pval *take_last(struct grave *g, struct pnode **at)
+static struct pval *take_last(struct free_list *g, struct pnode **at)
 {
     struct pnode *node = own(g, at, 0);
     struct pval *v;
@@ -402,7 +402,7 @@ static struct pval *take_last(struct grave *g, struct pnode **at)
     return v;
 }
 
-static void remove_in(struct grave *g, struct pnode **at, struct slice key)
+static void remove_in(struct free_list *g, struct pnode **at, struct slice key)
 {
     struct pnode *node = own(g, at, 0);
     bool found;
@@ -423,7 +423,7 @@ static void remove_in(struct grave *g, struct pnode **at, struct slice key)
     refill(g, node, i);
 }
 
-bool pmap_remove(struct pmap *m, struct grave *g, struct slice key)
+bool pmap_remove(struct pmap *m, struct free_list *g, struct slice key)
 {
     const struct pval *v = pmap_get(m, key);
     struct pnode *root;

@@ -2,11 +2,11 @@
  * copy of a map costs nothing, because it shares all nodes with the original. A change of one map doesn't
  * change the other.
  *
- * Loop:   pmap_ref(), changes and graves count references, so only one thread at a time may use them. Reading
+ * Loop:   pmap_ref(), changes and free lists count references, so only one thread at a time may use them. Reading
  *         writes nothing: any thread may read a map while somebody holds a reference for it.
  * Memory: a struct pmap is small and is copied with pmap_ref(). Values have a reference count and belong to
  *         the maps that contain them. A value's key lies inside it and never changes. Nodes without
- *         references go to a grave, a list that is freed in steps.
+ *         references go to a deferred free list, which is freed in steps.
  * Edits:  pmap_put(), pmap_edit() and pmap_remove() change *m. Nodes that only *m holds are changed in place,
  *         others are copied first. So many edits of one map copy each node at most once.
  * Always: keys rise strictly in slice_cmp() order; all leaves are equally deep; no node is empty (an empty
@@ -22,14 +22,16 @@ struct pval {
 };
 
 struct pnode;
-struct grave;
+struct free_list;
 
 /* What a map must know of its values. */
 struct pmap_kind {
     struct slice (*key)(const struct pval *v);
-    void (*drop)(struct grave *g, struct pval *v); /* refs is 0: free it; maps inside go to the grave */
-    struct pval *(*copy)(struct grave *g, const struct pval *v); /* for pmap_edit(); refs of the copy is 1 */
-    size_t (*size)(const struct pval *v); /* its memory, which never changes; NULL: not counted */
+    void (*drop)(struct free_list *g,
+                 struct pval *v); /* refs is 0: free it; maps inside go to the free list */
+    struct pval *(*copy)(struct free_list *g,
+                         const struct pval *v); /* for pmap_edit(); refs of the copy is 1 */
+    size_t (*size)(const struct pval *v);       /* its memory, which never changes; NULL: not counted */
 };
 
 struct pmap {
@@ -39,30 +41,30 @@ struct pmap {
     size_t bytes; /* the sum of kind->size() */
 };
 
-/* Where nodes go to be freed. It also carries the heap that maps and values come from. */
-struct grave {
+/* A deferred free list: freeing a large map at once would stall the loop. It also carries the heap that maps and values come from. */
+struct free_list {
     struct heap *heap;
     struct pnode *first; /* nodes without references */
 };
 
-void grave_init(struct grave *g, struct heap *h);
+void free_list_init(struct free_list *g, struct heap *h);
 /* Frees at most `max` nodes with their values, fewer if they have many values: 1,000 take about 1 ms. true:
  * more are left. */
-bool grave_step(struct grave *g, int max);
-void grave_empty(struct grave *g); /* all at once, which may take long */
+bool free_list_step(struct free_list *g, int max);
+void free_list_drain(struct free_list *g); /* all at once, which may take long */
 
 /* A copy of the map. Each copy must be dropped. */
 struct pmap pmap_ref(const struct pmap *m);
-/* Gives the map up; *m is empty afterwards. Nodes without references go to the grave. */
-void pmap_drop(struct pmap *m, struct grave *g);
+/* Gives the map up; *m is empty afterwards. Nodes without references go to the free list. */
+void pmap_drop(struct pmap *m, struct free_list *g);
 
 const struct pval *pmap_get(const struct pmap *m, struct slice key); /* NULL: not there */
 /* Adds v or replaces the value of the same key; takes over one reference (refs is 1 for a new value). */
-void pmap_put(struct pmap *m, struct grave *g, struct pval *v);
+void pmap_put(struct pmap *m, struct free_list *g, struct pval *v);
 /* A value that *m alone holds and that may be changed in place (its key excepted); NULL: not there. */
-struct pval *pmap_edit(struct pmap *m, struct grave *g, struct slice key);
-bool pmap_remove(struct pmap *m, struct grave *g, struct slice key); /* false: it wasn't there */
-void pval_unref(const struct pmap_kind *kind, struct grave *g, struct pval *v);
+struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key);
+bool pmap_remove(struct pmap *m, struct free_list *g, struct slice key); /* false: it wasn't there */
+void pval_unref(const struct pmap_kind *kind, struct free_list *g, struct pval *v);
 
 /* Walks a map in the order of its keys. The map must be held and mustn't change meanwhile. */
 struct pmap_iter {

@@ -12,7 +12,7 @@ struct pnode {
     uint8_t room;
     uint8_t height; /* 0: a leaf */
     const struct pmap_kind *kind;
-    struct pnode *next; /* in the grave */
+    struct pnode *next; /* in the free list */
     struct pval *val[];
 };
 

@@ -99,9 +99,9 @@ bool snapshot_step(struct snapshot_writer *w, int max, struct bytes *out)
     return false;
 }
 
-void snapshot_read_start(struct snapshot_reader *r, struct grave *g)
+void snapshot_read_start(struct snapshot_reader *r, struct free_list *g)
 {
-    *r = (struct snapshot_reader){.grave = g, .draft = image_new(g)};
+    *r = (struct snapshot_reader){.free_list = g, .draft = image_new(g)};
     arena_init(&r->arena, g->heap, SIZE_MAX);
     r->codecs = codec_cache_new(g->heap);
 }
@@ -142,7 +142,7 @@ enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *
     if (!r->header)
         return E_MALFORMED;
     for (int i = 0; i < c.n && !err; i++)
-        err = image_replay_checked(r->draft, r->grave, &c.records[i], r->offset++, &r->arena, r->why);
+        err = image_replay_checked(r->draft, r->free_list, &c.records[i], r->offset++, &r->arena, r->why);
     return err;
 }
 
@@ -154,7 +154,7 @@ enum err snapshot_read_end(struct snapshot_reader *r, int64_t offset, int32_t ep
     r->draft->epoch = epoch;
     image_seal(r->draft);
     if (!r->footer) {
-        image_unref(r->draft, r->grave);
+        image_unref(r->draft, r->free_list);
         return E_TRUNCATED;
     }
     *out = r->draft;

@@ -45,7 +45,7 @@ void snapshot_end(struct snapshot_writer *w); /* at any time */
 
 /* Reads a checkpoint, batch by batch from the start of the file. */
 struct snapshot_reader {
-    struct grave *grave;
+    struct free_list *free_list;
     struct image *draft;
     struct voters voters; /* n is 0 if the file has none */
     struct arena arena;
@@ -55,7 +55,7 @@ struct snapshot_reader {
     bool footer;
     char why[REFUSAL_TEXT_MAX]; /* names the record that was refused; empty: none was */
 };
-void snapshot_read_start(struct snapshot_reader *r, struct grave *g);
+void snapshot_read_start(struct snapshot_reader *r, struct free_list *g);
 /* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,
  * E_UNSUPPORTED_VERSION. */
 enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *used);

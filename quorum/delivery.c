@@ -11,7 +11,7 @@ void delivery_init(struct delivery *d, const struct quorum_env *env)
 void delivery_drop(struct delivery *d)
 {
     if (d->draft)
-        image_unref(d->draft, d->env->grave);
+        image_unref(d->draft, d->env->free_list);
     d->draft = NULL;
 }
 
@@ -68,7 +68,7 @@ void delivery_resume(struct delivery *d, const struct entries *log, struct image
 {
     d->index = log->first - 1;
     if ((d->loaded || d->draft) && log->base <= d->reached.offset) {
-        image_unref(image, d->env->grave);
+        image_unref(image, d->env->free_list);
         while (entries_offset(log, d->index + 1) < d->reached.offset)
             d->index++;
         return;
@@ -80,8 +80,8 @@ void delivery_resume(struct delivery *d, const struct entries *log, struct image
         return;
     }
     delivery_drop(d);
-    d->draft = image_draft(image, d->env->grave);
-    image_unref(image, d->env->grave);
+    d->draft = image_draft(image, d->env->free_list);
+    image_unref(image, d->env->free_list);
 }
 
 static enum err replay_into_draft(struct delivery *d, struct slice batch, char why[REFUSAL_TEXT_MAX])
@@ -90,7 +90,7 @@ static enum err replay_into_draft(struct delivery *d, struct slice batch, char w
     enum err err;
 
     arena_init(&a, d->env->heap, SIZE_MAX);
-    err = image_follow(d->draft, d->env->grave, batch, &a, why);
+    err = image_follow(d->draft, d->env->free_list, batch, &a, why);
     arena_drop(&a);
     return err;
 }

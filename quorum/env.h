@@ -8,7 +8,7 @@ struct quorum_env {
     struct io *io;
     struct heap *heap;
     struct loop *control;
-    struct grave *grave; /* the control loop's */
+    struct free_list *free_list; /* the control loop's */
     struct quorum_settings settings;
     struct quorum_ops ops;
 };

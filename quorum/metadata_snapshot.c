@@ -129,7 +129,7 @@ static enum err load_batches(struct snapshot_reader *s, struct file *file, struc
 }
 
 enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
-                                struct grave *g, struct image **image, struct voters *voters)
+                                struct free_list *g, struct image **image, struct voters *voters)
 {
     struct snapshot_reader s;
     struct file *file;

@@ -28,7 +28,7 @@ enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_
 
 /* Reads the image, which is sealed, and the voters. part: the fetched file. An error of the format means that the file is damaged. */
 enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
-                                struct grave *g, struct image **image, struct voters *voters);
+                                struct free_list *g, struct image **image, struct voters *voters);
 
 /* Gives the file another ending, durably. The complete one has "". */
 enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapshot_id id, const char *was,

@@ -10,7 +10,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     struct entries *log = &o->disk.log;
 
     *o = (struct opened){0};
-    entries_init(log, d->grave.heap);
+    entries_init(log, d->free_list.heap);
     if (quorum_files_load(d, first, &o->image, &o->state))
         return d->err;
     o->disk.snapshot = (struct core_snapshot){d->newest, *v};
@@ -34,7 +34,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     return E_OK;
 }
 
-void opened_drop(struct opened *o, struct grave *g)
+void opened_drop(struct opened *o, struct free_list *g)
 {
     entries_drop(&o->disk.log);
     if (o->image)
@@ -189,11 +189,11 @@ enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct o
     o->disk.epoch = o->state.leader_epoch;
     o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
     if (err)
-        opened_drop(o, &d->grave);
+        opened_drop(o, &d->free_list);
     if (!err && !o->image) {
-        o->image = image_new(&d->grave);
+        o->image = image_new(&d->free_list);
         image_seal(o->image);
     }
-    grave_empty(&d->grave);
+    free_list_drain(&d->free_list);
     return err;
 }

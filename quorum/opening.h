@@ -23,7 +23,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
  * An error is in d->err, and `out` holds nothing then. */
 enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
 /* Frees everything in `o` that hasn't been taken over. */
-void opened_drop(struct opened *o, struct grave *g);
+void opened_drop(struct opened *o, struct free_list *g);
 /* True if the newest configuration makes an observer a voter. */
 bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
                              const struct voters_log *l);

@@ -647,7 +647,7 @@ static void opened(struct storage *s)
 
     entries_drop(&q->core.log);
     if (q->stopped) {
-        opened_drop(o, q->env.grave);
+        opened_drop(o, q->env.free_list);
         q->phase = CLOSED;
         continue_closing(q);
         return;
@@ -671,16 +671,16 @@ static void opened(struct storage *s)
     handle(q, NULL);
 }
 
-struct quorum *quorum_start(struct io *io, struct loop *control, struct grave *grave,
+struct quorum *quorum_start(struct io *io, struct loop *control, struct free_list *free_list,
                             const struct quorum_settings *settings, const struct quorum_ops *ops)
 {
     struct quorum *q = heap_alloc(io_heap(io), sizeof(*q));
     const struct quorum_env *env = &q->env;
 
-    ASSERT(grave->heap == io_heap(io) && settings->n_voters <= QUORUM_VOTERS_MAX);
+    ASSERT(free_list->heap == io_heap(io) && settings->n_voters <= QUORUM_VOTERS_MAX);
     ASSERT(settings->heartbeat_ms > 0 && settings->heartbeat_ms < settings->election_ms);
     *q = (struct quorum){
-        .env = {io, io_heap(io), control, grave, *settings, *ops},
+        .env = {io, io_heap(io), control, free_list, *settings, *ops},
         .storage = {.env = env, .opened = opened, .failed = storage_failed, .written = snapshot_written},
         .peers = {env, &q->core},
         .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},

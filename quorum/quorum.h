@@ -106,7 +106,7 @@ struct quorum_ops {
 /* Opens or creates the directory and starts; `loaded` and `leader` follow, or `failed`. Strings of `settings` are copied. This
  * node is a voter if the newest configuration in the log (or, without a log, the settings) names its directory. Else it is an
  * observer and uses ops.fetch(). When it is added to the voters or removed from them, it changes its role by itself. */
-struct quorum *quorum_start(struct io *io, struct loop *control, struct grave *grave,
+struct quorum *quorum_start(struct io *io, struct loop *control, struct free_list *free_list,
                             const struct quorum_settings *settings, const struct quorum_ops *ops);
 
 /* The answer to ops.fetch(). Bytes that don't continue this node's log are dropped and fetched again. If the voter's log

@@ -174,7 +174,7 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
     d->codecs = codec_cache_new(io_heap(io));
     env.codecs = d->codecs;
     d->env = log_env_new(&env);
-    grave_init(&d->grave, io_heap(io));
+    free_list_init(&d->free_list, io_heap(io));
     log_config_init(&d->config);
     d->config.segment_bytes =
         settings->segment_bytes < INT32_MAX ? (int32_t)settings->segment_bytes : INT32_MAX;
@@ -211,7 +211,7 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
 
     *image = NULL;
     for (int i = 0; i < list.n && !err; i++) {
-        err = metadata_snapshot_load(d->io, d->path, list.v[i], false, &d->grave, image, &d->voters);
+        err = metadata_snapshot_load(d->io, d->path, list.v[i], false, &d->free_list, image, &d->voters);
         if (!err) {
             d->newest = list.v[i];
             return E_OK;
@@ -539,7 +539,7 @@ enum err quorum_files_close(struct quorum_files *d)
     }
     if (d->end_file)
         file_unref(d->end_file);
-    ASSERT(!d->grave.first);
+    ASSERT(!d->free_list.first);
     log_env_drop(d->env);
     d->env = NULL;
     codec_cache_drop(d->codecs);

@@ -24,7 +24,7 @@ struct quorum_files {
     int64_t least;   /* the log must end here or later … */
     bool gives_up;   /* … unless this was set before the load */
     bool lacks;      /* it ends earlier */
-    struct grave grave;
+    struct free_list free_list;
     struct voters voters;
     struct snapshot_id newest; /* snapshot; offset 0: none */
     struct metadata_snapshot_writer writer;

@@ -71,8 +71,8 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     out->lacked = d.lacks;
     if (!err && !out->alone && (gives_up & RECOVER_VOTERS || d.lacks))
         (void)!rewrite(&d, &o.state, out); /* an error is in d.err */
-    opened_drop(&o, &d.grave);
-    grave_empty(&d.grave);
+    opened_drop(&o, &d.free_list);
+    free_list_drain(&d.free_list);
     err = quorum_files_close(&d);
     memcpy(out->what, d.what, sizeof(out->what));
     return err;

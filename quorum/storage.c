@@ -250,11 +250,11 @@ static void piece_run(struct msg *msg)
 
     p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->bytes);
     if (!p->err && p->last)
-        p->err =
-            metadata_snapshot_load(s->env->io, s->files.path, p->id, true, &s->files.grave, &image, &voters);
+        p->err = metadata_snapshot_load(s->env->io, s->files.path, p->id, true, &s->files.free_list, &image,
+                                        &voters);
     if (image)
-        image_unref(image, &s->files.grave);
-    grave_empty(&s->files.grave);
+        image_unref(image, &s->files.free_list);
+    free_list_drain(&s->files.free_list);
     loop_post(s->env->control, msg, piece_back);
 }
 

@@ -3,7 +3,7 @@
 #include "broker/peer/leader_apis.h"
 #include "proto_gen.h"
 
-enum { GRAVE_STEP = 1000 }; /* image nodes that are freed in one turn */
+enum { FREE_LIST_STEP = 1000 }; /* image nodes that are freed in one turn */
 
 static void turn_run(struct msg *msg);
 
@@ -23,7 +23,7 @@ static void turn_run(struct msg *msg)
     c->turn_posted = false;
     more = !c->stopped &&
            ctl_turn(c->ctl, io_wall_ms(c->node->io)); /* a quorum that stops accepts nothing more */
-    more |= grave_step(ctl_grave(c->ctl), GRAVE_STEP);
+    more |= free_list_step(ctl_free_list(c->ctl), FREE_LIST_STEP);
     if (more)
         control_turn(c);
 }
@@ -132,8 +132,8 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->rules.cluster_id = node->cluster_id;
     c->rules.memory_max = state_memory_max(node->io, STATE_METADATA);
     c->ctl = ctl_new(node->heap, &c->rules, &ctl_ops, c);
-    c->image_trace = (struct image_trace){.node = node, .grave = ctl_grave(c->ctl)};
-    c->publisher = publisher_new(node, c->loop, ctl_grave(c->ctl), cfg);
+    c->image_trace = (struct image_trace){.node = node, .free_list = ctl_free_list(c->ctl)};
+    c->publisher = publisher_new(node, c->loop, ctl_free_list(c->ctl), cfg);
     publisher_on_adopted(c->publisher, on_shown, c);
     node->leader_apis = leader_apis_new(node, c->loop);
     c->channel = controller_channel_new(node, c->loop);
@@ -215,7 +215,7 @@ static void quorum_stopped(struct msg *msg)
     controller_tasks_drop(c->tasks);
     image_trace_end(&c->image_trace);
     publisher_drop(c->publisher);
-    grave_empty(ctl_grave(c->ctl));
+    free_list_drain(ctl_free_list(c->ctl));
     ctl_drop(c->ctl);
     arena_drop(&c->bootstrap_arena);
     c->node->control = NULL;

@@ -134,7 +134,7 @@ static void on_released(void *arg, struct image *image)
 {
     struct control *c = arg;
 
-    image_unref(image, ctl_grave(c->ctl));
+    image_unref(image, ctl_free_list(c->ctl));
     control_turn(c);
 }
 
@@ -380,7 +380,7 @@ void control_quorum_start(struct control *c)
     first_voters(c, voters, n, &s);
     if (!s.observes)
         transport_start(c, voters, n);
-    c->quorum = quorum_start(c->node->io, c->loop, ctl_grave(c->ctl), &s, &ops);
+    c->quorum = quorum_start(c->node->io, c->loop, ctl_free_list(c->ctl), &s, &ops);
     observers_open(c->node->observers, c->quorum);
 }
 

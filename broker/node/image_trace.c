@@ -8,7 +8,7 @@ enum { CHECK_EVERY = 64 };
 void image_trace_end(struct image_trace *s)
 {
     if (s->last)
-        image_unref(s->last, s->grave);
+        image_unref(s->last, s->free_list);
     s->last = NULL;
     s->n = 0;
 }
@@ -25,7 +25,7 @@ void image_trace(struct image_trace *s, struct image *image)
     if (s->n++ % CHECK_EVERY == 0)
         ASSERT(s->hash == image_hash(image, heap));
     if (s->last)
-        image_unref(s->last, s->grave);
+        image_unref(s->last, s->free_list);
     s->last = image_ref(image);
     TRACE(s->node->io, metadata_image, (long long)image->offset, (unsigned long long)s->hash);
 }

@@ -8,7 +8,7 @@
 
 struct image_trace {
     struct node *node;
-    struct grave *grave;
+    struct free_list *free_list;
     struct image *last; /* NULL: none was logged */
     uint64_t hash;      /* its hash */
     int n;

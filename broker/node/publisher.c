@@ -15,7 +15,7 @@ struct shared_config {
 struct publisher {
     struct node *node;
     struct loop *control;
-    struct grave *grave;
+    struct free_list *free_list;
     const struct config *base;
     struct shared_config *config;
     struct image *last;        /* the newest published one, with a reference */
@@ -40,14 +40,14 @@ struct copy {
     int holds; /* references, counted by the slot's loop */
 };
 
-struct publisher *publisher_new(struct node *node, struct loop *control, struct grave *grave,
+struct publisher *publisher_new(struct node *node, struct loop *control, struct free_list *free_list,
                                 const struct config *base)
 {
     struct publisher *p = heap_alloc(node->heap, sizeof(*p));
 
     p->node = node;
     p->control = control;
-    p->grave = grave;
+    p->free_list = free_list;
     p->base = base;
     p->config = heap_alloc(node->heap, sizeof(*p->config));
     p->config->refs = 1;
@@ -73,7 +73,7 @@ static void copy_free(struct copy *c)
 {
     struct publisher *p = c->publisher;
 
-    image_unref(c->image, p->grave);
+    image_unref(c->image, p->free_list);
     config_unref(p, c->config);
     heap_free(p->node->heap, c);
 }
@@ -287,7 +287,7 @@ bool publisher_publish(struct publisher *p, struct image *image)
     wake_in_time(p);
     image_ref(image);
     if (p->last)
-        image_unref(p->last, p->grave);
+        image_unref(p->last, p->free_list);
     p->last = image;
     return changed;
 }
@@ -307,7 +307,7 @@ void publisher_drop(struct publisher *p)
             copy_free(container_of(p->slots[i]->now, struct copy, pub));
     }
     if (p->last)
-        image_unref(p->last, p->grave);
+        image_unref(p->last, p->free_list);
     config_unref(p, p->config);
     heap_free(p->node->heap, p->slots);
     heap_free(p->node->heap, p);

@@ -6,7 +6,7 @@
 #include "broker/node/node.h"
 
 struct publisher;
-struct publisher *publisher_new(struct node *node, struct loop *control, struct grave *grave,
+struct publisher *publisher_new(struct node *node, struct loop *control, struct free_list *free_list,
                                 const struct config *base);
 /* Registers a loop's slot. It gets the newest image at once if there is one. DISK loops get each image before
  * NET loops. */

@@ -6,13 +6,13 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
-static void image_end(struct image *i, struct grave *g)
+static void image_end(struct image *i, struct free_list *g)
 {
     image_unref(i, g);
-    grave_empty(g);
+    free_list_drain(g);
 }
 
-static void feature_add(struct image *i, struct grave *g, const char *name, int16_t level)
+static void feature_add(struct image *i, struct free_list *g, const char *name, int16_t level)
 {
     const struct meta_record r = {.type = RECORD_FEATURE,
                                   .feature = {.name = SLICE(name), .feature_level = level}};
@@ -27,10 +27,10 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     struct snapshot_writer w;
     struct bytes out;
     struct image *image;
-    struct grave g;
+    struct free_list g;
     enum err err;
 
-    grave_init(&g, io_heap(io));
+    free_list_init(&g, io_heap(io));
     image = image_new(&g);
     feature_add(image, &g, FEATURE_METADATA, features->metadata);
     feature_add(image, &g, FEATURE_GROUP, features->group);
@@ -71,7 +71,7 @@ static void users_read(const struct image *image, struct arena *a, struct initia
                                                        .server_key = arena_copy(a, s->scram.server_key)};
 }
 
-static enum err read_image(struct slice in, struct grave *g, struct arena *a,
+static enum err read_image(struct slice in, struct free_list *g, struct arena *a,
                            struct initial_features *features, struct initial_users *users)
 {
     struct snapshot_reader r;
@@ -103,12 +103,12 @@ enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct 
 {
     char *path = path_join(io_heap(io), dir, NAME);
     struct bytes in;
-    struct grave g;
+    struct free_list g;
     enum err err;
 
     *features = initial_features_of(METADATA_VERSION);
     *users = (struct initial_users){0};
-    grave_init(&g, io_heap(io));
+    free_list_init(&g, io_heap(io));
     bytes_init(&in, io_heap(io));
     err = whole_file_read(io, path, BYTES_MAX, &in);
     if (err == E_NOENT) {

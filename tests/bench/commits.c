@@ -37,7 +37,7 @@ struct bench_voter {
     int32_t node;
     char dir[256];
     struct quorum *quorum;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct msg stopped;
     bool leads;
@@ -298,7 +298,7 @@ static struct image *on_hold(void *arg)
 
 static void on_released(void *arg, struct image *image)
 {
-    image_unref(image, &((struct bench_voter *)arg)->grave);
+    image_unref(image, &((struct bench_voter *)arg)->free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -340,8 +340,8 @@ static void stopped_run(struct msg *msg)
     struct bench_voter *v = container_of(msg, struct bench_voter, stopped);
 
     if (v->image)
-        image_unref(v->image, &v->grave);
-    grave_empty(&v->grave);
+        image_unref(v->image, &v->free_list);
+    free_list_drain(&v->free_list);
     if (++g.stopped < g.n)
         return;
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
@@ -368,8 +368,8 @@ static void voter_start(struct bench_voter *v, const struct quorum_settings *set
     s.dir = v->dir;
     s.node_id = v->node;
     s.directory_id = (struct uuid){.b = {(uint8_t)v->node}};
-    grave_init(&v->grave, io_heap(g.io));
-    v->quorum = quorum_start(g.io, g.control, &v->grave, &s, &ops);
+    free_list_init(&v->free_list, io_heap(g.io));
+    v->quorum = quorum_start(g.io, g.control, &v->free_list, &s, &ops);
 }
 
 static void start_run(struct msg *msg)

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { GRAVE_STEP = 1000 };
+enum { FREE_LIST_STEP = 1000 };
 
 struct flight {
     struct quorum_entry entry;
@@ -134,8 +134,8 @@ static void turn_run(struct msg *msg)
     more = !n.stopping && ctl_turn(n.ctl, io_wall_ms(n.io));
     longest(&n.pauses.turn_us, at);
     at = clock_us(CLOCK_THREAD_CPUTIME_ID);
-    dead = grave_step(ctl_grave(n.ctl), GRAVE_STEP);
-    longest(&n.pauses.grave_us, at);
+    dead = free_list_step(ctl_free_list(n.ctl), FREE_LIST_STEP);
+    longest(&n.pauses.free_list_us, at);
     if (more || dead) {
         turn_post();
     } else if (n.wants_idle && ctl_idle(n.ctl)) {
@@ -229,7 +229,7 @@ static struct image *on_hold(void *arg)
 
 static void on_released(void *arg, struct image *image)
 {
-    image_unref(image, ctl_grave(n.ctl));
+    image_unref(image, ctl_free_list(n.ctl));
     n.snapshot_over = true;
     n.holding = false;
     turn_post();
@@ -243,7 +243,7 @@ static void on_failed(void *arg, enum err err, const char *what)
 
 static void stopped_run(struct msg *msg)
 {
-    struct image *none = image_new(ctl_grave(n.ctl));
+    struct image *none = image_new(ctl_free_list(n.ctl));
     bool more = true;
 
     ctl_lost(n.ctl);
@@ -252,8 +252,8 @@ static void stopped_run(struct msg *msg)
     while (more) {
         int64_t at = clock_us(CLOCK_THREAD_CPUTIME_ID);
 
-        more = grave_step(ctl_grave(n.ctl), GRAVE_STEP);
-        longest(&n.pauses.grave_us, at);
+        more = free_list_step(ctl_free_list(n.ctl), FREE_LIST_STEP);
+        longest(&n.pauses.free_list_us, at);
     }
     ctl_drop(n.ctl);
     (void)sem_post(&n.gone);
@@ -319,7 +319,7 @@ static void start_fn(void *arg)
                                  .topic_config = rules_topic_config};
     n.stopping = n.turn_posted = false;
     n.ctl = ctl_new(io_heap(n.io), &n.rules, &CTL_OPS, NULL);
-    n.quorum = quorum_start(n.io, n.control, ctl_grave(n.ctl), &settings, &ops);
+    n.quorum = quorum_start(n.io, n.control, ctl_free_list(n.ctl), &settings, &ops);
 }
 
 void node_start(void)
@@ -432,7 +432,7 @@ const struct image *node_image(void)
 
 static void drop_fn(void *arg)
 {
-    image_unref(arg, ctl_grave(n.ctl));
+    image_unref(arg, ctl_free_list(n.ctl));
     turn_post();
 }
 

@@ -29,7 +29,7 @@ struct node_ask {
 void node_submit(struct node_ask *a, ctl_decide_fn decide, const void *in, void *out, int16_t version,
                  struct arena *arena);
 void node_wait(struct node_ask *a);
-void node_settle(void); /* nothing lies in the grave */
+void node_settle(void); /* nothing lies in the free list */
 
 const struct image *node_image(void); /* counted */
 void node_image_drop(const struct image *i);
@@ -42,7 +42,7 @@ struct node_pauses {
     char what[64];
     int count;
     int64_t turn_us; /* CPU of the longest turn: one step of deciding, filling, proposing */
-    int64_t grave_us;
+    int64_t free_list_us;
 };
 void node_clear(void);
 struct node_pauses node_pauses(void);

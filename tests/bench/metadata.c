@@ -348,8 +348,8 @@ static void cost_take(struct cost *c, int64_t from)
     c->us = c->us == 0 || took < c->us ? took : c->us;
     if (c->pauses.turn_us == 0 || p.turn_us < c->pauses.turn_us)
         c->pauses.turn_us = p.turn_us;
-    if (c->pauses.grave_us == 0 || p.grave_us < c->pauses.grave_us)
-        c->pauses.grave_us = p.grave_us;
+    if (c->pauses.free_list_us == 0 || p.free_list_us < c->pauses.free_list_us)
+        c->pauses.free_list_us = p.free_list_us;
     if (c->pauses.count == 0 || p.longest_us < c->pauses.longest_us) {
         c->pauses.longest_us = p.longest_us;
         memcpy(c->pauses.what, p.what, sizeof(p.what));
@@ -424,7 +424,7 @@ static void many_changes(void)
         cost_take(&unfencing, from);
     }
     cost_say("fencing one broker of twelve", &fencing);
-    say("the image before it goes: longest step, CPU", (double)end.pauses.grave_us / US_PER_MS, "ms");
+    say("the image before it goes: longest step, CPU", (double)end.pauses.free_list_us / US_PER_MS, "ms");
     cost_say("unfencing it", &unfencing);
 }
 
@@ -477,7 +477,7 @@ static void start_body(void)
     from = now_us();
     node_stop();
     say("stop, with a last snapshot", (double)(now_us() - from) / 1e6, "s");
-    say("  the whole image goes: longest step, CPU", (double)node_pauses().grave_us / US_PER_MS, "ms");
+    say("  the whole image goes: longest step, CPU", (double)node_pauses().free_list_us / US_PER_MS, "ms");
 }
 
 int main(int argc, char **argv)

@@ -7,13 +7,13 @@
 
 enum { HEAD = 1 };
 
-static void image_end(struct image *i, struct grave *g)
+static void image_end(struct image *i, struct free_list *g)
 {
     image_unref(i, g);
-    grave_empty(g);
+    free_list_drain(g);
 }
 
-static void again(struct image *i, struct grave *g)
+static void again(struct image *i, struct free_list *g)
 {
     struct snapshot_writer w;
     struct snapshot_reader r;
@@ -43,7 +43,7 @@ static enum err step(struct snapshot_reader *r, struct slice in, size_t *used)
 
     if (batches_read(in, &r->arena, &c, used) == E_OK && !c.is_control && r->header)
         for (int i = 0; i < c.n; i++)
-            image_replay(r->draft, r->grave, &c.records[i]);
+            image_replay(r->draft, r->free_list, &c.records[i]);
     arena_reset(&r->arena);
 #endif
     return snapshot_read_step(r, in, used);
@@ -54,14 +54,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     struct snapshot_reader r;
     struct image *image;
     struct heap *h;
-    struct grave g;
+    struct free_list g;
     struct slice in;
     size_t used;
 
     if (len < HEAD)
         return 0;
     h = heap_new(false);
-    grave_init(&g, h);
+    free_list_init(&g, h);
     in = heap_copy(h, slice_of(data + HEAD, len - HEAD));
     fuzz_batches_mend(in.p, in.len, data[0] & 8 ? 7 : data[0]);
     snapshot_read_start(&r, &g);
@@ -74,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         again(image, &g);
         image_end(image, &g);
     }
-    grave_empty(&g);
+    free_list_drain(&g);
     heap_free(h, in.p);
     heap_drop(h);
     return 0;
@@ -157,7 +157,7 @@ static size_t fresh(uint8_t *data, size_t max, unsigned seed)
     struct heap *h = heap_new(false);
     struct snapshot_writer w;
     struct test_random r;
-    struct grave g;
+    struct free_list g;
     struct image *i;
     struct arena a;
     struct bytes out, values;
@@ -165,7 +165,7 @@ static size_t fresh(uint8_t *data, size_t max, unsigned seed)
     int n;
 
     test_random_init(&r, seed);
-    grave_init(&g, h);
+    free_list_init(&g, h);
     arena_init(&a, h, SIZE_MAX);
     bytes_init(&out, h);
     bytes_init(&values, h);

@@ -82,8 +82,8 @@ static enum err append(struct quorum_files *d, int i)
 static void image_end(struct quorum_files *d, struct image *image)
 {
     if (image)
-        image_unref(image, &d->grave);
-    grave_empty(&d->grave);
+        image_unref(image, &d->free_list);
+    free_list_drain(&d->free_list);
 }
 
 static enum err replay_batch(struct quorum_files *d, struct image *draft, struct slice batch)
@@ -93,7 +93,7 @@ static enum err replay_batch(struct quorum_files *d, struct image *draft, struct
     enum err err;
 
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    err = image_follow(draft, &d->grave, batch, &a, why);
+    err = image_follow(draft, &d->free_list, batch, &a, why);
     arena_drop(&a);
     return err;
 }
@@ -101,7 +101,7 @@ static enum err replay_batch(struct quorum_files *d, struct image *draft, struct
 /* Applies the log to *image, which may be NULL. */
 static enum err replay(struct quorum_files *d, struct image **image)
 {
-    struct image *base = *image, *draft = base ? image_draft(base, &d->grave) : image_new(&d->grave);
+    struct image *base = *image, *draft = base ? image_draft(base, &d->free_list) : image_new(&d->free_list);
     struct entries log;
     enum err err;
 
@@ -112,7 +112,7 @@ static enum err replay(struct quorum_files *d, struct image **image)
         err = replay_batch(d, draft, log.v[i].batch);
     entries_drop(&log);
     if (base)
-        image_unref(base, &d->grave);
+        image_unref(base, &d->free_list);
     image_seal(draft);
     *image = draft;
     return err;

@@ -14,7 +14,7 @@ struct proposal {
 static struct {
     struct io *io;
     struct loop *loop;
-    struct grave grave;
+    struct free_list free_list;
     struct quorum *quorum;
     struct image *image;
     struct proposal flight[FLIGHT];
@@ -40,17 +40,17 @@ static void stopped_run(struct msg *msg);
 static void proposal_done(struct quorum_entry *e, enum err err)
 {
     struct proposal *p = container_of(e, struct proposal, entry);
-    struct image *draft = image_draft(g.image, &g.grave);
+    struct image *draft = image_draft(g.image, &g.free_list);
     struct meta_record r;
     char name[16];
 
     CHECK_OK(err);
     record_of(&r, g.start * TOPICS + g.done++, name);
-    image_replay(draft, &g.grave, &r);
+    image_replay(draft, &g.free_list, &r);
     draft->offset = e->last_offset;
     draft->epoch = g.epoch;
     image_seal(draft);
-    image_unref(g.image, &g.grave);
+    image_unref(g.image, &g.free_list);
     g.image = draft;
     bytes_drop(&p->bytes);
     if (g.sent < TOPICS)
@@ -107,7 +107,7 @@ static struct image *on_hold(void *arg)
 static void on_released(void *arg, struct image *image)
 {
     g.released++;
-    image_unref(image, &g.grave);
+    image_unref(image, &g.free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -118,8 +118,8 @@ static void on_failed(void *arg, enum err err, const char *what)
 static void stopped_run(struct msg *msg)
 {
     CHECK(g.held == g.released && g.held > 0);
-    image_unref(g.image, &g.grave);
-    grave_empty(&g.grave);
+    image_unref(g.image, &g.free_list);
+    free_list_drain(&g.free_list);
     loop_stop(g.loop, NULL);
 }
 
@@ -140,8 +140,8 @@ static void start(void *arg)
                                    .released = on_released,
                                    .failed = on_failed};
 
-    grave_init(&g.grave, io_heap(g.io));
-    g.quorum = quorum_start(g.io, g.loop, &g.grave, &settings, &ops);
+    free_list_init(&g.free_list, io_heap(g.io));
+    g.quorum = quorum_start(g.io, g.loop, &g.free_list, &settings, &ops);
 }
 
 /* Proposals, snapshots and their references cross between threads, and each start finds all of it. */

@@ -61,7 +61,7 @@ static struct endpoint *here(struct lab *lab, const char *name, int port)
     return e;
 }
 
-static struct image *image_here(struct lab *lab, const struct image *copy, struct grave *g)
+static struct image *image_here(struct lab *lab, const struct image *copy, struct free_list *g)
 {
     struct image *draft = image_draft(copy, g);
     struct meta_record r;
@@ -154,7 +154,8 @@ static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_i
     return true;
 }
 
-static bool create(struct lab *lab, const struct image *copy, struct grave *g, const struct flag_value *sets)
+static bool create(struct lab *lab, const struct image *copy, struct free_list *g,
+                   const struct flag_value *sets)
 {
     struct tool *t = lab->t;
     char cluster_id[UUID_TEXT_LEN + 1];
@@ -190,8 +191,8 @@ bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const str
         return false;
     image = meta_walk_to(&w, META_END);
     if (image) {
-        done = nodes_find(lab, image, port) && create(lab, image, &w.state.grave, sets);
-        image_unref(image, &w.state.grave);
+        done = nodes_find(lab, image, port) && create(lab, image, &w.state.free_list, sets);
+        image_unref(image, &w.state.free_list);
     }
     meta_walk_close(&w);
     return done;

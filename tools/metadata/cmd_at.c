@@ -174,7 +174,7 @@ void cmd_metadata_at(struct tool *t)
             json_image(t, i, topic);
         else
             text_image(t, i, topic);
-        image_unref(i, &w.state.grave);
+        image_unref(i, &w.state.free_list);
     }
     meta_walk_close(&w);
 }

@@ -64,12 +64,12 @@ static bool tell(struct blame *b, struct meta_walk *w)
     bool well;
 
     image_seal(before);
-    s->draft = image_draft(before, &s->grave);
+    s->draft = image_draft(before, &s->free_list);
     well = meta_walk_apply(w);
     b->item = &item;
     if (well)
         meta_changes(before, s->draft, b->t->heap, print, b);
-    image_unref(before, &s->grave);
+    image_unref(before, &s->free_list);
     return well;
 }
 
@@ -77,11 +77,11 @@ static bool tell(struct blame *b, struct meta_walk *w)
 static void tell_base(struct blame *b, const struct image *i)
 {
     struct image_records all = image_records(i);
-    struct grave g;
+    struct free_list g;
     struct meta_record r;
     struct image *draft;
 
-    grave_init(&g, b->t->heap);
+    free_list_init(&g, b->t->heap);
     b->image = i;
     for (draft = image_new(&g); image_records_next(&all, &r);) {
         struct image *before = draft;
@@ -97,7 +97,7 @@ static void tell_base(struct blame *b, const struct image *i)
         image_unref(before, &g);
     }
     image_unref(draft, &g);
-    grave_empty(&g);
+    free_list_drain(&g);
 }
 
 void cmd_metadata_blame(struct tool *t)

@@ -54,7 +54,7 @@ static bool side_load(struct tool *t, struct side *s)
 
 static void side_end(struct side *s)
 {
-    image_unref(s->image, &s->walk.state.grave);
+    image_unref(s->image, &s->walk.state.free_list);
     meta_walk_close(&s->walk);
 }
 
@@ -74,7 +74,7 @@ static void diff_forward(struct tool *t, struct side *a, const struct side *b)
     after = meta_walk_to(&a->walk, b->point);
     if (after) {
         compare(t, a->image, after);
-        image_unref(after, &a->walk.state.grave);
+        image_unref(after, &a->walk.state.free_list);
     }
     side_end(a);
 }

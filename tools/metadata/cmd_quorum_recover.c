@@ -173,7 +173,7 @@ static void tell_short(struct tool *t, const struct config *c, const struct reco
             tool_warn(t, "%s can't be read", dirs.v[i]);
     if (image) {
         print_short(t, c, r, &u);
-        image_unref(image, &w.state.grave);
+        image_unref(image, &w.state.free_list);
     }
     bytes_drop(&u.names);
     meta_walk_close(&w);

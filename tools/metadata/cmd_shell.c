@@ -42,7 +42,7 @@ bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
 void metadata_shell_close(struct metadata_shell *m)
 {
     meta_shell_drop(&m->shell);
-    image_unref(m->image, &m->walk.state.grave);
+    image_unref(m->image, &m->walk.state.free_list);
     meta_walk_close(&m->walk);
 }
 

@@ -201,7 +201,7 @@ void cmd_metadata_stats(struct tool *t)
         if (i) {
             count_image(&s, i);
             print(&s, i);
-            image_unref(i, &w.state.grave);
+            image_unref(i, &w.state.free_list);
         }
         meta_walk_close(&w);
     }

@@ -1,19 +1,19 @@
 #include "tools/metadata/state.h"
 #include "proto_gen.h"
 
-enum { GRAVE_STEP = 1000 };
+enum { FREE_LIST_STEP = 1000 };
 
 void meta_state_init(struct meta_state *s, struct heap *h)
 {
     *s = (struct meta_state){0};
-    grave_init(&s->grave, h);
-    s->draft = image_new(&s->grave);
+    free_list_init(&s->free_list, h);
+    s->draft = image_new(&s->free_list);
 }
 
 void meta_state_drop(struct meta_state *s)
 {
-    image_unref(s->draft, &s->grave);
-    grave_empty(&s->grave);
+    image_unref(s->draft, &s->free_list);
+    free_list_drain(&s->free_list);
 }
 
 /* Returns the current image, and continues with a new draft of it. */
@@ -22,7 +22,7 @@ static struct image *split(struct meta_state *s)
     struct image *now = s->draft;
 
     image_seal(now);
-    s->draft = image_draft(now, &s->grave);
+    s->draft = image_draft(now, &s->free_list);
     return now;
 }
 
@@ -44,7 +44,7 @@ static const char *apply_data(struct meta_state *s, const struct meta_item *i, s
     }
     why = image_refuses(s->draft, &r, a);
     if (!why)
-        image_replay(s->draft, &s->grave, &r);
+        image_replay(s->draft, &s->free_list, &r);
     return why;
 }
 
@@ -73,6 +73,6 @@ const char *meta_state_apply(struct meta_state *s, const struct meta_item *i, st
     s->draft->offset = i->offset;
     s->draft->epoch = i->epoch;
     s->draft->append_ms = i->time_ms;
-    (void)grave_step(&s->grave, GRAVE_STEP);
+    (void)free_list_step(&s->free_list, FREE_LIST_STEP);
     return NULL;
 }

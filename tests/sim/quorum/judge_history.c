@@ -21,7 +21,7 @@ struct voter_book {
 struct qbook {
     struct sim *sim;
     struct heap *heap;
-    struct grave grave;
+    struct free_list free_list;
     struct row *rows;
     size_t n, room;
     struct qwire *wire;
@@ -42,8 +42,8 @@ struct qbook *qbook_new(struct sim *s)
         b->voters[i].known = b->voters[i].known_ever = -1;
     b->members = qvoters_new(s, heap);
     b->wire = qwire_new(s, heap, b->members);
-    grave_init(&b->grave, heap);
-    b->empty = image_new(&b->grave);
+    free_list_init(&b->free_list, heap);
+    b->empty = image_new(&b->free_list);
     image_seal(b->empty);
     return b;
 }
@@ -124,10 +124,10 @@ static struct image *image_with(struct qbook *b, struct slice batch, bool first)
     arena_init(&a, b->heap, SIZE_MAX);
     err = batches_read(batch, &a, &c, &used);
     JUDGE(!err && used == batch.len, "a committed batch doesn't read: %s", err_text(err));
-    draft = c.is_control ? image_ref(before) : image_draft(before, &b->grave);
+    draft = c.is_control ? image_ref(before) : image_draft(before, &b->free_list);
     if (!c.is_control) {
         for (int i = 0; i < c.n; i++)
-            image_replay(draft, &b->grave, &c.records[i]);
+            image_replay(draft, &b->free_list, &c.records[i]);
         draft->offset = c.last_offset;
         image_seal(draft);
     } else {

@@ -66,7 +66,7 @@ static void on_installed(void *arg, struct image *image)
     JUDGE(n->committed && !n->leads, "node %d gets a snapshot", n->node);
     n->cluster->tally.observers_installs += quorum_view(n->quorum).observes;
     qbook_image(n->book, n->node, image, io_heap(n->io));
-    image_unref(n->committed, &n->grave);
+    image_unref(n->committed, &n->free_list);
     n->committed = image;
 }
 
@@ -84,7 +84,7 @@ static void on_released(void *arg, struct image *image)
     struct qnode *n = arg;
 
     n->held--;
-    image_unref(image, &n->grave);
+    image_unref(image, &n->free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -310,9 +310,9 @@ static void stopped_run(struct msg *msg)
           "node %d stopped with %d proposals, %d images, %d confirmations, %d changes", n->node, n->in_flight,
           n->held, n->confirming, n->changing);
     if (n->committed)
-        image_unref(n->committed, &n->grave);
+        image_unref(n->committed, &n->free_list);
     n->committed = NULL;
-    grave_empty(&n->grave);
+    free_list_drain(&n->free_list);
     qnet_stop(&n->net, call_begin(n->net.control, &n->gone, gone_run));
 }
 
@@ -353,14 +353,14 @@ static void quorum_begin(struct qnode *n)
                                    .voters = on_voters,
                                    .arg = n};
 
-    n->quorum = quorum_start(n->io, n->control, &n->grave, &n->settings, &ops);
+    n->quorum = quorum_start(n->io, n->control, &n->free_list, &n->settings, &ops);
 }
 
 static void start_run(struct msg *msg)
 {
     struct qnode *n = container_of(msg, struct qnode, start);
 
-    grave_init(&n->grave, io_heap(n->io));
+    free_list_init(&n->free_list, io_heap(n->io));
     quorum_begin(n);
     qnet_start(&n->net);
     qwork_start(n);

@@ -75,7 +75,7 @@ struct qnode {
     struct loop *control;
     struct quorum *quorum;
     struct qnet net;
-    struct grave grave;
+    struct free_list free_list;
     struct image *committed; /* NULL: not loaded */
     bool leads, on_reserve;
     int32_t epoch, leader;

@@ -13,18 +13,18 @@ enum { MS_NS = 1000000, FLIGHT_MAX = 12, RECORDS_MAX = 4, BIG_MAX = 90000, SETTI
 static void image_apply(struct qnode *n, const struct meta_record *records, int count, int64_t last,
                         int32_t epoch)
 {
-    struct image *draft = image_draft(n->committed, &n->grave);
+    struct image *draft = image_draft(n->committed, &n->free_list);
 
     for (int i = 0; i < count; i++)
-        image_replay(draft, &n->grave, &records[i]);
+        image_replay(draft, &n->free_list, &records[i]);
     JUDGE(last > draft->offset, "node %d: offset %lld behind %lld", n->node, (long long)last,
           (long long)draft->offset);
     draft->offset = last;
     draft->epoch = epoch;
     image_seal(draft);
-    image_unref(n->committed, &n->grave);
+    image_unref(n->committed, &n->free_list);
     n->committed = draft;
-    grave_empty(&n->grave);
+    free_list_drain(&n->free_list);
 }
 
 void qwork_apply(struct qnode *n, struct slice batch)

@@ -35,7 +35,7 @@ void cluster_start_at(struct cluster *c, int16_t metadata_version)
 
 void cluster_stop(struct cluster *c)
 {
-    image_unref(c->before, ctl_grave(c->w.c));
+    image_unref(c->before, ctl_free_list(c->w.c));
     ctl_drop(c->follower);
     ctl_world_stop(&c->w);
 }
@@ -69,7 +69,7 @@ static void settle(struct cluster *c, const struct ctl_call *call)
     struct image *before = image_ref(ctl_image(c->w.c));
 
     if (c->before)
-        image_unref(c->before, ctl_grave(c->w.c));
+        image_unref(c->before, ctl_free_list(c->w.c));
     c->before = before;
     ctl_world_turns(&c->w);
     while (c->w.n_proposed) {

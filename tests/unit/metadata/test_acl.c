@@ -12,7 +12,7 @@ struct acl_text {
     const char *resource;
 };
 
-static void add(struct image *i, struct grave *g, int id, const struct acl_text *t)
+static void add(struct image *i, struct free_list *g, int id, const struct acl_text *t)
 {
     struct meta_record r = {.type = RECORD_ACL,
                             .acl = {.id.b = {(uint8_t)id, (uint8_t)(id >> 8)},
@@ -79,10 +79,10 @@ TEST_EACH(acl, rules_of_kafka, RULES)
 {
     struct heap *h = heap_new(true);
     struct acl_question q = ask("a", row->op, row->topic);
-    struct grave g;
+    struct free_list g;
     struct image *i;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     i = image_new(&g);
     for (int n = 0; n < 3 && row->acls[n].principal; n++)
         add(i, &g, n + 1, &row->acls[n]);
@@ -140,12 +140,12 @@ TEST_EACH(acl, index_agrees_with_a_full_search, SEEDS)
 {
     struct heap *h = heap_new(true);
     struct test_random r;
-    struct grave g;
+    struct free_list g;
     struct image *i;
     char room[900];
 
     test_random_init(&r, (uint64_t)row->seed);
-    grave_init(&g, h);
+    free_list_init(&g, h);
     i = image_new(&g);
     for (int n = 0; n < 40; n++)
         add(i, &g, n,
@@ -197,10 +197,10 @@ TEST_EACH(acl, some_resource_is_allowed, SOME)
 {
     struct heap *h = heap_new(true);
     struct acl_question q = ask("a", OP_WRITE, "");
-    struct grave g;
+    struct free_list g;
     struct image *i;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     i = image_new(&g);
     for (int n = 0; n < 3 && row->acls[n].principal; n++)
         add(i, &g, n + 1, &row->acls[n]);
@@ -329,12 +329,12 @@ TEST_EACH(ip, reads_and_writes, ADDRESSES)
 static clock_t decide_once_for_each_acl(int acls)
 {
     struct heap *h = heap_new(true);
-    struct grave g;
+    struct free_list g;
     struct image *i;
     clock_t from;
     int said = 0;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     i = image_new(&g);
     for (int n = 0; n < acls; n++) {
         char user[32], topic[32];

@@ -9,7 +9,7 @@ enum { OLD_MAX = 12 };
 /* A history that keeps some of its images, with their hashes. */
 struct history {
     struct heap *heap;
-    struct grave g;
+    struct free_list g;
     struct arena a;
     struct test_random r;
     struct image *old[OLD_MAX];
@@ -20,7 +20,7 @@ struct history {
 static void history_start(struct history *h, uint64_t seed)
 {
     h->heap = heap_new(false);
-    grave_init(&h->g, h->heap);
+    free_list_init(&h->g, h->heap);
     arena_init(&h->a, h->heap, SIZE_MAX);
     test_random_init(&h->r, seed);
     h->n = 1;
@@ -51,7 +51,7 @@ static void history_end(struct history *h)
 {
     for (int i = 0; i < h->n; i++)
         image_unref(h->old[i], &h->g);
-    grave_empty(&h->g);
+    free_list_drain(&h->g);
     arena_drop(&h->a);
     CHECK_EQ(heap_used(h->heap), 0);
     heap_drop(h->heap);
@@ -139,7 +139,7 @@ TEST(image, a_reused_id_is_a_deletion_and_a_creation)
 
 struct patch {
     struct image *draft;
-    struct grave *g;
+    struct free_list *g;
 };
 
 static void apply(struct patch *p, const struct meta_record *r)
@@ -470,12 +470,12 @@ TEST(image, names_in_order_and_collisions)
 TEST(image, what_cannot_happen_is_said)
 {
     struct heap *h = heap_new(false);
-    struct grave g;
+    struct free_list g;
     struct arena a;
     struct image *i;
     struct meta_record r = {.type = RECORD_TOPIC};
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     arena_init(&a, h, SIZE_MAX);
     i = image_new(&g);
     r.topic = (struct TopicRecord){.name = SLICE("../../etc"), .topic_id = {{1}}};
@@ -502,7 +502,7 @@ TEST(image, what_cannot_happen_is_said)
     CHECK(image_refuses(i, &r, &a));
     image_seal(i);
     image_unref(i, &g);
-    grave_empty(&g);
+    free_list_drain(&g);
     arena_drop(&a);
     heap_drop(h);
 }

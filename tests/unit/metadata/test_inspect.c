@@ -8,7 +8,7 @@
 
 struct world {
     struct heap *heap;
-    struct grave g;
+    struct free_list g;
     struct arena a;
     struct image *draft;
     struct test_random r;
@@ -17,7 +17,7 @@ struct world {
 static void world_start(struct world *w, uint64_t seed)
 {
     *w = (struct world){.heap = heap_new(false)};
-    grave_init(&w->g, w->heap);
+    free_list_init(&w->g, w->heap);
     arena_init(&w->a, w->heap, SIZE_MAX);
     test_random_init(&w->r, seed);
     w->draft = image_new(&w->g);
@@ -26,7 +26,7 @@ static void world_start(struct world *w, uint64_t seed)
 static void world_end(struct world *w)
 {
     image_unref(w->draft, &w->g);
-    grave_empty(&w->g);
+    free_list_drain(&w->g);
     arena_drop(&w->a);
     CHECK_EQ(heap_used(w->heap), 0);
     heap_drop(w->heap);

@@ -15,12 +15,12 @@ static struct slice number_key(const struct pval *v)
     return slice_of(((const struct number *)v)->key, 2);
 }
 
-static void number_drop(struct grave *g, struct pval *v)
+static void number_drop(struct free_list *g, struct pval *v)
 {
     heap_free(g->heap, v);
 }
 
-static struct pval *number_copy(struct grave *g, const struct pval *v)
+static struct pval *number_copy(struct free_list *g, const struct pval *v)
 {
     struct number *n = heap_alloc(g->heap, sizeof(*n));
 
@@ -44,7 +44,7 @@ static struct slice key_of(uint8_t to[2], int k)
     return slice_of(to, 2);
 }
 
-static void put(struct grave *g, struct pair *p, int k, uint32_t value)
+static void put(struct free_list *g, struct pair *p, int k, uint32_t value)
 {
     struct number *n = heap_alloc(g->heap, sizeof(*n));
 
@@ -71,7 +71,7 @@ static void check_pair(const struct pair *p)
     CHECK(pmap_next(&it) == NULL);
 }
 
-static void change(struct grave *g, struct pair *p, struct test_random *r, uint32_t value)
+static void change(struct free_list *g, struct pair *p, struct test_random *r, uint32_t value)
 {
     int k = (int)test_random_below(r, KEYS);
     uint8_t b[2];
@@ -104,11 +104,11 @@ TEST(pmap, old_roots_never_change)
 {
     enum { OLD = 6 };
     struct heap *h = heap_new(false);
-    struct grave g;
+    struct free_list g;
     struct pair *pairs = heap_alloc(h, OLD * sizeof(*pairs));
     struct test_random r;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     test_random_init(&r, 7);
     for (int i = 0; i < OLD; i++)
         pairs[i].map.kind = &NUMBERS;
@@ -123,11 +123,11 @@ TEST(pmap, old_roots_never_change)
             change(&g, &pairs[to], &r, (uint32_t)round);
         for (int i = 0; i < OLD; i++)
             check_pair(&pairs[i]);
-        (void)grave_step(&g, 10);
+        (void)free_list_step(&g, 10);
     }
     for (int i = 0; i < OLD; i++)
         pmap_drop(&pairs[i].map, &g);
-    grave_empty(&g);
+    free_list_drain(&g);
     heap_free(h, pairs);
     CHECK_EQ(heap_used(h), 0);
     heap_drop(h);
@@ -137,11 +137,11 @@ TEST(pmap, old_roots_never_change)
 TEST(pmap, emptied_map_has_no_nodes)
 {
     struct heap *h = heap_new(false);
-    struct grave g;
+    struct free_list g;
     struct pair *p = heap_alloc(h, sizeof(*p));
     struct test_random r;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     test_random_init(&r, 11);
     p->map.kind = &NUMBERS;
     for (int k = 0; k < KEYS; k++)
@@ -166,10 +166,10 @@ TEST(pmap, emptied_map_has_no_nodes)
 TEST(pmap, keys_in_order_fill_nodes)
 {
     struct heap *h = heap_new(true);
-    struct grave g;
+    struct free_list g;
     struct pair *p = heap_alloc(h, sizeof(*p));
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     p->map.kind = &NUMBERS;
     for (int k = 0; k < KEYS; k++)
         put(&g, p, k, 1);
@@ -197,12 +197,12 @@ static void diff_each(void *arg, const struct pval *before, const struct pval *a
 TEST(pmap, diff_applied_gives_the_other)
 {
     struct heap *h = heap_new(true);
-    struct grave g;
+    struct free_list g;
     struct pair *a = heap_alloc(h, sizeof(*a)), *b = heap_alloc(h, sizeof(*b));
     struct diffed *d = heap_alloc(h, sizeof(*d));
     struct test_random r;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     test_random_init(&r, 3);
     a->map.kind = &NUMBERS;
     for (int round = 1; round < 100; round++) {
@@ -228,11 +228,11 @@ TEST(pmap, diff_applied_gives_the_other)
 TEST(pmap, walk_from_key)
 {
     struct heap *h = heap_new(true);
-    struct grave g;
+    struct free_list g;
     struct pair *p = heap_alloc(h, sizeof(*p));
     uint8_t b[2];
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     p->map.kind = &NUMBERS;
     for (int k = 0; k < KEYS; k += 3)
         put(&g, p, k, (uint32_t)k + 1);
@@ -249,11 +249,11 @@ TEST(pmap, walk_from_key)
 TEST(pmap, walk_skips_to_key)
 {
     struct heap *h = heap_new(true);
-    struct grave g;
+    struct free_list g;
     struct pair *p = heap_alloc(h, sizeof(*p));
     uint8_t b[2];
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     p->map.kind = &NUMBERS;
     for (int k = 0; k < KEYS; k += 3)
         put(&g, p, k, (uint32_t)k + 1);
@@ -270,16 +270,16 @@ TEST(pmap, walk_skips_to_key)
     heap_drop(h);
 }
 
-/* A step of the grave ends after so many values as well as after so many nodes. */
+/* A step of the free list ends after so many values as well as after so many nodes. */
 TEST(pmap, a_large_map_goes_in_steps)
 {
     enum { VALUES = 60000, STEP = 1000, VALUES_MAX = 8 * STEP };
     struct heap *h = heap_new(false);
     struct pmap m = {.kind = &NUMBERS};
-    struct grave g;
+    struct free_list g;
     int steps = 1;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     for (int k = 0; k < VALUES; k++) {
         struct number *n = heap_alloc(h, sizeof(*n));
 
@@ -288,7 +288,7 @@ TEST(pmap, a_large_map_goes_in_steps)
         pmap_put(&m, &g, &n->ref);
     }
     pmap_drop(&m, &g);
-    for (; grave_step(&g, STEP); steps++)
+    for (; free_list_step(&g, STEP); steps++)
         ;
     CHECK(steps >= VALUES / VALUES_MAX);
     CHECK_EQ(heap_used(h), 0);

@@ -2,7 +2,7 @@
 #include "meta_world.h"
 #include "metadata/quota.h"
 
-static void set(struct image *i, struct grave *g, const char *user, const char *client, double value)
+static void set(struct image *i, struct free_list *g, const char *user, const char *client, double value)
 {
     struct meta_record r = {.type = RECORD_QUOTA, .quota = {.name = SLICE(QUOTA_PRODUCE), .value = value}};
     struct {
@@ -31,10 +31,10 @@ TEST(quota, entities_have_the_order_of_kafka)
     struct quota_client c = {SLICE("u"), SLICE("c")}, other = {SLICE("v"), SLICE("d")};
     struct heap *h = heap_new(true);
     struct quota_limit limit;
-    struct grave g;
+    struct free_list g;
     struct image *i;
 
-    grave_init(&g, h);
+    free_list_init(&g, h);
     i = image_new(&g);
     CHECK(!quota_of_client(i, &c, QUOTA_PRODUCE, &limit));
     for (int n = 0; n < 8; n++) {

@@ -75,7 +75,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
 static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct observer_world *w = arg;
-    struct image *draft = image_draft(w->committed, &w->grave);
+    struct image *draft = image_draft(w->committed, &w->free_list);
     struct batch_content c;
     struct arena a;
     size_t used;
@@ -84,11 +84,11 @@ static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEX
     CHECK_OK(batches_read(batch, &a, &c, &used));
     CHECK_EQ(c.base_offset, w->committed->offset + 1);
     for (int i = 0; i < c.n && !c.is_control; i++)
-        image_replay(draft, &w->grave, &c.records[i]);
+        image_replay(draft, &w->free_list, &c.records[i]);
     draft->offset = c.last_offset;
     draft->epoch = c.epoch;
     image_seal(draft);
-    image_unref(w->committed, &w->grave);
+    image_unref(w->committed, &w->free_list);
     w->committed = draft;
     arena_drop(&a);
     told(w);
@@ -100,7 +100,7 @@ static void on_installed(void *arg, struct image *image)
     struct observer_world *w = arg;
 
     CHECK(image->offset > w->committed->offset);
-    image_unref(w->committed, &w->grave);
+    image_unref(w->committed, &w->free_list);
     w->committed = image;
     w->installed++;
     told(w);
@@ -119,7 +119,7 @@ static void on_released(void *arg, struct image *image)
     struct observer_world *w = arg;
 
     w->given_back++;
-    image_unref(image, &w->grave);
+    image_unref(image, &w->free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -168,8 +168,8 @@ static void start_run(struct loop *loop, void *arg)
                                    .arg = w};
 
     w->control = loop;
-    grave_init(&w->grave, io_heap(w->io));
-    w->quorum = quorum_start(w->io, loop, &w->grave, &w->settings, &ops);
+    free_list_init(&w->free_list, io_heap(w->io));
+    w->quorum = quorum_start(w->io, loop, &w->free_list, &w->settings, &ops);
 }
 
 static bool opened(void *arg)
@@ -392,8 +392,8 @@ static void free_run(struct loop *loop, void *arg)
     struct observer_world *w = arg;
 
     if (w->committed)
-        image_unref(w->committed, &w->grave);
-    grave_empty(&w->grave);
+        image_unref(w->committed, &w->free_list);
+    free_list_drain(&w->free_list);
     CHECK_EQ(w->held, w->given_back);
     CHECK_EQ(sim_files_open(w->voter.sim, OBSERVER_NODE), 0);
     loop_stop(loop, NULL);

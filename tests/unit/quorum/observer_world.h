@@ -14,7 +14,7 @@ struct observer_world {
     struct quorum_settings settings;
     /* one start */
     struct quorum *quorum;
-    struct grave grave;
+    struct free_list free_list;
     struct image *committed;
     int loaded, led, installed, failures, held, given_back;
     int32_t leader, epoch;

@@ -84,7 +84,7 @@ static void on_released(void *arg, struct image *image)
     struct quorum_world *w = arg;
 
     w->given_back++;
-    image_unref(image, &w->grave);
+    image_unref(image, &w->free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -109,8 +109,8 @@ static void start_run(struct loop *loop, void *arg)
                                    .arg = w};
 
     w->control = loop;
-    grave_init(&w->grave, io_heap(w->io));
-    w->quorum = quorum_start(w->io, loop, &w->grave, &w->settings, &ops);
+    free_list_init(&w->free_list, io_heap(w->io));
+    w->quorum = quorum_start(w->io, loop, &w->free_list, &w->settings, &ops);
 }
 
 static bool opened(void *arg)
@@ -163,15 +163,15 @@ static void submitted_done(struct quorum_entry *e, enum err err)
         return;
     }
     CHECK_EQ(w->errors, 0);
-    struct image *draft = image_draft(w->committed, &w->grave);
+    struct image *draft = image_draft(w->committed, &w->free_list);
 
     topic_record(&r, w->promised++, name);
-    image_replay(draft, &w->grave, &r);
+    image_replay(draft, &w->free_list, &r);
     CHECK(e->last_offset > draft->offset);
     draft->offset = e->last_offset;
     draft->epoch = w->epoch;
     image_seal(draft);
-    image_unref(w->committed, &w->grave);
+    image_unref(w->committed, &w->free_list);
     w->committed = draft;
     w->last_next = e->last_offset + 1;
 }
@@ -291,8 +291,8 @@ static void free_run(struct loop *loop, void *arg)
     struct quorum_world *w = arg;
 
     if (w->committed)
-        image_unref(w->committed, &w->grave);
-    grave_empty(&w->grave);
+        image_unref(w->committed, &w->free_list);
+    free_list_drain(&w->free_list);
     CHECK_EQ(w->in_flight, 0);
     CHECK_EQ(w->held, w->given_back);
     CHECK_EQ(sim_files_open(w->sim, WORLD_NODE), 0);

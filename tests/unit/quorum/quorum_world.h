@@ -26,7 +26,7 @@ struct quorum_world {
     struct quorum_settings settings;
     /* one start */
     struct quorum *quorum;
-    struct grave grave;
+    struct free_list free_list;
     struct image *committed;
     struct world_entry flight[WORLD_FLIGHT];
     int in_flight;

@@ -4,7 +4,7 @@
 
 struct file_world {
     struct heap *heap;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct bytes bytes; /* as a checkpoint's file has them */
 };
@@ -19,15 +19,15 @@ static void world_start(struct file_world *w)
 
     *w = (struct file_world){.heap = heap_new(false)};
     test_random_init(&r, 7);
-    grave_init(&w->grave, w->heap);
+    free_list_init(&w->free_list, w->heap);
     arena_init(&a, w->heap, SIZE_MAX);
     bytes_init(&w->bytes, w->heap);
-    w->image = image_new(&w->grave);
+    w->image = image_new(&w->free_list);
     for (int i = 0; i < 200; i++) {
         struct meta_record record;
 
         random_record(&r, w->image, &a, &record);
-        image_replay(w->image, &w->grave, &record);
+        image_replay(w->image, &w->free_list, &record);
     }
     image_seal(w->image);
     snapshot_start(&s, w->heap, w->image, &voters);
@@ -39,9 +39,9 @@ static void world_start(struct file_world *w)
 
 static void world_end(struct file_world *w)
 {
-    image_unref(w->image, &w->grave);
+    image_unref(w->image, &w->free_list);
     bytes_drop(&w->bytes);
-    grave_empty(&w->grave);
+    free_list_drain(&w->free_list);
     CHECK_EQ(heap_used(w->heap), 0);
     heap_drop(w->heap);
 }
@@ -57,9 +57,9 @@ struct loading {
 static void load_run(struct loop *loop, void *arg)
 {
     struct loading *l = arg;
-    struct grave g;
+    struct free_list g;
 
-    grave_init(&g, io_heap(l->io));
+    free_list_init(&g, io_heap(l->io));
     l->err =
         metadata_snapshot_load(l->io, "meta", (struct snapshot_id){100, 5}, false, &g, &l->image, &l->voters);
     CHECK(!l->err == (l->image != NULL));
@@ -68,7 +68,7 @@ static void load_run(struct loop *loop, void *arg)
         CHECK(l->image->offset == 99 && l->image->epoch == 5);
         image_unref(l->image, &g);
     }
-    grave_empty(&g);
+    free_list_drain(&g);
 }
 
 /* What a file of that length gives. */

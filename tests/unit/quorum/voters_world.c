@@ -119,7 +119,7 @@ static void on_skipped(void *arg, int64_t next_offset)
 static void on_committed(void *arg, struct slice batch)
 {
     struct vnode *n = arg;
-    struct image *draft = image_draft(n->committed, &n->grave);
+    struct image *draft = image_draft(n->committed, &n->free_list);
     struct batch_content c;
     struct arena a;
     size_t used;
@@ -128,11 +128,11 @@ static void on_committed(void *arg, struct slice batch)
     CHECK_OK(batches_read(batch, &a, &c, &used));
     CHECK_EQ(c.base_offset, n->committed->offset + 1);
     for (int i = 0; i < c.n && !c.is_control; i++)
-        image_replay(draft, &n->grave, &c.records[i]);
+        image_replay(draft, &n->free_list, &c.records[i]);
     draft->offset = c.last_offset;
     draft->epoch = c.epoch;
     image_seal(draft);
-    image_unref(n->committed, &n->grave);
+    image_unref(n->committed, &n->free_list);
     n->committed = draft;
     arena_drop(&a);
 }
@@ -148,7 +148,7 @@ static void on_installed(void *arg, struct image *image)
 {
     struct vnode *n = arg;
 
-    image_unref(n->committed, &n->grave);
+    image_unref(n->committed, &n->free_list);
     n->committed = image;
 }
 
@@ -165,7 +165,7 @@ static void on_released(void *arg, struct image *image)
     struct vnode *n = arg;
 
     n->held--;
-    image_unref(image, &n->grave);
+    image_unref(image, &n->free_list);
 }
 
 static void on_failed(void *arg, enum err err, const char *what)
@@ -267,9 +267,9 @@ static void start_run(struct loop *loop, void *arg)
                                    .fetch_snapshot = on_fetch_snapshot,
                                    .arg = n};
 
-    grave_init(&n->grave, io_heap(n->io));
+    free_list_init(&n->free_list, io_heap(n->io));
     n->control = loop;
-    n->quorum = quorum_start(n->io, loop, &n->grave, &n->settings, &ops);
+    n->quorum = quorum_start(n->io, loop, &n->free_list, &n->settings, &ops);
 }
 
 void vworld_start(struct vworld *w, int i)
@@ -531,8 +531,8 @@ static void free_run(struct loop *loop, void *arg)
     struct vnode *n = arg;
 
     if (n->committed)
-        image_unref(n->committed, &n->grave);
-    grave_empty(&n->grave);
+        image_unref(n->committed, &n->free_list);
+    free_list_drain(&n->free_list);
     CHECK(n->in_flight == 0 && n->held == 0);
     CHECK_EQ(sim_files_open(n->world->sim, n->id), 0);
     loop_stop(loop, NULL);

@@ -28,7 +28,7 @@ struct vnode {
     /* one start */
     struct io *io; /* NULL: it is down */
     struct quorum *quorum;
-    struct grave grave;
+    struct free_list free_list;
     struct image *committed;
     struct loop *control;
     int64_t told_ns; /* the callback in which the last batch was told that came from another, */

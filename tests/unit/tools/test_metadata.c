@@ -48,7 +48,7 @@ TEST_EACH(metadata, points_are_what_they_look_like, POINTS)
 /* Two images: before and after a few changes. */
 struct pair {
     struct heap *heap;
-    struct grave g;
+    struct free_list g;
     struct image *before, *after;
     struct bytes told;
 };
@@ -74,7 +74,7 @@ static void pair_start(struct pair *p)
     };
 
     *p = (struct pair){.heap = heap_new(false)};
-    grave_init(&p->g, p->heap);
+    free_list_init(&p->g, p->heap);
     bytes_init(&p->told, p->heap);
     p->before = image_new(&p->g);
     for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
@@ -87,7 +87,7 @@ static void pair_end(struct pair *p)
 {
     image_unref(p->before, &p->g);
     image_unref(p->after, &p->g);
-    grave_empty(&p->g);
+    free_list_drain(&p->g);
     bytes_drop(&p->told);
     CHECK_EQ(heap_used(p->heap), 0);
     heap_drop(p->heap);

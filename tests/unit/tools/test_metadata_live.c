@@ -29,7 +29,7 @@ struct cluster {
 static void fill(struct cluster *c)
 {
     struct image *i;
-    struct grave g;
+    struct free_list g;
     struct snapshot_writer w;
     struct arena a;
 
@@ -45,7 +45,7 @@ static void fill(struct cluster *c)
     }
     c->at[BATCHES] = c->log.len;
     arena_drop(&a);
-    grave_init(&g, c->t.heap);
+    free_list_init(&g, c->t.heap);
     i = image_new(&g);
     image_seal(i);
     snapshot_start(&w, c->t.heap, i, NULL);
@@ -53,7 +53,7 @@ static void fill(struct cluster *c)
         ;
     snapshot_end(&w);
     image_unref(i, &g);
-    grave_empty(&g);
+    free_list_drain(&g);
 }
 
 static void answer_log(struct cluster *c, const struct FetchRequest *in,

@@ -92,7 +92,7 @@ static void history(struct world *w, uint64_t seed, int batches, struct bytes *o
             struct meta_record record;
 
             random_record(&r, s.draft, &a, &record);
-            image_replay(s.draft, &s.grave, &record);
+            image_replay(s.draft, &s.free_list, &record);
             record_encode(&record, &values);
             ends[i] = values.len;
         }

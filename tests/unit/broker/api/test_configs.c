@@ -9,7 +9,7 @@ struct api_world {
     struct net_world *w;
     struct small_world small;
     struct raw *raw;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct arena arena;
     struct config *config;
@@ -25,7 +25,7 @@ static void put_config(struct api_world *a, enum config_resource type, const cha
                                        .name = SLICE(name),
                                        .value = SLICE(value)}};
 
-    image_replay(a->image, &a->grave, &r);
+    image_replay(a->image, &a->free_list, &r);
 }
 
 static void api_world_init(struct api_world *a)
@@ -39,10 +39,10 @@ static void api_world_init(struct api_world *a)
     a->config = small_config(&a->small, "log.retention.minutes=5\n");
     a->config = config_with(a->config, &retention, 1, NULL, 0);
     arena_init(&a->arena, a->small.heap, SIZE_MAX);
-    grave_init(&a->grave, a->small.heap);
-    a->image = image_new(&a->grave);
-    image_replay(a->image, &a->grave, &topic);
-    image_replay(a->image, &a->grave, &broker);
+    free_list_init(&a->free_list, a->small.heap);
+    a->image = image_new(&a->free_list);
+    image_replay(a->image, &a->free_list, &topic);
+    image_replay(a->image, &a->free_list, &broker);
     put_config(a, CONFIG_TOPIC, "t", "retention.ms", "60");
     put_config(a, CONFIG_BROKER, "", "log.retention.ms", "70");
     put_config(a, CONFIG_CLIENT_METRICS, "m", "metrics", "*");

@@ -9,7 +9,7 @@ struct meta_world {
     struct net_world *w;
     struct small_world small;
     struct raw *raw;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct arena arena;
     int asked;
@@ -30,13 +30,13 @@ static void put_broker(struct meta_world *m, int32_t id, const char *listener, b
                                                 .fenced = fenced,
                                                 .dirs = {&dir, 1}}};
 
-    image_replay(m->image, &m->grave, &r);
+    image_replay(m->image, &m->free_list, &r);
 }
 
 static void put_topic(struct meta_world *m, const char *name, struct uuid id)
 {
     struct meta_record r = {.type = RECORD_TOPIC, .topic = {.name = SLICE(name), .topic_id = id}};
-    image_replay(m->image, &m->grave, &r);
+    image_replay(m->image, &m->free_list, &r);
 }
 
 static void put_partition(struct meta_world *m, struct uuid topic, int32_t index, int32_t leader,
@@ -54,7 +54,7 @@ static void put_partition(struct meta_world *m, struct uuid topic, int32_t index
                                           .elr = {replicas + 1, 1},
                                           .dirs = {dirs, 3}}};
 
-    image_replay(m->image, &m->grave, &r);
+    image_replay(m->image, &m->free_list, &r);
 }
 
 static void meta_world_init(struct meta_world *m, const char *settings)
@@ -64,8 +64,8 @@ static void meta_world_init(struct meta_world *m, const char *settings)
     *m = (struct meta_world){.w = nw_new(5)};
     config = small_config(&m->small, settings);
     arena_init(&m->arena, m->small.heap, SIZE_MAX);
-    grave_init(&m->grave, m->small.heap);
-    m->image = image_new(&m->grave);
+    free_list_init(&m->free_list, m->small.heap);
+    m->image = image_new(&m->free_list);
     put_broker(m, 1, "PLAINTEXT", false);
     put_broker(m, 2, "PLAINTEXT", true);
     put_broker(m, 3, "OTHER", false);

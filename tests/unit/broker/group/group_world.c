@@ -21,8 +21,8 @@ void group_world_init(struct group_world *w)
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
     list_init(&w->asks);
-    grave_init(&w->grave, w->heap);
-    w->image = image_new(&w->grave);
+    free_list_init(&w->free_list, w->heap);
+    w->image = image_new(&w->free_list);
     image_seal(w->image);
     w->groups = groups_new(w->state, 7, &w->config);
     groups_adopt_image(w->groups, w->image);
@@ -67,8 +67,8 @@ void group_world_drop(struct group_world *w)
     list_each_safe (it, &w->asks)
         arena_drop(&ask_of(it)->arena);
     step_effects_drop(&w->fx);
-    image_unref(w->image, &w->grave);
-    while (grave_step(&w->grave, 1000))
+    image_unref(w->image, &w->free_list);
+    while (free_list_step(&w->free_list, 1000))
         ;
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
@@ -160,9 +160,9 @@ void group_world_topic(struct group_world *w, const char *name, int32_t partitio
     struct image *old = w->image;
     const struct image_topic *have = image_topic_by_name(old, SLICE(name));
 
-    w->image = image_draft(old, &w->grave);
+    w->image = image_draft(old, &w->free_list);
     if (!have)
-        image_replay(w->image, &w->grave, &r);
+        image_replay(w->image, &w->free_list, &r);
     for (int32_t i = have ? (int32_t)have->partitions.count : 0; i < partitions; i++) {
         r = (struct meta_record){.type = RECORD_PARTITION,
                                  .partition = {.topic = id,
@@ -171,12 +171,12 @@ void group_world_topic(struct group_world *w, const char *name, int32_t partitio
                                                .replicas = {&broker, 1},
                                                .isr = {&broker, 1},
                                                .dirs = {&dir, 1}}};
-        image_replay(w->image, &w->grave, &r);
+        image_replay(w->image, &w->free_list, &r);
     }
     w->image->offset++;
     image_seal(w->image);
     groups_adopt_image(w->groups, w->image);
-    image_unref(old, &w->grave);
+    image_unref(old, &w->free_list);
 }
 
 struct group_ask *group_world_ask(struct group_world *w, int16_t api, int16_t version, const void *in)

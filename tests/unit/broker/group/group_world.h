@@ -26,7 +26,7 @@ struct group_world {
     struct group_config config;
     struct step_effects fx;
     struct step_time now;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct arena arena; /* of requests and of the log */
     struct group_logged *log;

@@ -7,7 +7,7 @@ enum { SELF = 1, THEM = 2, OTHER = 3, GRACE = 250, SESSION = 9000 };
 
 struct post {
     struct heap *heap;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct broker_liveness *w;
     int64_t now;
@@ -43,13 +43,13 @@ static void on_ask(void *arg, int32_t id, int64_t epoch)
 
 static void replay(struct post *p, const struct meta_record *r)
 {
-    struct image *draft = image_draft(p->image, &p->grave);
+    struct image *draft = image_draft(p->image, &p->free_list);
 
-    image_replay(draft, &p->grave, r);
+    image_replay(draft, &p->free_list, r);
     draft->offset = p->image->offset + 1;
     image_seal(draft);
     broker_liveness_set_image(p->w, draft);
-    image_unref(p->image, &p->grave);
+    image_unref(p->image, &p->free_list);
     p->image = draft;
 }
 
@@ -73,8 +73,8 @@ static void post_init(struct post *p)
         .probe = on_dial, .fence = on_fence, .reconnect = on_ask, .arg = p};
 
     *p = (struct post){.heap = heap_new(true), .now = 1000};
-    grave_init(&p->grave, p->heap);
-    p->image = image_new(&p->grave);
+    free_list_init(&p->free_list, p->heap);
+    p->image = image_new(&p->free_list);
     image_seal(p->image);
     p->w = broker_liveness_new(p->heap, SELF, &rules, &ops);
     joins(p, SELF, 10, false);
@@ -85,8 +85,8 @@ static void post_init(struct post *p)
 static void post_drop(struct post *p)
 {
     broker_liveness_drop(p->w);
-    image_unref(p->image, &p->grave);
-    grave_empty(&p->grave);
+    image_unref(p->image, &p->free_list);
+    free_list_drain(&p->free_list);
     heap_drop(p->heap);
 }
 

@@ -359,12 +359,12 @@ TEST(monitor, forgets_deleted_topics)
     struct meta_record kept = {.type = RECORD_TOPIC, .topic = {.name = SLICE("kept"), .topic_id = {{255}}}};
     struct uuid id = kept.topic.topic_id;
     struct net_counts counts;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
 
-    grave_init(&grave, heap);
-    image = image_new(&grave);
-    image_replay(image, &grave, &kept);
+    free_list_init(&free_list, heap);
+    image = image_new(&free_list);
+    image_replay(image, &free_list, &kept);
     net_counts_init(&counts, heap, 1);
     for (int i = 0; i < 200; i++) {
         net_counts_read(&counts, image, &id, 10, false);

@@ -18,7 +18,7 @@ struct climber {
     struct net_loop *nets[1];
     struct loop *control;
     struct controller_channel *channel;
-    struct grave grave;
+    struct free_list free_list;
     struct image *image;
     struct small_world settings;
     struct channel_call call;
@@ -46,7 +46,7 @@ static void controller_add(struct climber *c, int32_t id, const char *host, uint
     const struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER,
                                   .register_controller = {.id = id, .endpoints = &at, .n_endpoints = 1}};
 
-    image_replay(c->image, &c->grave, &r);
+    image_replay(c->image, &c->free_list, &r);
 }
 
 static void begin(struct loop *loop, void *arg)
@@ -57,8 +57,8 @@ static void begin(struct loop *loop, void *arg)
     c->node.io = c->io;
     c->node.heap = io_heap(c->io);
     c->node.id = SELF;
-    grave_init(&c->grave, c->node.heap);
-    c->image = image_new(&c->grave);
+    free_list_init(&c->free_list, c->node.heap);
+    c->image = image_new(&c->free_list);
     controller_add(c, LEADER, "10.0.0.1", NW_PORT);
     controller_add(c, OTHER, "10.0.0.1", NW_PORT);
     controller_add(c, DEAD, "10.0.0.1", NW_PORT + 1);
@@ -174,8 +174,8 @@ static void drop_run(struct loop *loop, void *arg)
     controller_channel_drop(c->channel);
     host_lookup_stop(&c->net.names);
     leader_apis_drop(c->node.leader_apis);
-    image_unref(c->image, &c->grave);
-    grave_empty(&c->grave);
+    image_unref(c->image, &c->free_list);
+    free_list_drain(&c->free_list);
     arena_drop(&c->arena);
 }
 

@@ -31,14 +31,14 @@ static void prepare_rebalance(struct step *s, struct group *g);
 /* Checks the counters only. To look at all members with each heartbeat would take too long. */
 static void check(const struct group *g)
 {
-    bool settled = g->state == GROUP_COMPLETING_REBALANCE || g->state == GROUP_STABLE;
+    bool settled = g->classic.state == GROUP_COMPLETING_REBALANCE || g->classic.state == GROUP_STABLE;
 
-    ASSERT((g->members.count > 0) == (g->leader != NULL));
-    ASSERT(g->state != GROUP_EMPTY || g->members.count == 0);
-    ASSERT(!settled || (g->members.count > 0 && g->protocol.p));
-    ASSERT(g->waiting_to_join <= g->members.count);
-    ASSERT(g->waiting_to_join == 0 || g->state == GROUP_PREPARING_REBALANCE);
-    ASSERT(g->yet_to_sync == 0 || settled);
+    ASSERT((g->classic.members.count > 0) == (g->classic.leader != NULL));
+    ASSERT(g->classic.state != GROUP_EMPTY || g->classic.members.count == 0);
+    ASSERT(!settled || (g->classic.members.count > 0 && g->classic.protocol.p));
+    ASSERT(g->classic.waiting_to_join <= g->classic.members.count);
+    ASSERT(g->classic.waiting_to_join == 0 || g->classic.state == GROUP_PREPARING_REBALANCE);
+    ASSERT(g->classic.yet_to_sync == 0 || settled);
 }
 
 /* ---- Answers ---- */
@@ -61,26 +61,26 @@ static void join_fill(const struct group *g, const struct member *m, bool with_m
     struct JoinGroupResponse *out = r->out;
     int32_t n = 0;
 
-    out->generation_id = g->generation;
-    out->protocol_type = arena_copy(r->arena, g->protocol_type);
-    out->protocol_name = arena_copy(r->arena, g->protocol);
-    out->leader = arena_copy(r->arena, g->leader->id);
+    out->generation_id = g->classic.generation;
+    out->protocol_type = arena_copy(r->arena, g->classic.protocol_type);
+    out->protocol_name = arena_copy(r->arena, g->classic.protocol);
+    out->leader = arena_copy(r->arena, g->classic.leader->id);
     out->member_id = arena_copy(r->arena, m->id);
     if (!with_members)
         return;
     PROTO_ARRAY_NEW(r->arena, JoinGroupResponse_JoinGroupResponseMember, out->members,
-                    (int32_t)g->members.count);
-    map_each (struct member, other, &g->members) {
+                    (int32_t)g->classic.members.count);
+    map_each (struct member, other, &g->classic.members) {
         struct JoinGroupResponse_JoinGroupResponseMember *to = &out->members.v[n++];
         to->member_id = arena_copy(r->arena, other->id);
         to->group_instance_id = arena_copy(r->arena, other->instance_id);
-        to->metadata = arena_copy(r->arena, group_member_metadata(other, g->protocol));
+        to->metadata = arena_copy(r->arena, group_member_metadata(other, g->classic.protocol));
     }
 }
 
 static void join_answer(struct step *s, const struct group *g, const struct member *m, struct step_request *r)
 {
-    join_fill(g, m, m == g->leader, r);
+    join_fill(g, m, m == g->classic.leader, r);
     group_respond(s, r);
 }
 
@@ -94,8 +94,8 @@ static void sync_answer(struct step *s, const struct group *g, const struct memb
 {
     struct SyncGroupResponse *out = r->out;
 
-    out->protocol_type = arena_copy(r->arena, g->protocol_type);
-    out->protocol_name = arena_copy(r->arena, g->protocol);
+    out->protocol_type = arena_copy(r->arena, g->classic.protocol_type);
+    out->protocol_name = arena_copy(r->arena, g->classic.protocol);
     out->assignment = arena_copy(r->arena, m->assignment);
     group_respond_committed(s, r);
 }
@@ -107,7 +107,7 @@ static struct step_request *take_join(struct group *g, struct member *m)
     struct step_request *r = m->join;
 
     if (r)
-        g->waiting_to_join--;
+        g->classic.waiting_to_join--;
     m->join = NULL;
     return r;
 }
@@ -140,7 +140,7 @@ static void remove_member(struct step *s, struct group *g, struct member *m)
 
 static bool remove_joining(struct group *g, struct slice id)
 {
-    struct joining *j = map_remove(&g->joining, id);
+    struct joining *j = map_remove(&g->classic.joining, id);
 
     heap_free(g->heap, j);
     return j != NULL;
@@ -160,7 +160,8 @@ void classic_heard(struct step *s, struct group *g, struct member *m)
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out)
 {
-    *out = instance_id.p ? map_get(&g->static_members, instance_id) : map_get(&g->members, id);
+    *out =
+        instance_id.p ? map_get(&g->classic.static_members, instance_id) : map_get(&g->classic.members, id);
     if (!*out)
         return E_UNKNOWN_MEMBER_ID;
     return slice_eq((*out)->id, id) ? E_OK : E_FENCED_INSTANCE_ID;
@@ -170,35 +171,35 @@ enum err classic_member_find(const struct group *g, struct slice id, struct slic
 
 static void set_state(struct step *s, struct group *g, enum group_state state)
 {
-    g->state = state;
-    g->state_since_ms = s->now.wall_ms;
+    g->classic.state = state;
+    g->classic.state_since_ms = s->now.wall_ms;
 }
 
 static void set_protocol(struct group *g, struct slice protocol)
 {
-    heap_free(g->heap, g->protocol.p);
-    g->protocol = heap_copy(g->heap, protocol);
+    heap_free(g->heap, g->classic.protocol.p);
+    g->classic.protocol = heap_copy(g->heap, protocol);
 }
 
 static void set_join_deadline(struct step *s, struct group *g, int32_t ms)
 {
-    g->join_due = s->now.ms + ms;
-    group_wake(s->gs, g, g->join_due);
+    g->classic.join_due = s->now.ms + ms;
+    group_wake(s->gs, g, g->classic.join_due);
 }
 
 static bool all_joined(const struct group *g)
 {
-    return g->members.count == g->waiting_to_join && g->joining.count == 0;
+    return g->classic.members.count == g->classic.waiting_to_join && g->classic.joining.count == 0;
 }
 
 /* If the leader hasn't joined again, a member that has becomes the leader. false: there is no such member. */
 static bool elect_leader(struct group *g)
 {
-    if (!g->leader || g->leader->join)
-        return g->leader != NULL;
-    map_each (struct member, m, &g->members) {
+    if (!g->classic.leader || g->classic.leader->join)
+        return g->classic.leader != NULL;
+    map_each (struct member, m, &g->classic.members) {
         if (m->join) {
-            g->leader = m;
+            g->classic.leader = m;
             return true;
         }
     }
@@ -208,18 +209,18 @@ static bool elect_leader(struct group *g)
 /* The next generation begins with those who have joined, and static members that may come back. */
 static void complete_join(struct step *s, struct group *g)
 {
-    g->join_due = NEVER;
-    g->initial_left_ms = 0;
-    map_each (struct member, m, &g->members)
+    g->classic.join_due = NEVER;
+    g->classic.initial_left_ms = 0;
+    map_each (struct member, m, &g->classic.members)
         if (!m->join && !m->instance_id.p)
             remove_member(s, g, m);
-    if (!elect_leader(g) && g->members.count > 0) {
+    if (!elect_leader(g) && g->classic.members.count > 0) {
         int32_t ms = group_rebalance_timeout(g);
         set_join_deadline(s, g, ms > JOIN_RETRY_MS ? ms : JOIN_RETRY_MS); /* ms may be 0 */
         return;
     }
-    g->generation = group_next_epoch(g->generation);
-    if (g->members.count == 0) {
+    g->classic.generation = group_next_epoch(g->classic.generation);
+    if (g->classic.members.count == 0) {
         set_protocol(g, SLICE_NULL);
         set_state(s, g, GROUP_EMPTY);
         classic_record(s, g, true);
@@ -227,7 +228,7 @@ static void complete_join(struct step *s, struct group *g)
     }
     set_protocol(g, group_choose_protocol(g));
     set_state(s, g, GROUP_COMPLETING_REBALANCE);
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_join(g, m);
         if (r)
             join_answer(s, g, m, r);
@@ -235,14 +236,14 @@ static void complete_join(struct step *s, struct group *g)
         m->is_new = false;
         m->yet_to_sync = true;
     }
-    g->yet_to_sync = g->members.count;
-    g->sync_due = s->now.ms + group_rebalance_timeout(g);
-    group_wake(s->gs, g, g->sync_due);
+    g->classic.yet_to_sync = g->classic.members.count;
+    g->classic.sync_due = s->now.ms + group_rebalance_timeout(g);
+    group_wake(s->gs, g, g->classic.sync_due);
 }
 
 static void forget_assignments(struct step *s, struct group *g, enum err err)
 {
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_sync(m);
         group_member_assign(g, m, SLICE(""));
         if (r) {
@@ -254,18 +255,18 @@ static void forget_assignments(struct step *s, struct group *g, enum err err)
 
 static void prepare_rebalance(struct step *s, struct group *g)
 {
-    if (g->state == GROUP_COMPLETING_REBALANCE)
+    if (g->classic.state == GROUP_COMPLETING_REBALANCE)
         forget_assignments(s, g, E_REBALANCE_IN_PROGRESS);
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         m->yet_to_sync = false;
-    g->yet_to_sync = 0;
-    g->sync_due = NEVER;
-    g->initial = g->state == GROUP_EMPTY;
+    g->classic.yet_to_sync = 0;
+    g->classic.sync_due = NEVER;
+    g->classic.initial = g->classic.state == GROUP_EMPTY;
     set_state(s, g, GROUP_PREPARING_REBALANCE);
-    if (g->initial) {
+    if (g->classic.initial) {
         int32_t delay = s->gs->config.initial_rebalance_delay_ms, most = group_rebalance_timeout(g);
-        g->initial_delay_ms = delay;
-        g->initial_left_ms = most > delay ? most - delay : 0;
+        g->classic.initial_delay_ms = delay;
+        g->classic.initial_left_ms = most > delay ? most - delay : 0;
         set_join_deadline(s, g, delay);
     } else if (all_joined(g)) {
         complete_join(s, g);
@@ -277,26 +278,26 @@ static void prepare_rebalance(struct step *s, struct group *g)
 /* Call this after members have joined, left or changed their protocols. */
 void classic_rebalance(struct step *s, struct group *g)
 {
-    if (g->state != GROUP_PREPARING_REBALANCE)
+    if (g->classic.state != GROUP_PREPARING_REBALANCE)
         prepare_rebalance(s, g);
-    else if (!g->initial && all_joined(g))
+    else if (!g->classic.initial && all_joined(g))
         complete_join(s, g);
 }
 
 static void join_deadline(struct step *s, struct group *g)
 {
-    int32_t delay = g->initial_delay_ms, left = g->initial_left_ms;
+    int32_t delay = g->classic.initial_delay_ms, left = g->classic.initial_left_ms;
 
-    if (!g->initial || !g->member_added || left == 0) {
+    if (!g->classic.initial || !g->classic.member_added || left == 0) {
         complete_join(s, g);
         return;
     }
-    g->member_added = false;
-    g->initial_delay_ms = s->gs->config.initial_rebalance_delay_ms;
-    if (g->initial_delay_ms > left)
-        g->initial_delay_ms = left;
-    g->initial_left_ms = left > delay ? left - delay : 0;
-    set_join_deadline(s, g, g->initial_delay_ms);
+    g->classic.member_added = false;
+    g->classic.initial_delay_ms = s->gs->config.initial_rebalance_delay_ms;
+    if (g->classic.initial_delay_ms > left)
+        g->classic.initial_delay_ms = left;
+    g->classic.initial_left_ms = left > delay ? left - delay : 0;
+    set_join_deadline(s, g, g->classic.initial_delay_ms);
 }
 
 /* ---- JoinGroup ---- */
@@ -308,7 +309,7 @@ static void wait_to_join(struct step *s, struct group *g, struct member *m, stru
     if (earlier) /* the client has given up this request */
         classic_join_refuse(s, earlier, m->id, E_REBALANCE_IN_PROGRESS);
     m->join = r;
-    g->waiting_to_join++;
+    g->classic.waiting_to_join++;
 }
 
 static int32_t join_rebalance_timeout(const struct step_request *r)
@@ -327,12 +328,12 @@ static void add_member(struct step *s, struct group *g, struct slice id, struct 
     m->rebalance_timeout_ms = join_rebalance_timeout(r);
     m->session_timeout_ms = in->session_timeout_ms;
     m->is_new = true;
-    if (g->members.count == 0) {
-        heap_free(g->heap, g->protocol_type.p);
-        g->protocol_type = heap_copy(g->heap, in->protocol_type);
+    if (g->classic.members.count == 0) {
+        heap_free(g->heap, g->classic.protocol_type.p);
+        g->classic.protocol_type = heap_copy(g->heap, in->protocol_type);
     }
-    if (g->state == GROUP_PREPARING_REBALANCE && g->initial)
-        g->member_added = true;
+    if (g->classic.state == GROUP_PREPARING_REBALANCE && g->classic.initial)
+        g->classic.member_added = true;
     (void)remove_joining(g, id);
     group_member_add(g, m);
     wait_to_join(s, g, m, r);
@@ -355,8 +356,8 @@ static void update_member(struct step *s, struct group *g, struct member *m, str
 static void replace_static_member(struct step *s, struct group *g, struct member *m, struct slice id,
                                   struct step_request *r)
 {
-    struct slice leader = arena_copy(r->arena, g->leader->id);
-    bool leads = g->leader == m;
+    struct slice leader = arena_copy(r->arena, g->classic.leader->id);
+    bool leads = g->classic.leader == m;
     struct JoinGroupResponse *out = r->out;
 
     end_waits(s, g, m, m->id, E_FENCED_INSTANCE_ID);
@@ -364,9 +365,9 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     m->is_new = false;
     classic_heard(s, g, m);
     update_member(s, g, m, r);
-    if (g->state == GROUP_COMPLETING_REBALANCE) { /* the leader may assign to the old id */
+    if (g->classic.state == GROUP_COMPLETING_REBALANCE) { /* the leader may assign to the old id */
         prepare_rebalance(s, g);
-    } else if (g->state != GROUP_STABLE || !slice_eq(g->protocol, group_choose_protocol(g))) {
+    } else if (g->classic.state != GROUP_STABLE || !slice_eq(g->classic.protocol, group_choose_protocol(g))) {
         classic_rebalance(s, g);
     } else {
         (void)take_join(g, m);
@@ -388,7 +389,7 @@ static void give_member_id(struct step *s, struct group *g, struct slice id, str
 
     j->id = slice_of(memcpy(j->text, id.p, id.len), id.len);
     j->deadline = s->now.ms + in->session_timeout_ms;
-    ASSERT(!map_put(&g->joining, j->id, j));
+    ASSERT(!map_put(&g->classic.joining, j->id, j));
     group_wake(s->gs, g, j->deadline);
     classic_join_refuse(s, r, id, E_MEMBER_ID_REQUIRED);
 }
@@ -416,13 +417,13 @@ static void join_new(struct step *s, struct group *g, struct step_request *r)
     const struct JoinGroupRequest *in = r->in;
     struct slice id = new_member_id(r);
     struct member *known =
-        in->group_instance_id.p ? map_get(&g->static_members, in->group_instance_id) : NULL;
+        in->group_instance_id.p ? map_get(&g->classic.static_members, in->group_instance_id) : NULL;
 
     if (known)
         replace_static_member(s, g, known, id, r);
     else if (in->group_instance_id.p || r->version < 4)
         add_member(s, g, id, r);
-    else if (g->joining.count < JOINING_MAX)
+    else if (g->classic.joining.count < JOINING_MAX)
         give_member_id(s, g, id, r);
     else
         classic_join_refuse(s, r, SLICE(""), E_COORDINATOR_NOT_AVAILABLE); /* the client tries again */
@@ -434,7 +435,7 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
     struct member *m;
     enum err err;
 
-    if (map_get(&g->joining, in->member_id) && !in->group_instance_id.p) {
+    if (map_get(&g->classic.joining, in->member_id) && !in->group_instance_id.p) {
         add_member(s, g, in->member_id, r);
         return;
     }
@@ -445,7 +446,8 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
     }
     /* The leader joins again to have partitions assigned anew. Any other member whose protocols are unchanged
      * has only missed an answer. */
-    if (g->state == GROUP_PREPARING_REBALANCE || (g->state == GROUP_STABLE && m == g->leader) ||
+    if (g->classic.state == GROUP_PREPARING_REBALANCE ||
+        (g->classic.state == GROUP_STABLE && m == g->classic.leader) ||
         !member_protocols_same(m->protocols, in->protocols.v, in->protocols.n)) {
         update_member(s, g, m, r);
         classic_rebalance(s, g);
@@ -458,17 +460,17 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
  * before. */
 static bool has_room(const struct groups *gs, const struct group *g, struct slice id)
 {
-    const struct member *m = map_get(&g->members, id);
+    const struct member *m = map_get(&g->classic.members, id);
     uint32_t most = (uint32_t)gs->config.max_size;
 
-    if (g->state == GROUP_EMPTY)
+    if (g->classic.state == GROUP_EMPTY)
         return true;
-    if (g->state == GROUP_PREPARING_REBALANCE)
-        return (m && m->join) || g->waiting_to_join < most;
-    return m || g->members.count < most;
+    if (g->classic.state == GROUP_PREPARING_REBALANCE)
+        return (m && m->join) || g->classic.waiting_to_join < most;
+    return m || g->classic.members.count < most;
 }
 
-static enum err join_check(const struct groups *gs, const struct JoinGroupRequest *in)
+enum err classic_join_check(const struct groups *gs, const struct JoinGroupRequest *in)
 {
     if (in->group_id.len == 0)
         return E_INVALID_GROUP_ID;
@@ -478,32 +480,12 @@ static enum err join_check(const struct groups *gs, const struct JoinGroupReques
     return in->group_instance_id.len + MEMBER_ID_SUFFIX > INT16_MAX ? E_INVALID_REQUEST : E_OK;
 }
 
-void classic_join(struct step *s, struct step_request *r)
+void classic_join(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
-    struct group *g = group_find(s->gs, in->group_id);
-    enum err err = join_check(s->gs, in);
-    bool fresh = !g || (g->consumer && group_is_empty(g));
 
-    if (!err && fresh && in->member_id.len > 0)
-        err = E_UNKNOWN_MEMBER_ID;
-    if (err) {
-        classic_join_refuse(s, r, in->member_id, err);
-        return;
-    }
-    if (!fresh && g->consumer) {
-        mixed_join(s, g, r);
-        return;
-    }
-    if (!g) {
-        g = group_new(s->gs, in->group_id, s->now.wall_ms);
-    } else if (g->consumer) {
-        group_record_end(s, g);
-        consumer_drop(s->gs, g);
-        g->state_since_ms = s->now.wall_ms;
-    }
     if (!has_room(s->gs, g, in->member_id)) {
-        struct member *m = map_get(&g->members, in->member_id);
+        struct member *m = map_get(&g->classic.members, in->member_id);
         if (m)
             remove_member(s, g, m);
         (void)remove_joining(g, in->member_id);
@@ -515,8 +497,6 @@ void classic_join(struct step *s, struct step_request *r)
     } else {
         join_known(s, g, r);
     }
-    if (fresh) /* so that the next coordinator knows the group, too */
-        classic_record(s, g, false);
     check(g);
 }
 
@@ -536,24 +516,25 @@ static enum err sync_check(const struct group *g, const struct step_request *r, 
         return E_INCONSISTENT_GROUP_PROTOCOL;
     if (in->group_id.len == 0)
         return E_INVALID_GROUP_ID;
-    if (!g || g->state == GROUP_EMPTY)
+    if (!g || g->classic.state == GROUP_EMPTY)
         return E_UNKNOWN_MEMBER_ID;
     err = classic_member_find(g, in->member_id, in->group_instance_id, out);
     if (err)
         return err;
-    if (in->generation_id != g->generation)
+    if (in->generation_id != g->classic.generation)
         return E_ILLEGAL_GENERATION;
-    if (differs(in->protocol_type, g->protocol_type) || differs(in->protocol_name, g->protocol))
+    if (differs(in->protocol_type, g->classic.protocol_type) ||
+        differs(in->protocol_name, g->classic.protocol))
         return E_INCONSISTENT_GROUP_PROTOCOL;
-    return g->state == GROUP_PREPARING_REBALANCE ? E_REBALANCE_IN_PROGRESS : E_OK;
+    return g->classic.state == GROUP_PREPARING_REBALANCE ? E_REBALANCE_IN_PROGRESS : E_OK;
 }
 
 static void take_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
 {
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         group_member_assign(g, m, SLICE(""));
     for (int32_t i = 0; i < in->assignments.n; i++) {
-        struct member *m = map_get(&g->members, in->assignments.v[i].member_id);
+        struct member *m = map_get(&g->classic.members, in->assignments.v[i].member_id);
         if (m)
             group_member_assign(g, m, in->assignments.v[i].assignment);
     }
@@ -561,27 +542,22 @@ static void take_assignments(struct step *s, struct group *g, const struct SyncG
     s->gs->unfinished.assigned = g;
 }
 
-void classic_sync(struct step *s, struct step_request *r)
+void classic_sync(struct step *s, struct group *g, struct step_request *r)
 {
     const struct SyncGroupRequest *in = r->in;
-    struct group *g = group_find(s->gs, in->group_id);
     struct step_request *earlier;
     struct member *m;
     enum err err;
 
-    if (g && g->consumer) {
-        mixed_sync(s, g, r);
-        return;
-    }
     err = sync_check(g, r, &m);
     if (err) {
         sync_refuse(s, r, err);
         return;
     }
-    if (m->yet_to_sync && --g->yet_to_sync == 0)
-        g->sync_due = NEVER;
+    if (m->yet_to_sync && --g->classic.yet_to_sync == 0)
+        g->classic.sync_due = NEVER;
     m->yet_to_sync = false;
-    if (g->state == GROUP_STABLE) {
+    if (g->classic.state == GROUP_STABLE) {
         sync_answer(s, g, m, r);
         return;
     }
@@ -589,20 +565,20 @@ void classic_sync(struct step *s, struct step_request *r)
     if (earlier) /* the client has given up this request */
         sync_refuse(s, earlier, E_REBALANCE_IN_PROGRESS);
     m->sync = r;
-    if (m == g->leader)
+    if (m == g->classic.leader)
         take_assignments(s, g, in);
 }
 
 void classic_assigned(struct step *s, struct group *g, enum err err)
 {
-    ASSERT(g->state == GROUP_COMPLETING_REBALANCE);
+    ASSERT(g->classic.state == GROUP_COMPLETING_REBALANCE);
     if (err) {
         forget_assignments(s, g, err);
         prepare_rebalance(s, g);
         return;
     }
     set_state(s, g, GROUP_STABLE);
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_sync(m);
         if (r) {
             sync_answer(s, g, m, r);
@@ -613,25 +589,20 @@ void classic_assigned(struct step *s, struct group *g, enum err err)
 
 /* ---- Heartbeat ---- */
 
-void classic_heartbeat(struct step *s, struct step_request *r)
+void classic_heartbeat(struct step *s, struct group *g, struct step_request *r)
 {
     const struct HeartbeatRequest *in = r->in;
-    struct group *g = group_find(s->gs, in->group_id);
     struct member *m;
     enum err err;
 
-    if (g && g->consumer) {
-        mixed_heartbeat(s, g, r);
-        return;
-    }
     err = in->group_id.len == 0 ? E_INVALID_GROUP_ID
           : g                   ? classic_member_find(g, in->member_id, in->group_instance_id, &m)
                                 : E_UNKNOWN_MEMBER_ID;
-    if (!err && in->generation_id != g->generation)
+    if (!err && in->generation_id != g->classic.generation)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
         classic_heard(s, g, m);
-        if (g->state == GROUP_PREPARING_REBALANCE)
+        if (g->classic.state == GROUP_PREPARING_REBALANCE)
             err = E_REBALANCE_IN_PROGRESS;
     }
     ((struct HeartbeatResponse *)r->out)->error_code = err_wire(err);
@@ -649,7 +620,7 @@ static enum err leave(struct step *s, struct group *g, struct slice id, struct s
     if (!g)
         return E_UNKNOWN_MEMBER_ID;
     if (id.len == 0) {
-        m = instance_id.p ? map_get(&g->static_members, instance_id) : NULL;
+        m = instance_id.p ? map_get(&g->classic.static_members, instance_id) : NULL;
         err = m ? E_OK : E_UNKNOWN_MEMBER_ID;
     } else if (remove_joining(g, id)) {
         return E_OK;
@@ -661,17 +632,12 @@ static enum err leave(struct step *s, struct group *g, struct slice id, struct s
     return err;
 }
 
-void classic_leave(struct step *s, struct step_request *r)
+void classic_leave(struct step *s, struct group *g, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
     struct LeaveGroupResponse *out = r->out;
-    struct group *g = group_find(s->gs, in->group_id);
     bool left = false;
 
-    if (g && g->consumer) {
-        mixed_leave(s, g, r);
-        return;
-    }
     if (in->group_id.len == 0) {
         out->error_code = err_wire(E_INVALID_GROUP_ID);
     } else if (r->version < 3) {
@@ -688,7 +654,7 @@ void classic_leave(struct step *s, struct step_request *r)
             left = left || !err;
         }
     }
-    if (left && g->state != GROUP_EMPTY) {
+    if (left && g->classic.state != GROUP_EMPTY) {
         classic_rebalance(s, g);
         check(g);
     }
@@ -701,22 +667,22 @@ void classic_leave(struct step *s, struct step_request *r)
  * member. That ends the initial delay, too; a member that leaves doesn't end it. */
 static void after_silence(struct step *s, struct group *g)
 {
-    if (g->state == GROUP_STABLE || g->state == GROUP_COMPLETING_REBALANCE)
+    if (g->classic.state == GROUP_STABLE || g->classic.state == GROUP_COMPLETING_REBALANCE)
         prepare_rebalance(s, g);
-    else if (g->state == GROUP_PREPARING_REBALANCE && all_joined(g))
+    else if (g->classic.state == GROUP_PREPARING_REBALANCE && all_joined(g))
         complete_join(s, g);
 }
 
 static void remove_silent(struct step *s, struct group *g)
 {
-    map_each (struct joining, j, &g->joining) {
+    map_each (struct joining, j, &g->classic.joining) {
         if (j->deadline <= s->now.ms) {
             (void)remove_joining(g, j->id);
-            if (g->state == GROUP_PREPARING_REBALANCE)
+            if (g->classic.state == GROUP_PREPARING_REBALANCE)
                 after_silence(s, g);
         }
     }
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         if (m->deadline > s->now.ms)
             continue;
         if (m->is_new || (!m->join && !m->sync)) {
@@ -731,10 +697,10 @@ static void remove_silent(struct step *s, struct group *g)
 /* Removes members that haven't sent SyncGroup within the rebalance timeout. */
 static void sync_deadline(struct step *s, struct group *g)
 {
-    g->sync_due = NEVER;
-    if (g->yet_to_sync == 0)
+    g->classic.sync_due = NEVER;
+    if (g->classic.yet_to_sync == 0)
         return;
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         if (m->yet_to_sync)
             remove_member(s, g, m);
     prepare_rebalance(s, g);
@@ -743,15 +709,15 @@ static void sync_deadline(struct step *s, struct group *g)
 void classic_tick(struct step *s, struct group *g)
 {
     remove_silent(s, g);
-    if (g->join_due <= s->now.ms)
+    if (g->classic.join_due <= s->now.ms)
         join_deadline(s, g);
-    if (g->sync_due <= s->now.ms)
+    if (g->classic.sync_due <= s->now.ms)
         sync_deadline(s, g);
-    group_wake(s->gs, g, g->join_due);
-    group_wake(s->gs, g, g->sync_due);
-    map_each (struct joining, j, &g->joining)
+    group_wake(s->gs, g, g->classic.join_due);
+    group_wake(s->gs, g, g->classic.sync_due);
+    map_each (struct joining, j, &g->classic.joining)
         group_wake(s->gs, g, j->deadline);
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         group_wake(s->gs, g, m->deadline);
     check(g);
 }
@@ -760,34 +726,15 @@ void classic_tick(struct step *s, struct group *g)
 
 void classic_loaded(struct step *s, struct group *g)
 {
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         classic_heard(s, g, m);
-    if (g->members.count > (uint32_t)s->gs->config.max_size)
+    if (g->classic.members.count > (uint32_t)s->gs->config.max_size)
         /* max_size is smaller now; members commit their offsets before they join again */
         prepare_rebalance(s, g);
 }
 
 void classic_close(struct step *s, struct group *g, enum err err)
 {
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         end_waits(s, g, m, m->id, err);
-}
-
-void classic_drop(struct group *g)
-{
-    g->state = GROUP_EMPTY;
-    g->generation = 0;
-    g->state_since_ms = -1;
-    map_each (struct member, m, &g->members)
-        group_member_remove(g, m);
-    map_each (struct joining, j, &g->joining)
-        heap_free(g->heap, j);
-    ASSERT(g->votes.protocols.count == 0 && g->waiting_to_join == 0);
-    map_drop(&g->members);
-    map_drop(&g->static_members);
-    map_drop(&g->joining);
-    map_drop(&g->votes.protocols);
-    heap_free(g->heap, g->protocol_type.p);
-    heap_free(g->heap, g->protocol.p);
-    g->protocol_type = g->protocol = SLICE_NULL;
 }

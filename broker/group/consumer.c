@@ -535,26 +535,28 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
+    struct consumer_group *cg = consumer_group_of(g);
+    bool upgrades = g && !cg && !g->type->is_empty(g);
     struct refusal why = check_request(s->gs, r);
     struct consumer *m;
 
-    if (!why.err && in->member_epoch != 0 && (!g || !g->consumer))
+    if (!why.err && in->member_epoch != 0 && !cg)
         why = (struct refusal){E_GROUP_ID_NOT_FOUND, "There is no such consumer group."};
-    if (!why.err && g && !g->consumer && !group_is_empty(g) && !migration_may_upgrade(s->gs, g))
+    if (!why.err && upgrades && !migration_may_upgrade(s->gs, g))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND,
                                "The group uses the classic protocol, and can't be upgraded."};
     if (!why.err && in->member_epoch < 0)
-        why = find_member(g->consumer, in, &m);
+        why = find_member(cg, in, &m);
     if (why.err) {
         refuse(s, r, why);
     } else if (in->member_epoch < 0) {
         leave(s, g, m, r);
-    } else if (g && !g->consumer && !group_is_empty(g)) {
+    } else if (upgrades) {
         migration_upgrade(s, g, r);
     } else {
-        if (g && !g->consumer) /* replaces an empty classic group */
-            group_record_end(s, g);
-        consumer_beat(s, g, g ? g->consumer : NULL, r);
+        if (g && !cg) /* replaces an empty group of another type */
+            g->type->record_end(s, g);
+        consumer_beat(s, g, cg, r);
     }
 }
 
@@ -588,8 +590,10 @@ void consumer_loaded(struct step *s, struct group *g)
 
 /* ---- Description ---- */
 
-const char *consumer_group_state(const struct consumer_group *cg)
+const char *consumer_group_state(const struct group *g)
 {
+    const struct consumer_group *cg = g->consumer;
+
     if (cg->members.count == 0)
         return "Empty";
     if (cg->epoch > cg->assignment_epoch)
@@ -653,7 +657,7 @@ void consumer_describe(struct step *s, struct step_request *r)
         struct consumer **members;
         int32_t n = 0;
         to->group_id = in->group_ids.v[i];
-        if (!g || !g->consumer) {
+        if (!consumer_group_of(g)) {
             to->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
             to->error_message = SLICE(arena_printf(r->arena, "Group %.*s %s.", (int)to->group_id.len,
                                                    (const char *)to->group_id.p,
@@ -661,7 +665,7 @@ void consumer_describe(struct step *s, struct step_request *r)
             continue;
         }
         members = arena_alloc(r->arena, g->consumer->members.count * sizeof(members[0]));
-        to->group_state = SLICE(consumer_group_state(g->consumer));
+        to->group_state = SLICE(consumer_group_state(g));
         to->group_epoch = g->consumer->epoch;
         to->assignment_epoch = g->consumer->assignment_epoch;
         PROTO_ARRAY_NEW(r->arena, ConsumerGroupDescribeResponse_Member, to->members,

@@ -308,8 +308,6 @@ void consumer_drop(struct groups *gs, struct group *g)
 {
     struct consumer_group *cg = g->consumer;
 
-    if (!cg)
-        return;
     map_each (struct consumer, m, &cg->members)
         consumer_free(cg, m);
     ASSERT(cg->topics.count == 0 && cg->lists_weight == 0 && cg->subscriptions == 0 && cg->held.count == 0);
@@ -324,12 +322,11 @@ void consumer_drop(struct groups *gs, struct group *g)
     map_drop(&cg->held);
     map_drop(&cg->votes.protocols);
     heap_free(cg->heap, cg);
-    g->consumer = NULL;
 }
 
 /* ---- Replay ---- */
 
-/* NULL: the group is a classic one that has members. */
+/* NULL: the group has another type, and members. */
 static struct consumer_group *consumer_group_make(struct groups *gs, struct slice id)
 {
     struct group *g = group_find(gs, id);
@@ -337,11 +334,11 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
 
     if (!g)
         g = group_new(gs, id, -1);
-    if (g->consumer)
+    if (g->type == &consumer_type)
         return g->consumer;
-    if (!group_is_empty(g))
+    if (!g->type->is_empty(g))
         return NULL;
-    classic_drop(g);
+    g->type->drop(gs, g);
     cg = heap_alloc(g->heap, sizeof(*cg));
     cg->heap = g->heap;
     cg->epoch = CONSUMER_NEW_GROUP_EPOCH;
@@ -354,6 +351,7 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
     map_init(&cg->patterns, cg->heap, gs->seed);
     map_init(&cg->subscribers, cg->heap, gs->seed);
     map_init(&cg->votes.protocols, cg->heap, gs->seed);
+    g->type = &consumer_type;
     g->consumer = cg;
     return cg;
 }
@@ -462,7 +460,7 @@ static void replay_target(struct groups *gs, struct consumer_group *cg, struct s
 static void replay_tombstone(struct groups *gs, int16_t type, struct slice group, struct slice member)
 {
     struct group *g = group_find(gs, group);
-    struct consumer_group *cg = g ? g->consumer : NULL;
+    struct consumer_group *cg = consumer_group_of(g);
     struct consumer *m = cg && member.p ? map_get(&cg->members, member) : NULL;
 
     if (type == CONSUMER_GROUP_RECORD && cg) {

@@ -2,19 +2,7 @@
 #include "base/text.h"
 #include "broker/group/group_internal.h"
 
-/* Answers ListGroups and DescribeGroups, and puts an error into the response of any API of groups. */
-
-static const char *const states[] = {
-    [GROUP_EMPTY] = "Empty",
-    [GROUP_PREPARING_REBALANCE] = "PreparingRebalance",
-    [GROUP_COMPLETING_REBALANCE] = "CompletingRebalance",
-    [GROUP_STABLE] = "Stable",
-};
-
-const char *group_state_name(const struct group *g)
-{
-    return g->consumer ? consumer_group_state(g->consumer) : states[g->state];
-}
+/* Answers ListGroups, and puts an error into the response of any API of groups. */
 
 /* ---- ListGroups ---- */
 
@@ -26,27 +14,23 @@ static bool chosen(const struct slice *filter, int32_t n, const char *word)
     return n == 0;
 }
 
-/* Replaces a filter by one entry for each state and type that a group can have. The entry is empty if the filter lacks the word. */
+/* Replaces a filter by those of its words that are the name or a state of a type. */
 static void filter_shorten(struct arena *a, struct slice **filter, int32_t *n)
 {
-    static const char *const words[] = {"Empty",
-                                        "PreparingRebalance",
-                                        "CompletingRebalance",
-                                        "Stable",
-                                        "Assigning",
-                                        "Reconciling",
-                                        "classic",
-                                        "consumer"};
-    enum { WORDS = sizeof(words) / sizeof(words[0]) };
-    struct slice *shorter;
+    VECTOR(struct slice) words = {0};
 
     if (*n <= 0)
         return;
-    shorter = arena_alloc(a, WORDS * sizeof(*shorter));
-    for (int i = 0; i < WORDS; i++)
-        shorter[i] = SLICE(chosen(*filter, *n, words[i]) ? words[i] : "");
-    *filter = shorter;
-    *n = WORDS;
+    *vector_add(a, &words) = SLICE(""); /* a filter without entries would choose all groups */
+    for (const struct group_type *const *type = group_types; *type; type++) {
+        if (chosen(*filter, *n, (*type)->name))
+            *vector_add(a, &words) = SLICE((*type)->name);
+        for (const char *const *state = (*type)->states; *state; state++)
+            if (chosen(*filter, *n, *state))
+                *vector_add(a, &words) = SLICE(*state);
+    }
+    *filter = words.v;
+    *n = words.n;
 }
 
 const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsRequest *in, struct arena *a)
@@ -67,74 +51,19 @@ void groups_list(struct step *s, struct step_request *r)
 
     PROTO_ARRAY_NEW(r->arena, ListGroupsResponse_ListedGroup, out->groups, (int32_t)s->gs->by_id.count);
     map_each (struct group, g, &s->gs->by_id) {
-        const char *state = group_state_name(g);
-        const char *type = g->consumer ? "consumer" : "classic";
+        const char *state = g->type->state(g);
+        struct slice protocol_type = g->type->protocol_type(g);
+
         if (!chosen(in->states_filter.v, in->states_filter.n, state) ||
-            !chosen(in->types_filter.v, in->types_filter.n, type))
+            !chosen(in->types_filter.v, in->types_filter.n, g->type->name))
             continue;
         out->groups.v[n].group_id = arena_copy(r->arena, g->id);
-        if (g->consumer)
-            out->groups.v[n].protocol_type = SLICE("consumer");
-        else if (g->protocol_type.p)
-            out->groups.v[n].protocol_type = arena_copy(r->arena, g->protocol_type);
+        if (protocol_type.p)
+            out->groups.v[n].protocol_type = arena_copy(r->arena, protocol_type);
         out->groups.v[n].group_state = SLICE(state);
-        out->groups.v[n++].group_type = SLICE(type);
+        out->groups.v[n++].group_type = SLICE(g->type->name);
     }
     out->groups.n = n;
-    group_respond_committed(s, r);
-}
-
-/* ---- DescribeGroups ---- */
-
-typedef struct DescribeGroupsResponse_DescribedGroup described_group;
-
-static void describe_members(struct arena *a, const struct group *g, described_group *to)
-{
-    int32_t n = 0;
-
-    PROTO_ARRAY_NEW(a, DescribeGroupsResponse_DescribedGroupMember, to->members, (int32_t)g->members.count);
-    map_each (struct member, m, &g->members) {
-        struct DescribeGroupsResponse_DescribedGroupMember *one = &to->members.v[n++];
-        one->member_id = arena_copy(a, m->id);
-        one->group_instance_id = arena_copy(a, m->instance_id);
-        one->client_id = arena_copy(a, m->client_id);
-        one->client_host = arena_copy(a, m->client_host);
-        one->member_assignment = arena_copy(a, m->assignment);
-        if (g->state == GROUP_STABLE)
-            one->member_metadata = arena_copy(a, group_member_metadata(m, g->protocol));
-    }
-}
-
-static void describe(struct step_request *r, const struct group *g, described_group *to)
-{
-    if (!g || g->consumer) {
-        to->group_state = SLICE("Dead");
-        if (r->version >= 6) {
-            to->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
-            to->error_message =
-                SLICE(arena_printf(r->arena, "Group %.*s %s.", (int)to->group_id.len,
-                                   (const char *)to->group_id.p, g ? "is not a classic group" : "not found"));
-        }
-        return;
-    }
-    to->group_state = SLICE(states[g->state]);
-    if (g->protocol_type.p)
-        to->protocol_type = arena_copy(r->arena, g->protocol_type);
-    if (g->state == GROUP_STABLE)
-        to->protocol_data = arena_copy(r->arena, g->protocol);
-    describe_members(r->arena, g, to);
-}
-
-void groups_describe(struct step *s, struct step_request *r)
-{
-    const struct DescribeGroupsRequest *in = r->in;
-    struct DescribeGroupsResponse *out = r->out;
-
-    PROTO_ARRAY_NEW(r->arena, DescribeGroupsResponse_DescribedGroup, out->groups, in->groups.n);
-    for (int32_t i = 0; i < in->groups.n; i++) {
-        out->groups.v[i].group_id = in->groups.v[i];
-        describe(r, group_find(s->gs, in->groups.v[i]), &out->groups.v[i]);
-    }
     group_respond_committed(s, r);
 }
 

@@ -1,22 +1,10 @@
-/* What the files of broker/group/ share.
- *   groups.c       all groups of a partition: requests, loading, deadlines, records
- *   classic.c      the classic protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup, and what happens by time
- *   classic_records.c  its groups in the log
- *   consumer.c     the new protocol: ConsumerGroupHeartbeat, and what happens by time
- *   consumer_records.c  its groups in the log, which alone change them
- *   migration.c    members of both protocols in one group, and groups that change from one to the other
- *   patterns.c     subscriptions by regular expression
- *   reconcile.c    moves a member from its current assignment to its target assignment
- *   members.c      the members of a classic group and the protocols that they support
- *   committed.c    committed offsets, and those of open transactions
- *   offsets.c      their requests: commit, fetch, delete; what expires
- *   limits.c       refuses requests for which there is no memory
- *   describe.c     what tools are told */
+/* What the files of broker/group/ share. README.md lists them. */
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
 #include "broker/group/assignor.h"
 #include "broker/group/group.h"
+#include "broker/group/group_type.h"
 #include "metadata/image.h"
 #include "proto/stored_record.h"
 #include "proto_gen.h"
@@ -77,11 +65,8 @@ struct votes {
     uint32_t passes; /* grows with each pass over a member's protocols */
 };
 
-struct group {
-    struct slice id;
-    /* Child heaps of groups.heap, which measure the group's size: one for its offsets, one for everything else. */
-    struct heap *offsets_heap;
-    struct heap *heap;
+/* The state of a classic group. */
+struct classic_group {
     enum group_state state;
     int32_t generation;
     int64_t state_since_ms;     /* wall; -1: an old record didn't say */
@@ -104,13 +89,20 @@ struct group {
     int32_t initial_left_ms;
     int64_t join_due;
     int64_t sync_due;
+};
 
+struct group {
+    struct slice id;
+    /* Child heaps of groups.heap, which measure the group's size: one for its offsets, one for everything else. */
+    struct heap *offsets_heap;
+    struct heap *heap;
+    struct map topics;   /* name → struct topic_offsets */
     struct deadline due; /* no deadline in the group is earlier */
-
-    struct map topics; /* name → struct topic_offsets */
-
-    /* NULL: a classic group. Otherwise the fields above for members and states aren't used. */
-    struct consumer_group *consumer;
+    const struct group_type *type;
+    union { /* only the files of the type use its state */
+        struct classic_group classic;
+        struct consumer_group *consumer;
+    };
 };
 
 /* The next epoch or generation. A stored record may have any number, so it wraps around as it does in Kafka. */
@@ -119,9 +111,8 @@ static inline int32_t group_next_epoch(int32_t epoch)
     return epoch < INT32_MAX ? epoch + 1 : INT32_MIN;
 }
 
-bool group_is_empty(const struct group *g); /* has no members */
-/* The records that delete an empty group, but not its offsets. */
-void group_record_end(struct step *s, const struct group *g);
+/* Drops the state of the group's type, and makes it an empty classic group. Its offsets stay. */
+void group_clear(struct groups *gs, struct group *g);
 /* The log says that the group has ended: drops its members, and the group itself if it has no committed
  * offsets. */
 void group_end(struct groups *gs, struct group *g);
@@ -206,32 +197,42 @@ bool group_supports(const struct group *g, struct slice protocol_type, const mem
 /* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
 int32_t group_rebalance_timeout(const struct group *g);
-/* Finds the topics that members of a `consumer` group subscribe to, as a map of names that live in `arena`.
- * false: unknown, because there was no generation yet or a member's metadata can't be read. */
-bool group_subscription(const struct groups *gs, const struct group *g, struct arena *arena,
-                        struct map *topics);
+/* Adds the topics that members of a `consumer` group subscribe to; their names live in `arena`. false: unknown, because there was no
+ * generation yet or a member's metadata can't be read. */
+bool group_subscription(const struct group *g, struct arena *arena, struct map *topics);
 
 /* ---- classic.c ---- */
 
-void classic_join(struct step *s, struct step_request *r);
+enum err classic_join_check(const struct groups *gs, const struct JoinGroupRequest *in);
+void classic_join(struct step *s, struct group *g, struct step_request *r);
 void classic_join_refuse(struct step *s, struct step_request *r, struct slice member_id, enum err err);
-void classic_sync(struct step *s, struct step_request *r);
-void classic_heartbeat(struct step *s, struct step_request *r);
-void classic_leave(struct step *s, struct step_request *r);
+void classic_sync(struct step *s, struct group *g, struct step_request *r);
+void classic_heartbeat(struct step *s, struct group *g, struct step_request *r);
+void classic_leave(struct step *s, struct group *g, struct step_request *r);
 void classic_tick(struct step *s, struct group *g);
 void classic_loaded(struct step *s, struct group *g);
 void classic_rebalance(struct step *s, struct group *g);
 /* The record with the leader's assignments has been appended, or the append failed with `err`. */
 void classic_assigned(struct step *s, struct group *g, enum err err);
 void classic_close(struct step *s, struct group *g, enum err err);
-void classic_drop(struct group *g); /* drops its members, which have no waiting requests */
-/* members == false: the group has no generation yet. */
-void classic_record(struct step *s, const struct group *g, bool members);
-enum err classic_replay(struct groups *gs, struct slice id, const struct GroupMetadataValue *v);
 /* E_FENCED_INSTANCE_ID, E_UNKNOWN_MEMBER_ID */
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out);
 void classic_heard(struct step *s, struct group *g, struct member *m); /* restarts its session timeout */
+
+/* ---- classic_records.c ---- */
+
+/* members == false: the group has no generation yet. */
+void classic_record(struct step *s, const struct group *g, bool members);
+void classic_record_end(struct step *s, const struct group *g);
+enum err classic_replay(struct groups *gs, const struct proto_record *row, struct slice key,
+                        struct slice value);
+
+/* ---- classic_type.c ---- */
+
+void classic_init(const struct groups *gs,
+                  struct group *g); /* makes it an empty classic group; it had no state */
+void classic_describe(struct step *s, struct step_request *r);
 
 /* ---- consumer_records.c ---- */
 
@@ -259,6 +260,12 @@ struct consumer_group {
     struct votes votes;
     uint32_t images; /* groups.images when topics_hash was compared last */
 };
+
+/* NULL: g is NULL, or has another type. */
+static inline struct consumer_group *consumer_group_of(const struct group *g)
+{
+    return g && g->type == &consumer_type ? g->consumer : NULL;
+}
 
 /* The topics that a regular expression matches, for all members that subscribe by it. */
 struct pattern {
@@ -432,7 +439,7 @@ void consumer_loaded(struct step *s, struct group *g);
 void consumer_heard(struct step *s, struct group *g, struct consumer *m);
 /* The member must revoke its partitions, join or sync within its rebalance timeout, or it is removed. */
 void consumer_must_act(struct step *s, struct group *g, struct consumer *m);
-const char *consumer_group_state(const struct consumer_group *cg);
+const char *consumer_group_state(const struct group *g);
 
 /* ---- migration.c ---- */
 
@@ -511,6 +518,12 @@ void transactions_forget(struct groups *gs);
 
 /* ---- limits.c ---- */
 
+enum {
+    ENTRY_BYTES = 64,  /* a row of a map, and what the allocator adds to a block */
+    MAP_BYTES = 400,   /* a map with its first rows */
+    RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
+};
+
 /* g == NULL: the group is new. */
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
 /* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */
@@ -522,11 +535,9 @@ bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, 
                                const struct names *topics);
 /* Call this before a request is decided. false: the request has been refused. */
 bool limits_admit(struct step *s, struct step_request *r);
-/* Call this after it is decided. If its records would add too much to a group of the new protocol, drops them and refuses the request. */
+/* Call this after it is decided. If its records would add too much to a group, drops them and refuses the request. */
 void limits_review(struct step *s, struct step_request *r);
 
 /* ---- describe.c ---- */
 
-const char *group_state_name(const struct group *g);
 void groups_list(struct step *s, struct step_request *r);
-void groups_describe(struct step *s, struct step_request *r);

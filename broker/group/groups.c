@@ -6,6 +6,8 @@
 
 static const char TOPIC[] = "__consumer_offsets";
 
+const struct group_type *const group_types[] = {&classic_type, &consumer_type, NULL};
+
 enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
 struct deleted_topic {
@@ -105,10 +107,7 @@ void groups_tick(void *core, struct step_time now, struct step_effects *fx)
     } else if (deadlines_due(&gs->deadlines) <= now.ms) {
         struct group *g = container_of(deadlines_first(&gs->deadlines), struct group, due);
         deadline_set(&gs->deadlines, &g->due, NEVER);
-        if (g->consumer)
-            consumer_tick(&s, g);
-        else
-            classic_tick(&s, g);
+        g->type->tick(&s, g);
     } else if (gs->check_due <= now.ms && offsets_expire(&s)) {
         gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
@@ -168,47 +167,31 @@ struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms)
     g->heap = heap_part(gs->heap);
     g->offsets_heap = heap_part(gs->heap);
     g->id = heap_copy(gs->heap, id);
-    g->state_since_ms = wall_ms;
-    g->join_due = g->sync_due = NEVER;
-    map_init(&g->members, g->heap, gs->seed);
-    map_init(&g->static_members, g->heap, gs->seed);
-    map_init(&g->joining, g->heap, gs->seed);
-    map_init(&g->votes.protocols, g->heap, gs->seed);
+    classic_init(gs, g);
+    g->classic.state_since_ms = wall_ms;
     map_init(&g->topics, g->offsets_heap, gs->seed);
     ASSERT(!map_put(&gs->by_id, g->id, g));
     return g;
 }
 
-bool group_is_empty(const struct group *g)
+void group_clear(struct groups *gs, struct group *g)
 {
-    return g->consumer ? g->consumer->members.count == 0 : g->state == GROUP_EMPTY;
-}
-
-void group_record_end(struct step *s, const struct group *g)
-{
-    struct GroupMetadataKey key = {.group = g->id};
-
-    if (g->consumer)
-        consumer_record_end(s, g);
-    else
-        group_record_add(s, GROUP_METADATA_RECORD, &key, 0, NULL);
+    g->type->drop(gs, g);
+    classic_init(gs, g);
 }
 
 void group_end(struct groups *gs, struct group *g)
 {
-    if (g->topics.count == 0) {
+    if (g->topics.count == 0)
         group_drop(gs, g);
-        return;
-    }
-    classic_drop(g);
-    consumer_drop(gs, g);
+    else
+        group_clear(gs, g);
 }
 
 void group_drop(struct groups *gs, struct group *g)
 {
     deadline_set(&gs->deadlines, &g->due, NEVER);
-    classic_drop(g);
-    consumer_drop(gs, g);
+    g->type->drop(gs, g);
     offsets_drop(gs, g);
     map_remove(&gs->by_id, g->id);
     heap_drop(g->heap);
@@ -223,7 +206,8 @@ void groups_close(void *core, enum err err, struct step_effects *fx)
     struct step s = {.gs = gs, .fx = fx};
 
     map_each (struct group, g, &gs->by_id) {
-        classic_close(&s, g, err);
+        if (g->type->refuse_waiting)
+            g->type->refuse_waiting(&s, g, err);
         group_drop(gs, g);
     }
     map_drop(&gs->by_id);
@@ -264,52 +248,32 @@ static enum err replay_offset(struct groups *gs, int64_t producer_id, const stru
     return err;
 }
 
-static enum err replay_group(struct groups *gs, const struct proto_record *row, struct slice key,
-                             struct slice value)
+const struct group_type *group_type_of_record(int16_t record)
 {
-    struct GroupMetadataKey k;
-    struct GroupMetadataValue v;
-    enum err err = proto_record_key_read(row, key, &gs->scratch, &k);
-
-    if (err)
-        return err;
-    if (!value.p) {
-        struct group *g = group_find(gs, k.group);
-        if (g && !g->consumer)
-            group_end(gs, g);
-        return E_OK;
-    }
-    err = proto_record_value_read(row, value, &gs->scratch, &v);
-    return err ? err : classic_replay(gs, k.group, &v);
+    for (const struct group_type *const *type = group_types; *type && record >= 0 && record < 64; type++)
+        if ((*type)->records & RECORD_BIT(record))
+            return *type;
+    return NULL;
 }
 
 /* producer_id: the record's transaction; -1: in none. decided: the record comes from a step and not from the
- * log, so what it says of members is in memory already. */
+ * log. */
 static enum err replay(struct groups *gs, int64_t producer_id, struct slice key, struct slice value,
                        bool decided)
 {
     const struct proto_record *row;
+    const struct group_type *type;
     enum err err = proto_record_type(SLICE(TOPIC), key, &row);
 
     arena_reset(&gs->scratch);
     if (err)
         return err == E_UNSUPPORTED_VERSION ? E_OK : err;
-    switch (row->type) {
-    case LEGACY_OFFSET_COMMIT_RECORD:
-    case OFFSET_COMMIT_RECORD:
+    if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
         return replay_offset(gs, producer_id, row, key, value);
-    case GROUP_METADATA_RECORD:
-        return decided && value.p ? E_OK : replay_group(gs, row, key, value);
-    case CONSUMER_GROUP_RECORD:
-    case CONSUMER_MEMBER_RECORD:
-    case CONSUMER_TARGET_EPOCH_RECORD:
-    case CONSUMER_TARGET_RECORD:
-    case CONSUMER_CURRENT_RECORD:
-    case CONSUMER_PATTERN_RECORD:
-        return consumer_replay(gs, row, key, value);
-    default:
+    type = group_type_of_record(row->type);
+    if (!type || (decided && value.p && !type->changed_by_records))
         return E_OK;
-    }
+    return type->replay(gs, row, key, value);
 }
 
 enum err groups_replay(void *core, struct slice key, struct slice value)
@@ -327,12 +291,8 @@ void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
     struct groups *gs = core;
     struct step s = step_begin(gs, now, fx);
 
-    map_each (struct group, g, &gs->by_id) {
-        if (g->consumer)
-            consumer_loaded(&s, g);
-        else
-            classic_loaded(&s, g);
-    }
+    map_each (struct group, g, &gs->by_id)
+        g->type->loaded(&s, g);
     gs->loaded = true;
     gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
 }
@@ -341,8 +301,6 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
 {
     struct groups *gs = core;
     struct step s = {.gs = gs, .now = now, .fx = fx};
-    struct consumer *m;
-    struct group *g;
 
     if (err) {
         step_fail(fx, group_refuse, err);
@@ -353,24 +311,67 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
     }
     for (int32_t i = 0; i < fx->records.n; i++)
         ASSERT(!replay(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
-    if (gs->unfinished.assigned)
-        classic_assigned(&s, gs->unfinished.assigned, err);
-    gs->unfinished.assigned = NULL;
-    if (gs->unfinished.downgraded)
-        migration_downgraded(&s, err);
-    g = err ? NULL : group_find(gs, gs->unfinished.heard_group);
-    if (g && gs->unfinished.upgraded)
-        consumer_loaded(&s, g);
-    m = g && g->consumer ? map_get(&g->consumer->members, gs->unfinished.heard_member) : NULL;
-    if (m) {
-        consumer_heard(&s, g, m);
-        if (m->classic) /* it has joined, and must ask for its assignment */
-            consumer_must_act(&s, g, m);
-    }
-    gs->unfinished.heard_group = gs->unfinished.heard_member = SLICE_NULL;
+    for (const struct group_type *const *type = group_types; *type; type++)
+        (*type)->appended(&s, err);
+    gs->unfinished = (struct unfinished){0};
 }
 
-/* ---- Requests ---- */
+/* ---- Requests of the classic protocol ---- */
+
+/* A missing group is treated as a classic one. */
+static const struct group_type *type_of(const struct group *g)
+{
+    return g ? g->type : &classic_type;
+}
+
+/* The first member creates a classic group, which replaces an empty group of another type. */
+static void join(struct step *s, struct step_request *r)
+{
+    const struct JoinGroupRequest *in = r->in;
+    struct group *g = group_find(s->gs, in->group_id);
+    bool creates = !g || (g->type != &classic_type && g->type->is_empty(g));
+    enum err err = classic_join_check(s->gs, in);
+
+    if (!err && creates && in->member_id.len > 0)
+        err = E_UNKNOWN_MEMBER_ID;
+    if (err) {
+        classic_join_refuse(s, r, in->member_id, err);
+        return;
+    }
+    if (!g) {
+        g = group_new(s->gs, in->group_id, s->now.wall_ms);
+    } else if (creates) {
+        g->type->record_end(s, g);
+        group_clear(s->gs, g);
+        g->classic.state_since_ms = s->now.wall_ms;
+    }
+    g->type->join(s, g, r);
+    if (creates) /* so that the next coordinator knows the group, too */
+        classic_record(s, g, false);
+}
+
+static void sync_member(struct step *s, struct step_request *r)
+{
+    struct group *g = group_find(s->gs, ((const struct SyncGroupRequest *)r->in)->group_id);
+
+    type_of(g)->sync(s, g, r);
+}
+
+static void heartbeat(struct step *s, struct step_request *r)
+{
+    struct group *g = group_find(s->gs, ((const struct HeartbeatRequest *)r->in)->group_id);
+
+    type_of(g)->heartbeat(s, g, r);
+}
+
+static void leave(struct step *s, struct step_request *r)
+{
+    struct group *g = group_find(s->gs, ((const struct LeaveGroupRequest *)r->in)->group_id);
+
+    type_of(g)->leave(s, g, r);
+}
+
+/* ---- All requests ---- */
 
 void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
 {
@@ -382,16 +383,16 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
         return;
     switch (r->api) {
     case API_JoinGroup:
-        classic_join(&s, r);
+        join(&s, r);
         break;
     case API_SyncGroup:
-        classic_sync(&s, r);
+        sync_member(&s, r);
         break;
     case API_Heartbeat:
-        classic_heartbeat(&s, r);
+        heartbeat(&s, r);
         break;
     case API_LeaveGroup:
-        classic_leave(&s, r);
+        leave(&s, r);
         break;
     case API_OffsetCommit:
         offsets_commit(&s, r);
@@ -415,7 +416,7 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
         groups_list(&s, r);
         break;
     case API_DescribeGroups:
-        groups_describe(&s, r);
+        classic_describe(&s, r);
         break;
     default:
         ASSERT(!"an API of groups");

@@ -5,22 +5,15 @@
 /* Refuses requests for which there is no memory (base/growth.h). The groups' heaps measure the memory in use. Only the growth by
  * one request is estimated, so errors of the estimates don't accumulate. */
 
-enum {
-    ENTRY_BYTES = 64,  /* a row of a map, and what the allocator adds to a block */
-    MAP_BYTES = 400,   /* a map with its first rows */
-    RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
-    RECORD_USUAL = 1 << 20,
-    MEMBER_RECORDS = 3,
-};
-
 /* Each record has the group's id in its key, and the records that remove all members or offsets are made in one step. So a long id
  * counts once for each of them. */
 static size_t group_size(const struct group *g)
 {
-    size_t offsets = heap_used(g->offsets_heap), members = g->consumer ? g->consumer->members.count : 0;
+    size_t offsets = heap_used(g->offsets_heap);
+    size_t members = g->type->changed_by_records ? g->type->count_member_records(g) : 0;
 
     return heap_used(g->heap) + offsets +
-           g->id.len * (MEMBER_RECORDS * members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
+           g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
 }
 
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes)
@@ -30,42 +23,7 @@ bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes
     return growth_fits(growth, heap_used(gs->heap), gs->config.memory_max);
 }
 
-/* ---- Classic groups and offsets: from the request ---- */
-
-static size_t protocols_size(const member_protocol *v, int32_t n)
-{
-    size_t size = (size_t)n * (sizeof(v[0]) + sizeof(struct protocol_votes) + ENTRY_BYTES);
-
-    for (int32_t i = 0; i < n; i++)
-        size += 2 * v[i].name.len + v[i].metadata.len;
-    return size;
-}
-
-static size_t join_growth(const struct group *g, const struct step_request *r)
-{
-    const struct JoinGroupRequest *in = r->in;
-    size_t size = protocols_size(in->protocols.v, in->protocols.n);
-    const struct member *m = !g                        ? NULL
-                             : in->group_instance_id.p ? map_get(&g->static_members, in->group_instance_id)
-                                                       : map_get(&g->members, in->member_id);
-
-    if (m)
-        return growth_between(protocols_size(m->protocols->v, m->protocols->n), size);
-    return size + sizeof(*m) + MAP_BYTES + 2 * (r->client_id.len + in->group_instance_id.len) +
-           in->protocol_type.len;
-}
-
-static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *in)
-{
-    size_t before = 0, after = 0;
-
-    for (int32_t i = 0; i < in->assignments.n; i++)
-        after += in->assignments.v[i].assignment.len;
-    if (after > 0)
-        map_each (struct member, m, &g->members)
-            before += m->assignment.len;
-    return growth_between(before, after);
-}
+/* ---- Before a request is decided: from the request ---- */
 
 /* A partition with a committed offset may have one pending offset for free, so transactions still commit when memory is full. */
 static size_t commit_growth(const struct group *g, const struct step_request *r)
@@ -91,15 +49,6 @@ static size_t commit_growth(const struct group *g, const struct step_request *r)
     return bytes;
 }
 
-/* All members of a classic group are in one record. A group that is far too large for it could never become stable. */
-static bool exceeds_record(const struct groups *gs, const struct group *g, size_t bytes)
-{
-    size_t record =
-        gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
-
-    return bytes > 0 && (g && !g->consumer ? heap_used(g->heap) : 0) + bytes > RECORD_FACTOR * record;
-}
-
 /* Null: the request can't add to a group. */
 static struct slice growing_group(const struct step_request *r)
 {
@@ -119,28 +68,34 @@ static struct slice growing_group(const struct step_request *r)
     }
 }
 
+static enum err estimate_growth(const struct groups *gs, const struct group *g, const struct step_request *r,
+                                size_t *bytes)
+{
+    if (r->api == API_OffsetCommit) {
+        *bytes = commit_growth(g, r);
+        return E_OK;
+    }
+    if (!g || (r->api == API_JoinGroup && g->type != &classic_type && g->type->is_empty(g)))
+        return classic_type.admit(gs, NULL, r, bytes); /* a JoinGroup would create a classic group */
+    return g->type->changed_by_records ? E_OK : g->type->admit(gs, g, r, bytes);
+}
+
 bool limits_admit(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);
     const struct group *g = id.p ? group_find(s->gs, id) : NULL;
     size_t bytes = 0;
+    enum err err = estimate_growth(s->gs, g, r, &bytes);
 
-    if (r->api == API_OffsetCommit)
-        bytes = commit_growth(g, r);
-    else if (r->api == API_JoinGroup && (!g || !g->consumer || group_is_empty(g)))
-        bytes = join_growth(g, r);
-    else if (r->api == API_SyncGroup && g && !g->consumer)
-        bytes = sync_growth(g, r->in);
-    if (r->api == API_JoinGroup && exceeds_record(s->gs, g, bytes)) {
-        group_refuse(r, E_GROUP_MAX_SIZE_REACHED);
-    } else if (!group_may_grow(s->gs, g, bytes)) {
+    if (!err && !group_may_grow(s->gs, g, bytes)) {
         s->fx->no_memory_for = id;
-        group_refuse(r, E_COORDINATOR_NOT_AVAILABLE);
-    } else {
-        return true;
+        err = E_COORDINATOR_NOT_AVAILABLE;
     }
-    group_respond(s, r);
-    return false;
+    if (err) {
+        group_refuse(r, err);
+        group_respond(s, r);
+    }
+    return !err;
 }
 
 /* ---- Groups of the new protocol: their topics ---- */
@@ -173,7 +128,7 @@ bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, 
                                growth_between(old ? (size_t)old->topics.n : 0, (size_t)topics->n));
 }
 
-/* ---- Groups of the new protocol: from the records ---- */
+/* ---- After a request is decided: from its records ---- */
 
 /* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
  * members, which must go on in a large group and when memory is full. They can add the new partitions of a topic, too, so they stop at
@@ -191,11 +146,12 @@ void limits_review(struct step *s, struct step_request *r)
     }
     for (int32_t i = 0; id.p && i < s->fx->records.n; i++) {
         const struct batch_record *record = &s->fx->records.v[i];
-        int type = get_be16(record->key.p);
+        int16_t record_type = (int16_t)get_be16(record->key.p);
+        const struct group_type *type = group_type_of_record(record_type);
 
-        if (type >= CONSUMER_GROUP_RECORD && record->value.p) {
+        if (type && type->changed_by_records && record->value.p) {
             growth.bytes += record->key.len + RECORD_FACTOR * record->value.len;
-            has_member |= type == CONSUMER_MEMBER_RECORD;
+            has_member |= record_type == type->member_record;
         }
     }
     if (has_member

@@ -80,9 +80,10 @@ bool votes_agree(const struct votes *votes, const member_protocol *v, int32_t n)
 
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n)
 {
-    if (g->state == GROUP_EMPTY)
+    if (g->classic.state == GROUP_EMPTY)
         return protocol_type.len > 0 && n > 0;
-    return g->protocol_type.p && slice_eq(g->protocol_type, protocol_type) && votes_agree(&g->votes, v, n);
+    return g->classic.protocol_type.p && slice_eq(g->classic.protocol_type, protocol_type) &&
+           votes_agree(&g->classic.votes, v, n);
 }
 
 /* Each member votes for the first of its protocols that all support. Where votes are equal, Kafka takes the one that comes first
@@ -91,18 +92,18 @@ struct slice group_choose_protocol(struct group *g)
 {
     const struct protocol_votes *best = NULL;
 
-    map_each (struct protocol_votes, pv, &g->votes.protocols)
+    map_each (struct protocol_votes, pv, &g->classic.votes.protocols)
         pv->votes = 0;
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         for (int32_t i = 0; i < m->protocols->n; i++) {
-            struct protocol_votes *pv = map_get(&g->votes.protocols, m->protocols->v[i].name);
-            if (pv->members == g->members.count) {
+            struct protocol_votes *pv = map_get(&g->classic.votes.protocols, m->protocols->v[i].name);
+            if (pv->members == g->classic.members.count) {
                 pv->votes++;
                 break;
             }
         }
     }
-    map_each (struct protocol_votes, pv, &g->votes.protocols)
+    map_each (struct protocol_votes, pv, &g->classic.votes.protocols)
         if (pv->votes > 0 && (!best || pv->votes > best->votes ||
                               (pv->votes == best->votes && java_bucket(pv->name) < java_bucket(best->name))))
             best = pv;
@@ -127,12 +128,12 @@ struct member *group_member_new(struct group *g, struct slice id, struct slice i
 
 void group_member_add(struct group *g, struct member *m)
 {
-    votes_add(&g->votes, m->protocols);
-    ASSERT(!map_put(&g->members, m->id, m));
+    votes_add(&g->classic.votes, m->protocols);
+    ASSERT(!map_put(&g->classic.members, m->id, m));
     if (m->instance_id.p)
-        ASSERT(!map_put(&g->static_members, m->instance_id, m));
-    if (!g->leader)
-        g->leader = m;
+        ASSERT(!map_put(&g->classic.static_members, m->instance_id, m));
+    if (!g->classic.leader)
+        g->classic.leader = m;
 }
 
 void group_member_remove(struct group *g, struct member *m)
@@ -140,14 +141,14 @@ void group_member_remove(struct group *g, struct member *m)
     uint32_t first = 0;
 
     ASSERT(!m->join && !m->sync);
-    votes_remove(&g->votes, m->protocols);
-    map_remove(&g->members, m->id);
+    votes_remove(&g->classic.votes, m->protocols);
+    map_remove(&g->classic.members, m->id);
     if (m->instance_id.p)
-        map_remove(&g->static_members, m->instance_id);
-    if (g->leader == m)
-        g->leader = map_next(&g->members, &first);
+        map_remove(&g->classic.static_members, m->instance_id);
+    if (g->classic.leader == m)
+        g->classic.leader = map_next(&g->classic.members, &first);
     if (m->yet_to_sync)
-        g->yet_to_sync--;
+        g->classic.yet_to_sync--;
     heap_free(g->heap, m->id.p);
     heap_free(g->heap, m->instance_id.p);
     heap_free(g->heap, m->client_id.p);
@@ -159,19 +160,20 @@ void group_member_remove(struct group *g, struct member *m)
 
 void group_member_rename(struct group *g, struct member *m, struct slice id)
 {
-    map_remove(&g->members, m->id);
+    map_remove(&g->classic.members, m->id);
     heap_free(g->heap, m->id.p);
     m->id = heap_copy(g->heap, id);
-    ASSERT(!map_put(&g->members, m->id, m));
+    ASSERT(!map_put(&g->classic.members, m->id, m));
 }
 
 void group_member_protocols_set(struct group *g, struct member *m, const member_protocol *v, int32_t n)
 {
     struct member_protocols *new = member_protocols_copy(g->heap, v, n);
 
-    if (m->protocols) {            /* else the member is new, and group_member_add() follows */
-        votes_add(&g->votes, new); /* first, so that a protocol that stays isn't freed and made again */
-        votes_remove(&g->votes, m->protocols);
+    if (m->protocols) { /* else the member is new, and group_member_add() follows */
+        votes_add(&g->classic.votes,
+                  new); /* first, so that a protocol that stays isn't freed and made again */
+        votes_remove(&g->classic.votes, m->protocols);
     }
     heap_free(g->heap, m->protocols);
     m->protocols = new;
@@ -205,7 +207,7 @@ int32_t group_rebalance_timeout(const struct group *g)
 {
     int32_t most = 0;
 
-    map_each (struct member, m, &g->members)
+    map_each (struct member, m, &g->classic.members)
         if (m->rebalance_timeout_ms > most)
             most = m->rebalance_timeout_ms;
     return most;
@@ -228,16 +230,14 @@ static bool subscription_add(struct arena *arena, struct slice metadata, struct 
     return true;
 }
 
-bool group_subscription(const struct groups *gs, const struct group *g, struct arena *arena,
-                        struct map *topics)
+bool group_subscription(const struct group *g, struct arena *arena, struct map *topics)
 {
-    map_init(topics, gs->heap, gs->seed);
-    if (!g->protocol_type.p || !slice_eq(g->protocol_type, SLICE("consumer")))
+    if (!g->classic.protocol_type.p || !slice_eq(g->classic.protocol_type, SLICE("consumer")))
         return false;
-    if (g->members.count > 0 && !g->protocol.p)
+    if (g->classic.members.count > 0 && !g->classic.protocol.p)
         return false;
-    map_each (struct member, m, &g->members)
-        if (!subscription_add(arena, group_member_metadata(m, g->protocol), topics))
+    map_each (struct member, m, &g->classic.members)
+        if (!subscription_add(arena, group_member_metadata(m, g->classic.protocol), topics))
             return false;
     return true;
 }

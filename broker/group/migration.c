@@ -99,8 +99,9 @@ static struct slice write_assignment(const struct step *s, struct arena *a, stru
 
 bool migration_may_upgrade(const struct groups *gs, const struct group *g)
 {
-    return gs->config.upgrade && g->members.count > 0 && slice_eq(g->protocol_type, SLICE("consumer")) &&
-           g->members.count <= (uint32_t)gs->config.consumer_max_size;
+    return gs->config.upgrade && g->type == &classic_type && g->classic.members.count > 0 &&
+           slice_eq(g->classic.protocol_type, SLICE("consumer")) &&
+           g->classic.members.count <= (uint32_t)gs->config.consumer_max_size;
 }
 
 static bool read_member(struct step *s, const struct group *g, struct slice protocol, const struct member *m,
@@ -119,10 +120,10 @@ static bool read_member(struct step *s, const struct group *g, struct slice prot
                             .classic = m->protocols,
                             .classic_session_ms = m->session_timeout_ms,
                             .rebalance_timeout_ms = m->rebalance_timeout_ms,
-                            .epoch = g->generation,
-                            .previous_epoch = g->generation,
+                            .epoch = g->classic.generation,
+                            .previous_epoch = g->classic.generation,
                             .state = CONSUMER_STABLE};
-    return read_assignment(s, m->assignment, g->generation, &to->assigned);
+    return read_assignment(s, m->assignment, g->classic.generation, &to->assigned);
 }
 
 /* The members keep their partitions and their generation. false: a subscription or an assignment can't be
@@ -135,7 +136,7 @@ static bool record_upgrade(struct step *s, struct group *g)
     bool ok = true;
 
     map_init(&lists, s->gs->heap, s->gs->seed);
-    map_each (struct member, m, &g->members) {
+    map_each (struct member, m, &g->classic.members) {
         struct consumer c;
         ok = read_member(s, g, protocol, m, &c);
         if (ok) {
@@ -154,8 +155,8 @@ static bool record_upgrade(struct step *s, struct group *g)
     if (!ok)
         return false;
     /* the epoch after this one begins with the member that joins */
-    consumer_record_group(s, g->id, g->generation, 0);
-    consumer_record_target_epoch(s, g->id, g->generation, 0);
+    consumer_record_group(s, g->id, g->classic.generation, 0);
+    consumer_record_target_epoch(s, g->id, g->classic.generation, 0);
     return true;
 }
 
@@ -165,7 +166,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     struct groups *then; /* the group as the records make it, for the member that joins */
     int32_t first;
 
-    group_record_end(s, g);
+    classic_record_end(s, g);
     first = fx->records.n;
     if (!record_upgrade(s, g)) {
         fx->records.n = 0;
@@ -232,9 +233,9 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         return false;
     then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     to = group_new(then, g->id, s->now.wall_ms);
-    to->state = GROUP_STABLE;
-    to->generation = group_next_epoch(cg->epoch);
-    to->protocol_type = heap_copy(to->heap, SLICE("consumer"));
+    to->classic.state = GROUP_STABLE;
+    to->classic.generation = group_next_epoch(cg->epoch);
+    to->classic.protocol_type = heap_copy(to->heap, SLICE("consumer"));
     map_init(&leaving, s->gs->heap, s->gs->seed);
     for (int32_t i = 0; i < n; i++)
         (void)map_put(&leaving, gone[i]->id, gone[i]);
@@ -242,8 +243,8 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         if (!map_get(&leaving, c->id))
             group_member_add(to, classic_member(to, c));
     map_drop(&leaving);
-    to->protocol = heap_copy(to->heap, group_choose_protocol(to));
-    if (!to->protocol.p) {
+    to->classic.protocol = heap_copy(to->heap, group_choose_protocol(to));
+    if (!to->classic.protocol.p) {
         groups_close(then, E_NOT_COORDINATOR, s->fx);
         return false;
     }
@@ -252,8 +253,8 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
     consumer_record_end(s, g);
     classic_record(s, to, true);
-    to->generation = cg->epoch;
-    map_each (struct member, m, &to->members) {
+    to->classic.generation = cg->epoch;
+    map_each (struct member, m, &to->classic.members) {
         const struct consumer *c = map_get(&cg->members, m->id);
         group_member_assign(
             to, m,

@@ -17,69 +17,17 @@ static void record_deletion(struct step *s, const struct group *g, struct slice 
 
 /* ---- OffsetCommit ---- */
 
-/* A commit may have an older epoch of the member if the member already had the partitions in that epoch. */
-static enum err consumer_commit_check(const struct step *s, const struct consumer_group *cg,
-                                      const struct step_request *r)
+/* A consumer that assigns partitions to itself commits without a generation. */
+static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
-    const struct consumer *m = map_get(&cg->members, in->member_id);
-    enum err stale = r->producer || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
-
-    if (in->generation_id_or_member_epoch < 0 && cg->members.count == 0)
-        return E_OK;
-    if (!m)
-        return E_UNKNOWN_MEMBER_ID;
-    if (r->version < 9 && !m->classic && !r->producer)
-        return E_UNSUPPORTED_VERSION;
-    if (in->generation_id_or_member_epoch >= m->epoch)
-        return in->generation_id_or_member_epoch == m->epoch ? E_OK : stale;
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const struct image_topic *t = group_topic_by_name(s->gs, in->topics.v[i].name);
-        for (int32_t j = 0; t && j < in->topics.v[i].partitions.n; j++) {
-            int32_t partition = in->topics.v[i].partitions.v[j].partition_index;
-            const struct assigned *has = assignment_find(m->assigned, t->id, partition);
-            if (!has)
-                has = assignment_find(m->revoking, t->id, partition);
-            if (!has || in->generation_id_or_member_epoch < has->epoch)
-                return stale;
-        }
-        if (!t)
-            return stale;
-    }
-    return E_OK;
-}
-
-/* A consumer that assigns partitions to itself commits without a generation. It may do so while its group has
- * no members. */
-static enum err commit_check(struct step *s, struct group *g, const struct step_request *r)
-{
-    const struct OffsetCommitRequest *in = r->in;
-    struct member *m;
     int32_t generation = in->generation_id_or_member_epoch;
-    bool nobody = generation < 0 && in->member_id.len == 0 && !in->group_instance_id.p;
-    enum err err;
 
     if (!g)
         return generation < 0 ? E_OK : r->version >= 9 ? E_GROUP_ID_NOT_FOUND : E_ILLEGAL_GENERATION;
-    if (nobody && r->producer)
+    if (r->producer && generation < 0 && in->member_id.len == 0 && !in->group_instance_id.p)
         return E_OK; /* old clients don't name the member in a transaction */
-    if (g->consumer)
-        return consumer_commit_check(s, g->consumer, r);
-    if (generation < 0 && g->state == GROUP_EMPTY)
-        return E_OK;
-    if (nobody)
-        return E_UNKNOWN_MEMBER_ID;
-    err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
-    if (err)
-        return err;
-    if (generation != g->generation)
-        return E_ILLEGAL_GENERATION;
-    if (r->producer) /* a transaction may commit offsets while the group rebalances */
-        return E_OK;
-    if (g->state == GROUP_COMPLETING_REBALANCE)
-        return E_REBALANCE_IN_PROGRESS;
-    classic_heard(s, g, m);
-    return E_OK;
+    return g->type->check_commit(s, g, r);
 }
 
 /* expire_ms: when the offset expires, which requests up to version 4 can say; else -1. */
@@ -119,7 +67,7 @@ void offsets_commit(struct step *s, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     struct OffsetCommitResponse *out = r->out;
-    enum err err = commit_check(s, group_find(s->gs, in->group_id), r);
+    enum err err = check_commit(s, group_find(s->gs, in->group_id), r);
     int64_t expire_ms = expires_ms(s->now.wall_ms, in->retention_time_ms);
 
     if (err) {
@@ -232,20 +180,6 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
     }
 }
 
-/* A member of the new protocol sends its epoch, and learns here that it has missed one. */
-static enum err fetch_check(const struct group *g,
-                            const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
-{
-    const struct consumer *m;
-
-    if (!g || !g->consumer || (!in->member_id.p && in->member_epoch < 0))
-        return E_OK;
-    m = in->member_id.p ? map_get(&g->consumer->members, in->member_id) : NULL;
-    if (!m)
-        return E_UNKNOWN_MEMBER_ID;
-    return in->member_epoch == m->epoch ? E_OK : E_STALE_MEMBER_EPOCH;
-}
-
 /* Adds a record that changes nothing, and the answer waits until it has committed. Only the partition's
  * leader can commit it. So a broker that was replaced without knowing it can't answer with old offsets. */
 static void prove_leadership(struct step *s, struct slice group)
@@ -265,7 +199,7 @@ void offsets_fetch(struct step *s, struct step_request *r)
     PROTO_ARRAY_NEW(r->arena, OffsetFetchResponse_OffsetFetchResponseGroup, out->groups, in->groups.n);
     for (int32_t i = 0; i < in->groups.n; i++) {
         const struct group *g = group_find(s->gs, in->groups.v[i].group_id);
-        enum err err = fetch_check(g, &in->groups.v[i]);
+        enum err err = g && g->type->check_fetch ? g->type->check_fetch(g, &in->groups.v[i]) : E_OK;
         out->groups.v[i].group_id = in->groups.v[i].group_id;
         out->groups.v[i].error_code = err_wire(err);
         if (err)
@@ -311,7 +245,7 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, str
     if (!same)
         walk->partition = 0;
     out->group = g->id;
-    out->state = group_state_name(g);
+    out->state = g->type->state(g);
     out->topic_id = id_by_name(gs, t->name);
     while (!uuid_is_zero(out->topic_id) && out->seen < out->room &&
            (c = map_next(&t->partitions, &walk->partition))) {
@@ -326,26 +260,17 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, str
 
 /* ---- Subscriptions ---- */
 
-/* The topics that a group's members subscribe to. Their offsets aren't deleted and don't expire. */
-struct subscription {
-    struct arena arena;
-    struct map own;
-    const struct map *topics; /* by name */
-    bool known;
-    bool consumers; /* the group's members are consumers, and not connectors or others */
-};
-
 static void subscription_read(const struct groups *gs, const struct group *g, struct subscription *to)
 {
+    *to = (struct subscription){.empty_since_ms = -1};
     arena_init(&to->arena, gs->heap, SIZE_MAX);
-    to->consumers = g->consumer || (g->protocol_type.p && slice_eq(g->protocol_type, SLICE("consumer")));
-    to->known = group_subscription(gs, g, &to->arena, &to->own) || g->consumer;
-    to->topics = g->consumer ? &g->consumer->topics : &to->own;
+    map_init(&to->own, gs->heap, gs->seed);
+    g->type->read_subscription(g, to);
 }
 
 static bool subscribed(const struct subscription *sub, struct slice topic)
 {
-    return sub->known ? map_get(sub->topics, topic) != NULL : sub->consumers;
+    return sub->topics ? map_get(sub->topics, topic) != NULL : sub->consumers;
 }
 
 static void subscription_drop(struct subscription *sub)
@@ -358,7 +283,7 @@ static void subscription_drop(struct subscription *sub)
 
 static enum err delete_check(const struct group *g, const struct subscription *sub)
 {
-    return group_is_empty(g) || sub->consumers ? E_OK : E_NON_EMPTY_GROUP;
+    return g->type->is_empty(g) || sub->consumers ? E_OK : E_NON_EMPTY_GROUP;
 }
 
 static void delete_topic(struct step *s, const struct group *g, const struct subscription *sub,
@@ -413,14 +338,14 @@ void groups_delete(struct step *s, struct step_request *r)
     for (int32_t i = 0; i < in->groups_names.n; i++) {
         const struct group *g = group_find(s->gs, in->groups_names.v[i]);
         out->results.v[i].group_id = in->groups_names.v[i];
-        if (!g || !group_is_empty(g)) {
+        if (!g || !g->type->is_empty(g)) {
             out->results.v[i].error_code = err_wire(g ? E_NON_EMPTY_GROUP : E_GROUP_ID_NOT_FOUND);
             continue;
         }
         map_each (struct topic_offsets, t, &g->topics)
             map_each (struct committed, c, &t->partitions)
                 record_deletion(s, g, t->name, committed_partition(c));
-        group_record_end(s, g);
+        g->type->record_end(s, g);
     }
     group_respond_committed(s, r);
 }
@@ -432,15 +357,12 @@ static bool is_full(const struct step_effects *fx)
     return fx->records.n >= STEP_RECORDS;
 }
 
-/* An empty group's offsets age from the moment when it became empty. */
-static bool is_old(const struct step *s, const struct group *g, const struct committed *c)
+static bool is_old(const struct step *s, const struct subscription *sub, const struct committed *c)
 {
-    int64_t from = c->commit_ms;
+    int64_t from = sub->empty_since_ms != -1 ? sub->empty_since_ms : c->commit_ms;
 
     if (c->expire_ms != -1)
         return s->now.wall_ms >= c->expire_ms;
-    if (g->protocol_type.p && g->state == GROUP_EMPTY && g->state_since_ms != -1)
-        from = g->state_since_ms;
     return s->now.wall_ms - from >= s->gs->config.offsets_retention_ms;
 }
 
@@ -450,16 +372,14 @@ static bool expire_topics(struct step *s, const struct group *g)
     struct subscription sub;
     bool all = true;
 
-    if (!g->consumer && g->state != GROUP_EMPTY && g->state != GROUP_STABLE)
-        return false;
     subscription_read(s->gs, g, &sub);
-    if (g->state == GROUP_STABLE && !sub.known)
+    if (!sub.may_expire)
         all = false;
     else
         map_each (struct topic_offsets, t, &g->topics) {
             bool keep = subscribed(&sub, t->name);
             map_each (struct committed, c, &t->partitions) {
-                if (keep || c->pending || !is_old(s, g, c) || is_full(s->fx))
+                if (keep || c->pending || !is_old(s, &sub, c) || is_full(s->fx))
                     all = false;
                 else
                     record_deletion(s, g, t->name, committed_partition(c));
@@ -476,8 +396,8 @@ bool offsets_expire(struct step *s)
     struct group *g;
 
     while ((g = map_next(&s->gs->by_id, &s->gs->check_from))) {
-        if (expire_topics(s, g) && group_is_empty(g))
-            group_record_end(s, g);
+        if (expire_topics(s, g) && g->type->is_empty(g))
+            g->type->record_end(s, g);
         if (is_full(s->fx)) {
             s->gs->check_from = from; /* it may have more */
             return false;

@@ -177,15 +177,13 @@ static bool is_due(const struct groups *gs, const struct pattern *p, struct step
 struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    const struct group *g;
     const struct consumer_group *cg;
     const struct consumer *m;
     struct slice regex;
 
     if (r->api != API_ConsumerGroupHeartbeat || in->member_epoch < 0)
         return SLICE_NULL;
-    g = group_find(gs, in->group_id);
-    cg = g ? g->consumer : NULL;
+    cg = consumer_group_of(group_find(gs, in->group_id));
     m = cg ? map_get(&cg->members, in->member_id) : NULL;
     regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
     return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;

@@ -1,0 +1,132 @@
+#include "broker/group/group_internal.h"
+
+/* The row of consumer groups (KIP-848) in the table of types. consumer.c has their protocol. */
+
+static const char *const states[] = {"Empty", "Assigning", "Reconciling", "Stable", NULL};
+
+static struct slice protocol_type(const struct group *g)
+{
+    return SLICE("consumer");
+}
+
+static bool is_empty(const struct group *g)
+{
+    return g->consumer->members.count == 0;
+}
+
+/* ---- Offsets ---- */
+
+/* A commit may have an older epoch of the member if the member already had the partitions in that epoch. */
+static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
+{
+    const struct OffsetCommitRequest *in = r->in;
+    const struct consumer_group *cg = g->consumer;
+    const struct consumer *m = map_get(&cg->members, in->member_id);
+    enum err stale = r->producer || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
+
+    if (in->generation_id_or_member_epoch < 0 && cg->members.count == 0)
+        return E_OK;
+    if (!m)
+        return E_UNKNOWN_MEMBER_ID;
+    if (r->version < 9 && !m->classic && !r->producer)
+        return E_UNSUPPORTED_VERSION;
+    if (in->generation_id_or_member_epoch >= m->epoch)
+        return in->generation_id_or_member_epoch == m->epoch ? E_OK : stale;
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const struct image_topic *t = group_topic_by_name(s->gs, in->topics.v[i].name);
+        for (int32_t j = 0; t && j < in->topics.v[i].partitions.n; j++) {
+            int32_t partition = in->topics.v[i].partitions.v[j].partition_index;
+            const struct assigned *has = assignment_find(m->assigned, t->id, partition);
+            if (!has)
+                has = assignment_find(m->revoking, t->id, partition);
+            if (!has || in->generation_id_or_member_epoch < has->epoch)
+                return stale;
+        }
+        if (!t)
+            return stale;
+    }
+    return E_OK;
+}
+
+/* A member sends its epoch, and learns here that it has missed one. */
+static enum err check_fetch(const struct group *g,
+                            const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
+{
+    const struct consumer *m;
+
+    if (!in->member_id.p && in->member_epoch < 0)
+        return E_OK;
+    m = in->member_id.p ? map_get(&g->consumer->members, in->member_id) : NULL;
+    if (!m)
+        return E_UNKNOWN_MEMBER_ID;
+    return in->member_epoch == m->epoch ? E_OK : E_STALE_MEMBER_EPOCH;
+}
+
+static void read_subscription(const struct group *g, struct subscription *out)
+{
+    out->topics = &g->consumer->topics;
+    out->consumers = true;
+    out->may_expire = true;
+}
+
+/* ---- The row ---- */
+
+/* A member exists only once its records are applied, so its session begins here. */
+static void appended(struct step *s, enum err err)
+{
+    const struct unfinished *left = &s->gs->unfinished;
+    struct consumer *m;
+    struct group *g;
+
+    if (left->downgraded)
+        migration_downgraded(s, err);
+    g = !err && left->heard_group.p ? group_find(s->gs, left->heard_group) : NULL;
+    if (!consumer_group_of(g))
+        return;
+    if (left->upgraded)
+        consumer_loaded(s, g);
+    m = map_get(&g->consumer->members, left->heard_member);
+    if (m)
+        consumer_heard(s, g, m);
+    if (m && m->classic) /* it has joined, and must ask for its assignment */
+        consumer_must_act(s, g, m);
+}
+
+/* Each member has three: its subscription, its target assignment and its current assignment. */
+static size_t count_member_records(const struct group *g)
+{
+    return 3 * (size_t)g->consumer->members.count;
+}
+
+const struct group_type consumer_type = {
+    .name = "consumer",
+    .states = states,
+    .state = consumer_group_state,
+    .protocol_type = protocol_type,
+    .is_empty = is_empty,
+
+    .join = mixed_join,
+    .sync = mixed_sync,
+    .heartbeat = mixed_heartbeat,
+    .leave = mixed_leave,
+
+    .check_commit = check_commit,
+    .check_fetch = check_fetch,
+    .read_subscription = read_subscription,
+
+    .loaded = consumer_loaded,
+    .tick = consumer_tick,
+
+    .records = RECORD_BIT(CONSUMER_GROUP_RECORD) | RECORD_BIT(CONSUMER_MEMBER_RECORD) |
+               RECORD_BIT(CONSUMER_TARGET_EPOCH_RECORD) | RECORD_BIT(CONSUMER_TARGET_RECORD) |
+               RECORD_BIT(CONSUMER_CURRENT_RECORD) | RECORD_BIT(CONSUMER_PATTERN_RECORD),
+    .changed_by_records = true,
+    .replay = consumer_replay,
+    .appended = appended,
+    .record_end = consumer_record_end,
+
+    .member_record = CONSUMER_MEMBER_RECORD,
+    .count_member_records = count_member_records,
+
+    .drop = consumer_drop,
+};

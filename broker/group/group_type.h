@@ -1,0 +1,81 @@
+/* The table of group types. The code that all groups share (offsets, lists, deletion, deadlines, records, limits) asks a group's row,
+ * and never looks into the state of a type.
+ *
+ * A group begins as an empty classic group, which is what a group is that only has offsets. group_clear() makes it one again; a type
+ * takes over such a group by setting group.type and its own state. */
+#pragma once
+#include "base/map.h"
+#include "broker/step/step.h"
+
+struct group;
+struct groups;
+struct step;
+struct OffsetFetchRequest_OffsetFetchRequestGroup;
+
+/* Which of a group's offsets are in use. Those aren't deleted and don't expire. */
+struct subscription {
+    const struct map *topics; /* the topics that members subscribe to, by name; NULL: unknown */
+    bool consumers;           /* the members are consumers, and not connectors or others */
+    bool may_expire;          /* false: no offset expires now */
+    int64_t empty_since_ms;   /* wall; offsets age from then on. -1: each ages from its commit */
+    struct map own;           /* an empty map and an arena, for a type that has to compute `topics` */
+    struct arena arena;
+};
+
+struct group_type {
+    /* ListGroups, DeleteGroups */
+    const char *name;
+    const char *const *states; /* all that state() returns; ends with NULL */
+    const char *(*state)(const struct group *g);
+    struct slice (*protocol_type)(const struct group *g); /* null: none */
+    bool (*is_empty)(const struct group *g);
+
+    /* Requests of the classic protocol, which may name a group of any type. Only the classic row gets g == NULL: there is no such
+     * group. Only it gets a JoinGroup for an empty group. */
+    void (*join)(struct step *s, struct group *g, struct step_request *r);
+    void (*sync)(struct step *s, struct group *g, struct step_request *r);
+    void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
+    void (*leave)(struct step *s, struct group *g, struct step_request *r);
+
+    /* Offsets: may this member commit or fetch them? check_fetch is optional. */
+    enum err (*check_commit)(struct step *s, struct group *g, const struct step_request *r);
+    enum err (*check_fetch)(const struct group *g,
+                            const struct OffsetFetchRequest_OffsetFetchRequestGroup *in);
+    void (*read_subscription)(const struct group *g, struct subscription *out);
+
+    /* Time */
+    void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
+    void (*tick)(struct step *s,
+                 struct group *g); /* after group_wake(); calls that again for the next deadline */
+
+    /* Records */
+    uint64_t records; /* RECORD_BIT() of each type of record that it owns */
+    /* true: only records change such a group. false: a step changes it at once, so only the tombstones of a step are replayed. */
+    bool changed_by_records;
+    enum err (*replay)(struct groups *gs, const struct proto_record *row, struct slice key,
+                       struct slice value);
+    void (*appended)(
+        struct step *s,
+        enum err err); /* after every append: finishes what the type has left in groups.unfinished */
+    void (*record_end)(
+        struct step *s,
+        const struct group *g); /* the records that delete an empty group, but not its offsets */
+
+    /* Limits. A type that is changed by records is measured by them; it gives the type of the record that adds a member, and how many
+     * records its members have. Another type estimates the bytes that a request adds to `g` (NULL: a new group), or refuses it. */
+    int16_t member_record;
+    size_t (*count_member_records)(const struct group *g);
+    enum err (*admit)(const struct groups *gs, const struct group *g, const struct step_request *r,
+                      size_t *bytes);
+
+    /* The end */
+    void (*refuse_waiting)(struct step *s, struct group *g,
+                           enum err err);             /* optional: the requests that members hold */
+    void (*drop)(struct groups *gs, struct group *g); /* frees the type's state; no request waits */
+};
+
+#define RECORD_BIT(type) (UINT64_C(1) << (type))
+
+extern const struct group_type classic_type, consumer_type;
+extern const struct group_type *const group_types[];           /* ends with NULL */
+const struct group_type *group_type_of_record(int16_t record); /* NULL: none owns it */

@@ -1,6 +1,6 @@
-/* FindCoordinator: tells which broker coordinates a group or a transactional id. The first request creates
+/* FindCoordinator: says which broker coordinates a group or a transactional id. The first request creates
  * the topic that it needs (__consumer_offsets or __transaction_state). Share groups have no coordinator yet:
- * the answer is COORDINATOR_NOT_AVAILABLE, after which clients try again. */
+ * the response is COORDINATOR_NOT_AVAILABLE, after which clients try again. */
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -38,7 +38,7 @@ static const struct node_view *coordinator_of(const struct request *r, const str
     return node_alive(leader) ? leader : NULL;
 }
 
-static void key_answer(struct request *r, const struct cluster_view *view, int8_t type,
+static void locate_key(struct request *r, const struct cluster_view *view, int8_t type,
                        struct FindCoordinatorResponse_Coordinator *out)
 {
     enum err err = key_allowed(r, type, out->key);
@@ -57,7 +57,7 @@ static void key_answer(struct request *r, const struct cluster_view *view, int8_
     out->port = node->at->port;
 }
 
-static void answer(struct request *r)
+static void respond(struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
     struct FindCoordinatorResponse *out = r->out;
@@ -68,7 +68,7 @@ static void answer(struct request *r)
     if (r->version < 4) {
         proto_defaults(&FindCoordinatorResponse_Coordinator_type, &one);
         one.key = in->key;
-        key_answer(r, &view, in->key_type, &one);
+        locate_key(r, &view, in->key_type, &one);
         out->error_code = one.error_code;
         out->error_message = one.error_code ? one.error_message : SLICE("NONE");
         out->node_id = one.node_id;
@@ -79,7 +79,7 @@ static void answer(struct request *r)
                         in->coordinator_keys.n);
         for (int32_t i = 0; i < in->coordinator_keys.n; i++) {
             out->coordinators.v[i].key = in->coordinator_keys.v[i];
-            key_answer(r, &view, in->key_type, &out->coordinators.v[i]);
+            locate_key(r, &view, in->key_type, &out->coordinators.v[i]);
         }
     }
     request_reply(r);
@@ -105,10 +105,10 @@ void find_coordinator(struct request *r)
     struct auto_topics *a;
 
     if (!kind || image_topic_by_name(r->net->image, SLICE(kind->topic)) || !some_allowed(r)) {
-        answer(r);
+        respond(r);
         return;
     }
     a = auto_topics_new(r, 1);
     auto_topics_add_internal(a, SLICE(kind->topic));
-    auto_topics_go(a, answer);
+    auto_topics_go(a, respond);
 }

@@ -58,7 +58,7 @@ struct consumers_described {
     struct ConsumerGroupDescribeResponse out;
 };
 
-/* The answer has no members if the client may not describe all of their topics. */
+/* The response has no members if the client may not describe all of their topics. */
 static bool sees_all(const struct request *r, const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
 {
     for (int32_t i = 0; i < g->members.n; i++) {
@@ -135,7 +135,7 @@ static void delete_done(struct request *r)
     request_reply(r);
 }
 
-/* A group that is named twice is deleted, and answered for, once. */
+/* A group that is named twice is deleted once, and has one result. */
 void delete_groups(struct request *r)
 {
     const struct DeleteGroupsRequest *in = r->in;
@@ -191,7 +191,7 @@ static void list_done(struct request *r)
     request_reply(r);
 }
 
-/* Lists the groups that this broker coordinates. If some of them are still being loaded, the answer is only that error. */
+/* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */
 void list_groups(struct request *r)
 {
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, list_done);

@@ -1,6 +1,6 @@
 /* The requests of group members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, and ConsumerGroupHeartbeat of
- * the new protocol. The handlers check authorization; the group coordinator decides the answer. JoinGroup and
- * SyncGroup are answered when the other members have sent theirs. Until then, later answers on the same
+ * the new protocol. The handlers check authorization; the group coordinator decides the response. JoinGroup and
+ * SyncGroup get their responses when the other members have sent theirs. Until then, later responses on the same
  * connection wait too, as in Kafka. */
 #include "broker/api/group_members.h"
 #include "broker/api/cluster.h"

@@ -1,22 +1,23 @@
 /* Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. Topics that the client may not access, or
- * that don't exist, get their errors here. The group's coordinator answers for the rest. */
+ * that don't exist, get their errors here. The group's coordinator decides the rest; coordinator/README.md follows
+ * an OffsetCommit there and back. */
 #include "base/check.h"
 #include "broker/api/handlers.h"
 #include "broker/coordinator/calls.h"
 #include "broker/coordinator/transaction_check.h"
 #include "proto_gen.h"
 
-/* The partitions in the coordinator's request. errors[i] points to the error code of the i-th in the client's answer. */
-struct asked {
+/* The partitions in the coordinator's request. errors[i] points to the error code of the i-th in the client's response. */
+struct forwarded {
     int16_t **errors;
     int32_t n;
-    int32_t answered;
+    int32_t results; /* that the coordinator has given so far */
 };
 
-static void answer_next(struct asked *a, int16_t error)
+static void forwarded_result(struct forwarded *a, int16_t error)
 {
-    ASSERT(a->answered < a->n);
-    *a->errors[a->answered++] = error;
+    ASSERT(a->results < a->n);
+    *a->errors[a->results++] = error;
 }
 
 static enum err topic_check(const struct request *r, const struct image_topic *topic, struct slice name)
@@ -26,9 +27,9 @@ static enum err topic_check(const struct request *r, const struct image_topic *t
     return topic ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* Returns true if the coordinator must be asked for the partition. err: the whole topic is refused with it. */
-static bool partition_ask(struct asked *a, enum err err, const struct image_topic *topic, int32_t partition,
-                          int16_t *error)
+/* Returns true if the partition goes to the coordinator. err: the whole topic is refused with it. */
+static bool forward_partition(struct forwarded *a, enum err err, const struct image_topic *topic,
+                              int32_t partition, int16_t *error)
 {
     if (!err && !image_partition(topic, partition))
         err = E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -41,21 +42,21 @@ static bool partition_ask(struct asked *a, enum err err, const struct image_topi
 /* ---- OffsetCommit ---- */
 
 struct commit {
-    struct OffsetCommitResponse *out; /* the client's answer */
-    struct OffsetCommitRequest known; /* the topics and partitions that exist, for the coordinator */
-    struct OffsetCommitResponse answer;
-    struct asked asked;
+    struct OffsetCommitResponse *out;     /* the client's response */
+    struct OffsetCommitRequest known;     /* the topics and partitions that exist, for the coordinator */
+    struct OffsetCommitResponse response; /* the coordinator's */
+    struct forwarded forwarded;
     void (*done)(struct request *r);
 };
 
-static void commit_answered(struct request *r)
+static void commit_returned(struct request *r)
 {
     struct commit *c = r->state;
 
-    for (int32_t i = 0; i < c->answer.topics.n; i++)
-        for (int32_t j = 0; j < c->answer.topics.v[i].partitions.n; j++)
-            answer_next(&c->asked, c->answer.topics.v[i].partitions.v[j].error_code);
-    ASSERT(c->asked.answered == c->asked.n);
+    for (int32_t i = 0; i < c->response.topics.n; i++)
+        for (int32_t j = 0; j < c->response.topics.v[i].partitions.n; j++)
+            forwarded_result(&c->forwarded, c->response.topics.v[i].partitions.v[j].error_code);
+    ASSERT(c->forwarded.results == c->forwarded.n);
     c->done(r);
 }
 
@@ -72,7 +73,7 @@ static void commit_topic(struct request *r, struct commit *c,
     out->name = in->name;
     out->topic_id = in->topic_id;
     if (topic) {
-        known.name = arena_copy(&r->arena, topic->name); /* the image may be gone when the answer comes */
+        known.name = arena_copy(&r->arena, topic->name); /* the image may be gone when the response comes */
         known.topic_id = topic->id;
     }
     if (!err)
@@ -86,7 +87,7 @@ static void commit_topic(struct request *r, struct commit *c,
         int32_t partition = in->partitions.v[i].partition_index;
 
         out->partitions.v[i].partition_index = partition;
-        if (partition_ask(&c->asked, err, topic, partition, &out->partitions.v[i].error_code))
+        if (forward_partition(&c->forwarded, err, topic, partition, &out->partitions.v[i].error_code))
             known.partitions.v[known.partitions.n++] = in->partitions.v[i];
     }
     if (known.partitions.n > 0)
@@ -102,7 +103,7 @@ static struct coordinator_calls *commit_new(struct request *r, struct OffsetComm
     c->out = out;
     c->done = done;
     r->state = c;
-    return coordinator_calls_new(r, &group_coordinator, commit_answered);
+    return coordinator_calls_new(r, &group_coordinator, commit_returned);
 }
 
 /* err: the whole request is refused with it. */
@@ -121,18 +122,18 @@ static void commit_send(struct coordinator_calls *calls, const struct OffsetComm
     }
     for (int32_t i = 0; i < in->topics.n; i++)
         n += (size_t)in->topics.v[i].partitions.n;
-    c->asked.errors = arena_alloc(&r->arena, n * sizeof(*c->asked.errors));
-    proto_defaults(&OffsetCommitResponse_type, &c->answer);
+    c->forwarded.errors = arena_alloc(&r->arena, n * sizeof(*c->forwarded.errors));
+    proto_defaults(&OffsetCommitResponse_type, &c->response);
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitRequest_OffsetCommitRequestTopic, c->known.topics, in->topics.n);
     c->known.topics.n = 0;
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitResponse_OffsetCommitResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
         commit_topic(r, c, &in->topics.v[i], &out->topics.v[i]);
-    if (c->asked.n == 0) {
+    if (c->forwarded.n == 0) {
         c->done(r);
         return;
     }
-    coordinator_calls_add(calls, in->group_id, &c->known, &c->answer);
+    coordinator_calls_add(calls, in->group_id, &c->known, &c->response);
     coordinator_calls_send(calls);
 }
 
@@ -320,7 +321,7 @@ void txn_offset_commit(struct request *r)
 struct offset_delete {
     struct OffsetDeleteRequest in;
     struct OffsetDeleteResponse out;
-    struct asked asked;
+    struct forwarded forwarded;
 };
 
 static void delete_done(struct request *r)
@@ -336,8 +337,8 @@ static void delete_done(struct request *r)
     }
     for (int32_t i = 0; i < d->out.topics.n; i++)
         for (int32_t j = 0; j < d->out.topics.v[i].partitions.n; j++)
-            answer_next(&d->asked, d->out.topics.v[i].partitions.v[j].error_code);
-    ASSERT(d->asked.answered == d->asked.n);
+            forwarded_result(&d->forwarded, d->out.topics.v[i].partitions.v[j].error_code);
+    ASSERT(d->forwarded.results == d->forwarded.n);
     request_reply(r);
 }
 
@@ -359,7 +360,7 @@ static void delete_topic(struct request *r, struct offset_delete *d,
         int32_t partition = in->partitions.v[i].partition_index;
 
         out->partitions.v[i].partition_index = partition;
-        if (partition_ask(&d->asked, err, topic, partition, &out->partitions.v[i].error_code))
+        if (forward_partition(&d->forwarded, err, topic, partition, &out->partitions.v[i].error_code))
             known.partitions.v[known.partitions.n++] = in->partitions.v[i];
     }
     if (known.partitions.n > 0)
@@ -383,7 +384,7 @@ void offset_delete(struct request *r)
     for (int32_t i = 0; i < in->topics.n; i++)
         n += (size_t)in->topics.v[i].partitions.n;
     r->state = d = arena_alloc(&r->arena, sizeof(*d));
-    d->asked.errors = arena_alloc(&r->arena, n * sizeof(*d->asked.errors));
+    d->forwarded.errors = arena_alloc(&r->arena, n * sizeof(*d->forwarded.errors));
     d->in = *in;
     proto_defaults(&OffsetDeleteResponse_type, &d->out);
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteRequest_OffsetDeleteRequestTopic, d->in.topics, in->topics.n);

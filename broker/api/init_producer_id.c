@@ -16,7 +16,7 @@ struct producer_ids {
     struct control_call call;
     struct arena arena;
     struct AllocateProducerIdsRequest ask;
-    struct AllocateProducerIdsResponse answer;
+    struct AllocateProducerIdsResponse response;
 };
 
 struct producer_ids *producer_ids_new(struct net_loop *net)
@@ -41,15 +41,15 @@ static void serve(struct producer_ids *ids);
 static void allocated(struct control_call *c)
 {
     struct producer_ids *ids = c->arg;
-    enum err err = c->err ? c->err : err_of_wire(ids->answer.error_code);
+    enum err err = c->err ? c->err : err_of_wire(ids->response.error_code);
 
     ids->asking = false;
-    if (!err && (ids->answer.producer_id_start < 0 || ids->answer.producer_id_len <= 0 ||
-                 ids->answer.producer_id_start > INT64_MAX - ids->answer.producer_id_len))
+    if (!err && (ids->response.producer_id_start < 0 || ids->response.producer_id_len <= 0 ||
+                 ids->response.producer_id_start > INT64_MAX - ids->response.producer_id_len))
         err = E_MALFORMED;
     if (!err) {
-        ids->next = ids->answer.producer_id_start;
-        ids->end = ids->next + ids->answer.producer_id_len;
+        ids->next = ids->response.producer_id_start;
+        ids->end = ids->next + ids->response.producer_id_len;
         serve(ids);
         return;
     }
@@ -67,7 +67,7 @@ static void allocate(struct producer_ids *ids)
     ids->asking = true;
     arena_reset(&ids->arena);
     proto_defaults(&AllocateProducerIdsRequest_type, &ids->ask);
-    proto_defaults(&AllocateProducerIdsResponse_type, &ids->answer);
+    proto_defaults(&AllocateProducerIdsResponse_type, &ids->response);
     ids->ask.broker_id = ids->net->node->id;
     ids->ask.broker_epoch = self ? self->reg.epoch : -1;
     ids->call = (struct control_call){.node = ids->net->node,
@@ -75,7 +75,7 @@ static void allocate(struct producer_ids *ids)
                                       .handler = handler_find(API_AllocateProducerIds),
                                       .decide = decide_allocate_producer_ids,
                                       .in = &ids->ask,
-                                      .out = &ids->answer,
+                                      .out = &ids->response,
                                       .arena = &ids->arena,
                                       .done = allocated,
                                       .arg = ids};
@@ -106,7 +106,7 @@ struct init {
     struct request *request;
 };
 
-static void answer(struct request *r, enum err err, int64_t id)
+static void respond(struct request *r, enum err err, int64_t id)
 {
     struct InitProducerIdResponse *out = r->out;
 
@@ -118,7 +118,7 @@ static void answer(struct request *r, enum err err, int64_t id)
 
 static void taken(struct producer_id_wait *w, enum err err, int64_t id)
 {
-    answer(container_of(w, struct init, wait)->request, err, id);
+    respond(container_of(w, struct init, wait)->request, err, id);
 }
 
 void init_producer_id(struct request *r)
@@ -128,17 +128,17 @@ void init_producer_id(struct request *r)
     struct init *init;
 
     if (transactional && !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)) {
-        answer(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
+        respond(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
         return;
     }
     if (!transactional && !may(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, CLUSTER_NAME) &&
         !may_some(r, OP_WRITE, RES_TOPIC)) {
-        answer(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
+        respond(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
         return;
     }
     if ((r->version >= 3 && (in->producer_id == -1) != (in->producer_epoch == -1)) ||
         (transactional && in->transactional_id.len == 0)) {
-        answer(r, E_INVALID_REQUEST, -1);
+        respond(r, E_INVALID_REQUEST, -1);
         return;
     }
     if (transactional) {

@@ -250,13 +250,13 @@ static void describe_done(struct request *r)
                     in->transactional_ids.n);
     for (int32_t i = 0; i < in->transactional_ids.n; i++) {
         struct DescribeTransactionsResponse_TransactionState *t = &out->transaction_states.v[i];
-        int32_t shown = 0;
+        int32_t visible = 0;
 
         *t = d[i].out.transaction_states.v[0];
         for (int32_t j = 0; j < t->topics.n; j++)
             if (authorize(r, OP_DESCRIBE, RES_TOPIC, t->topics.v[j].topic))
-                t->topics.v[shown++] = t->topics.v[j];
-        t->topics.n = shown;
+                t->topics.v[visible++] = t->topics.v[j];
+        t->topics.n = visible;
     }
     request_reply(r);
 }
@@ -284,13 +284,13 @@ void describe_transactions(struct request *r)
 
 enum { IDS_PER_STEP = 1000 };
 
-/* Takes the ids that the client may not describe out of the answer, and then those that don't match its pattern. */
+/* Takes the ids that the client may not describe out of the response, and then those that don't match its pattern. */
 struct list_filter {
     struct msg step;
     struct request *request;
     struct regex *regex; /* NULL: there is no pattern */
     struct regex_matcher *matcher;
-    int32_t next; /* in the answer */
+    int32_t next; /* in the response */
     int32_t kept;
 };
 

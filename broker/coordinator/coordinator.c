@@ -128,7 +128,7 @@ static enum err coordinator_err(enum err err)
     }
 }
 
-static enum err leads_still(struct coordinator *c, struct partition **p)
+static enum err find_led_partition(struct coordinator *c, struct partition **p)
 {
     enum err err = partition_find(c->disk->partitions, &c->topic_id, c->partition, p);
 
@@ -176,7 +176,7 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
     struct batch_spec spec;
     struct partition *p;
     struct bytes batch;
-    enum err err = allowance_exceeded(fx->allowance) ? E_RECORD_LIST_TOO_LARGE : leads_still(c, &p);
+    enum err err = allowance_exceeded(fx->allowance) ? E_RECORD_LIST_TOO_LARGE : find_led_partition(c, &p);
 
     if (!err && too_large(p, fx))
         err = E_MESSAGE_TOO_LARGE;
@@ -202,7 +202,7 @@ static enum err append_marker(struct coordinator *c, const struct marker *m, int
     struct node *node = c->disk->node;
     struct partition *p;
     struct bytes batch;
-    enum err err = leads_still(c, &p);
+    enum err err = find_led_partition(c, &p);
 
     if (err)
         return coordinator_err(err);
@@ -224,7 +224,7 @@ void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
 {
     struct disk_loop *disk = c->disk;
     struct partition *p;
-    enum err err = leads_still(c, &p);
+    enum err err = find_led_partition(c, &p);
 
     if (err || c->end <= p->rep.hw) {
         w->done(w, coordinator_err(err));
@@ -445,7 +445,7 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
 
 /* Reads the next part of the log into the buffer. The log's end may lie after the last batch, because
  * compaction removes batches. */
-static enum err stretch_read(struct coordinator *c, struct partition *p)
+static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;
     struct log_limits limits = {.up_to = log_end(p->log),
@@ -476,7 +476,7 @@ static enum err stretch_read(struct coordinator *c, struct partition *p)
 
 /* Replays batches from the buffer, as many as one step takes. The last one may be cut off; it is read
  * again. */
-static enum err stretch_replay(struct coordinator *c)
+static enum err replay_chunk(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
     const uint8_t *from = set->rest.p;
@@ -519,9 +519,9 @@ static void load_step(struct msg *msg)
     if (!err && c->end < log_start(p->log))
         c->end = log_start(p->log);
     if (!err && set->rest.len == 0 && c->end < log_end(p->log))
-        err = stretch_read(c, p);
+        err = read_chunk(c, p);
     if (!err)
-        err = stretch_replay(c);
+        err = replay_chunk(c);
     if (err || c->end == log_end(p->log))
         load_end(c, err);
     load_more(set);

@@ -10,7 +10,7 @@
  *        nobody has joined          a member joins, leaves, changes its protocols, or is silent for too long
  *
  * prepare_rebalance() begins a rebalance. From then on, member.join holds the JoinGroup request of each member
- * that has joined. complete_join() answers these requests. After that, member.sync holds each member's
+ * that has joined. complete_join() responds to these requests. After that, member.sync holds each member's
  * SyncGroup request until the leader's assignments are in the log.
  *
  * Always: 1. a group is EMPTY only without members, and has a leader if it has members
@@ -19,7 +19,7 @@
 
 enum {
     NEW_MEMBER_TIMEOUT_MS =
-        5 * 60 * 1000,     /* a member that waits for its first answer can't send heartbeats */
+        5 * 60 * 1000,     /* a member that waits for its first response can't send heartbeats */
     MEMBER_ID_SUFFIX = 37, /* -xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx */
     CLIENT_ID_MAX = 255,   /* bytes; a member id doesn't contain a longer client id */
     JOINING_MAX = 5000,    /* ids that were given out and haven't joined */
@@ -41,7 +41,7 @@ static void check(const struct group *g)
     ASSERT(g->classic.yet_to_sync == 0 || settled);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 void classic_join_refuse(struct step *s, struct step_request *r, struct slice member_id, enum err err)
 {
@@ -54,7 +54,7 @@ void classic_join_refuse(struct step *s, struct step_request *r, struct slice me
     group_respond(s, r);
 }
 
-/* Answers with the current generation. The member that assigns partitions also gets the list of members. */
+/* Responds with the current generation. The member that assigns partitions also gets the list of members. */
 static void join_fill(const struct group *g, const struct member *m, bool with_members,
                       struct step_request *r)
 {
@@ -78,7 +78,8 @@ static void join_fill(const struct group *g, const struct member *m, bool with_m
     }
 }
 
-static void join_answer(struct step *s, const struct group *g, const struct member *m, struct step_request *r)
+static void join_respond(struct step *s, const struct group *g, const struct member *m,
+                         struct step_request *r)
 {
     join_fill(g, m, m == g->classic.leader, r);
     group_respond(s, r);
@@ -90,7 +91,8 @@ static void sync_refuse(struct step *s, struct step_request *r, enum err err)
     group_respond(s, r);
 }
 
-static void sync_answer(struct step *s, const struct group *g, const struct member *m, struct step_request *r)
+static void sync_respond(struct step *s, const struct group *g, const struct member *m,
+                         struct step_request *r)
 {
     struct SyncGroupResponse *out = r->out;
 
@@ -152,7 +154,7 @@ static void set_deadline(struct step *s, struct group *g, struct member *m, int3
     group_wake(s->gs, g, m->deadline);
 }
 
-void classic_heard(struct step *s, struct group *g, struct member *m)
+void classic_renew_session(struct step *s, struct group *g, struct member *m)
 {
     set_deadline(s, g, m, m->session_timeout_ms);
 }
@@ -231,8 +233,8 @@ static void complete_join(struct step *s, struct group *g)
     map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_join(g, m);
         if (r)
-            join_answer(s, g, m, r);
-        classic_heard(s, g, m);
+            join_respond(s, g, m, r);
+        classic_renew_session(s, g, m);
         m->is_new = false;
         m->yet_to_sync = true;
     }
@@ -248,7 +250,7 @@ static void forget_assignments(struct step *s, struct group *g, enum err err)
         group_member_assign(g, m, SLICE(""));
         if (r) {
             sync_refuse(s, r, err);
-            classic_heard(s, g, m);
+            classic_renew_session(s, g, m);
         }
     }
 }
@@ -363,7 +365,7 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     end_waits(s, g, m, m->id, E_FENCED_INSTANCE_ID);
     group_member_rename(g, m, id);
     m->is_new = false;
-    classic_heard(s, g, m);
+    classic_renew_session(s, g, m);
     update_member(s, g, m, r);
     if (g->classic.state == GROUP_COMPLETING_REBALANCE) { /* the leader may assign to the old id */
         prepare_rebalance(s, g);
@@ -380,8 +382,8 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     }
 }
 
-/* Answers a first JoinGroup with a member id, which the client has to send in its next one. If it became a member at once, a client
- * that lost the answer and tried again would be two members. */
+/* Responds to a first JoinGroup with a member id, which the client has to send in its next one. If it became a member at once, a client
+ * that lost the response and tried again would be two members. */
 static void give_member_id(struct step *s, struct group *g, struct slice id, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
@@ -445,20 +447,20 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
         return;
     }
     /* The leader joins again to have partitions assigned anew. Any other member whose protocols are unchanged
-     * has only missed an answer. */
+     * has only missed a response. */
     if (g->classic.state == GROUP_PREPARING_REBALANCE ||
         (g->classic.state == GROUP_STABLE && m == g->classic.leader) ||
         !member_protocols_same(m->protocols, in->protocols.v, in->protocols.n)) {
         update_member(s, g, m, r);
         classic_rebalance(s, g);
     } else {
-        join_answer(s, g, m, r);
+        join_respond(s, g, m, r);
     }
 }
 
 /* During a rebalance, the first members that join again get the places, even if the group was larger
  * before. */
-static bool has_room(const struct groups *gs, const struct group *g, struct slice id)
+static bool has_capacity(const struct groups *gs, const struct group *g, struct slice id)
 {
     const struct member *m = map_get(&g->classic.members, id);
     uint32_t most = (uint32_t)gs->config.max_size;
@@ -484,7 +486,7 @@ void classic_join(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
 
-    if (!has_room(s->gs, g, in->member_id)) {
+    if (!has_capacity(s->gs, g, in->member_id)) {
         struct member *m = map_get(&g->classic.members, in->member_id);
         if (m)
             remove_member(s, g, m);
@@ -558,7 +560,7 @@ void classic_sync(struct step *s, struct group *g, struct step_request *r)
         g->classic.sync_due = NEVER;
     m->yet_to_sync = false;
     if (g->classic.state == GROUP_STABLE) {
-        sync_answer(s, g, m, r);
+        sync_respond(s, g, m, r);
         return;
     }
     earlier = take_sync(m);
@@ -581,8 +583,8 @@ void classic_assigned(struct step *s, struct group *g, enum err err)
     map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_sync(m);
         if (r) {
-            sync_answer(s, g, m, r);
-            classic_heard(s, g, m);
+            sync_respond(s, g, m, r);
+            classic_renew_session(s, g, m);
         }
     }
 }
@@ -601,7 +603,7 @@ void classic_heartbeat(struct step *s, struct group *g, struct step_request *r)
     if (!err && in->generation_id != g->classic.generation)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
-        classic_heard(s, g, m);
+        classic_renew_session(s, g, m);
         if (g->classic.state == GROUP_PREPARING_REBALANCE)
             err = E_REBALANCE_IN_PROGRESS;
     }
@@ -689,7 +691,7 @@ static void remove_silent(struct step *s, struct group *g)
             remove_member(s, g, m);
             after_silence(s, g);
         } else {
-            m->deadline = NEVER; /* the answer that the member waits for sets it again */
+            m->deadline = NEVER; /* the response that the member waits for sets it again */
         }
     }
 }
@@ -727,7 +729,7 @@ void classic_tick(struct step *s, struct group *g)
 void classic_loaded(struct step *s, struct group *g)
 {
     map_each (struct member, m, &g->classic.members)
-        classic_heard(s, g, m);
+        classic_renew_session(s, g, m);
     if (g->classic.members.count > (uint32_t)s->gs->config.max_size)
         /* max_size is smaller now; members commit their offsets before they join again */
         prepare_rebalance(s, g);

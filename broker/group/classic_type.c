@@ -105,7 +105,7 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
         return E_OK;
     if (g->classic.state == GROUP_COMPLETING_REBALANCE)
         return E_REBALANCE_IN_PROGRESS;
-    classic_heard(s, g, m);
+    classic_renew_session(s, g, m);
     return E_OK;
 }
 

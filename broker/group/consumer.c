@@ -276,7 +276,7 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
     return NONE;
 }
 
-/* True if all partitions that the member owns are assigned to it. Then it only missed the answer with its new
+/* True if all partitions that the member owns are assigned to it. Then it only missed the response with its new
  * epoch. */
 static bool owns_part(const struct ConsumerGroupHeartbeatRequest *in, struct assignment of)
 {
@@ -319,7 +319,7 @@ static struct refusal find_member(const struct consumer_group *cg,
                                                         "The member that has this InstanceId hasn't left."};
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 static void refuse(struct step *s, struct step_request *r, struct refusal why)
 {
@@ -330,7 +330,7 @@ static void refuse(struct step *s, struct step_request *r, struct refusal why)
     group_respond(s, r);
 }
 
-static void answer_assignment(struct step_request *r, struct assignment has)
+static void put_assignment(struct step_request *r, struct assignment has)
 {
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
@@ -376,7 +376,7 @@ static bool update(struct arena *a, const struct step_request *r, struct consume
 }
 
 void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct step_request *r, struct consumer *m, bool news)
+                      const struct step_request *r, struct consumer *m, bool force_record)
 {
     struct consumer before = *m;
     bool updated = update(&s->fx->arena, r, m);
@@ -385,7 +385,7 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
     int32_t epoch = cg ? cg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = cg ? cg->assignment_epoch : -1;
     struct assignment target = m->target;
 
-    if (updated || news || !old)
+    if (updated || force_record || !old)
         consumer_record_member(s, group, m);
     if (changed && (!topic_names_same(&before.own, &m->own) || !slice_eq(before.regex, m->regex)) &&
         !limits_allow_subscription(s, cg, old, &m->topics)) {
@@ -423,20 +423,20 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
         consumer_record_current(s, group, m);
 }
 
-void consumer_must_act(struct step *s, struct group *g, struct consumer *m)
+void consumer_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m)
 {
-    if (m->act_due == NEVER)
-        m->act_due = s->now.ms + m->rebalance_timeout_ms;
-    group_wake(s->gs, g, m->act_due);
+    if (m->rebalance_due == NEVER)
+        m->rebalance_due = s->now.ms + m->rebalance_timeout_ms;
+    group_wake(s->gs, g, m->rebalance_due);
 }
 
-void consumer_heard(struct step *s, struct group *g, struct consumer *m)
+void consumer_renew_session(struct step *s, struct group *g, struct consumer *m)
 {
     m->deadline =
         s->now.ms + (m->classic ? m->classic_session_ms : settings(s->gs, g->id).session_timeout_ms);
     group_wake(s->gs, g, m->deadline);
     if (!m->classic && m->state == CONSUMER_UNREVOKED)
-        consumer_must_act(s, g, m);
+        consumer_start_rebalance_timeout(s, g, m);
 }
 
 void consumer_take_place(struct step *s, struct slice group, const struct consumer *old, struct slice id,
@@ -452,7 +452,8 @@ void consumer_take_place(struct step *s, struct slice group, const struct consum
     consumer_record_current(s, group, m);
 }
 
-void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct step_request *r)
+void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
+                               struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
@@ -476,7 +477,7 @@ void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, s
         consumer_take_place(s, in->group_id, old, in->member_id.len > 0 ? in->member_id : SLICE(id), &m);
     }
     if (old && g)
-        consumer_heard(s, g, old);
+        consumer_renew_session(s, g, old);
     before = m.assigned;
     m.classic = NULL;
     consumer_advance(s, in->group_id, cg, old, r, &m, old && old->classic);
@@ -484,10 +485,10 @@ void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, s
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = settings(s->gs, in->group_id).heartbeat_interval_ms;
     if (in->member_epoch == 0 || full || !assignment_same(before, m.assigned))
-        answer_assignment(r, m.assigned);
+        put_assignment(r, m.assigned);
     if (s->fx->records.n > 0) {
-        s->gs->unfinished.heard_group = in->group_id;
-        s->gs->unfinished.heard_member = arena_copy(&s->fx->arena, m.id);
+        s->gs->unfinished.session_group = in->group_id;
+        s->gs->unfinished.session_member = arena_copy(&s->fx->arena, m.id);
     }
     group_respond_committed(s, r); /* the epoch may be from an earlier step that hasn't committed yet */
 }
@@ -556,7 +557,7 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     } else {
         if (g && !cg) /* replaces an empty group of another type */
             g->type->record_end(s, g);
-        consumer_beat(s, g, cg, r);
+        consumer_decide_heartbeat(s, g, cg, r);
     }
 }
 
@@ -569,14 +570,14 @@ void consumer_tick(struct step *s, struct group *g)
     int32_t n = 0;
 
     map_each (struct consumer, m, &cg->members) {
-        if (m->deadline <= s->now.ms || m->act_due <= s->now.ms) {
+        if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
             gone[n++] = m;
             /* try again then if the records can't be appended */
             m->deadline = s->now.ms + settings(s->gs, g->id).session_timeout_ms;
-            m->act_due = NEVER;
+            m->rebalance_due = NEVER;
         }
         group_wake(s->gs, g, m->deadline);
-        group_wake(s->gs, g, m->act_due);
+        group_wake(s->gs, g, m->rebalance_due);
     }
     if (n > 0)
         consumer_remove(s, g, gone, n);
@@ -585,7 +586,7 @@ void consumer_tick(struct step *s, struct group *g)
 void consumer_loaded(struct step *s, struct group *g)
 {
     map_each (struct consumer, m, &g->consumer->members)
-        consumer_heard(s, g, m);
+        consumer_renew_session(s, g, m);
 }
 
 /* ---- Description ---- */

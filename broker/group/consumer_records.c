@@ -269,7 +269,7 @@ static struct consumer *consumer_make(struct consumer_group *cg, struct slice id
     m->id = heap_copy(cg->heap, id);
     m->client_id = heap_copy(cg->heap, SLICE("")); /* the log may lack the member's own record */
     m->client_host = heap_copy(cg->heap, SLICE(""));
-    m->deadline = m->act_due = NEVER;
+    m->deadline = m->rebalance_due = NEVER;
     (void)map_put(&cg->members, m->id, m);
     return m;
 }
@@ -436,7 +436,7 @@ static void replay_current(struct groups *gs, struct consumer_group *cg, struct 
                                 v->partitions_pending_revocation.n, v->member_epoch));
     count_held(cg, m->assigned, 1);
     count_held(cg, m->revoking, 1);
-    m->act_due = NEVER;
+    m->rebalance_due = NEVER;
 }
 
 static void replay_target(struct groups *gs, struct consumer_group *cg, struct slice id,

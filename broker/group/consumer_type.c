@@ -80,16 +80,16 @@ static void appended(struct step *s, enum err err)
 
     if (left->downgraded)
         migration_downgraded(s, err);
-    g = !err && left->heard_group.p ? group_find(s->gs, left->heard_group) : NULL;
+    g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
     if (!consumer_group_of(g))
         return;
     if (left->upgraded)
         consumer_loaded(s, g);
-    m = map_get(&g->consumer->members, left->heard_member);
+    m = map_get(&g->consumer->members, left->session_member);
     if (m)
-        consumer_heard(s, g, m);
+        consumer_renew_session(s, g, m);
     if (m && m->classic) /* it has joined, and must ask for its assignment */
-        consumer_must_act(s, g, m);
+        consumer_start_rebalance_timeout(s, g, m);
 }
 
 /* Each member has three: its subscription, its target assignment and its current assignment. */

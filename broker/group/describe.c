@@ -2,7 +2,7 @@
 #include "base/text.h"
 #include "broker/group/group_internal.h"
 
-/* Answers ListGroups, and puts an error into the response of any API of groups. */
+/* Decides ListGroups, and puts an error into the response of any API of groups. */
 
 /* ---- ListGroups ---- */
 
@@ -88,7 +88,7 @@ static void refuse_commit(struct step_request *r, int16_t code)
     }
 }
 
-/* Before version 2, only partitions have an error code in the answer. */
+/* Before version 2, only partitions have an error code in the response. */
 static void refuse_fetch_partitions(struct arena *a,
                                     const struct OffsetFetchRequest_OffsetFetchRequestGroup *in,
                                     struct OffsetFetchResponse_OffsetFetchResponseGroup *out, int16_t code)

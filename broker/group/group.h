@@ -59,10 +59,10 @@ struct group_config {
  *   OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
  *   TxnOffsetCommit as an OffsetCommit of version 8 with a `producer`
  *   OffsetFetch     always in the form of version 8 and later (`groups`), whatever `version` says; names as above
- *   DescribeGroups DeleteGroups    only the groups of this partition; the answer has them in the same order
- *   ListGroups      the answer has the groups of this partition; the handler joins the partitions' answers
+ *   DescribeGroups DeleteGroups    only the groups of this partition; the response has them in the same order
+ *   ListGroups      the response has the groups of this partition; the handler joins the partitions' responses
  *   ConsumerGroupHeartbeat    as the client sent it; topics that it may not describe are refused before
- *   ConsumerGroupDescribe     only the groups of this partition; the answer has them in the same order
+ *   ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
  *
  * LeaveGroup of version 0-2 may come as it is. The handler leaves out topics that don't exist or that the
  * client may not see, and groups that the client may not use. It adds their errors to the response.
@@ -70,7 +70,7 @@ struct group_config {
  * also limits its records. */
 
 /* Puts an error of the coordinator (COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE
- * …) into the answer, where Kafka has it for that API: at the top, or for each group, topic, partition or
+ * …) into the response, where Kafka has it for that API: at the top, or for each group, topic, partition or
  * member. Overwrites `out`. */
 void group_refuse(struct step_request *r, enum err err);
 /* Returns an equivalent ListGroups request with short filters, because each group is compared with each entry. Any loop. */
@@ -82,7 +82,7 @@ void groups_configure(struct groups *gs, const struct group_config *config);
 /* The cluster's newest image says which topics there are. It is lent until the next call has returned; the first one comes before
  * groups_loaded(). Groups of the new protocol notice with their next heartbeat that their topics have changed. */
 void groups_adopt_image(struct groups *gs, const struct image *image);
-/* For a partition that this broker doesn't lead any more, or when the broker stops: answers the waiting
+/* For a partition that this broker doesn't lead any more, or when the broker stops: refuses the waiting
  * requests with `err` in fx->responses, and frees all state. */
 void groups_close(void *core, enum err err, struct step_effects *fx);
 
@@ -110,7 +110,7 @@ int64_t groups_due(const void *core); /* INT64_MAX: nothing is due */
  * the groups are being loaded, too: their log may have offsets from before the deletion. */
 void groups_topic_deleted(struct groups *gs, struct slice topic, struct uuid topic_id);
 
-/* Applies the step's records once they are in the log; its answers are final then. If the append failed,
+/* Applies the step's records once they are in the log; its responses are final then. If the append failed,
  * refuses the requests that depend on the records with `err`, in fx->responses, and changes nothing else. The
  * loop does nothing else between the step and this call. */
 void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
@@ -132,9 +132,9 @@ struct partition_offset {
 };
 struct walked_offsets {
     struct partition_offset *v; /* the caller sets these two */
-    int32_t room;
+    int32_t capacity;
     int32_t n;
-    int32_t seen;       /* also counts the partitions that were left out; at most `room` */
+    int32_t seen;       /* also counts the partitions that were left out; at most `capacity` */
     struct slice group; /* lent until the groups change */
     const char *state;  /* of the group, as in ListGroups; a constant */
     struct uuid topic_id;

@@ -14,7 +14,7 @@
 /* A classic member's subscription or assignment is a message inside bytes. It may have as many elements as a request. */
 enum { NESTED_ELEMENTS_MAX = 50000 };
 
-/* One call of the core: its time, and the records and answers that result from it. */
+/* One call of the core: its time, and the records and responses that result from it. */
 struct step {
     struct groups *gs;
     struct step_time now;
@@ -26,9 +26,9 @@ struct step {
 struct unfinished {
     struct group *assigned; /* the record with this classic group's assignments is among the records */
     /* The session of this group's member begins when the records are applied. */
-    struct slice heard_group;
-    struct slice heard_member;
-    bool upgraded; /* heard_group was a classic group; its members still use the classic protocol */
+    struct slice session_group;
+    struct slice session_member;
+    bool upgraded; /* session_group was a classic group; its members still use the classic protocol */
     struct groups *downgraded; /* has the classic group that replaces a consumer group */
     bool deletes_topic;        /* the records delete offsets of the first of groups.deleted_topics */
 };
@@ -78,7 +78,7 @@ struct classic_group {
     struct map joining;        /* id → struct joining: ids that were given out and haven't joined */
     struct votes votes;
     struct member *leader;    /* NULL: no members */
-    uint32_t waiting_to_join; /* members with a JoinGroup that isn't answered */
+    uint32_t waiting_to_join; /* members with a JoinGroup that waits */
     uint32_t yet_to_sync;     /* members of this generation that haven't sent SyncGroup */
 
     /* While PREPARING_REBALANCE. A group that was empty waits for initial_delay_ms, and again while members join, until
@@ -152,10 +152,10 @@ struct member {
     struct slice assignment;
     int32_t rebalance_timeout_ms;
     int32_t session_timeout_ms;
-    int64_t deadline;          /* the member is removed then, unless it waits for an answer */
+    int64_t deadline;          /* the member is removed then, unless it waits for a response */
     struct step_request *join; /* waits for the end of the rebalance */
     struct step_request *sync; /* waits for the leader's assignment */
-    bool is_new;               /* never had an answer to its JoinGroup, so it can't send heartbeats */
+    bool is_new;               /* never had a response to its JoinGroup, so it can't send heartbeats */
     bool yet_to_sync;
 };
 
@@ -218,7 +218,8 @@ void classic_close(struct step *s, struct group *g, enum err err);
 /* E_FENCED_INSTANCE_ID, E_UNKNOWN_MEMBER_ID */
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out);
-void classic_heard(struct step *s, struct group *g, struct member *m); /* restarts its session timeout */
+void classic_renew_session(struct step *s, struct group *g,
+                           struct member *m); /* restarts its session timeout */
 
 /* ---- classic_records.c ---- */
 
@@ -332,12 +333,12 @@ struct consumer {
     int32_t previous_epoch;
     enum consumer_state state;
     struct assignment assigned;
-    struct assignment revoking; /* it has been told to revoke them, and hasn't confirmed it */
+    struct assignment revoking; /* it has been asked to revoke them, and hasn't confirmed it */
     struct assignment target;
     bool has_target;  /* there is a record of it, perhaps an empty one */
     int64_t deadline; /* of its session */
     /* It is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: it needn't. */
-    int64_t act_due;
+    int64_t rebalance_due;
 };
 
 enum {
@@ -379,7 +380,7 @@ void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struc
 /* ---- patterns.c ---- */
 
 /* Sets m->topics. Matches its regular expression with the topics if nobody has done so lately. If the result
- * is new, returns it, and its record tells the other members that have the expression. Otherwise NULL. */
+ * is new, returns it, and its record gives it to the other members that have the expression. Otherwise NULL. */
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
                                     const struct step_request *r, struct consumer *m);
 /* Removes the expressions that no member has any more. Members in `gone` don't count; m does, unless it is
@@ -425,20 +426,21 @@ void consumer_heartbeat(struct step *s, struct step_request *r);
 void consumer_describe(struct step *s, struct step_request *r);
 void consumer_tick(struct step *s, struct group *g);
 /* Decides a heartbeat, or a JoinGroup in the form of one: r->in is a ConsumerGroupHeartbeatRequest. *m begins
- * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. news: m's record
+ * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. force_record: m's record
  * is written even if the request changes nothing. */
 void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct step_request *r, struct consumer *m, bool news);
+                      const struct step_request *r, struct consumer *m, bool force_record);
 /* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
 void consumer_take_place(struct step *s, struct slice group, const struct consumer *old, struct slice id,
                          struct consumer *m);
 /* Decides a ConsumerGroupHeartbeat. g == NULL: `cg` is the group as the records so far will make it. */
-void consumer_beat(struct step *s, struct group *g, struct consumer_group *cg, struct step_request *r);
+void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
+                               struct step_request *r);
 void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
 void consumer_loaded(struct step *s, struct group *g);
-void consumer_heard(struct step *s, struct group *g, struct consumer *m);
+void consumer_renew_session(struct step *s, struct group *g, struct consumer *m);
 /* The member must revoke its partitions, join or sync within its rebalance timeout, or it is removed. */
-void consumer_must_act(struct step *s, struct group *g, struct consumer *m);
+void consumer_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m);
 const char *consumer_group_state(const struct group *g);
 
 /* ---- migration.c ---- */

@@ -177,8 +177,8 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
         ASSERT(!groups_replay(then, fx->records.v[i].key, fx->records.v[i].value));
-    consumer_beat(s, NULL, group_find(then, g->id)->consumer, r);
-    s->gs->unfinished.upgraded = s->gs->unfinished.heard_member.p != NULL;
+    consumer_decide_heartbeat(s, NULL, group_find(then, g->id)->consumer, r);
+    s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
         classic_close(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
     else
@@ -362,8 +362,8 @@ static void join(struct step *s, struct group *g, struct consumer *old, struct s
     struct consumer m = {.state = CONSUMER_STABLE};
     struct ConsumerGroupHeartbeatRequest beat;
     struct step_request as = *r;
-    bool news = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
-                !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
+    bool force_record = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
+                        !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
 
     if (old)
         m = *old;
@@ -373,17 +373,17 @@ static void join(struct step *s, struct group *g, struct consumer *old, struct s
         consumer_take_place(s, g->id, old, id, &m);
     as_heartbeat(s, r, sub, &beat);
     as.in = &beat;
-    consumer_advance(s, in->group_id, g->consumer, old, &as, &m, news);
+    consumer_advance(s, in->group_id, g->consumer, old, &as, &m, force_record);
     out->generation_id = m.epoch;
     out->protocol_type = SLICE("consumer");
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
     out->member_id = arena_copy(r->arena, id);
     if (s->fx->records.n == 0) {
-        consumer_heard(s, g, old);
-        consumer_must_act(s, g, old);
+        consumer_renew_session(s, g, old);
+        consumer_start_rebalance_timeout(s, g, old);
     }
-    s->gs->unfinished.heard_group = in->group_id;
-    s->gs->unfinished.heard_member = arena_copy(&s->fx->arena, id);
+    s->gs->unfinished.session_group = in->group_id;
+    s->gs->unfinished.session_member = arena_copy(&s->fx->arena, id);
     group_respond_committed(s, r);
 }
 
@@ -435,7 +435,7 @@ static enum err sync_check(struct step *s, struct group *g, const struct step_re
         return E_INCONSISTENT_GROUP_PROTOCOL;
     if (g->consumer->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
         return E_OK;
-    consumer_must_act(s, g, *out);
+    consumer_start_rebalance_timeout(s, g, *out);
     return E_REBALANCE_IN_PROGRESS;
 }
 
@@ -448,8 +448,8 @@ void mixed_sync(struct step *s, struct group *g, struct step_request *r)
 
     out->error_code = err_wire(err);
     if (!err) {
-        m->act_due = NEVER;
-        consumer_heard(s, g, m);
+        m->rebalance_due = NEVER;
+        consumer_renew_session(s, g, m);
         out->protocol_type = arena_copy(r->arena, in->protocol_type);
         out->protocol_name = arena_copy(r->arena, in->protocol_name);
         out->assignment = write_assignment(s, r->arena, m->assigned, m->classic->v[0].metadata);
@@ -477,10 +477,10 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
     if (!err && in->generation_id != m->epoch)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
-        consumer_heard(s, g, m);
+        consumer_renew_session(s, g, m);
         if (m->epoch < cg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
             (m->state == CONSUMER_UNRELEASED && !waits_for_others(cg, m))) {
-            consumer_must_act(s, g, m);
+            consumer_start_rebalance_timeout(s, g, m);
             err = E_REBALANCE_IN_PROGRESS;
         }
     }

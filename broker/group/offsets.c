@@ -180,8 +180,8 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
     }
 }
 
-/* Adds a record that changes nothing, and the answer waits until it has committed. Only the partition's
- * leader can commit it. So a broker that was replaced without knowing it can't answer with old offsets. */
+/* Adds a record that changes nothing, and the response waits until it has committed. Only the partition's
+ * leader can commit it. So a broker that was replaced without knowing it can't respond with old offsets. */
 static void prove_leadership(struct step *s, struct slice group)
 {
     struct OffsetCommitKey key = {.group = group, .topic = SLICE(""), .partition = -1};
@@ -247,7 +247,7 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, str
     out->group = g->id;
     out->state = g->type->state(g);
     out->topic_id = id_by_name(gs, t->name);
-    while (!uuid_is_zero(out->topic_id) && out->seen < out->room &&
+    while (!uuid_is_zero(out->topic_id) && out->seen < out->capacity &&
            (c = map_next(&t->partitions, &walk->partition))) {
         out->seen++;
         if (c->count > 0 && c->offset >= 0 && !other_topic(c->topic_id, out->topic_id))

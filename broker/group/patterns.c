@@ -207,8 +207,8 @@ static size_t subscribers_lists(const struct consumer_group *cg, struct slice re
 }
 
 /* True if the group's limits allow that the expression matches `found` instead of the topics of p, which may be NULL. */
-static bool has_room(const struct step *s, struct slice group, const struct consumer_group *cg,
-                     struct slice regex, const struct pattern *p, const struct names *found)
+static bool has_capacity(const struct step *s, struct slice group, const struct consumer_group *cg,
+                         struct slice regex, const struct pattern *p, const struct names *found)
 {
     const struct names *had = p ? &p->topics : &(const struct names){0};
     size_t lists = subscribers_lists(cg, regex);
@@ -243,7 +243,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
         }
         found = arena_alloc(a, sizeof(*found));
         *found = topic_names_sorted(a, v, n);
-        if (cg && !has_room(s, group, cg, m->regex, p, found))
+        if (cg && !has_capacity(s, group, cg, m->regex, p, found))
             *found = p ? p->topics : (struct names){.v = found->v};
         if (p && topic_names_same(found, &p->topics)) {
             p->topic_sets = s->gs->topic_sets - r->matched_earlier;

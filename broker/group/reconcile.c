@@ -108,7 +108,7 @@ static void add(struct assignment *to, const struct assigned *p, int32_t epoch)
     to->v[to->n++].epoch = epoch;
 }
 
-static struct assignment room(struct arena *a, int32_t n)
+static struct assignment assignment_alloc(struct arena *a, int32_t n)
 {
     return (struct assignment){.v = arena_alloc(a, (size_t)n * sizeof(struct assigned))};
 }
@@ -154,8 +154,8 @@ static void set_epoch(struct consumer *m, int32_t epoch)
 /* Compares the member's assignment with its target; both are sorted. */
 static void next_assignment(const struct reconcile *r, struct consumer *m)
 {
-    struct assignment keep = room(r->arena, m->assigned.n + r->target.n),
-                      revoke = room(r->arena, m->assigned.n);
+    struct assignment keep = assignment_alloc(r->arena, m->assigned.n + r->target.n),
+                      revoke = assignment_alloc(r->arena, m->assigned.n);
     int32_t i = 0, j = 0;
     bool unreleased = false;
 
@@ -196,8 +196,8 @@ static void next_assignment(const struct reconcile *r, struct consumer *m)
  * subscribe to any more are revoked at once. */
 static void drop_unsubscribed(const struct reconcile *r, struct consumer *m)
 {
-    struct assignment keep = room(r->arena, m->assigned.n),
-                      revoke = room(r->arena, m->revoking.n + m->assigned.n);
+    struct assignment keep = assignment_alloc(r->arena, m->assigned.n),
+                      revoke = assignment_alloc(r->arena, m->revoking.n + m->assigned.n);
     int32_t i = 0;
 
     for (int32_t j = 0; j < m->assigned.n; j++) {

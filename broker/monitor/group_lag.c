@@ -314,7 +314,7 @@ static void copy_step(struct msg *msg)
     struct partition_offset room[PIECE_OFFSETS];
 
     for (int cost = 0; cost < STEP_COST && !c->complete;) {
-        struct walked_offsets got = {.v = room, .room = PIECE_OFFSETS};
+        struct walked_offsets got = {.v = room, .capacity = PIECE_OFFSETS};
 
         c->complete = !gs || !groups_walk_offsets(gs, &c->walk, &got);
         if (got.n > 0 && got.group.len <= GROUP_LAG_ID_MAX && !piece_add(c, &got))

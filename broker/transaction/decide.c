@@ -125,14 +125,14 @@ void transaction_time_out(struct step *s, struct transaction *t)
 
 /* ---- EndTxn ---- */
 
-/* True if the producer still uses its old id because the answer with the new one was lost. */
+/* True if the producer still uses its old id because the response with the new one was lost. */
 static bool has_new_id(const struct TransactionLogValue *v, int64_t producer_id, int16_t epoch)
 {
     return producer_id != v->producer_id && producer_id == v->previous_producer_id && epoch == EPOCH_MAX &&
            v->producer_epoch == 0;
 }
 
-static void answer_end(struct step *s, struct step_request *r, struct TransactionLogValue v)
+static void respond_ended(struct step *s, struct step_request *r, struct TransactionLogValue v)
 {
     struct EndTxnResponse *out = r->out;
 
@@ -185,14 +185,14 @@ static void end_version_2(struct step *s, struct step_request *r, struct transac
                      : in->committed && is->transaction_status != TRANSACTION_ONGOING) {
         transaction_respond(s, r, E_INVALID_TXN_STATE);
     } else if (again && is->producer_epoch <= EPOCH_MAX) {
-        answer_end(s, r, *is);
+        respond_ended(s, r, *is);
     } else if (!is_used_up(is) || (id = take_producer_id(s, r)) != NO_ID) {
         if (again)
             replace_producer_id(&v, id); /* it timed out with its last epoch */
         else
             v = ended(s, t, in->committed, 2, false, id);
         transaction_record(s, t->id, &v);
-        answer_end(s, r, v);
+        respond_ended(s, r, v);
     }
 }
 
@@ -248,7 +248,7 @@ static void add(struct step *s, struct step_request *r, const struct transaction
     transaction_respond(s, r, E_OK);
 }
 
-/* Brokers send the requests of all their producers over one connection, and the answers keep the order. So
+/* Brokers send the requests of all their producers over one connection, and the responses keep the order. So
  * producers whose transaction takes long to end ask again, and don't hold up the others. */
 static void wait_shortly(struct step *s, struct transaction *t, struct step_request *r)
 {
@@ -296,7 +296,7 @@ static enum err init_check(const struct transaction_config *c, const struct Init
     return E_OK;
 }
 
-/* Answers InitProducerId with the producer id and epoch in `v`. */
+/* Responds to InitProducerId with the producer id and epoch in `v`. */
 static void give(struct step *s, struct step_request *r, struct TransactionLogValue v)
 {
     const struct InitProducerIdRequest *in = r->in;

@@ -2,7 +2,7 @@
 #include "broker/transaction/transaction_internal.h"
 #include <stdlib.h>
 
-/* Answers ListTransactions and DescribeTransactions, and fills in the errors of all transaction APIs. */
+/* Decides ListTransactions and DescribeTransactions, and fills in the errors of all transaction APIs. */
 
 static const char *const names[] = {
     [TRANSACTION_EMPTY] = "Empty",

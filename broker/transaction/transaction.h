@@ -37,13 +37,13 @@ struct transaction_config {
  *   InitProducerId EndTxn                       as the client sent it
  *   AddPartitionsToTxn                          AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction, AddPartitionsToTxnResponse_…Result,
  *                                               whatever `version` says; AddOffsetsToTxn comes in this form, too
- *   DescribeTransactions                        …Request with the ids of this partition; the answer has them in the same order
- *   ListTransactions                            the answer has the transactions of this partition; the handler joins the responses
+ *   DescribeTransactions                        …Request with the ids of this partition; the response has them in the same order
+ *   ListTransactions                            the response has the transactions of this partition; the handler joins the responses
  *
  * The core sets wants_producer_id for an InitProducerId with a new transactional id, and for any InitProducerId or EndTxn when the
  * producer's epochs are used up. */
 
-/* Answers with an error as Kafka does for that API: at the top, or for each partition or id. */
+/* Responds with an error as Kafka does for that API: at the top, or for each partition or id. */
 void transaction_refuse(struct step_request *r, enum err err);
 /* Returns the ListTransactions request for the partitions: it names each state once, and its producer ids are sorted. Adds unknown
  * state filters to `out`. Any loop. */
@@ -77,7 +77,7 @@ struct transactions *transactions_new(struct heap *heap, uint64_t seed,
                                       const struct transaction_config *config);
 void transactions_configure(struct transactions *ts, const struct transaction_config *config);
 /* Frees all state, when another broker leads the partition or this one stops. Requests that still wait are
- * answered `err`, in fx->responses. */
+ * refused with `err`, in fx->responses. */
 void transactions_close(void *core, enum err err, struct step_effects *fx);
 
 /* Loading: each record of the partition in its order, then transactions_loaded(), after which fx->tasks has the transactions that the
@@ -97,5 +97,5 @@ void transactions_tick(void *core, struct step_time now, struct step_effects *fx
 int64_t transactions_due(const void *core); /* INT64_MAX: nothing is due */
 
 /* Must follow the step in the same turn of the loop. E_OK: the step's records are in the log, and are now
- * applied. Otherwise nothing changes, and the requests that made them are answered `err`, in fx->responses. */
+ * applied. Otherwise nothing changes, and the requests that made them are refused with `err`, in fx->responses. */
 void transactions_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);

@@ -2,7 +2,7 @@
  *   transactions.c  all transactional ids of a partition: requests, loading, records, deadlines
  *   decide.c        the next state of a transaction after a request, a marker or a timeout
  *   partitions.c    the partitions of a transaction
- *   describe.c      ListTransactions, DescribeTransactions, and the place of an error in each API's answer */
+ *   describe.c      ListTransactions, DescribeTransactions, and the place of an error in each API's response */
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
@@ -40,7 +40,7 @@ enum {
 /* A transactional id with its last record. What fields of the record mean here:
  *   producer_epoch          of the markers, while the transaction ends
  *   last_producer_epoch     the epoch that the same producer had before; it may repeat a request with it if
- *                           the answer was lost. -1: another producer had it. Stored in a tagged field of
+ *                           the response was lost. -1: another producer had it. Stored in a tagged field of
  *                           weir's; Kafka keeps it only in memory
  *   previous_producer_id    producer_id before this record
  *   next_producer_id        replaces producer_id, whose epochs are used up, when the transaction has ended;
@@ -65,7 +65,7 @@ struct transactions {
     struct arena scratch; /* for the record that is being read */
 };
 
-/* One call of the core: its time, and the records and answers that result from it. */
+/* One call of the core: its time, and the records and responses that result from it. */
 struct step {
     struct transactions *ts;
     struct step_time now;
@@ -77,10 +77,10 @@ struct step {
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
 /* v == NULL: deletes the id. */
 void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
-/* Answers the request when all in-sync replicas have everything that the answer depends on. E_OK: `out` is
+/* Responds when all in-sync replicas have everything that the response depends on. E_OK: `out` is
  * filled in. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err);
-/* Answers at once, for answers that don't depend on stored state. */
+/* Responds at once, for responses that don't depend on stored state. */
 void transaction_respond_now(struct step *s, struct step_request *r, enum err err);
 
 /* ---- decide.c ---- */

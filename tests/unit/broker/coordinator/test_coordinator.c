@@ -1,4 +1,4 @@
-/* The coordinator's ground (broker/coordinator/): groups are answered for by the leader of their partition, from what its log
+/* The runtime of coordinators (broker/coordinator/): the leader of a group's partition serves the group, from what its log
  * says, when the replicas in sync have it too. */
 #include "base/trace.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -96,7 +96,7 @@ static const void *answer(struct trio *w, int i)
     return w->asks[i].out;
 }
 
-/* The coordinator of "g" as node i tells it, 0 to 2; waits until it tells one other than `not`. */
+/* The coordinator of "g" as node i reports it, 0 to 2; waits until it reports one other than `not`. */
 static int coordinator(struct trio *w, int i, int not )
 {
     for (int tries = 0; tries < 300; tries++) {
@@ -179,7 +179,7 @@ TEST(coordinator, committed_offsets_survive_the_death_of_the_coordinator)
     trio_drop(&w);
 }
 
-/* No commit is confirmed that not all replicas in sync have. The client is told to try again, and it counts then. */
+/* A commit succeeds only when all in-sync replicas have it. Until then the client gets a retriable error, and its retry succeeds. */
 TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
 {
     struct trio w;
@@ -203,7 +203,7 @@ TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
     trio_drop(&w);
 }
 
-/* Who waits in a group whose coordinator moves is told so, and doesn't wait for somebody who can't answer any more. */
+/* A member that waits in a group whose coordinator moves gets NOT_COORDINATOR at once. */
 TEST(coordinator, who_waits_hears_that_leadership_is_lost)
 {
     struct trio w;
@@ -243,8 +243,8 @@ static struct node_world *lone(const struct sim_options *o, const char *one, con
     return w;
 }
 
-/* While the partition is read nobody is answered from half of it. */
-TEST(coordinator, loading_is_told)
+/* While the partition is being loaded, no request is served from a part of its records. */
+TEST(coordinator, loading_is_reported)
 {
     struct sim_options o = sim_plain(4);
     struct node_world *w;
@@ -282,8 +282,8 @@ TEST(coordinator, a_waiting_member_does_not_hold_up_the_stop)
     node_world_drop(w);
 }
 
-/* A full disk is no reason to give up: the client is told to try again, and what was committed is still told. */
-TEST(coordinator, a_full_disk_refuses_commits_until_there_is_room)
+/* With a full disk, commits get a retriable error, and committed offsets can still be fetched. */
+TEST(coordinator, a_full_disk_refuses_commits_until_there_is_space)
 {
     struct sim_options o = sim_plain(6);
     struct node_world *w = lone(&o, NULL, NULL);
@@ -303,7 +303,7 @@ TEST(coordinator, a_full_disk_refuses_commits_until_there_is_room)
     node_world_drop(w);
 }
 
-/* Members that wait for each other, however much they sent, leave room for other requests. */
+/* Members that wait for each other, however much they sent, leave memory for other requests. */
 TEST(coordinator, waiting_members_do_not_fill_the_budget)
 {
     struct sim_options o = sim_plain(7);
@@ -374,7 +374,7 @@ TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
     node_world_drop(w);
 }
 
-/* A small request can't get a huge answer by naming a large group many times. */
+/* A small request can't get a huge response by naming a large group many times. */
 TEST(coordinator, a_repeated_group_counts_each_time)
 {
     enum { BYTES = 25000, REPEATS = 500 };
@@ -469,7 +469,7 @@ TEST(coordinator, a_large_group_is_deleted)
     node_world_drop(w);
 }
 
-/* Members get their answers, also while the offsets of a deleted topic can't be removed from the log. */
+/* Members get their responses, also while the offsets of a deleted topic can't be removed from the log. */
 TEST(coordinator, groups_go_on_while_old_offsets_stay)
 {
     struct sim_options o = sim_plain(9);

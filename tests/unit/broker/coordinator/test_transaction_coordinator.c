@@ -1,4 +1,4 @@
-/* The transaction coordinator of a whole node: transactional ids are answered for from what __transaction_state says, and transactions
+/* The transaction coordinator of a whole node: transactional ids are served from what __transaction_state says, and transactions
  * that end get their markers, whatever happens to topics and brokers meanwhile. */
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
@@ -164,7 +164,7 @@ TEST(transaction_coordinator, a_second_producer_fences_the_first)
     node_world_drop(w);
 }
 
-/* The end of a transaction that has been told is done after a restart, too. */
+/* A transaction whose end was confirmed to its producer is complete after a restart, too. */
 TEST(transaction_coordinator, what_has_ended_is_complete_after_a_crash)
 {
     for (uint64_t seed = 6; seed < 14; seed++) {
@@ -236,7 +236,7 @@ static const void *ask(struct trio *w, int i, int version, const void *in)
     return w->asks[i].out;
 }
 
-/* The coordinator of "x" as node i tells it, 0 to 2; waits until it tells one other than `not`. */
+/* The coordinator of "x" as node i reports it, 0 to 2; waits until it reports one other than `not`. */
 static int coordinator(struct trio *w, int i, int not )
 {
     for (int tries = 0; tries < 300; tries++) {

@@ -34,7 +34,7 @@ static struct group_ask *ask_of(struct list *link)
     return container_of(link, struct group_ask, r.link);
 }
 
-/* A handler has to turn the answer into the form of old versions. */
+/* A handler has to turn the response into the form of old versions. */
 static bool has_old_form(const struct step_request *r)
 {
     return r->api == API_OffsetFetch && r->version < 8;

@@ -1,4 +1,4 @@
-/* A coordinator without a broker around it: steps are decided, appended to a log in memory, applied and answered at once. */
+/* A coordinator without a broker around it: each step is decided, appended to a log in memory and applied, and its responses are sent at once. */
 #pragma once
 #include "broker/group/group.h"
 #include "metadata/image.h"
@@ -41,8 +41,7 @@ struct group_world {
 };
 
 void group_world_init(struct group_world *w);
-void group_world_drop(
-    struct group_world *w); /* every request has been answered then, and no memory is left */
+void group_world_drop(struct group_world *w); /* every request has its response then, and no memory is left */
 /* A topic that is made, or grows. Its id begins with the first letter of its name. */
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions);
 /* Time passes, deadline by deadline. */
@@ -73,7 +72,7 @@ struct group_ask *group_world_sync(struct group_world *w, const char *group, con
                                    const char *assignment);
 int16_t group_world_heartbeat(struct group_world *w, const char *group, const char *member,
                               int32_t generation);
-/* A group of `n` members that is stable; their answers to JoinGroup are in `joined`. */
+/* A group of `n` members that is stable; their responses to JoinGroup are in `joined`. */
 void group_world_stable(struct group_world *w, const char *group, struct group_ask **joined, int n);
 const char *group_world_state(struct group_world *w, const char *group);
 const char *ask_member(const struct group_ask *joined); /* its member id */

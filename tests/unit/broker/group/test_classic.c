@@ -142,11 +142,11 @@ TEST(group, size_is_limited)
     group_world_drop(&w);
 }
 
-/* Each version of JoinGroup gets an answer that it can carry, whether it joins or is refused. */
+/* Each version of JoinGroup gets a response that it can carry, whether it joins or is refused. */
 static const int16_t versions[] = {1, 2, 3, 4, 5, 6, 7, 8, 9};
 TEST_EACH(group, join_is_answered_in_each_version, versions)
 {
-    struct group_world w; /* encodes all answers */
+    struct group_world w; /* encodes all responses */
     struct group_ask *a, *b;
 
     group_world_init(&w);
@@ -181,7 +181,7 @@ TEST(group, followers_wait_for_the_leader)
     group_world_drop(&w);
 }
 
-/* Assignments that couldn't be stored are given to nobody; all are told, and the group settles when the disk has room again. */
+/* Assignments that couldn't be stored are given to nobody; all members get an error, and the group becomes stable when the disk has space again. */
 TEST(group, unstored_assignment_is_given_to_nobody)
 {
     struct group_world w;
@@ -271,7 +271,7 @@ TEST(group, rebalance_waits_for_its_timeout_only)
     group_world_drop(&w);
 }
 
-/* A follower that joins again with nothing new only missed an answer; with a new subscription it starts a rebalance. */
+/* A follower that joins again with nothing new only missed a response; with a new subscription it starts a rebalance. */
 TEST(group, follower_without_news_starts_no_rebalance)
 {
     struct group_world w;
@@ -288,7 +288,7 @@ TEST(group, follower_without_news_starts_no_rebalance)
     group_world_drop(&w);
 }
 
-/* Members that leave are gone at once, each with its own answer, and a group without members is empty. */
+/* Members that leave are gone at once, each with its own response, and a group without members is empty. */
 TEST(group, members_leave_in_one_request)
 {
     struct group_world w;
@@ -341,7 +341,7 @@ TEST(group, static_member_comes_back_without_a_rebalance)
     group_world_drop(&w);
 }
 
-/* A static leader that comes back skips the assignment, or isn't told that it leads where its version can't skip it. */
+/* A static leader that comes back skips the assignment, or, if its version can't skip it, doesn't learn that it is the leader. */
 TEST(group, static_leader_comes_back_without_assigning)
 {
     struct group_world w;
@@ -474,7 +474,7 @@ TEST(group, small_group_is_small)
 
 enum { CLIENTS = 8 };
 
-/* One client as libraries write them: joins, syncs, and begins anew when it is told to. */
+/* One client as libraries write them: joins, syncs, and joins again when the coordinator says so. */
 struct client {
     struct group_ask *join, *sync;
     const char *id;
@@ -504,7 +504,7 @@ static void client_step(struct group_world *w, struct client *c, struct test_ran
     }
 }
 
-/* Whatever members, the disk and the time do, every request is answered once, and the group settles when they let it. */
+/* Whatever members, the disk and the time do, every request gets one response, and the group becomes stable once the faults stop. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
 TEST_EACH(group, any_order_of_events_is_survived, seeds)
 {

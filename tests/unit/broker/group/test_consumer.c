@@ -181,8 +181,8 @@ TEST(consumer_group, member_that_keeps_partitions_is_fenced)
     group_world_drop(&w);
 }
 
-/* A member whose answer was lost goes on with its old epoch; one that is further behind must join again. */
-TEST(consumer_group, lost_answer_is_forgiven)
+/* A member whose response was lost goes on with its old epoch; one that is further behind must join again. */
+TEST(consumer_group, old_epoch_is_accepted_after_a_lost_response)
 {
     struct group_world w;
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}}, before;
@@ -241,8 +241,8 @@ TEST(consumer_group, group_outlives_its_coordinator)
     group_world_drop(&w);
 }
 
-/* An epoch is told when it has committed, also to a heartbeat that changes nothing: no member is ahead of the log. */
-TEST(consumer_group, epoch_is_told_when_it_has_committed)
+/* A member gets its epoch only when that has committed, also with a heartbeat that changes nothing: no member is ahead of the log. */
+TEST(consumer_group, epoch_is_sent_when_it_has_committed)
 {
     struct group_world w;
     struct group_client c = {.id = "one", .topics = 1};

@@ -69,7 +69,7 @@ TEST(group, description_has_the_members)
     group_world_drop(&w);
 }
 
-/* A coordinator that can't answer tells each API in the way by which its clients recover. */
+/* A coordinator that isn't available gives each API the error from which its clients recover. */
 TEST(group, refusal_fits_the_api)
 {
     struct group_world w;

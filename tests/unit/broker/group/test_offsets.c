@@ -232,8 +232,50 @@ TEST(group, offsets_go_with_their_topic)
     group_world_drop(&w);
 }
 
+/* If the offsets of a deleted topic can't be deleted, that is tried again a second later. Sessions still expire meanwhile. */
+TEST(group, deletion_of_a_topics_offsets_is_retried_and_holds_up_no_group)
+{
+    struct group_world w;
+    struct group_ask *joined;
+
+    group_world_init(&w);
+    group_world_stable(&w, "live", &joined, 1);
+    CHECK_EQ(group_world_commit(&w, "a", "t", 0, 4), 0);
+    w.append = E_COORDINATOR_NOT_AVAILABLE;
+    w.appends = 0;
+    groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){0});
+    CHECK_EQ(group_world_committed(&w, "a", "t", 0), 4);
+    CHECK_EQ(w.appends, 1);
+    group_world_run(&w, 11000);
+    CHECK(strcmp(group_world_state(&w, "live"), "Empty") == 0);
+    CHECK_EQ(group_world_committed(&w, "a", "t", 0), 4);
+    w.append = E_OK;
+    group_world_run(&w, 1000);
+    CHECK_EQ(group_world_committed(&w, "a", "t", 0), -1);
+    group_world_drop(&w);
+}
+
+/* A topic that is deleted while the groups are being loaded loses its offsets, although their records come later. */
+TEST(group, offsets_go_with_a_topic_that_is_deleted_during_loading)
+{
+    struct group_world w;
+
+    group_world_init(&w);
+    CHECK_EQ(group_world_commit(&w, "a", "t", 0, 4), 0);
+    step_effects_reset(&w.fx);
+    groups_close(w.groups, E_NOT_COORDINATOR, &w.fx);
+    w.groups = groups_new(w.state, 1, &w.config);
+    groups_adopt_image(w.groups, w.image);
+    groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){0});
+    CHECK_OK(groups_replay(w.groups, w.log[0].key, w.log[0].value));
+    groups_loaded(w.groups, w.now, &w.fx);
+    CHECK_EQ(group_world_committed(&w, "a", "t", 0), 4); /* the first tick follows this request */
+    CHECK_EQ(group_world_committed(&w, "a", "t", 0), -1);
+    group_world_drop(&w);
+}
+
 /* A consumer that names a topic by its id gets nothing that was committed for another topic of that name. */
-TEST(group, offset_of_another_topic_is_not_told)
+TEST(group, offset_of_another_topic_is_not_returned)
 {
     struct group_world w;
     struct uuid old = {.b = {1}}, new = {.b = {2}};
@@ -264,7 +306,7 @@ TEST(group, offset_of_another_topic_is_not_told)
 
 /* A client that names topics, or asks for all, gets no offset of an earlier topic either. It is still stored if its partition had no
  * leader when the topic was deleted. */
-TEST(group, offset_of_an_earlier_topic_is_not_told_by_name)
+TEST(group, offset_of_an_earlier_topic_is_not_returned_by_name)
 {
     struct group_world w;
     struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};

@@ -62,7 +62,7 @@ static bool is_stable(struct group_world *w)
 }
 
 /* A consumer of committed records that begins with an old offset would copy records twice. */
-TEST(group_transactions, stable_offset_is_told_by_the_leader_only)
+TEST(group_transactions, stable_offset_is_returned_by_the_leader_only)
 {
     struct group_world w;
 
@@ -180,8 +180,8 @@ TEST(group_transactions, last_commit_of_a_transaction_counts)
     group_world_drop(&w);
 }
 
-/* A consumer that asks for stable offsets is told which ones may still change; one that asks for all hears only of committed ones. */
-TEST(group_transactions, unstable_offsets_are_told)
+/* A consumer that asks for stable offsets learns which ones may still change; one that asks for all gets only committed ones. */
+TEST(group_transactions, unstable_offsets_are_reported)
 {
     struct group_world w;
     const struct OffsetFetchResponse_OffsetFetchResponseGroup *all;

@@ -18,7 +18,7 @@ static void three_ids(struct transaction_world *w)
     transaction_world_run(w, 2000);
 }
 
-/* Each filter leaves out what it doesn't match; a state that doesn't exist is named in the answer. */
+/* Each filter leaves out what it doesn't match; a state that doesn't exist is named in the response. */
 static const struct {
     const char *state;
     int64_t producer_id; /* 0: any */

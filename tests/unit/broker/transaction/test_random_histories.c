@@ -1,7 +1,7 @@
 #include "transaction_world.h"
 
-/* Producers that come and go, ask twice, and lose answers; a log that can't be written now and then; coordinators that die. A judge sees
- * each answer and each end, and knows what must be. */
+/* Producers that come and go, ask twice, and lose responses; a log that can't be written now and then; coordinators that die. A judge
+ * checks each response and each end of a transaction. */
 
 enum { IDS = 4, PRODUCERS = 3 /* that fight for each id */, PARTITIONS = 6, PAST = 8, STEPS = 10000 };
 
@@ -94,7 +94,7 @@ static void on_end(struct transaction_world *w, const struct pending_end *e, boo
     *(e->commit ? &j->commits : &j->aborts) += 1;
 }
 
-/* All that tools are told of all ids. Nothing else happens meanwhile. */
+/* What ListTransactions and DescribeTransactions return for all ids. Nothing else happens meanwhile. */
 static const char *everything(struct judge *j)
 {
     bool hold = j->w.hold_markers;

@@ -33,7 +33,7 @@ TEST_EACH(transaction, producer_has_one_transaction_after_another, versions)
 
 /* ---- EndTxn ---- */
 
-/* What EndTxn answers in each state: to the producer's present epoch, and to the one before. As in Kafka 4.3.1. */
+/* EndTxn's response in each state: to the producer's present epoch, and to the one before. As in Kafka 4.3.1. */
 enum at { EMPTY, ONGOING, COMMITTED, ABORTED };
 static const struct {
     int16_t version;
@@ -113,7 +113,7 @@ TEST_EACH(transaction, repeated_end_waits_for_the_markers, versions)
     transaction_world_drop(&w);
 }
 
-/* If markers take longer than that, the client is told to ask again. From then on it hears that at once, because other producers'
+/* If markers take longer than that, the client gets a retriable error. From then on it gets that at once, because other producers'
  * requests may come over the same connection. */
 TEST(transaction, nobody_waits_for_markers_for_ever)
 {
@@ -219,7 +219,7 @@ TEST(transaction, ends_when_memory_is_used_up)
 
 /* ---- Who has the id ---- */
 
-/* A new producer ends the epoch of the one before, and its open transaction, before it gets its answer. */
+/* A new producer ends the epoch of the one before, and its open transaction, before it gets its response. */
 TEST_EACH(transaction, new_producer_takes_over, versions)
 {
     struct transaction_world w;
@@ -250,7 +250,7 @@ TEST_EACH(transaction, new_producer_takes_over, versions)
 
 /* A producer that goes on after an error gets the next epoch, and the same one if it has to ask twice. Also when the coordinator died
  * in between. */
-TEST(transaction, lost_answer_to_init_is_repeated)
+TEST(transaction, lost_response_to_init_is_repeated)
 {
     struct transaction_world w;
     struct producer first, next;
@@ -415,7 +415,7 @@ TEST_EACH(transaction, old_transaction_is_aborted, versions)
 }
 
 /* An EndTxn of version 5 recognises the abort also where transaction.version is 1. */
-TEST(transaction, timeout_in_version_1_is_told_to_new_clients)
+TEST(transaction, timeout_in_version_1_is_reported_to_new_clients)
 {
     struct transaction_world w;
     struct producer p;

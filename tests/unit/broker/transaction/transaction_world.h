@@ -1,4 +1,4 @@
-/* A transaction coordinator without a broker around it: steps are decided, appended to a log in memory, applied and answered at once,
+/* A transaction coordinator without a broker around it: each step is decided, appended to a log in memory and applied, and its responses are sent at once,
  * and markers are written at once, unless a test says otherwise. */
 #pragma once
 #include "broker/transaction/transaction.h"
@@ -47,7 +47,7 @@ struct transaction_world {
 
 /* transaction.version: 1 or 2. */
 void transaction_world_init(struct transaction_world *w, int16_t version);
-/* Every request has been answered then, and no memory is left. */
+/* Every request has its response then, and no memory is left. */
 void transaction_world_drop(struct transaction_world *w);
 /* Time passes, deadline by deadline. */
 void transaction_world_run(struct transaction_world *w, int64_t ms);
@@ -59,7 +59,7 @@ void transaction_world_mark(struct transaction_world *w);
 struct transaction_ask *transaction_world_ask(struct transaction_world *w, int16_t api, int16_t version,
                                               const void *in);
 
-/* What a producer knows of itself, and the error that it was told last. */
+/* What a producer knows of itself, and the last error that it got. */
 struct producer {
     int64_t id;
     int16_t epoch;
@@ -73,12 +73,12 @@ struct transaction_ask *ask_add(struct transaction_world *w, const char *id, str
 struct transaction_ask *ask_end(struct transaction_world *w, const char *id, struct producer p, bool commit,
                                 int16_t version);
 
-/* The same for those who are answered at once. The timeout is 60 s. */
+/* The same for requests that get their response at once. The timeout is 60 s. */
 struct producer init_producer(struct transaction_world *w, const char *id, struct producer p);
 int16_t add_partition(struct transaction_world *w, const char *id, struct producer p, int32_t partition);
 int16_t verify_partition(struct transaction_world *w, const char *id, struct producer p, int32_t partition);
 /* What the producer is afterwards. Up to version 4 it stays as it is. */
 struct producer end_transaction(struct transaction_world *w, const char *id, struct producer p, bool commit,
                                 int16_t version);
-struct producer producer_of(const struct transaction_ask *a);               /* as an answer says */
+struct producer producer_of(const struct transaction_ask *a);               /* as a response says */
 const char *transaction_state(struct transaction_world *w, const char *id); /* "": no such id */

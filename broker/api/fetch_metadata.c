@@ -3,7 +3,7 @@
  * Fetches that wait for new records are in voters/metadata_fetch_server.h. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/peer/controller_channel.h"
+#include "broker/peer/dial.h"
 #include "broker/voters/metadata_fetch_server.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport.h"
@@ -46,7 +46,7 @@ static void add_leader_endpoint(struct request *r, int32_t leader)
     /* Only the cluster's loop may use the transport, and tools are served on another loop. */
     if (r->net->index == CLUSTER_LOOP
             ? !raft_transport_find_address(node->raft_transport, leader, &host, &port)
-            : !controller_address_find(r->net, leader, &host, &port))
+            : !dial_find(r->net, DIAL_CONTROLLERS, leader, &host, &port))
         return;
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
     out->node_endpoints.v[0].node_id = leader;

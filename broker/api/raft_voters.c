@@ -378,7 +378,7 @@ static void update_with_quorum_view(struct msg *call)
     out->error_code = err_wire(err);
     out->current_leader.leader_id = query->view.leader;
     out->current_leader.leader_epoch = query->view.epoch;
-    if (query->view.leader >= 0 && controller_address_find(r->net, query->view.leader, &host, &port)) {
+    if (query->view.leader >= 0 && dial_find(r->net, DIAL_CONTROLLERS, query->view.leader, &host, &port)) {
         out->current_leader.host = host;
         out->current_leader.port = port;
     }

@@ -243,7 +243,7 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
 
 /* ---- closing connections, so that a live broker reconnects ---- */
 
-_Static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RETRY_MS,
+_Static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RECONNECT_DELAY_MS,
                "a live broker has reconnected by then");
 
 /* From the control loop to a NET loop. */

@@ -1,15 +1,12 @@
 #include "broker/coordinator/marker_sender.h"
-#include "base/call.h"
 #include "base/check.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/backoff.h"
+#include "broker/peer/channel.h"
 #include "proto_gen.h"
-#include <stdio.h>
 
 enum {
     REQUESTS_MAX = 4,   /* under way to one leader */
     MARKERS_MAX = 4000, /* of one request */
-    RETRY_FIRST_MS = 2, /* doubled after each failure */
-    RETRY_DOUBLED_MAX = 8
 };
 
 /* One partition of a transaction. */
@@ -38,10 +35,9 @@ struct marker_target {
 struct marker_request {
     struct list link;
     struct marker_target *target;
-    struct msg msg;
     struct arena arena;
     struct WriteTxnMarkersRequest *in;
-    struct client_call call;
+    struct node_call call;
     int32_t n;
     /* an entry is NULL if its marker doesn't wait for this answer any more */
     struct ending_partition **asked;
@@ -49,9 +45,7 @@ struct marker_request {
 
 struct marker_sender {
     struct disk_loop *disk;
-    struct net_loop *net;  /* NULL: nothing was sent yet */
-    struct client *client; /* the NET loop's */
-    char client_id[40];
+    struct channel *channel; /* NULL: nothing was sent yet */
     void (*written)(struct ending *e);
     struct list fresh; /* markers to be sent */
     struct msg send;   /* to this loop itself, so that markers of one turn share a request */
@@ -61,53 +55,12 @@ struct marker_sender {
     struct list targets;
     struct list requests;
     bool stopping;
-    struct msg msg;
-    struct msg *stopped;
 };
-
-/* ---- on the NET loop ---- */
-
-static void request_answered(struct msg *msg);
-
-static void request_home(struct marker_request *r)
-{
-    loop_post(r->target->sender->disk->loop, &r->msg, request_answered);
-}
-
-static void call_done(struct client_call *call)
-{
-    request_home(container_of(call, struct marker_request, call));
-}
-
-static enum err client_make(struct marker_sender *s)
-{
-    struct client_options o = dial_options(s->net, DIAL_BROKERS, s->client_id,
-                                           config_int(s->net->node->config, C_request_timeout_ms));
-
-    return s->client ? E_OK : client_new(&o, &s->client);
-}
-
-static void request_send(struct msg *msg)
-{
-    struct marker_request *r = container_of(msg, struct marker_request, msg);
-    struct marker_sender *s = r->target->sender;
-    const struct image_broker *b = s->net->image ? image_broker(s->net->image, r->target->broker) : NULL;
-    const struct endpoint *at = b ? dial_broker(s->net->node, b) : NULL;
-
-    client_call_init(&r->call, API_WriteTxnMarkers, client_node(r->target->broker), r->in, &r->arena);
-    r->call.err = at ? client_make(s) : E_BROKER_NOT_AVAILABLE;
-    if (r->call.err) {
-        request_home(r);
-        return;
-    }
-    client_place(s->client, r->target->broker, at->host, at->port);
-    r->call.done = call_done;
-    client_send(s->client, &r->call);
-}
 
 /* ---- sending ---- */
 
 static void fresh_send(struct msg *msg);
+static void request_done(struct node_call *call);
 
 static void send_soon(struct marker_sender *s)
 {
@@ -150,11 +103,11 @@ static void marker_wait(struct marker_sender *s, struct ending_partition *m, int
 
 static void marker_failed(struct marker_sender *s, struct ending_partition *m)
 {
-    int64_t rest_ms = (int64_t)RETRY_FIRST_MS << m->failures;
+    int64_t delay_ms = backoff_ms(m->failures, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
 
-    if (m->failures < RETRY_DOUBLED_MAX)
+    if (m->failures < INT8_MAX)
         m->failures++;
-    marker_wait(s, m, loop_now(s->disk->loop) + rest_ms * NS_PER_MS);
+    marker_wait(s, m, loop_now(s->disk->loop) + delay_ms * NS_PER_MS);
 }
 
 static struct marker_target *target_of(struct marker_sender *s, int32_t broker)
@@ -232,6 +185,19 @@ static void request_fill(struct marker_request *r)
     }
 }
 
+static struct channel *channel_of(struct marker_sender *s)
+{
+    const struct disk_loop *disk = s->disk;
+    const struct channel_options o = {.home = disk->loop,
+                                      .net = net_of_disk(disk),
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms = config_int(disk->node->config, C_request_timeout_ms)};
+
+    if (!s->channel)
+        s->channel = channel_new(&o, "broker-%d-transactions-%d", disk->node->id, disk->index);
+    return s->channel;
+}
+
 static void target_send(struct marker_target *t)
 {
     struct marker_sender *s = t->sender;
@@ -255,11 +221,14 @@ static void target_send(struct marker_target *t)
         *m->asked = m;
     }
     request_fill(r);
-    if (!s->net)
-        s->net = net_of_disk(s->disk);
     t->requests++;
     list_add(&s->requests, &r->link);
-    loop_post(s->net->loop, &r->msg, request_send);
+    r->call = (struct node_call){.to = to_node(t->broker),
+                                 .api_key = API_WriteTxnMarkers,
+                                 .in = r->in,
+                                 .arena = &r->arena,
+                                 .done = request_done};
+    channel_send(channel_of(s), &r->call);
 }
 
 static void fresh_send(struct msg *msg)
@@ -313,9 +282,9 @@ static enum err answer_of(const struct WriteTxnMarkersResponse *out, const struc
     return E_UNKNOWN_SERVER_ERROR;
 }
 
-static void request_answered(struct msg *msg)
+static void request_done(struct node_call *call)
 {
-    struct marker_request *r = container_of(msg, struct marker_request, msg);
+    struct marker_request *r = container_of(call, struct marker_request, call);
     struct marker_sender *s = r->target->sender;
     int32_t at = 0;
 
@@ -421,7 +390,6 @@ struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(
 
     s->disk = disk;
     s->written = written;
-    snprintf(s->client_id, sizeof(s->client_id), "broker-%d-transactions-%d", disk->node->id, disk->index);
     list_init(&s->fresh);
     list_init(&s->waiting);
     list_init(&s->targets);
@@ -431,37 +399,11 @@ struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(
     return s;
 }
 
-static void stopped_home(struct msg *msg)
-{
-    struct marker_sender *s = container_of(msg, struct marker_sender, msg);
-
-    loop_return(s->stopped);
-}
-
-static void client_closed(void *arg)
-{
-    struct marker_sender *s = arg;
-
-    loop_post(s->disk->loop, &s->msg, stopped_home);
-}
-
-/* On the NET loop: calls under way end with E_CANCELED, before the client is gone. */
-static void sender_close(struct msg *msg)
-{
-    struct marker_sender *s = container_of(msg, struct marker_sender, msg);
-
-    if (s->client)
-        client_close(s->client, client_closed, s);
-    else
-        client_closed(s);
-}
-
 void marker_sender_stop(struct marker_sender *s, struct msg *call)
 {
     s->stopping = true;
-    s->stopped = call;
     timer_stop(&s->retry);
-    loop_post(s->net ? s->net->loop : s->disk->loop, &s->msg, s->net ? sender_close : stopped_home);
+    channel_stop(s->channel, call);
 }
 
 void marker_sender_drop(struct marker_sender *s)

@@ -8,8 +8,8 @@
  * leader waits until it has one. If a marker can't be written, it is tried again later, or as soon as another
  * broker leads the partition. A partition that doesn't exist any more counts as written.
  *
- * Loop:   the DISK loop of the transactions. The client is on one NET loop. Partitions that this broker leads
- *         get their markers in the same way, over a connection.
+ * Loop:   the DISK loop of the transactions. The connections are on one NET loop. Partitions that this broker
+ *         leads get their markers by the same request, but without a socket.
  * Memory: some bytes for each partition of an ending transaction. For each leader, at most REQUESTS_MAX
  *         requests with MARKERS_MAX partitions each.
  * Always: a partition that still needs its marker is in one queue, in one request, or waits to be tried
@@ -45,7 +45,7 @@ void ending_drop(struct ending *e);
 
 /* Call this after a new image. Markers for a former leader are sent to the new one. */
 void marker_sender_adopted(struct marker_sender *s);
-/* Stops sending. `stopped` runs on the DISK loop when the connections have closed. The NET loop must run
+/* Stops sending. Returns `call` when the connections have closed. The NET loop must run
  * until then. */
 void marker_sender_stop(struct marker_sender *s, struct msg *call);
 void marker_sender_drop(struct marker_sender *s);

@@ -1,19 +1,13 @@
 #include "broker/coordinator/transaction_check.h"
-#include "base/call.h"
 #include "broker/group/group.h"
 #include "broker/node/node.h"
-#include "broker/peer/dial.h"
 #include "proto_gen.h"
-#include <stdio.h>
 
 enum { VERSION_MIN = 4 /* the first version for brokers; it has verify_only */ };
 
 struct transaction_checks {
     struct net_loop *net;
-    struct client *client; /* NULL until the first check */
-    char client_id[32];
-    bool stopping;
-    struct msg *stopped;
+    struct channel *channel; /* NULL after the stop */
 };
 
 /* ---- the answer ---- */
@@ -74,13 +68,14 @@ static void result_read(struct transaction_check *c,
         }
 }
 
-static void call_done(struct client_call *call)
+static void call_done(struct node_call *call)
 {
     struct transaction_check *first = container_of(call, struct transaction_check, call);
     const struct AddPartitionsToTxnResponse *out = call->out;
 
     if (call->err) {
-        all_fail(first, E_NETWORK_EXCEPTION);
+        all_fail(first,
+                 call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
     } else if (out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED)) {
         all_fail(first, E_INVALID_TXN_STATE); /* the coordinator refused this broker, not the client */
     } else {
@@ -145,34 +140,25 @@ static const struct image_broker *coordinator_of(const struct image *image, stru
     return b && !b->reg.fenced ? b : NULL;
 }
 
-static enum err client_make(struct transaction_checks *cs)
-{
-    struct client_options o;
-
-    if (cs->client)
-        return E_OK;
-    o = dial_options(cs->net, DIAL_BROKERS, cs->client_id, config_int(cs->net->config, C_request_timeout_ms));
-    return client_new(&o, &cs->client);
-}
-
 static void check_send(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
     struct transaction_checks *cs = c->net->transaction_checks;
     const struct image_broker *b = coordinator_of(c->net->image, c->transactional_id);
-    const struct endpoint *at = b ? dial_broker(c->net->node, b) : NULL;
 
     arena_init(&c->arena, c->net->node->heap, SIZE_MAX);
-    if (cs->stopping || !at || client_make(cs) != E_OK) {
-        all_fail(c, cs->stopping ? E_NETWORK_EXCEPTION : E_COORDINATOR_NOT_AVAILABLE);
+    if (!cs->channel || !b) {
+        all_fail(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
         checks_end(c);
         return;
     }
-    client_call_init(&c->call, API_AddPartitionsToTxn, client_node(b->reg.id), request_make(c), &c->arena);
-    c->call.version_min = VERSION_MIN;
-    c->call.done = call_done;
-    client_place(cs->client, b->reg.id, at->host, at->port);
-    client_send(cs->client, &c->call);
+    c->call = (struct node_call){.to = to_node(b->reg.id),
+                                 .api_key = API_AddPartitionsToTxn,
+                                 .version_min = VERSION_MIN,
+                                 .in = request_make(c),
+                                 .arena = &c->arena,
+                                 .done = call_done};
+    channel_send(cs->channel, &c->call);
 }
 
 void transaction_check_start(struct transaction_check *c)
@@ -185,9 +171,13 @@ void transaction_check_start(struct transaction_check *c)
 struct transaction_checks *transaction_checks_new(struct net_loop *net)
 {
     struct transaction_checks *cs = heap_alloc(net->node->heap, sizeof(*cs));
+    const struct channel_options o = {.home = net->loop,
+                                      .net = net,
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms = config_int(net->config, C_request_timeout_ms)};
 
     cs->net = net;
-    snprintf(cs->client_id, sizeof(cs->client_id), "broker-%d-transactions-%d", net->node->id, net->index);
+    cs->channel = channel_new(&o, "broker-%d-transactions-%d", net->node->id, net->index);
     return cs;
 }
 
@@ -196,34 +186,20 @@ void transaction_checks_adopted(struct transaction_checks *cs, const struct publ
     struct image_brokers w;
     const struct image_broker *b, *now;
 
-    if (!cs->client || !old)
+    if (!cs->channel || !old)
         return;
     w = image_brokers_all(old->image);
     while ((b = image_brokers_next(&w))) {
         now = image_broker(cs->net->image, b->reg.id);
         if (!b->reg.fenced && (!now || now->reg.fenced))
-            client_disconnect(cs->client, b->reg.id);
+            channel_cancel(cs->channel, b->reg.id);
     }
-}
-
-static void client_closed(void *arg)
-{
-    struct transaction_checks *cs = arg;
-
-    loop_return(cs->stopped);
 }
 
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 {
-    struct client *client = cs->client;
-
-    cs->stopping = true;
-    cs->stopped = call;
-    cs->client = NULL;
-    if (client)
-        client_close(client, client_closed, cs);
-    else
-        loop_return(call);
+    channel_stop(cs->channel, call);
+    cs->channel = NULL;
 }
 
 void transaction_checks_drop(struct transaction_checks *cs)

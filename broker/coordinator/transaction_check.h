@@ -19,7 +19,7 @@
  *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these: the caller
  *         translates them as Kafka does for its API. */
 #pragma once
-#include "broker/peer/client.h"
+#include "broker/peer/channel.h"
 #include "broker/replica/partitions.h"
 
 struct transaction_checks;
@@ -49,7 +49,7 @@ struct transaction_check {
     struct transaction_check *next;
     /* private */
     struct arena arena;
-    struct client_call call;
+    struct node_call call;
     struct msg msg;
 };
 
@@ -59,6 +59,6 @@ void transaction_check_start(struct transaction_check *first);
 struct transaction_checks *transaction_checks_new(struct net_loop *net);
 /* Call this after a new image. Checks that wait for a broker that is gone end. */
 void transaction_checks_adopted(struct transaction_checks *cs, const struct published *old);
-/* Checks under way end with E_NETWORK_EXCEPTION, and so do all that are started from now on. Then `stopped` runs. */
+/* Checks under way end with E_NETWORK_EXCEPTION, and so do all that are started from now on. Then `call` is returned. */
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
 void transaction_checks_drop(struct transaction_checks *cs);

@@ -1,13 +1,11 @@
 #include "broker/liveness/liveness_client.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/peer/client.h"
-#include "broker/peer/controller_channel.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/backoff.h"
+#include "broker/peer/channel.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/voters/raft_transport.h"
 #include "proto_gen.h"
-#include <stdio.h>
 
 enum { CALL_MS = 2000 };
 _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
@@ -17,14 +15,12 @@ _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
 struct voter_connection {
     struct liveness_client *liveness;
     int32_t node;
-    struct client *client; /* NULL before the first dial */
-    struct client_call call;
+    struct node_call call;
     struct BrokerHeartbeatRequest in;
     struct arena arena;
-    struct timer again;
-    int64_t retry_ms;
+    struct backoff backoff;
     int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none */
-    bool asking, waiting;
+    bool sending;
     bool wanted; /* it is a voter */
     bool dead;   /* reported dead */
 };
@@ -38,14 +34,13 @@ struct liveness_client {
     int32_t voters[QUORUM_VOTERS_MAX];
     int n_voters;
     int64_t epoch;
-    bool ended;
-    struct msg end;
-    struct msg *ended_msg;
+    struct msg stop;
+    struct msg *stopped; /* the call of liveness_client_stop() */
     /* ---- net[0] ---- */
+    struct channel *channel;
     struct voter_connection *connections[LIVENESS_VOTERS_MAX];
     int n;
     int64_t epoch_to_send; /* the broker epoch that all voters should get; -1: none yet */
-    int n_clients;
     bool ending;
 };
 
@@ -63,7 +58,7 @@ static void status_arrived(struct msg *msg)
     struct voter_status *t = container_of(msg, struct voter_status, msg);
     struct liveness_client *p = t->liveness;
 
-    if (!p->ended)
+    if (!p->stopped)
         p->ops.voter_dead(p->ops.arg, t->node, t->dead);
     heap_free(p->node->heap, t);
 }
@@ -76,113 +71,60 @@ static void status_post(struct voter_connection *at, bool dead)
         return;
     at->dead = dead;
     t = heap_alloc(at->liveness->node->heap, sizeof(*t));
-    *t = (struct voter_status){
-        .msg = {.run = status_arrived}, .liveness = at->liveness, .node = at->node, .dead = dead};
-    loop_post(at->liveness->control, &t->msg, t->msg.run);
+    *t = (struct voter_status){.liveness = at->liveness, .node = at->node, .dead = dead};
+    loop_post(at->liveness->control, &t->msg, status_arrived);
 }
 
 /* ---- one connection ---- */
 
-static void send_if_needed(struct voter_connection *at);
+static void heartbeat_done(struct node_call *call);
+
+/* Sends a heartbeat if the voter hasn't got the current epoch. */
+static void send_if_needed(struct voter_connection *at)
+{
+    const struct liveness_client *p = at->liveness;
+
+    if (p->ending || at->sending || backoff_is_waiting(&at->backoff) || !at->wanted || p->epoch_to_send < 0 ||
+        at->sent_epoch == p->epoch_to_send)
+        return;
+    arena_reset(&at->arena);
+    proto_defaults(&BrokerHeartbeatRequest_type, &at->in);
+    at->in.broker_id = p->node->id;
+    at->in.broker_epoch = p->epoch_to_send;
+    at->in.current_metadata_offset = -1;
+    at->call = (struct node_call){.to = to_node(at->node),
+                                  .api_key = API_BrokerHeartbeat,
+                                  .in = &at->in,
+                                  .arena = &at->arena,
+                                  .done = heartbeat_done};
+    at->sending = true;
+    channel_send(p->channel, &at->call);
+}
 
 static void on_retry(struct timer *timer)
 {
-    struct voter_connection *at = container_of(timer, struct voter_connection, again);
-
-    at->waiting = false;
-    send_if_needed(at);
+    send_if_needed(container_of(timer, struct voter_connection, backoff.timer));
 }
 
-static void wait_and_retry(struct voter_connection *at)
+/* Any response will do: the voter knows this connection now. */
+static void heartbeat_done(struct node_call *call)
 {
-    struct loop *loop = at->liveness->net->loop;
+    struct voter_connection *at = container_of(call, struct voter_connection, call);
 
-    at->waiting = true;
-    timer_set(loop, &at->again, loop_now(loop) + at->retry_ms * NS_PER_MS);
-    at->retry_ms = 2 * at->retry_ms < LIVENESS_RETRY_MAX_MS ? 2 * at->retry_ms : LIVENESS_RETRY_MAX_MS;
-}
-
-static void connection_ended(void *arg)
-{
-    struct voter_connection *at = arg;
-
-    at->sent_epoch = -1;
-    if (at->liveness->ending || at->asking || at->waiting)
-        return;
-    wait_and_retry(at);
-    at->retry_ms = LIVENESS_RETRY_MS; /* the voter may ask to reconnect again, and then it won't wait long */
-}
-
-/* Any answer will do: the voter knows this connection now. */
-static void heartbeat_answered(struct client_call *call)
-{
-    struct voter_connection *at = call->arg;
-
-    at->asking = false;
+    at->sending = false;
     if (at->liveness->ending)
         return;
     if (call->err) {
         at->sent_epoch = -1;
         if (at->wanted && call->err == E_REFUSED)
             status_post(at, true);
-        wait_and_retry(at);
+        backoff_wait(&at->backoff, at->liveness->net->loop);
         return;
     }
     status_post(at, false);
-    at->retry_ms = LIVENESS_RETRY_MS;
+    backoff_reset(&at->backoff);
     at->sent_epoch = at->in.broker_epoch;
     send_if_needed(at);
-}
-
-static void client_make(struct voter_connection *at)
-{
-    struct liveness_client *p = at->liveness;
-    char id[32];
-    struct client_options o = dial_options(p->net, DIAL_CONTROLLERS, id, CALL_MS);
-    enum err err;
-
-    snprintf(id, sizeof(id), "broker-%d", p->node->id);
-    o.ready = leader_apis_learn;
-    o.ready_arg = p->node->leader_apis;
-    o.ended = connection_ended;
-    o.ended_arg = at;
-    err = client_new(&o, &at->client);
-    ASSERT(!err); /* the list is empty, so it can't be wrong */
-    p->n_clients++;
-}
-
-static void heartbeat_send(struct voter_connection *at)
-{
-    arena_reset(&at->arena);
-    proto_defaults(&BrokerHeartbeatRequest_type, &at->in);
-    at->in.broker_id = at->liveness->node->id;
-    at->in.broker_epoch = at->liveness->epoch_to_send;
-    at->in.current_metadata_offset = -1;
-    client_call_init(&at->call, API_BrokerHeartbeat, client_node(at->node), &at->in, &at->arena);
-    at->call.done = heartbeat_answered;
-    at->call.arg = at;
-    at->asking = true;
-    client_send(at->client, &at->call);
-}
-
-/* Sends a heartbeat if the voter hasn't got the current epoch. */
-static void send_if_needed(struct voter_connection *at)
-{
-    const struct liveness_client *p = at->liveness;
-    struct slice host;
-    uint16_t port;
-
-    if (p->ending || at->asking || at->waiting || !at->wanted || p->epoch_to_send < 0 ||
-        at->sent_epoch == p->epoch_to_send)
-        return;
-    if (!controller_address_find(p->net, at->node, &host, &port)) {
-        wait_and_retry(at);
-        return;
-    }
-    if (!at->client)
-        client_make(at);
-    client_place(at->client, at->node, host, port);
-    heartbeat_send(at);
 }
 
 /* ---- the voters ---- */
@@ -200,12 +142,21 @@ static struct voter_connection *connection_of(struct liveness_client *p, int32_t
     at->liveness = p;
     at->node = node;
     at->sent_epoch = -1;
-    at->retry_ms = LIVENESS_RETRY_MS;
-    at->again.fire = on_retry;
-    list_init(&at->again.link);
+    backoff_init(&at->backoff, on_retry);
     arena_init(&at->arena, p->node->heap, SIZE_MAX);
     p->connections[p->n++] = at;
     return at;
+}
+
+static void connection_ended(void *arg, int32_t node)
+{
+    struct liveness_client *p = arg;
+    struct voter_connection *at = connection_of(p, node);
+
+    at->sent_epoch = -1;
+    if (!p->ending && !at->sending && !backoff_is_waiting(&at->backoff))
+        timer_set(p->net->loop, &at->backoff.timer,
+                  loop_now(p->net->loop) + LIVENESS_RECONNECT_DELAY_MS * NS_PER_MS);
 }
 
 struct voter_update {
@@ -216,54 +167,63 @@ struct voter_update {
     int64_t epoch;
 };
 
-static bool votes(const struct voter_update *news, int32_t node)
+static bool votes(const struct voter_update *update, int32_t node)
 {
-    for (int i = 0; i < news->n; i++)
-        if (news->voters[i] == node)
+    for (int i = 0; i < update->n; i++)
+        if (update->voters[i] == node)
             return true;
     return false;
 }
 
 static void update_run(struct msg *msg)
 {
-    struct voter_update *news = container_of(msg, struct voter_update, msg);
-    struct liveness_client *p = news->liveness;
+    struct voter_update *update = container_of(msg, struct voter_update, msg);
+    struct liveness_client *p = update->liveness;
 
-    p->epoch_to_send = news->epoch;
-    for (int i = 0; i < news->n && !p->ending; i++)
-        if (news->voters[i] != p->node->id)
-            (void)connection_of(p, news->voters[i]);
-    for (int i = 0; i < p->n && !p->ending; i++) {
+    p->epoch_to_send = update->epoch;
+    for (int i = 0; i < update->n; i++)
+        if (update->voters[i] != p->node->id)
+            (void)connection_of(p, update->voters[i]);
+    for (int i = 0; i < p->n; i++) {
         struct voter_connection *at = p->connections[i];
 
-        at->wanted = votes(news, at->node);
-        if (at->client && !at->wanted)
-            client_disconnect(at->client, at->node);
-        if (!at->wanted)
+        at->wanted = votes(update, at->node);
+        if (!at->wanted) {
+            channel_cancel(p->channel, at->node);
             status_post(at, false);
+        }
         send_if_needed(at);
     }
-    heap_free(p->node->heap, news);
+    heap_free(p->node->heap, update);
 }
 
 static void update_post(struct liveness_client *p)
 {
-    struct voter_update *news;
+    struct voter_update *update;
 
-    if (!p->net || p->ended)
+    if (!p->net || p->stopped)
         return;
-    news = heap_alloc(p->node->heap, sizeof(*news));
-    news->msg.run = update_run;
-    news->liveness = p;
-    news->epoch = p->epoch;
-    news->n = p->n_voters;
-    memcpy(news->voters, p->voters, sizeof(news->voters));
-    loop_post(p->net->loop, &news->msg, news->msg.run);
+    update = heap_alloc(p->node->heap, sizeof(*update));
+    update->liveness = p;
+    update->epoch = p->epoch;
+    update->n = p->n_voters;
+    memcpy(update->voters, p->voters, sizeof(update->voters));
+    loop_post(p->net->loop, &update->msg, update_run);
 }
 
 void liveness_client_open(struct liveness_client *p, struct net_loop *net)
 {
+    const struct channel_options o = {.home = net->loop,
+                                      .net = net,
+                                      .to = DIAL_CONTROLLERS,
+                                      .timeout_ms = CALL_MS,
+                                      .ready = leader_apis_learn,
+                                      .ready_arg = p->node->leader_apis,
+                                      .ended = connection_ended,
+                                      .ended_arg = p};
+
     p->net = net;
+    p->channel = channel_new(&o, "broker-%d", p->node->id);
     update_post(p);
 }
 
@@ -281,7 +241,7 @@ void liveness_client_set_epoch(struct liveness_client *p, int64_t epoch)
     update_post(p);
 }
 
-/* ---- beginning and end ---- */
+/* ---- start and stop ---- */
 
 struct liveness_client *liveness_client_new(struct node *node, struct loop *control,
                                             const struct liveness_client_ops *ops)
@@ -295,49 +255,29 @@ struct liveness_client *liveness_client_new(struct node *node, struct loop *cont
     return p;
 }
 
-static void all_closed(struct liveness_client *p)
+static void stop_run(struct msg *msg)
 {
-    loop_return(p->ended_msg);
-}
-
-static void client_closed(void *arg)
-{
-    struct liveness_client *p = arg;
-
-    if (--p->n_clients == 0)
-        all_closed(p);
-}
-
-static void end_run(struct msg *msg)
-{
-    struct liveness_client *p = container_of(msg, struct liveness_client, end);
+    struct liveness_client *p = container_of(msg, struct liveness_client, stop);
 
     p->ending = true;
     for (int i = 0; i < p->n; i++)
-        timer_stop(&p->connections[i]->again);
-    if (p->n_clients == 0) {
-        all_closed(p);
-        return;
-    }
-    for (int i = 0; i < p->n; i++)
-        if (p->connections[i]->client)
-            client_close(p->connections[i]->client, client_closed, p);
+        backoff_reset(&p->connections[i]->backoff);
+    channel_stop(p->channel, p->stopped);
 }
 
-void liveness_client_stop(struct liveness_client *p, struct msg *ended)
+void liveness_client_stop(struct liveness_client *p, struct msg *call)
 {
-    ASSERT(!p->ended);
-    p->ended = true;
-    p->ended_msg = ended;
+    ASSERT(!p->stopped);
+    p->stopped = call;
     if (p->net)
-        loop_post(p->net->loop, &p->end, end_run);
+        loop_post(p->net->loop, &p->stop, stop_run);
     else
-        loop_return(ended);
+        loop_return(call);
 }
 
 void liveness_client_drop(struct liveness_client *p)
 {
-    ASSERT(p->ended);
+    ASSERT(p->stopped);
     for (int i = 0; i < p->n; i++) {
         arena_drop(&p->connections[i]->arena);
         heap_free(p->node->heap, p->connections[i]);

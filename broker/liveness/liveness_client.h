@@ -8,11 +8,10 @@
  *                                        ▲
  *                                        └── again when the connection ended, or with a new epoch
  *
- * Voters:    those of the newest configuration, the active controller included. controller_address_find()
- *            gives their addresses.
+ * Voters:    those of the newest configuration, the active controller included.
  * Heartbeat: its CurrentMetadataOffset is -1, so it never unfences this broker, and the answer isn't used.
  *            The active controller may close the connection to see whether the broker is alive; the broker
- *            reconnects after LIVENESS_RETRY_MS.
+ *            reconnects after LIVENESS_RECONNECT_DELAY_MS.
  * Reports:   ops.voter_dead() is told that a voter is dead when the voter's port refuses connections, and that
  *            it isn't when it answers again or is no longer a voter.
  * Loop:      the control loop calls and is called. Connections live on net[0].
@@ -22,7 +21,7 @@
 #include "broker/node/node.h"
 #include "quorum/quorum.h"
 
-enum { LIVENESS_RETRY_MS = 100, LIVENESS_RETRY_MAX_MS = 2000, LIVENESS_VOTERS_MAX = 32 };
+enum { LIVENESS_RECONNECT_DELAY_MS = 100, LIVENESS_VOTERS_MAX = 32 };
 
 struct liveness_client;
 
@@ -38,6 +37,6 @@ void liveness_client_open(struct liveness_client *p, struct net_loop *net);
 void liveness_client_set_voters(struct liveness_client *p, const int32_t *nodes, int n);
 /* This broker has registered with that epoch. */
 void liveness_client_set_epoch(struct liveness_client *p, int64_t epoch);
-/* Closes the connections. `ended` is posted to the control loop when all are gone. Call it once. */
-void liveness_client_stop(struct liveness_client *p, struct msg *ended);
+/* Closes the connections. Returns `call` when all are gone. Call it once. */
+void liveness_client_stop(struct liveness_client *p, struct msg *call);
 void liveness_client_drop(struct liveness_client *p);

@@ -1,4 +1,5 @@
 #include "broker/monitor/group_lag.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/group.h"
@@ -45,36 +46,6 @@ struct topic_ends {
     uint8_t *state;
     int64_t *end;
 };
-
-struct client *monitor_client(struct net_loop *net, enum dial_to to, const struct image *image,
-                              int64_t timeout_ms)
-{
-    struct client_options o = dial_options(net, to, "monitor", timeout_ms);
-    struct image_brokers brokers = image_brokers_all(image);
-    const struct image_broker *b;
-    struct image_controllers controllers = image_controllers_all(image);
-    const struct image_controller *k;
-    struct client *c;
-    enum err err = client_new(&o, &c);
-
-    ASSERT(!err); /* only a list of bootstrap servers can be wrong */
-    while (to == DIAL_CONTROLLERS && (k = image_controllers_next(&controllers)))
-        if (k->reg.n_endpoints > 0 && !image_broker(image, k->reg.id))
-            client_place(c, k->reg.id, k->reg.endpoints[0].host, k->reg.endpoints[0].port);
-    while (to == DIAL_BROKERS && (b = image_brokers_next(&brokers))) {
-        const struct endpoint *e = dial_broker(net->node, b);
-        if (e)
-            client_place(c, b->reg.id, e->host, e->port);
-    }
-    return c;
-}
-
-static void closed(void *arg)
-{
-    struct group_lag *l = arg;
-
-    l->done(l);
-}
 
 /* ---- the third step: lags ---- */
 
@@ -132,14 +103,22 @@ static void copy_sum(struct group_lag *l, const struct offsets_copy *c)
     }
 }
 
+static void channel_stopped(struct msg *call)
+{
+    struct group_lag *l = container_of(call, struct group_lag, step);
+
+    map_drop(&l->topics);
+    arena_drop(&l->scratch);
+    l->done(l);
+}
+
 /* Adds up one copy, and lets the loop do other work. */
 static void sum_step(struct msg *msg)
 {
     struct group_lag *l = container_of(msg, struct group_lag, step);
 
     if (l->summed == l->n_copies) {
-        map_drop(&l->topics);
-        client_close(l->client, closed, l);
+        channel_stop(l->channel, call_begin(l->net->loop, &l->step, channel_stopped));
         return;
     }
     copy_sum(l, &l->copies[l->summed]);
@@ -147,14 +126,10 @@ static void sum_step(struct msg *msg)
     loop_post(l->net->loop, &l->step, sum_step);
 }
 
-static void ends_answered(void *arg)
+static void sum_begin(struct group_lag *l)
 {
-    struct group_lag *l = arg;
     size_t series = 0;
 
-    for (int i = 0; i < l->n_calls; i++)
-        if (!l->calls[i]->err)
-            ends_learn(l, l->calls[i]->out);
     for (int i = 0; i < l->n_copies; i++)
         series += (size_t)l->copies[i].series;
     l->groups = arena_alloc(l->arena, series * sizeof(*l->groups));
@@ -165,6 +140,8 @@ static void ends_answered(void *arg)
 
 /* The request for one leader. Its arrays are NULL while their elements are counted. */
 struct ends_request {
+    struct node_call call;
+    struct group_lag *lag;
     struct ListOffsetsRequest_ListOffsetsTopic *topics;
     struct ListOffsetsRequest_ListOffsetsPartition *partitions;
     int32_t n_topics, n_partitions;
@@ -208,9 +185,33 @@ static void ends_distribute(struct group_lag *l, const struct map *leaders)
     }
 }
 
+static void ends_done(struct node_call *call)
+{
+    struct group_lag *l = container_of(call, struct ends_request, call)->lag;
+
+    if (!call->err)
+        ends_learn(l, call->out);
+    if (--l->n_calls == 0)
+        sum_begin(l);
+}
+
+static void ends_send(struct group_lag *l, struct ends_request *r, int32_t leader)
+{
+    struct ListOffsetsRequest *in = proto_new(&ListOffsetsRequest_type, &l->scratch, 1);
+
+    in->replica_id = -1;
+    in->topics.v = r->topics;
+    in->topics.n = r->n_topics;
+    r->lag = l;
+    r->call = (struct node_call){
+        .to = to_node(leader), .api_key = API_ListOffsets, .in = in, .arena = &l->scratch, .done = ends_done};
+    l->n_calls++;
+    channel_send(l->channel, &r->call);
+}
+
 static void ends_ask(struct group_lag *l)
 {
-    struct arena *a = client_arena(l->client);
+    struct arena *a = &l->scratch;
     struct image_brokers brokers = image_brokers_all(l->image);
     const struct image_broker *b;
     struct map leaders;
@@ -225,20 +226,16 @@ static void ends_ask(struct group_lag *l)
             .topics = proto_new(&ListOffsetsRequest_ListOffsetsTopic_type, a, r->n_topics),
             .partitions = proto_new(&ListOffsetsRequest_ListOffsetsPartition_type, a, r->n_partitions)};
     ends_distribute(l, &leaders);
-    l->calls = arena_alloc(a, leaders.count * sizeof(struct client_call *));
     brokers = image_brokers_all(l->image);
     while ((b = image_brokers_next(&brokers))) {
-        const struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));
-        struct ListOffsetsRequest *in = client_in(l->client, API_ListOffsets);
+        struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));
 
-        in->replica_id = -1;
-        in->topics.v = r->topics;
-        in->topics.n = r->n_topics;
         if (r->n_topics > 0)
-            l->calls[l->n_calls++] = client_ask(l->client, client_node(b->reg.id), API_ListOffsets, in);
+            ends_send(l, r, b->reg.id);
     }
     map_drop(&leaders);
-    client_then(l->client, ends_answered, l);
+    if (l->n_calls == 0)
+        sum_begin(l);
 }
 
 /* ---- the first step: committed offsets ---- */
@@ -247,7 +244,7 @@ static struct topic_ends *topic_ends_get(struct group_lag *l, struct uuid id)
 {
     struct topic_ends *t = map_get(&l->topics, slice_of(&id, sizeof(id)));
     const struct image_topic *topic = t ? NULL : image_topic_by_id(l->image, id);
-    struct arena *a = client_arena(l->client);
+    struct arena *a = &l->scratch;
 
     if (!topic)
         return t;
@@ -329,10 +326,13 @@ void group_lag_start(struct group_lag *l)
     struct node *node = l->net->node;
     const struct image_topic *offsets = image_topic_by_name(l->image, SLICE("__consumer_offsets"));
     const int32_t n = offsets ? (int32_t)offsets->partitions.count : 0;
+    const struct channel_options o = {
+        .home = l->net->loop, .net = l->net, .to = DIAL_BROKERS, .timeout_ms = GROUP_LAG_MS};
 
-    l->client = monitor_client(l->net, DIAL_BROKERS, l->image, GROUP_LAG_MS);
+    l->channel = channel_new(&o, "monitor");
+    arena_init(&l->scratch, node->heap, SIZE_MAX);
     map_init(&l->topics, node->heap, (uint64_t)loop_now(l->net->loop));
-    l->copies = arena_alloc(client_arena(l->client), (size_t)n * sizeof(*l->copies));
+    l->copies = arena_alloc(&l->scratch, (size_t)n * sizeof(*l->copies));
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);
 

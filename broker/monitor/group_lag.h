@@ -9,7 +9,7 @@
  * Always: a broker that doesn't answer a request within GROUP_LAG_MS costs only the lag of its partitions. */
 #pragma once
 #include "broker/monitor/numbers.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/channel.h"
 
 enum { GROUP_LAG_MS = 700 };
 /* Pairs of a group and a topic. The broker's partitions of __consumer_offsets have equal shares of them, and each takes its oldest
@@ -27,18 +27,13 @@ struct group_lag {
     struct group_numbers *groups;
     int n;
     /* private */
-    struct client *client;
+    struct channel *channel;
+    struct arena scratch;        /* for all but the result */
     struct offsets_copy *copies; /* one for each partition of __consumer_offsets that this broker leads */
     int n_copies;
-    int copying, summed;        /* how many of them */
-    struct map topics;          /* topic id → struct topic_ends */
-    struct client_call **calls; /* one for each leader */
-    int n_calls;
+    int copying, summed; /* how many of them */
+    struct map topics;   /* topic id → struct topic_ends */
+    int n_calls;         /* ListOffsets requests in progress, one for each leader */
     struct msg step;
 };
 void group_lag_start(struct group_lag *l);
-
-/* Makes a client for one collection. It gets its addresses from the image: those of all brokers, or those of the controllers that aren't
- * brokers. Their listeners may ask for different logins. */
-struct client *monitor_client(struct net_loop *net, enum dial_to to, const struct image *image,
-                              int64_t timeout_ms);

@@ -25,7 +25,7 @@ enum {
 
 struct monitor {
     struct node *node;
-    struct net_loop net; /* for its Kafka clients: only node, loop, config and names are set */
+    struct net_loop net; /* for its channels: only node, loop, image, config and names are set */
     struct loop *loop;
     struct addr at;
     const char *host; /* of metrics.listener */
@@ -167,6 +167,13 @@ static void ready_get(struct monitor *m, struct http_request *r)
 
 /* ---- the status page ---- */
 
+/* The request for another node's part of the page. */
+struct node_query {
+    struct node_call call;
+    struct status_get *get;
+    struct NodeStatusRequest in;
+};
+
 struct status_get {
     struct collect_wait wait;
     struct monitor *monitor;
@@ -174,10 +181,11 @@ struct status_get {
     struct http_body body;
     struct bytes text;
     struct collection *collection;
-    struct client *clients[2];  /* by enum dial_to */
-    int busy;                   /* clients whose calls haven't ended, later those that haven't closed */
-    struct client_call **calls; /* one for each node */
-    int n_calls;
+    struct channel *channels[2]; /* by enum dial_to */
+    struct arena arena;
+    struct node_query *queries;
+    int n_queries, n_pending;
+    struct msg stop;
 };
 
 static bool status_more(struct http_body *body, struct bytes *to)
@@ -196,12 +204,8 @@ static void status_end(struct http_body *body)
     heap_free(g->monitor->node->heap, g);
 }
 
-static void status_send(void *arg)
+static void status_send(struct status_get *g)
 {
-    struct status_get *g = arg;
-
-    if (--g->busy > 0)
-        return;
     collection_release(g->collection);
     g->body = (struct http_body){.more = status_more, .end = status_end};
     http_answer(g->request, 200, TEXT_JSON, &g->body);
@@ -215,42 +219,71 @@ static void node_error(struct json *j, int32_t node, const char *why)
     json_close(j, '}');
 }
 
-/* All other brokers have answered, or haven't; or all other controllers. */
-static void status_join(void *arg)
+static void status_join(struct msg *call)
 {
-    struct status_get *g = arg;
+    struct status_get *g = container_of(call, struct status_get, stop);
     struct json j = {.out = &g->text};
 
-    if (--g->busy > 0)
-        return;
     json_open(&j, NULL, '{');
     status_of_cluster(&j, &g->collection->numbers, &g->monitor->health);
     json_open(&j, "nodes", '[');
     status_of_node(&j, &g->collection->numbers);
-    for (int i = 0; i < g->n_calls; i++) {
-        const struct client_call *c = g->calls[i];
-        const struct NodeStatusResponse *out = c->err ? NULL : c->out;
+    for (int i = 0; i < g->n_queries; i++) {
+        const struct node_call *c = &g->queries[i].call;
+        const struct NodeStatusResponse *out = c->out;
 
         if (c->err)
-            node_error(&j, c->route.node, err_text(c->err));
+            node_error(&j, c->to.node, err_text(c->err));
         else if (out->error_code)
-            node_error(&j, c->route.node, "metrics.listener isn't set on this node");
+            node_error(&j, c->to.node, "metrics.listener isn't set on this node");
         else
             bytes_printf(j.out, ",%.*s", (int)out->status.len, (const char *)out->status.p);
     }
     json_close(&j, ']');
     json_close(&j, '}');
-    for (int i = 0; i < 2; i++, g->busy++)
-        client_close(g->clients[i], status_send, g);
+    arena_drop(&g->arena);
+    status_send(g);
 }
 
-static void node_ask(struct status_get *g, enum dial_to to, int32_t node)
+static void queries_end(struct status_get *g)
 {
-    struct NodeStatusRequest *in = client_in(g->clients[to], API_NodeStatus);
+    struct monitor *m = g->monitor;
+    struct call_group *stops =
+        call_group_new(m->node->heap, m->loop, call_begin(m->loop, &g->stop, status_join));
 
-    in->node_id = node;
-    g->calls[g->n_calls] = client_ask(g->clients[to], client_node(node), API_NodeStatus, in);
-    g->calls[g->n_calls++]->response_more = STATUS_BYTES_MAX;
+    channel_stop(g->channels[DIAL_BROKERS], call_group_add(stops, NULL));
+    channel_stop(g->channels[DIAL_CONTROLLERS], call_group_add(stops, NULL));
+    call_group_close(stops);
+}
+
+static void query_done(struct node_call *call)
+{
+    struct status_get *g = container_of(call, struct node_query, call)->get;
+
+    if (--g->n_pending == 0)
+        queries_end(g);
+}
+
+static void query_send(struct status_get *g, enum dial_to to, int32_t node)
+{
+    struct monitor *m = g->monitor;
+    const struct channel_options o = {
+        .home = m->loop, .net = &m->net, .to = to, .timeout_ms = NODE_STATUS_MS};
+    struct node_query *q = &g->queries[g->n_queries++];
+
+    if (!g->channels[to])
+        g->channels[to] = channel_new(&o, "monitor");
+    proto_defaults(&NodeStatusRequest_type, &q->in);
+    q->in.node_id = node;
+    q->get = g;
+    q->call = (struct node_call){.to = to_node(node),
+                                 .api_key = API_NodeStatus,
+                                 .in = &q->in,
+                                 .arena = &g->arena,
+                                 .response_more = STATUS_BYTES_MAX,
+                                 .done = query_done};
+    g->n_pending++;
+    channel_send(g->channels[to], &q->call);
 }
 
 static void status_collected(struct collect_wait *w, struct collection *c)
@@ -269,24 +302,22 @@ static void status_collected(struct collect_wait *w, struct collection *c)
         json_open(&j, NULL, '{');
         status_of_cluster(&j, &c->numbers, &g->monitor->health);
         json_close(&j, '}');
-        g->busy = 1;
         status_send(g);
         return;
     }
-    for (int i = 0; i < 2; i++)
-        g->clients[i] = monitor_client(&g->monitor->net, (enum dial_to)i, image, NODE_STATUS_MS);
-    g->calls = arena_alloc(client_arena(g->clients[0]),
-                           (image->brokers.count + image->controllers.count) * sizeof(struct client_call *));
+    arena_init(&g->arena, g->monitor->node->heap, SIZE_MAX);
+    g->queries =
+        arena_alloc(&g->arena, (image->brokers.count + image->controllers.count) * sizeof(*g->queries));
     brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers)))
         if (b->reg.id != self)
-            node_ask(g, DIAL_BROKERS, b->reg.id);
+            query_send(g, DIAL_BROKERS, b->reg.id);
     controllers = image_controllers_all(image);
     while ((k = image_controllers_next(&controllers)))
         if (k->reg.id != self && !image_broker(image, k->reg.id))
-            node_ask(g, DIAL_CONTROLLERS, k->reg.id);
-    for (int i = 0; i < 2; i++, g->busy++)
-        client_then(g->clients[i], status_join, g);
+            query_send(g, DIAL_CONTROLLERS, k->reg.id);
+    if (g->n_pending == 0)
+        queries_end(g);
 }
 
 static void status_json_get(struct monitor *m, struct http_request *r)
@@ -488,6 +519,7 @@ static void monitor_adopted(struct image_slot *slot, const struct published *old
 {
     struct monitor *m = container_of(slot, struct monitor, slot);
 
+    m->net.image = now->image;
     if (!old)
         health_update(&m->health, now->image, io_wall_ms(m->node->io));
     else if (list_empty(&m->recount.link) && !m->stopping)

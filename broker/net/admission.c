@@ -123,6 +123,11 @@ void request_open_embedded(struct net_request *q, struct net_request *outer)
     request_open(q, account, 0);
 }
 
+void request_open_local(struct net_request *q)
+{
+    request_open(q, account_of_node(&q->net->shared->budgets), 0);
+}
+
 /* Updates what the request holds of its connection's limit. */
 static void conn_charge(struct net_request *q, int64_t bytes)
 {

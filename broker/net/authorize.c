@@ -9,9 +9,15 @@ static struct acl_question question(const struct request *r, enum acl_operation 
         .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
 }
 
+/* NULL: the request is allowed everything. */
+static const struct authorizer *authorizer_of(const struct request *r)
+{
+    return container_of(r, struct net_request, r)->local ? NULL : r->net->node->authorizer;
+}
+
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)
 {
-    const struct authorizer *a = r->net->node->authorizer;
+    const struct authorizer *a = authorizer_of(r);
     struct acl_question q;
 
     if (!a)
@@ -22,7 +28,7 @@ bool may(const struct request *r, enum acl_operation op, enum acl_resource type,
 
 bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
-    const struct authorizer *a = r->net->node->authorizer;
+    const struct authorizer *a = authorizer_of(r);
     struct acl_question q = question(r, op, type, SLICE_NULL);
 
     return !a || authorizer_allows_some(a, r->net->image, &q);

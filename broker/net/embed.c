@@ -1,6 +1,36 @@
-/* Runs the request that is inside an Envelope, and returns its answer to the Envelope's handler. The inner
- * request has no connection of its own. */
+/* Runs requests that have no connection of their own: the one inside an Envelope, and those of this node to itself. */
+#include "base/call.h"
 #include "broker/net/internal.h"
+
+/* Makes a request of a frame whose header has been read. */
+static struct net_request *request_of_frame(struct net *net, struct slice frame,
+                                            const struct proto_request *head, const struct handler *handler)
+{
+    struct net_request *q = request_new(net, 0);
+
+    q->r.frame = frame;
+    q->r.handler = handler;
+    q->r.version = head->version;
+    q->r.correlation = head->correlation_id;
+    q->r.client_id = head->client_id;
+    return q;
+}
+
+static enum err response_encode(struct net_request *q, struct bytes *to, struct proto_cuts *limit)
+{
+    struct request *r = &q->r;
+    const struct proto_api *api = proto_api(r->handler->key);
+    enum err err = allowance_exceeded(&q->allowance)
+                       ? E_NOMEM
+                       : proto_response_frame(api, r->version, r->correlation, r->out, to, limit);
+
+    if (err == E_NOMEM)
+        memory_exceeded_log(q->net, r->peer, api->name);
+    r->ended = true;
+    return err;
+}
+
+/* ---- inside an Envelope ---- */
 
 static const struct handler *handler_inside(const struct proto_request *head,
                                             const struct request_origin *asks)
@@ -20,19 +50,14 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
 
     if (!handler) /* the API is known, so the version must be wrong */
         return err ? err : asks->serves(head.key) ? E_UNSUPPORTED_VERSION : E_INVALID_REQUEST;
-    q = request_new(outer_request->net, 0);
+    q = request_of_frame(outer_request->net, frame, &head, handler);
     q->outer_request = outer;
     q->inside_done = done;
-    q->r.frame = frame;
-    q->r.handler = handler;
     q->r.listener = outer->listener;
     q->r.principal = asks->principal;
     q->r.peer = asks->peer;
     q->r.time_left_ms = asks->time_left_ms;
     q->r.came = outer->came;
-    q->r.version = head.version;
-    q->r.correlation = head.correlation_id;
-    q->r.client_id = head.client_id;
     request_open_embedded(q, outer_request);
     err = request_prepare(q, &head);
     if (err) {
@@ -52,15 +77,52 @@ void request_embedded_reply(struct net_request *q)
 {
     struct request *r = &q->r;
     struct proto_cuts limit = {.max = request_room(q)};
-    enum err err = allowance_exceeded(&q->allowance)
-                       ? E_NOMEM
-                       : proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out,
-                                              &q->reply, &limit);
+    enum err err = response_encode(q, &q->reply, &limit);
 
-    if (err == E_NOMEM)
-        memory_exceeded_log(q->net, r->peer, proto_api(r->handler->key)->name);
-    r->ended = true;
     q->inside_done(q->outer_request, r, err,
                    err ? SLICE_NULL : slice_of(q->reply.p + 4, q->reply.len - 4)); /* without the length */
+    request_free(q);
+}
+
+/* ---- from this node itself ---- */
+
+void request_run_local(struct msg *call)
+{
+    static const struct addr no_address;
+    struct local_request *local = container_of(call, struct local_request, call);
+    struct net *net = local->net->net;
+    struct slice frame = slice_of(local->frame.p + 4, local->frame.len - 4);
+    struct proto_request head;
+    struct net_request *q;
+
+    local->err = proto_request_header(frame, &head);
+    if (!atomic_load(&net->shared->serves) || net->stopping)
+        local->err = E_BROKER_NOT_AVAILABLE;
+    if (local->err) {
+        loop_return(call);
+        return;
+    }
+    q = request_of_frame(net, frame, &head, local->net->node->handler_of(head.key));
+    ASSERT(q->r.handler);
+    q->local = local; /* request_free() returns the call */
+    q->r.principal = &principal_anonymous;
+    q->r.peer = &no_address;
+    q->r.came = loop_now(net->loop);
+    request_open_local(q);
+    local->err = request_prepare(q, &head);
+    if (local->err) {
+        request_free(q);
+        return;
+    }
+    local->err = E_RESET; /* until there is a response */
+    q->r.handler->run(&q->r);
+}
+
+void request_respond_local(struct net_request *q)
+{
+    struct proto_cuts limit = {.max = request_room(q)};
+
+    q->local->err = response_encode(q, &q->local->response, &limit);
+    net_counts_request(&q->net->counts, q->r.handler->key, limit.error, loop_now(q->net->loop) - q->r.came);
     request_free(q);
 }

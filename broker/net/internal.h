@@ -50,7 +50,8 @@ void admission_identify(struct conn *c, struct slice client_id); /* for each req
 bool account_is_cluster(const struct net *net, const struct account *a);
 /* Charges the request inside an Envelope to the client that sent it. Moves the Envelope's own memory to that client, too. */
 void request_open_embedded(struct net_request *q, struct net_request *outer);
-void request_close(struct net_request *q); /* returns all its memory */
+void request_open_local(struct net_request *q); /* charges it to the cluster */
+void request_close(struct net_request *q);      /* returns all its memory */
 /* Counts memory that is in use already, outside its arenas; negative: returns it. */
 void request_charge(struct net_request *q, int64_t bytes);
 void request_count_waiting(struct net_request *q); /* all that it holds counts for its connection */
@@ -145,9 +146,10 @@ struct net_request {
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
     request_embedded_done inside_done;
-    char *who;            /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
-    bool details_logged;  /* the audit log has the request's fields */
-    uint64_t last_logged; /* a hash of the last change that was written to the audit log */
+    struct local_request *local; /* it comes from this node itself, without a connection */
+    char *who;                   /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
+    bool details_logged;         /* the audit log has the request's fields */
+    uint64_t last_logged;        /* a hash of the last change that was written to the audit log */
 };
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_CLOSING };
@@ -252,6 +254,7 @@ void net_forget_frames(struct net *net);  /* frees the kept buffers of large fra
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_prepare(struct net_request *q, struct proto_request *head);
 void request_embedded_reply(struct net_request *q); /* the answer to a request that came in an Envelope */
+void request_respond_local(struct net_request *q);
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
 /* Encodes the answer around the array in q->answer. request_encoded() ends it. */
@@ -299,6 +302,7 @@ struct net_shared {
     struct budgets budgets;
     /* When a request last waited for memory, and when one last needed too much; 0: never. */
     _Atomic int64_t waited_at, exceeded_at;
+    atomic_bool serves; /* listeners_spread() has been called */
     /* used by the acceptor */
     struct loop *loop;
     struct net *acceptor;

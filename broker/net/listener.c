@@ -361,6 +361,7 @@ void listeners_spread(struct net_shared *s, struct net_loop *const *v, int n)
 {
     struct net **targets = heap_alloc(s->heap, (size_t)n * sizeof(struct net *));
 
+    atomic_store(&s->serves, true);
     for (int i = 0; i < n; i++)
         targets[i] = v[i]->net;
     heap_free(s->heap, s->targets);

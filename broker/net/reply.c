@@ -3,6 +3,7 @@
  *
  * An answer is sent in parts. Some are encoded bytes. The parts between them aren't copied into the encoded
  * bytes: records, which may still be in files, and the pages of a long answer. */
+#include "base/call.h"
 #include "broker/net/internal.h"
 #include "proto/field.h"
 
@@ -138,6 +139,8 @@ void request_free(struct net_request *q)
             file_unref(q->r.ranges.v[i].file);
     if (q->answer)
         long_unuse(q->answer);
+    if (q->local)
+        loop_return(&q->local->call);
     request_close(q);
     net->n_requests--;
     arena_trim(&q->decoded);
@@ -271,6 +274,8 @@ void request_reply(struct request *r)
     ASSERT(!r->ended && r->out);
     if (q->outer_request)
         request_embedded_reply(q);
+    else if (q->local)
+        request_respond_local(q);
     else if (!r->conn)
         request_skip(r);
     else if (r->abandoned && !r->listener->controller)

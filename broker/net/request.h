@@ -124,6 +124,18 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
                               request_embedded_done done);
 bool request_is_embedded(const struct request *r); /* it came from a client by way of another broker */
 
+/* A request of this broker to itself. It has no connection and no listener, is allowed everything, and uses the cluster's memory.
+ * Run it by loop_call(here, net->loop, &call, request_run_local, done). */
+struct local_request {
+    struct msg call;
+    struct net_loop *net;
+    struct bytes frame, response; /* each with its length */
+    /* E_BROKER_NOT_AVAILABLE: this broker doesn't serve requests yet, or no longer. E_RESET: the handler gave no response. Or an error
+     * of decoding or encoding. */
+    enum err err;
+};
+void request_run_local(struct msg *call);
+
 /* Binds a connection to an object such as a broker or a peer; once for each connection. `cut` runs on the
  * request's loop when the connection has closed; then the owner may free the binding. */
 struct conn_binding {

@@ -4,6 +4,7 @@
  *
  * The client remembers the addresses of brokers until it closes. It remembers the controller and the partition
  * leaders until client_forget_leaders(). */
+#include "broker/node/node.h"
 #include "broker/peer/client_connection.h"
 
 /* The leaders of a topic's partitions, from a Metadata answer. */
@@ -92,15 +93,63 @@ void client_place(struct client *c, int32_t node, struct slice host, uint16_t po
     }
 }
 
+/* Connections by address have no node id. An idle one is reused for another address, so that they don't pile up. */
+static struct peer *peer_at(struct client *c, struct slice host, uint16_t port)
+{
+    struct peer *idle = NULL;
+
+    list_each (it, &c->peers) {
+        struct peer *p = container_of(it, struct peer, link);
+
+        if (p->node >= 0 || it == c->peers.next) /* the first is the bootstrap connection */
+            continue;
+        if (p->hosts[0].port == port && slice_eq(SLICE(p->hosts[0].name), host))
+            return p;
+        if (p->state == PEER_IDLE)
+            idle = p;
+    }
+    if (idle) {
+        peer_moved(idle, host, port);
+        return idle;
+    }
+    idle = peer_new(c, -1);
+    peer_host_add(idle, host, port);
+    return idle;
+}
+
+static bool is_local(const struct client *c, int32_t node)
+{
+    return c->o.local && node == c->o.local->node->id;
+}
+
+bool client_reaches(struct client *c, int32_t node)
+{
+    const struct peer *p = peer_of(c, node);
+
+    return is_local(c, node) || (p && p->state != PEER_IDLE);
+}
+
+static void peer_cancel(struct peer *p)
+{
+    while (p->state == PEER_LOOKUP && !list_empty(&p->waiting)) /* a lookup in progress can't be cancelled */
+        call_end(container_of(p->waiting.next, struct client_call, link), E_CANCELED);
+    peer_fail(p, E_CANCELED);
+}
+
 void client_disconnect(struct client *c, int32_t node)
 {
     struct peer *p = peer_of(c, node);
 
-    if (!p)
-        return;
-    while (p->state == PEER_LOOKUP && !list_empty(&p->waiting)) /* a lookup in progress can't be cancelled */
-        call_end(container_of(p->waiting.next, struct client_call, link), E_CANCELED);
-    peer_fail(p, E_CANCELED);
+    while (is_local(c, node) && !list_empty(&c->local_calls))
+        call_end(list_first(&c->local_calls, struct client_call, link), E_CANCELED);
+    if (p)
+        peer_cancel(p);
+}
+
+void client_disconnect_all(struct client *c)
+{
+    list_each (it, &c->peers)
+        peer_cancel(container_of(it, struct peer, link));
 }
 
 static void brokers_learn(struct client *c, const struct MetadataResponse *m)
@@ -156,7 +205,9 @@ static enum err route(struct client *c, const struct client_call *call, struct p
     int32_t node = r->node;
 
     *out = container_of(c->peers.next, struct peer, link);
-    if (r->target == CLIENT_ANY)
+    if (r->target == CLIENT_ADDRESS)
+        *out = peer_at(c, r->host, r->port);
+    if (r->target == CLIENT_ANY || r->target == CLIENT_ADDRESS)
         return E_OK;
     if (r->target == CLIENT_CONTROLLER)
         node = c->controller;
@@ -178,8 +229,13 @@ static enum err route(struct client *c, const struct client_call *call, struct p
 static void call_route(struct client *c, struct client_call *call)
 {
     struct peer *p;
-    enum err err = route(c, call, &p);
+    enum err err;
 
+    if (call->route.target == CLIENT_NODE && is_local(c, call->route.node)) {
+        local_send(c, call);
+        return;
+    }
+    err = route(c, call, &p);
     if (!err) {
         peer_add_call(p, call);
     } else if (call->metadata_came && err != E_LEADER_NOT_AVAILABLE) {
@@ -454,15 +510,14 @@ void client_then(struct client *c, void (*next)(void *arg), void *arg)
 
 /* ---- Start ---- */
 
-/* Parses "host:port" or "[v6]:port". */
-static bool host_parse(struct slice text, struct slice *host, uint16_t *port)
+bool client_parse_address(struct slice text, struct slice *host, uint16_t *port)
 {
     size_t colon = text.len, n = 0;
     uint32_t number = 0;
 
     while (colon > 0 && text.p[colon - 1] != ':')
         colon--;
-    if (colon < 2 || colon == text.len)
+    if (colon < 2 || colon == text.len || memchr(text.p, ',', text.len))
         return false;
     for (size_t i = colon; i < text.len; i++) {
         if (text.p[i] < '0' || text.p[i] > '9' || ++n > 5)
@@ -487,7 +542,7 @@ static bool bootstrap_parse(struct peer *p, const char *text)
             one = slice_of(one.p + 1, one.len - 1);
         while (one.len && one.p[one.len - 1] == ' ')
             one.len--;
-        if (one.len && !host_parse(one, &host, &port))
+        if (one.len && !client_parse_address(one, &host, &port))
             return false;
         if (one.len)
             peer_host_add(p, host, port);
@@ -520,6 +575,7 @@ enum err client_new(const struct client_options *options, struct client **out)
     list_init(&c->all);
     list_init(&c->fresh);
     list_init(&c->unrouted);
+    list_init(&c->local_calls);
     c->timer.fire = client_fire;
     c->timer_due = c->retry_at = INT64_MAX;
     c->controller = -1;

@@ -41,6 +41,8 @@
 struct ApiVersionsResponse;
 struct client;
 struct client_security;
+struct local_call;
+struct net_loop;
 struct peer;
 
 enum { RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
@@ -64,17 +66,20 @@ struct client_options {
     void (*ready)(void *arg, int32_t node, const struct ApiVersionsResponse *has);
     void *ready_arg;
     /* A connection that was ready has ended, and so have its calls. May be NULL. */
-    void (*ended)(void *arg);
+    void (*ended)(void *arg, int32_t node);
     void *ended_arg;
+    /* In a broker: calls to its own node id take no socket, and their handlers run on this loop. May be NULL. */
+    struct net_loop *local;
 };
 
-enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_CONTROLLER, CLIENT_LEADER };
+enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_ADDRESS, CLIENT_CONTROLLER, CLIENT_LEADER };
 
 struct client_route {
     enum client_target target;
     int32_t node;
-    struct slice topic; /* lent until the call ends */
+    struct slice topic, host; /* lent until the call ends */
     int32_t partition;
+    uint16_t port;
 };
 
 static inline struct client_route client_any(void)
@@ -85,6 +90,10 @@ static inline struct client_route client_node(int32_t id)
 {
     return (struct client_route){.target = CLIENT_NODE, .node = id};
 }
+static inline struct client_route client_address(struct slice host, uint16_t port)
+{
+    return (struct client_route){.target = CLIENT_ADDRESS, .host = host, .port = port};
+}
 static inline struct client_route client_controller(void)
 {
     return (struct client_route){.target = CLIENT_CONTROLLER};
@@ -94,7 +103,7 @@ static inline struct client_route client_leader(struct slice topic, int32_t part
     return (struct client_route){.target = CLIENT_LEADER, .topic = topic, .partition = partition};
 }
 
-enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_ANSWERED };
+enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_LOCAL, CALL_ANSWERED };
 
 struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
@@ -113,9 +122,10 @@ struct client_call {
     int16_t version;
     /* private */
     struct client *client;
-    struct peer *peer; /* NULL until it has been routed */
-    struct list link;  /* in a list of the client or of its connection */
-    struct list all;   /* in client.all */
+    struct peer *peer;        /* NULL until it has been routed */
+    struct local_call *local; /* while it is CALL_LOCAL */
+    struct list link;         /* in a list of the client or of its connection */
+    struct list all;          /* in client.all */
     int64_t deadline;
     int32_t correlation;
     int metadata_request; /* number of the Metadata request that will name the target */
@@ -148,6 +158,13 @@ enum err client_decode(const struct proto_api *api, int version, struct slice fr
 void client_place(struct client *c, int32_t node, struct slice host, uint16_t port);
 /* Closes the connection to a node; its calls end with E_CANCELED. */
 void client_disconnect(struct client *c, int32_t node);
+void client_disconnect_all(struct client *c);
+/* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
+bool client_reaches(struct client *c, int32_t node);
+/* Parses host:port or [v6]:port. `host` points into the text. */
+bool client_parse_address(struct slice text, struct slice *host, uint16_t *port);
+/* In `done`, after a response on a connection: what that node supports. Lent for the callback. */
+const struct ApiVersionsResponse *client_call_versions(const struct client_call *call);
 /* Forgets leaders and the controller, after NOT_LEADER_OR_FOLLOWER and the like. The next calls request
  * Metadata again. */
 void client_forget_leaders(struct client *c);

@@ -2,6 +2,7 @@
  * ApiVersions, then pipelined calls. If the connection fails before it is ready, the next address is tried,
  * and then the next host. If the last one fails too, the waiting calls end with its error. */
 #include "broker/peer/client_connection.h"
+#include "broker/peer/backoff.h"
 #include "proto/bigend.h"
 #include <stdio.h>
 
@@ -157,10 +158,17 @@ static bool is_setup(const struct peer *p, const struct client_call *call)
     return call == &p->versions_call || call == &p->login_call;
 }
 
-static size_t response_max(const struct peer *p, const struct client_call *call)
+size_t call_response_max(const struct client_call *call, size_t request_bytes)
 {
-    return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * call->frame.len +
-           (is_setup(p, call) ? 0 : call->response_more + p->client->o.response_more);
+    bool trusted = !call->peer || !is_setup(call->peer, call);
+
+    return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes +
+           (trusted ? call->response_more + call->client->o.response_more : 0);
+}
+
+const struct ApiVersionsResponse *client_call_versions(const struct client_call *call)
+{
+    return call->peer->versions;
 }
 
 enum err client_decode(const struct proto_api *api, int version, struct slice frame, size_t max,
@@ -189,7 +197,8 @@ static enum err frame_decode(struct peer *p, struct client_call *call)
         get_be16(p->frame.p + 4) == err_wire(E_UNSUPPORTED_VERSION))
         version = 0;
     call->out = proto_new(call->api->response, call->arena, 1);
-    return client_decode(call->api, version, p->frame, response_max(p, call), call->arena, call->out);
+    return client_decode(call->api, version, p->frame, call_response_max(call, call->frame.len), call->arena,
+                         call->out);
 }
 
 static void frame_done(struct peer *p)
@@ -212,7 +221,7 @@ static void frame_begin(struct peer *p)
 {
     struct client_call *call = list_first(&p->pending, struct client_call, link);
     uint32_t size = get_be32(p->head);
-    bool fits = call && size <= response_max(p, call) + call->records_max;
+    bool fits = call && size <= call_response_max(call, call->frame.len) + call->records_max;
 
     if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup(p, call))) {
         peer_fail(p, E_MALFORMED);
@@ -306,16 +315,13 @@ static const struct sock_ops peer_ops = {
 static void peer_dial(struct peer *p)
 {
     const struct client_options *o = &p->client->o;
-    int64_t patience = o->setup_ns;
+    int64_t timeout_ns =
+        backoff_ms(p->silent, o->setup_ns / NS_PER_MS, o->setup_max_ns / NS_PER_MS) * NS_PER_MS;
     struct stream_tls tls;
 
-    for (int i = 0; i < p->silent && patience < o->setup_max_ns; i++)
-        patience *= 2;
     p->state = PEER_DIALING;
-    if (patience > o->setup_max_ns)
-        patience = o->setup_max_ns;
-    if (patience > 0)
-        timer_set(o->net, &p->setup, loop_now(o->net) + patience);
+    if (timeout_ns > 0)
+        timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
     tls = (struct stream_tls){.context = client_security_tls(o->security),
                               .host = p->hosts[p->host - 1].name,
                               .io = o->io,
@@ -374,7 +380,7 @@ void peer_end(struct peer *p)
     arena_reset(&p->arena);
     peer_next(p, why);
     if (was_ready && !c->closing && c->o.ended)
-        c->o.ended(c->o.ended_arg);
+        c->o.ended(c->o.ended_arg, p->node);
 }
 
 static void peer_closed(struct sock *s, enum err why)
@@ -459,6 +465,7 @@ void peer_moved(struct peer *p, struct slice host, uint16_t port)
         return;
     hosts_drop(p);
     peer_host_add(p, host, port);
+    p->silent = 0;
 }
 
 void peer_free(struct peer *p)
@@ -479,6 +486,8 @@ void call_end(struct client_call *call, enum err err)
     call->err = err;
     if (err)
         call->out = NULL;
+    if (call->local)
+        local_abandon(call);
     list_remove(&call->link);
     list_remove(&call->all);
     bytes_drop(&call->frame);

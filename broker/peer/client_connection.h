@@ -1,5 +1,5 @@
-/* The client's connections: one to a bootstrap server and one to each node with calls. Shared by client.c and
- * client_connection.c; nobody else includes it. */
+/* The client's connections: one to a bootstrap server and one to each node with calls. Only the files
+ * client*.c include this header. */
 #pragma once
 #include "base/check.h"
 #include "base/map.h"
@@ -25,7 +25,7 @@ struct peer_host {
 struct peer {
     struct client *client;
     struct list link;
-    int32_t node; /* -1: bootstrap */
+    int32_t node; /* -1: bootstrap, or called by its address */
     struct peer_host *hosts;
     int n_hosts, host; /* tried in order */
     enum peer_state state;
@@ -62,10 +62,11 @@ struct client {
     char *bootstrap_text;
     char *client_id;
     char *software_version;
-    struct list peers;    /* the bootstrap connection is the first */
-    struct list all;      /* all calls */
-    struct list fresh;    /* not yet routed */
-    struct list unrouted; /* wait for metadata */
+    struct list peers;       /* the bootstrap connection is the first */
+    struct list all;         /* all calls */
+    struct list fresh;       /* not yet routed */
+    struct list unrouted;    /* wait for metadata */
+    struct list local_calls; /* to this node itself */
     struct msg work;
     bool work_posted;
     struct timer timer; /* for deadlines and retry_at */
@@ -104,5 +105,9 @@ void peer_end(struct peer *p);   /* the connection has closed: tries the next ad
 void peer_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */
 void peer_free(struct peer *p);  /* it must be idle */
 
+void local_send(struct client *c, struct client_call *call); /* to this node itself */
+void local_abandon(struct client_call *call);                /* the call ends; a later response is dropped */
+
+size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
 void client_peer_idle(struct client *c); /* A connection has ended; client_close() may be waiting for it. */

@@ -45,7 +45,7 @@ static void authenticated(struct client_call *call)
         return;
     }
     ms = out->session_lifetime_ms < SASL_SESSION_MS_MAX ? out->session_lifetime_ms : SASL_SESSION_MS_MAX;
-    p->login_again = ms > 0 ? loop_now(p->client->o.net) + ms * (1000000 * 4 / 5) : 0;
+    p->login_again = ms > 0 ? loop_now(p->client->o.net) + ms * (NS_PER_MS * 4 / 5) : 0;
     login_start(p, out->auth_bytes);
 }
 

@@ -1,10 +1,8 @@
 #include "broker/peer/controller_channel.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/backoff.h"
 #include "broker/peer/leader_apis.h"
-#include "proto_gen.h"
-#include <stdio.h>
 
 struct controller_channel {
     struct node *node;
@@ -14,74 +12,11 @@ struct controller_channel {
     struct list sent;    /* handed to the NET loop */
     struct timer former_leader_timer;
     bool ending;
-    bool closed;
-    struct msg close;
-    struct msg *ended; /* posted when `closed` is set */
-    /* used by the NET loop */
-    struct net_loop *net;
-    struct client *client; /* NULL before the first call */
-    bool closing;
+    struct net_loop *net;    /* NULL: not open yet */
+    struct channel *channel; /* the same */
 };
 
 /* ---- on the NET loop ---- */
-
-static void call_returned(struct msg *msg);
-
-static void call_return(struct channel_call *c)
-{
-    loop_post(c->channel->control, &c->msg, call_returned);
-}
-
-static void call_answered(struct client_call *call)
-{
-    struct channel_call *c = container_of(call, struct channel_call, call);
-
-    c->out = call->out;
-    c->version = call->version;
-    c->err = call->err;
-    if (!c->err && c->read)
-        c->err = c->read(c);
-    call_return(c);
-}
-
-static enum err client_open(struct controller_channel *u)
-{
-    char id[32];
-    struct client_options o;
-
-    if (u->client)
-        return E_OK;
-    snprintf(id, sizeof(id), "broker-%d", u->node->id);
-    o = dial_options(u->net, DIAL_CONTROLLERS, id, CHANNEL_GRACE_MS);
-    o.ready = leader_apis_learn;
-    o.ready_arg = u->node->leader_apis;
-    return client_new(&o, &u->client);
-}
-
-bool controller_address_find(const struct net_loop *net, int32_t id, struct slice *host, uint16_t *port)
-{
-    const struct config *config = net->node->config;
-    const struct config_list names = config_list(config, C_controller_listener_names);
-    const struct image_controller *c = net->image ? image_controller(net->image, id) : NULL;
-    int n;
-    const struct config_voter *voters = config_voters(config, &n);
-
-    for (int i = 0; i < n; i++) {
-        if (voters[i].id != id)
-            continue;
-        *host = SLICE(voters[i].host);
-        *port = voters[i].port;
-        return true;
-    }
-    for (int i = 0; c && i < c->reg.n_endpoints; i++) {
-        if (names.n == 0 || !slice_eq(c->reg.endpoints[i].name, SLICE(names.v[0])))
-            continue;
-        *host = c->reg.endpoints[i].host;
-        *port = c->reg.endpoints[i].port;
-        return true;
-    }
-    return false;
-}
 
 /* At least 1: 0 means that the request has no time limit. */
 static int32_t time_left_ms(const struct channel_call *c)
@@ -92,45 +27,39 @@ static int32_t time_left_ms(const struct channel_call *c)
 }
 
 /* The timeout of one attempt. After it the call is sent again, to the leader of that time. */
-static int64_t try_ns(const struct channel_call *c)
+static int64_t attempt_timeout_ms(const struct channel_call *c)
 {
-    int64_t left = c->deadline - loop_now(c->channel->net->loop) + (int64_t)CHANNEL_GRACE_MS * NS_PER_MS;
-    int64_t most = config_int(c->channel->node->config, C_controller_socket_timeout_ms) * NS_PER_MS;
+    int64_t left = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS + CHANNEL_GRACE_MS;
+    int64_t most = config_int(c->channel->node->config, C_controller_socket_timeout_ms);
 
     if (most > 0 && left > most)
         left = most;
-    return left > NS_PER_MS ? left : NS_PER_MS;
+    return left > 1 ? left : 1;
 }
 
-static void call_send(struct msg *msg)
+static enum err attempt_prepare(struct node_call *attempt)
 {
-    struct channel_call *c = container_of(msg, struct channel_call, msg);
-    struct controller_channel *u = c->channel;
-    struct slice host;
-    uint16_t port;
+    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
+    enum err err = c->make && !c->made ? c->make(c) : E_OK;
 
-    c->err = u->closing ? E_CANCELED : client_open(u);
-    if (!c->err && !controller_address_find(u->net, c->to, &host, &port))
-        c->err = E_BROKER_NOT_AVAILABLE;
-    if (!c->err && c->make && !c->made)
-        c->err = c->make(c);
-    if (c->err) {
-        call_return(c);
-        return;
-    }
+    if (err)
+        return err;
     c->made = true;
     if (c->left_ms)
         *c->left_ms = time_left_ms(c);
-    client_place(u->client, c->to, host, port);
-    client_call_init(&c->call, c->api_key, client_node(c->to), c->in, c->arena);
-    if (c->version_min || c->version_max) {
-        c->call.version_min = c->version_min;
-        c->call.version_max = c->version_max;
-    }
-    c->call.timeout_ns = try_ns(c);
-    c->call.response_more = c->response_more;
-    c->call.done = call_answered;
-    client_send(u->client, &c->call);
+    attempt->in = c->in;
+    attempt->timeout_ms = attempt_timeout_ms(c);
+    return E_OK;
+}
+
+static void attempt_inspect(struct node_call *attempt)
+{
+    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
+
+    c->out = attempt->out;
+    c->version = attempt->version;
+    if (!attempt->err && c->read)
+        attempt->err = c->read(c);
 }
 
 /* ---- on the control loop ---- */
@@ -151,6 +80,7 @@ static void call_end(struct channel_call *c, enum err err)
 }
 
 static void call_try(struct channel_call *c);
+static void attempt_done(struct node_call *attempt);
 
 static void call_due(struct timer *timer)
 {
@@ -188,7 +118,14 @@ static void call_try(struct channel_call *c)
         list_remove(&c->link);
         list_add(&u->sent, &c->link);
         c->to = u->leader;
-        loop_post(u->net->loop, &c->msg, call_send);
+        c->attempt = (struct node_call){.to = to_node(c->to),
+                                        .api_key = c->api_key,
+                                        .arena = c->arena,
+                                        .response_more = c->response_more,
+                                        .prepare = attempt_prepare,
+                                        .inspect = attempt_inspect,
+                                        .done = attempt_done};
+        channel_send(u->channel, &c->attempt);
     }
 }
 
@@ -199,19 +136,16 @@ static bool is_retriable(enum err err)
            err == E_TIMEOUT || err == E_CANCELED || err == E_NOENT || err == E_BROKER_NOT_AVAILABLE;
 }
 
-static void call_returned(struct msg *msg)
+static void attempt_done(struct node_call *attempt)
 {
-    struct channel_call *c = container_of(msg, struct channel_call, msg);
-    int64_t retry_ms = CHANNEL_RETRY_MAX_MS;
+    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
 
-    if (!is_retriable(c->err)) {
-        call_end(c, c->err);
+    if (!is_retriable(attempt->err)) {
+        call_end(c, attempt->err);
         return;
     }
-    if (c->tries < 5 && CHANNEL_RETRY_MS << c->tries < CHANNEL_RETRY_MAX_MS)
-        retry_ms = CHANNEL_RETRY_MS << c->tries;
-    c->tries++;
-    c->retry_at = loop_now(c->channel->control) + retry_ms * NS_PER_MS;
+    c->retry_at = loop_now(c->channel->control) +
+                  backoff_ms(c->failures++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS) * NS_PER_MS;
     call_try(c);
 }
 
@@ -223,7 +157,7 @@ void controller_channel_send(struct controller_channel *u, struct channel_call *
     c->timer = (struct timer){.fire = call_due};
     list_init(&c->timer.link);
     c->to = -1;
-    c->tries = 0;
+    c->failures = 0;
     c->made = c->here = false;
     c->out = NULL;
     list_init(&c->link);
@@ -232,31 +166,7 @@ void controller_channel_send(struct controller_channel *u, struct channel_call *
 
 /* ---- changes of the leader ---- */
 
-/* Closes a node's connection; its calls come back and are sent again. */
-struct disconnect_message {
-    struct msg msg;
-    struct controller_channel *channel;
-    int32_t node;
-};
-
-static void disconnect_run(struct msg *msg)
-{
-    struct disconnect_message *h = container_of(msg, struct disconnect_message, msg);
-
-    if (h->channel->client && !h->channel->closing)
-        client_disconnect(h->channel->client, h->node);
-    heap_free(h->channel->node->heap, h);
-}
-
-static void disconnect(struct controller_channel *u, int32_t node)
-{
-    struct disconnect_message *h = heap_alloc(u->node->heap, sizeof(*h));
-
-    *h = (struct disconnect_message){.channel = u, .node = node};
-    loop_post(u->net->loop, &h->msg, disconnect_run);
-}
-
-/* A former leader that doesn't answer is disconnected after FORMER_LEADER_WAIT_MS. */
+/* A former leader that doesn't answer is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. */
 static void on_former_leader_silent(struct timer *timer)
 {
     struct controller_channel *u = container_of(timer, struct controller_channel, former_leader_timer);
@@ -268,7 +178,7 @@ static void on_former_leader_silent(struct timer *timer)
         const struct channel_call *c = container_of(it, struct channel_call, link);
 
         if (c->to != u->leader && c->to != last)
-            disconnect(u, c->to);
+            channel_cancel(u->channel, c->to);
         last = c->to;
     }
 }
@@ -296,48 +206,18 @@ void controller_channel_set_leader(struct controller_channel *u, int32_t leader)
     try_waiting(u);
     if (!list_empty(&u->sent))
         timer_set(u->control, &u->former_leader_timer,
-                  loop_now(u->control) + (int64_t)FORMER_LEADER_WAIT_MS * NS_PER_MS);
+                  loop_now(u->control) + FORMER_LEADER_WAIT_MS * NS_PER_MS);
 }
 
 /* ---- start and stop ---- */
-
-static void client_closed(void *arg)
-{
-    struct controller_channel *u = arg;
-
-    loop_return(&u->close);
-}
-
-static void close_run(struct msg *msg)
-{
-    struct controller_channel *u = container_of(msg, struct controller_channel, close);
-
-    u->closing = true;
-    if (u->client)
-        client_close(u->client, client_closed, u);
-    else
-        client_closed(u);
-}
-
-static void close_finished(struct msg *msg)
-{
-    struct controller_channel *u = container_of(msg, struct controller_channel, close);
-
-    u->closed = true;
-    loop_return(u->ended);
-}
 
 void controller_channel_stop(struct controller_channel *u, struct msg *call)
 {
     ASSERT(!u->ending);
     u->ending = true;
-    u->ended = call;
     timer_stop(&u->former_leader_timer);
     try_waiting(u);
-    if (u->net)
-        loop_call(u->control, u->net->loop, &u->close, close_run, close_finished);
-    else
-        close_finished(&u->close);
+    channel_stop(u->channel, call);
 }
 
 struct controller_channel *controller_channel_new(struct node *node, struct loop *control)
@@ -356,12 +236,21 @@ struct controller_channel *controller_channel_new(struct node *node, struct loop
 
 void controller_channel_open(struct controller_channel *u, struct net_loop *net)
 {
+    const struct channel_options o = {.home = u->control,
+                                      .net = net,
+                                      .to = DIAL_CONTROLLERS,
+                                      .timeout_ms = CHANNEL_GRACE_MS,
+                                      .ready = leader_apis_learn,
+                                      .ready_arg = u->node->leader_apis};
+
+    ASSERT(!u->ending);
     u->net = net;
+    u->channel = channel_new(&o, "broker-%d", u->node->id);
     try_waiting(u);
 }
 
 void controller_channel_drop(struct controller_channel *u)
 {
-    ASSERT(u->closed && list_empty(&u->waiting) && list_empty(&u->sent));
+    ASSERT(u->ending && list_empty(&u->waiting) && list_empty(&u->sent));
     heap_free(u->node->heap, u);
 }

@@ -10,15 +10,12 @@
  * Timeout: a call without an answer ends with E_REQUEST_TIMED_OUT. A call that has been sent may take
  *          CHANNEL_GRACE_MS longer: the controller has the same time limit, and its answer says more than this
  *          error. One attempt takes controller.socket.timeout.ms at most.
- * Retry:   a call whose answer was lost is sent again with the remaining time. A new leader gets it at once,
- *          the same leader after a delay. The controller then decides it again. */
+ * Retry:   a call whose response was lost is sent again with the remaining time. A new leader gets it at once,
+ *          the same leader after the back-off. The controller then decides it again. */
 #pragma once
-#include "broker/node/node.h"
-#include "broker/peer/client.h"
+#include "broker/peer/channel.h"
 
 enum {
-    CHANNEL_RETRY_MS = 20,      /* before the same leader is asked again; doubles each time */
-    CHANNEL_RETRY_MAX_MS = 500, /* up to this */
     CHANNEL_GRACE_MS = 2000,
     FORMER_LEADER_WAIT_MS = 500, /* how long answers of a former leader are awaited once there is a new one */
 };
@@ -28,11 +25,10 @@ struct controller_channel;
 struct channel_call {
     /* filled by the caller */
     int16_t api_key;
-    int16_t version_min, version_max; /* 0, 0: all versions */
     const void *in;
     struct arena *arena; /* without a limit */
     int64_t timeout_ms;
-    size_t response_more; /* as in struct client_call */
+    size_t response_more; /* as in struct node_call */
     /* fills `in` before the first attempt; NULL: it is filled already */
     enum err (*make)(struct channel_call *c);
     int32_t *left_ms; /* a field of `in` that gets the remaining time before each attempt; NULL: none */
@@ -50,10 +46,10 @@ struct channel_call {
     struct list link; /* in `waiting` or `sent` */
     struct msg msg;
     struct timer timer;
-    struct client_call call;
+    struct node_call attempt;
     int64_t deadline, retry_at;
     int32_t to;
-    int tries;
+    int failures;
     bool made;
 };
 
@@ -66,6 +62,3 @@ void controller_channel_send(struct controller_channel *u, struct channel_call *
 /* Ends all calls, also later ones, with E_NOT_CONTROLLER. Returns `call` when the NET loop isn't used any more. */
 void controller_channel_stop(struct controller_channel *u, struct msg *call);
 void controller_channel_drop(struct controller_channel *u);
-/* On a NET loop: the address of a controller, from controller.quorum.voters or its registration. Lent for
- * this callback. False: unknown. */
-bool controller_address_find(const struct net_loop *net, int32_t id, struct slice *host, uint16_t *port);

@@ -1,7 +1,6 @@
 #include "broker/peer/dial.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "base/version.h"
 #include "broker/net/listener_security.h"
 #include "broker/peer/client_security.h"
 #include <stdio.h>
@@ -49,23 +48,6 @@ void dial_renew(struct node *node, const struct config *c, enum dial_to to)
         TRACE(node->io, net_certificates_bad, own.listener, why);
 }
 
-struct client_options dial_options(struct net_loop *net, enum dial_to to, const char *client_id,
-                                   int64_t timeout_ms)
-{
-    const struct config *config = net->node->config;
-
-    return (struct client_options){
-        .io = net->node->io,
-        .net = net->loop,
-        .names = &net->names,
-        .client_id = client_id,
-        .software_version = WEIR_VERSION_TEXT,
-        .security = to == DIAL_BROKERS ? net->node->to_brokers : net->node->to_controllers,
-        .timeout_ns = timeout_ms * NS_PER_MS,
-        .setup_ns = config_int(config, C_socket_connection_setup_timeout_ms) * NS_PER_MS,
-        .setup_max_ns = config_int(config, C_socket_connection_setup_timeout_max_ms) * NS_PER_MS};
-}
-
 void dial_text(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)
 {
     ASSERT(host.len <= DIAL_HOST_MAX);
@@ -81,4 +63,41 @@ const struct endpoint *dial_broker(const struct node *node, const struct image_b
         if (slice_eq(b->reg.endpoints[i].name, SLICE(name)))
             return &b->reg.endpoints[i];
     return b->reg.n_endpoints > 0 ? &b->reg.endpoints[0] : NULL;
+}
+
+static const struct endpoint *controller_endpoint(const struct net_loop *net, int32_t id)
+{
+    const struct config_list names = config_list(net->node->config, C_controller_listener_names);
+    const struct image_controller *c = net->image ? image_controller(net->image, id) : NULL;
+
+    for (int i = 0; c && names.n > 0 && i < c->reg.n_endpoints; i++)
+        if (slice_eq(c->reg.endpoints[i].name, SLICE(names.v[0])))
+            return &c->reg.endpoints[i];
+    return NULL;
+}
+
+static const struct endpoint *broker_endpoint(const struct net_loop *net, int32_t id)
+{
+    const struct image_broker *b = net->image ? image_broker(net->image, id) : NULL;
+
+    return b ? dial_broker(net->node, b) : NULL;
+}
+
+bool dial_find(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host, uint16_t *port)
+{
+    int n;
+    const struct config_voter *voters = config_voters(net->node->config, &n);
+    const struct endpoint *e = to == DIAL_BROKERS ? broker_endpoint(net, id) : controller_endpoint(net, id);
+
+    for (int i = 0; to == DIAL_CONTROLLERS && i < n; i++)
+        if (voters[i].id == id) {
+            *host = SLICE(voters[i].host);
+            *port = voters[i].port;
+            return true;
+        }
+    if (e) {
+        *host = e->host;
+        *port = e->port;
+    }
+    return e != NULL;
 }

@@ -1,17 +1,13 @@
-/* Helps to connect to other nodes: common client options, a broker's endpoint, and the text form of an
- * address.
- * Loop:   any.
- * Memory: dial_options() doesn't copy client_id; client_new() does. */
+/* What a node needs to connect to others: their addresses, and its own certificates and logins.
+ * Loop: any, unless a function names one. */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/peer/client.h"
 
 enum { DIAL_HOST_MAX = 255, DIAL_TEXT_MAX = DIAL_HOST_MAX + 16 };
 
-/* Options from this node's settings; the caller fills the rest. */
 enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
-struct client_options dial_options(struct net_loop *net, enum dial_to to, const char *client_id,
-                                   int64_t timeout_ms);
+
 /* Reads this node's certificates and logins for connections to
  * other nodes. On a DISK loop, before the first connection. */
 enum err dial_security(struct node *node, char *why, size_t room);
@@ -21,5 +17,8 @@ const struct config_peers *dial_peers(const struct node *node, enum dial_to to);
 void dial_renew(struct node *node, const struct config *c, enum dial_to to);
 /* The endpoint for other brokers (config_brokers()), else the first one. NULL: none. */
 const struct endpoint *dial_broker(const struct node *node, const struct image_broker *b);
+/* On that NET loop: the address of a broker from its registration, or of a controller from controller.quorum.voters or else its
+ * registration. Lent for this callback. False: unknown. */
+bool dial_find(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host, uint16_t *port);
 /* host:port or [v6]:port; the host has at most DIAL_HOST_MAX characters. */
 void dial_text(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port);

@@ -70,8 +70,8 @@ static void update_post(struct leader_apis *r, const struct api_ranges *has)
     for (int i = 0; i < n->n_net; i++) {
         struct update *update = heap_alloc(n->heap, sizeof(*update));
 
-        *update = (struct update){.msg = {.run = update_run}, .to = n->net[i], .has = *has};
-        loop_post(n->net[i]->loop, &update->msg, update->msg.run);
+        *update = (struct update){.to = n->net[i], .has = *has};
+        loop_post(n->net[i]->loop, &update->msg, update_run);
     }
 }
 
@@ -127,7 +127,6 @@ void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsRe
     struct learned *learned = heap_alloc(r->node->heap, sizeof(*learned));
     struct api_ranges *c = &learned->entry.has;
 
-    learned->msg.run = learned_run;
     learned->leader_apis = r;
     learned->entry.controller = controller;
     c->known = true;
@@ -139,7 +138,7 @@ void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsRe
         if (h && (h->traits & FORWARDED) && !range_of(c, v->api_key))
             c->v[c->n++] = (struct api_range){v->api_key, v->min_version, v->max_version};
     }
-    loop_post(r->control, &learned->msg, learned->msg.run);
+    loop_post(r->control, &learned->msg, learned_run);
 }
 
 /* ---- start and stop ---- */

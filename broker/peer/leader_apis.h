@@ -22,7 +22,7 @@ enum { LEADER_APIS_BOOK = 32 };
 
 /* Before there are NET loops. */
 struct leader_apis *leader_apis_new(struct node *node, struct loop *control);
-/* client_options.ready, on net[0]; arg: the struct leader_apis. */
+/* channel_options.ready, on net[0]; arg: the struct leader_apis. */
 void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsResponse *has);
 /* On the control loop; -1: no leader is known. */
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader);

@@ -6,7 +6,7 @@ struct port_prober {
     struct node *node;
     struct loop *control;
     int n_running;
-    struct msg *ended;
+    struct msg *stopped;
     struct msg close;
     /* used by the NET loop */
     struct loop *net;
@@ -19,8 +19,8 @@ struct port_prober {
 
 static void check_stopped(struct port_prober *k)
 {
-    if (k->ended && k->n_running == 0)
-        loop_return(k->ended);
+    if (k->stopped && k->n_running == 0)
+        loop_return(k->stopped);
 }
 
 static void probe_finished(struct msg *msg)
@@ -31,11 +31,6 @@ static void probe_finished(struct msg *msg)
     k->n_running--;
     probe->done(probe); /* the caller may free it */
     check_stopped(k);
-}
-
-static void probe_post_result(struct port_probe *probe)
-{
-    loop_post(probe->prober->control, &probe->msg, probe_finished);
 }
 
 /* ---- on the NET loop ---- */
@@ -66,7 +61,7 @@ static void socket_closed(struct sock *s, enum err why)
     probe->refused = why == E_REFUSED;
     timer_stop(&probe->timer);
     list_remove(&probe->link);
-    probe_post_result(probe);
+    loop_return(&probe->msg);
 }
 
 static void on_timeout(struct timer *timer)
@@ -83,7 +78,7 @@ static void dial(struct lookup *l)
     struct port_prober *k = probe->prober;
 
     if (k->closing || l->n == 0) {
-        probe_post_result(probe);
+        loop_return(&probe->msg);
         return;
     }
     list_add(&k->dialling, &probe->link);
@@ -116,27 +111,27 @@ static void close_all(struct msg *msg)
     k->closing = true;
     list_each_safe (it, &k->dialling)
         socket_close(&container_of(it, struct port_probe, link)->sock);
-    loop_post(k->control, &k->close, all_closed);
+    loop_return(msg);
 }
 
 /* ---- on the control loop ---- */
 
 void port_prober_start(struct port_prober *k, struct port_probe *probe)
 {
-    ASSERT(k->net && !k->ended);
+    ASSERT(k->net && !k->stopped);
     probe->prober = k;
     probe->refused = false;
     k->n_running++;
-    loop_post(k->net, &probe->msg, lookup_run);
+    loop_call(k->control, k->net, &probe->msg, lookup_run, probe_finished);
 }
 
-void port_prober_stop(struct port_prober *k, struct msg *ended)
+void port_prober_stop(struct port_prober *k, struct msg *call)
 {
-    ASSERT(!k->ended);
-    k->ended = ended;
+    ASSERT(!k->stopped);
+    k->stopped = call;
     if (k->net) {
         k->n_running++;
-        loop_post(k->net, &k->close, close_all);
+        loop_call(k->control, k->net, &k->close, close_all, all_closed);
     }
     check_stopped(k);
 }

@@ -29,7 +29,6 @@ struct port_probe {
 struct port_prober *port_prober_new(struct node *node, struct loop *control);
 void port_prober_open(struct port_prober *k, struct net_loop *net); /* call it before the first probe */
 void port_prober_start(struct port_prober *k, struct port_probe *one);
-/* Starts no more probes; those in progress end soon. Then `ended` is posted to the control loop. Call it
- * once. */
-void port_prober_stop(struct port_prober *k, struct msg *ended);
+/* Starts no more probes; those in progress end soon. Then `call` is returned. Call it once. */
+void port_prober_stop(struct port_prober *k, struct msg *call);
 void port_prober_drop(struct port_prober *k);

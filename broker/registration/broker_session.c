@@ -1,13 +1,10 @@
 #include "broker/registration/broker_session.h"
 #include "base/check.h"
+#include "broker/peer/backoff.h"
 
 static int64_t retry_ms(const struct broker_session *s)
 {
-    int64_t ms = SESSION_RETRY_MAX_MS;
-
-    if (s->tries < 16 && (int64_t)SESSION_RETRY_MS << s->tries < SESSION_RETRY_MAX_MS)
-        ms = (int64_t)SESSION_RETRY_MS << s->tries;
-    return ms;
+    return backoff_ms(s->tries, SESSION_RETRY_MS, SESSION_RETRY_MAX_MS);
 }
 
 static void end(struct broker_session *s, enum broker_session_state how)

@@ -1,15 +1,14 @@
 #include "broker/replica/fetcher.h"
 #include "base/call.h"
 #include "broker/node/lost_brokers.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/backoff.h"
+#include "broker/peer/channel.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/throttle.h"
 #include "proto_gen.h"
-#include <stdio.h>
 
 enum {
     FRESH_WAIT_MS = 10, /* how long a partition that begins may wait behind others that began before it */
-    REST_MS = 2,        /* after an error; doubled with each, up to replica.fetch.backoff.ms */
     VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
     NO_SESSION = -1,
     THROTTLE_LOOK_MS = 100, /* how often a stream that waits checks whether the rate has changed */
@@ -35,79 +34,22 @@ struct fetch_stream {
     bool left;             /* a partition left the stream since the last request */
     int32_t batch_max;     /* the largest max.message.bytes of the partitions in the session */
     bool large; /* the last response was too large; while `busy`, it has node.fetches_large_batch */
-    bool busy, backing_off;
-    int64_t rest_ms;
-    struct timer rest;
-    struct msg msg;
+    bool busy;
+    struct backoff backoff; /* after errors; its timer also serves the other waits of the stream */
     struct arena arena;
     struct FetchRequest *in;
-    struct client_call call;
+    struct node_call call;
 };
 
 struct fetchers {
     struct partitions *ps;
-    struct net_loop *net;                 /* NULL: nothing was followed yet */
-    struct client *clients[STREAM_KINDS]; /* the NET loop's */
-    char client_id[32];
+    struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
     struct list streams;
-    int busy; /* streams with a request on the NET loop */
     bool stopping;
-    int closing; /* clients, on the NET loop */
-    struct msg msg;
-    struct msg *stopped;
 };
 
 static void stream_go(struct fetch_stream *s);
-
-/* ---- on the NET loop ---- */
-
-static void stream_answered(struct msg *msg);
-
-static void call_home(struct fetch_stream *s)
-{
-    loop_post(s->fetchers->ps->disk->loop, &s->msg, stream_answered);
-}
-
-static void call_done(struct client_call *call)
-{
-    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
-    struct net_loop *net = s->fetchers->net;
-
-    if (call->err == E_EOF || call->err == E_RESET)
-        lost_brokers_add(net->node->lost_brokers, s->leader, loop_now(net->loop));
-    else if (!call->err)
-        lost_brokers_remove(net->node->lost_brokers, s->leader);
-    call_home(s);
-}
-
-static enum err client_make(struct fetchers *f, enum stream_kind kind)
-{
-    struct client_options o;
-
-    if (f->clients[kind])
-        return E_OK;
-    o = dial_options(f->net, DIAL_BROKERS, f->client_id,
-                     config_int(f->net->node->config, C_replica_socket_timeout_ms));
-    return client_new(&o, &f->clients[kind]);
-}
-
-static void stream_send(struct msg *msg)
-{
-    struct fetch_stream *s = container_of(msg, struct fetch_stream, msg);
-    struct fetchers *f = s->fetchers;
-    const struct image_broker *b = f->net->image ? image_broker(f->net->image, s->leader) : NULL;
-    const struct endpoint *at = b ? dial_broker(f->net->node, b) : NULL;
-    struct client *client;
-
-    s->call.err = at ? client_make(f, s->kind) : E_BROKER_NOT_AVAILABLE;
-    if (s->call.err) {
-        call_home(s);
-        return;
-    }
-    client = f->clients[s->kind];
-    client_place(client, s->leader, at->host, at->port);
-    client_send(client, &s->call);
-}
+static void stream_answered(struct node_call *call);
 
 /* ---- asking ---- */
 
@@ -195,14 +137,47 @@ static void request_make(struct fetch_stream *s)
         list_take(&s->told, &s->followed);
 }
 
+/* Runs on the NET loop, so that a busy disk doesn't delay the report of a lost leader. */
+static void leader_note(struct node_call *call)
+{
+    const struct fetch_stream *s = container_of(call, struct fetch_stream, call);
+    const struct net_loop *net = net_of_disk(s->fetchers->ps->disk);
+
+    if (call->err == E_EOF || call->err == E_RESET)
+        lost_brokers_add(net->node->lost_brokers, s->leader, loop_now(net->loop));
+    else if (!call->err)
+        lost_brokers_remove(net->node->lost_brokers, s->leader);
+}
+
+static struct channel *channel_of(const struct fetch_stream *s)
+{
+    struct channel **channel = &s->fetchers->channels[s->kind];
+    const struct disk_loop *disk = s->fetchers->ps->disk;
+
+    if (!*channel) {
+        const struct channel_options o = {.home = disk->loop,
+                                          .net = net_of_disk(disk),
+                                          .to = DIAL_BROKERS,
+                                          .timeout_ms =
+                                              config_int(disk->node->config, C_replica_socket_timeout_ms)};
+
+        *channel = channel_new(&o, "broker-%d-fetcher-%d", disk->node->id, disk->index);
+    }
+    return *channel;
+}
+
 /* The leader sends its first batch whole, even if that is more than was asked for. */
 static void call_make(struct fetch_stream *s)
 {
     const struct partitions *ps = s->fetchers->ps;
 
-    client_call_init(&s->call, API_Fetch, client_node(s->leader), s->in, &s->arena);
-    s->call.version_min = VERSION_MIN;
-    s->call.done = call_done;
+    s->call = (struct node_call){.to = to_node(s->leader),
+                                 .api_key = API_Fetch,
+                                 .version_min = VERSION_MIN,
+                                 .in = s->in,
+                                 .arena = &s->arena,
+                                 .inspect = leader_note,
+                                 .done = stream_answered};
     s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
     s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
     if (s->large)
@@ -273,8 +248,7 @@ static void stream_wait(struct fetch_stream *s, int64_t ns)
 {
     struct loop *loop = s->fetchers->ps->disk->loop;
 
-    s->backing_off = true;
-    timer_set(loop, &s->rest, loop_now(loop) + ns);
+    timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
 }
 
 /* Returns true if the rate is used up. A timer continues the stream then. */
@@ -294,7 +268,7 @@ static void stream_go(struct fetch_stream *s)
 {
     struct fetchers *f = s->fetchers;
 
-    if (s->busy || s->backing_off || f->stopping)
+    if (s->busy || backoff_is_waiting(&s->backoff) || f->stopping)
         return;
     if (s->kind == STREAM_STEADY)
         ready_take(s);
@@ -309,13 +283,10 @@ static void stream_go(struct fetch_stream *s)
         stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
         return;
     }
-    if (!f->net)
-        f->net = net_of_disk(f->ps->disk);
     request_make(s);
     call_make(s);
     s->busy = true;
-    f->busy++;
-    loop_post(f->net->loop, &s->msg, stream_send);
+    channel_send(channel_of(s), &s->call);
 }
 
 /* ---- what the leader says ---- */
@@ -432,7 +403,7 @@ static void throttle_count(const struct fetch_stream *s, struct slice records)
         throttle_add(&disk->node->throttles->follower, &rate, (int64_t)records.len, loop_now(disk->loop));
 }
 
-/* true: there was an error, after which the stream rests. */
+/* true: there was an error, after which the stream backs off. */
 static bool part_answered(struct fetch_stream *s, const struct uuid *topic,
                           const struct FetchResponse_PartitionData *in)
 {
@@ -472,22 +443,9 @@ static bool part_answered(struct fetch_stream *s, const struct uuid *topic,
     return true;
 }
 
-static void rest_over(struct timer *t)
+static void wait_over(struct timer *t)
 {
-    struct fetch_stream *s = container_of(t, struct fetch_stream, rest);
-
-    s->backing_off = false;
-    stream_go(s);
-}
-
-static void stream_rest(struct fetch_stream *s)
-{
-    const struct disk_loop *disk = s->fetchers->ps->disk;
-    int64_t most = config_int(disk->config, C_replica_fetch_backoff_ms);
-
-    s->rest_ms = s->rest_ms ? 2 * s->rest_ms : REST_MS;
-    s->rest_ms = s->rest_ms < most ? s->rest_ms : most;
-    stream_wait(s, s->rest_ms * NS_PER_MS);
+    stream_go(container_of(t, struct fetch_stream, backoff.timer));
 }
 
 /* true: the leader has forgotten the session, so the same is asked again with all partitions. */
@@ -518,14 +476,13 @@ static void call_over(struct fetch_stream *s)
     s->busy = false;
 }
 
-static void stream_answered(struct msg *msg)
+static void stream_answered(struct node_call *call)
 {
-    struct fetch_stream *s = container_of(msg, struct fetch_stream, msg);
+    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
     struct fetchers *f = s->fetchers;
     const struct FetchResponse *out = s->call.err ? NULL : s->call.out;
     bool failed = !out || out->error_code;
 
-    f->busy--;
     if (f->stopping)
         return;
     if (session_answered(s, out)) {
@@ -539,9 +496,9 @@ static void stream_answered(struct msg *msg)
     call_over(s);
     unsynced_flush(f->ps); /* the next request says that it is on disk */
     if (failed)
-        stream_rest(s);
+        backoff_wait(&s->backoff, f->ps->disk->loop);
     else
-        s->rest_ms = 0;
+        backoff_reset(&s->backoff);
     if (s->kind != STREAM_STEADY)
         stream_go(stream_of(f, s->leader, STREAM_STEADY));
     stream_go(s);
@@ -567,8 +524,8 @@ static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind
     s->kind = kind;
     list_init(&s->followed);
     list_init(&s->told);
-    list_init(&s->rest.link);
-    s->rest.fire = rest_over;
+    backoff_init(&s->backoff, wait_over);
+    s->backoff.max_ms = config_int(f->ps->disk->config, C_replica_fetch_backoff_ms);
     arena_init(&s->arena, f->ps->heap, SIZE_MAX);
     list_add(&f->streams, &s->link);
 }
@@ -587,11 +544,7 @@ void fetchers_update(struct fetchers *f, struct partition *p)
     p->following.lags = true;
     s = stream_of(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
     follow_by(s, p);
-    if (s->backing_off) { /* that was for others */
-        timer_stop(&s->rest);
-        s->backing_off = false;
-    }
-    s->rest_ms = 0;
+    backoff_reset(&s->backoff); /* that was for other partitions */
     stream_go(s);
 }
 
@@ -602,54 +555,24 @@ struct fetchers *fetchers_new(struct partitions *ps)
     struct fetchers *f = heap_alloc(ps->heap, sizeof(*f));
 
     f->ps = ps;
-    snprintf(f->client_id, sizeof(f->client_id), "broker-%d-fetcher-%d", ps->disk->node->id, ps->disk->index);
     list_init(&f->streams);
     return f;
 }
 
-static void stopped_home(struct msg *msg)
-{
-    struct fetchers *f = container_of(msg, struct fetchers, msg);
-
-    loop_return(f->stopped);
-}
-
-static void client_closed(void *arg)
-{
-    struct fetchers *f = arg;
-
-    if (--f->closing > 0)
-        return;
-    loop_post(f->ps->disk->loop, &f->msg, stopped_home);
-}
-
-/* On the NET loop: calls under way end with E_CANCELED, before a client is gone. */
-static void clients_close(struct msg *msg)
-{
-    struct fetchers *f = container_of(msg, struct fetchers, msg);
-
-    f->closing = 1;
-    for (int i = 0; i < STREAM_KINDS; i++)
-        if (f->clients[i]) {
-            f->closing++;
-            client_close(f->clients[i], client_closed, f);
-            f->clients[i] = NULL;
-        }
-    client_closed(f);
-}
-
 void fetchers_stop(struct fetchers *f, struct msg *call)
 {
+    struct call_group *g = call_group_new(f->ps->heap, f->ps->disk->loop, call);
+
     f->stopping = true;
-    f->stopped = call;
     list_each (it, &f->streams)
-        timer_stop(&container_of(it, struct fetch_stream, link)->rest);
-    loop_post(f->net ? f->net->loop : f->ps->disk->loop, &f->msg, f->net ? clients_close : stopped_home);
+        backoff_reset(&container_of(it, struct fetch_stream, link)->backoff);
+    for (int kind = 0; kind < STREAM_KINDS; kind++)
+        channel_stop(f->channels[kind], call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 void fetchers_drop(struct fetchers *f)
 {
-    ASSERT(f->busy == 0);
     list_each_safe (it, &f->streams) {
         struct fetch_stream *s = container_of(it, struct fetch_stream, link);
 

@@ -1,8 +1,8 @@
 /* Copies records from the leaders to the follower replicas of one DISK loop.
  *
  *     DISK loop                              NET loop
- *     stream ───────── FetchRequest ───────► client ──► leader
- *     append, high watermark, next request ◄ client ◄── leader
+ *     stream ───────── FetchRequest ───────► channel ─► leader
+ *     append, high watermark, next request ◄ channel ◄─ leader
  *
  * For each leader there are three streams. Each has a connection of its own, because answers leave a connection in
  * order:
@@ -15,7 +15,7 @@
  * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader answers
  * only with partitions that have news.
  *
- * Loop:   the partitions' DISK loop; the client is on one NET loop.
+ * Loop:   the partitions' DISK loop; the connections are on one NET loop.
  * Memory: one answer for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
  *         can have a larger batch if that setting was lowered later. The stream drops such an answer and fetches it again,
  *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.

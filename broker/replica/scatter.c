@@ -10,7 +10,7 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     struct scatter *s = arena_alloc(&r->arena, sizeof(*s));
 
     s->request = r;
-    s->sender = r->conn;
+    s->sender = r->conn ? (const void *)r->conn : r; /* without a connection it waits behind no other */
     s->each = each;
     s->pass = pass;
     s->done = done;

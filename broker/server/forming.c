@@ -3,20 +3,20 @@
 #include "broker/server/forming.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
+#include "broker/peer/channel.h"
 #include "broker/peer/client_security.h"
-#include "broker/peer/dial.h"
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
-enum { ASK_AGAIN_MS = 300, ANSWER_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
+enum { POLL_MS = 300, ANSWER_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
 
 struct asked {
     struct forming *forming;
     struct machine *machine;
     int32_t node; /* -1: any */
     char name[DIAL_TEXT_MAX], cluster_id[64], text[400], holder[DIAL_TEXT_MAX];
-    struct client *client;
-    struct client_call call;
+    struct channel *channel; /* one for each, so that node_call_why() is about this machine */
+    struct node_call call;
     struct NodeIdentityRequest in;
     struct arena arena;
     bool asking;
@@ -37,8 +37,7 @@ struct forming {
     struct timer timer;
     int64_t quiet_until, remind;
     char said[sizeof(((struct forming_decision *)0)->why)];
-    struct msg begin, signal, cancel, end, net_stop;
-    int open;      /* clients and the network, which must close before the end */
+    struct msg begin, signal, cancel, end;
     bool ending;   /* the NET loop's */
     bool canceled; /* the control loop's */
     bool closed;   /* the same: the network has closed, and its loop ends */
@@ -95,24 +94,20 @@ static void network_closed(struct msg *msg)
     loop_stop(f->net.loop, call_begin(f->control, &f->end, finished));
 }
 
-static void part_closed(void *arg)
+/* On the NET loop. */
+static void connections_closed(struct msg *call)
 {
-    struct forming *f = arg;
+    struct forming *f = container_of(call, struct forming, end);
 
-    if (--f->open > 0)
-        return;
     host_lookup_stop(&f->net.names);
     loop_post(f->control, &f->end, network_closed);
-}
-
-static void net_stopped(struct msg *call)
-{
-    part_closed(container_of(call, struct forming, net_stop));
 }
 
 /* On the NET loop. Later calls have no effect: the first result counts. */
 static void finish(struct forming *f, enum err err, const char *cluster_id)
 {
+    struct call_group *g;
+
     if (f->ending)
         return;
     f->ending = true;
@@ -120,13 +115,11 @@ static void finish(struct forming *f, enum err err, const char *cluster_id)
     snprintf(f->cluster_id, sizeof(f->cluster_id), "%s", cluster_id);
     timer_stop(&f->timer);
     listeners_close(f->node.net_shared);
-    f->open = 1;
+    g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, connections_closed));
     for (int i = 0; i < f->n; i++)
-        if (f->v[i].client) {
-            f->open++;
-            client_close(f->v[i].client, part_closed, f);
-        }
-    net_stop(f->net.net, 0, call_begin(f->net.loop, &f->net_stop, net_stopped));
+        channel_stop(f->v[i].channel, call_group_add(g, NULL));
+    net_stop(f->net.net, 0, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 static void cancel(struct msg *msg)
@@ -236,9 +229,9 @@ static bool is_insecure(enum err err)
            err == E_ILLEGAL_SASL_STATE;
 }
 
-static void answered(struct client_call *call)
+static void answered(struct node_call *call)
 {
-    struct asked *a = call->arg;
+    struct asked *a = container_of(call, struct asked, call);
     char why[sizeof(a->text)];
 
     a->asking = false;
@@ -247,7 +240,7 @@ static void answered(struct client_call *call)
     } else if (is_insecure(call->err)) {
         snprintf(why, sizeof(why),
                  "can't be trusted: %s. With secure=true all nodes need the same authority.pem",
-                 client_why(a->client));
+                 node_call_why(call));
         unfit(a, why);
     } else if (call->err) {
         a->machine->state = MACHINE_SILENT;
@@ -260,12 +253,13 @@ static void answered(struct client_call *call)
 static void ask(struct asked *a)
 {
     arena_reset(&a->arena);
-    client_call_init(&a->call, API_NodeIdentity, client_any(), &a->in, &a->arena);
-    a->call.timeout_ns = ANSWER_MS * NS_PER_MS;
-    a->call.done = answered;
-    a->call.arg = a;
+    a->call = (struct node_call){.to = to_address(a->name),
+                                 .api_key = API_NodeIdentity,
+                                 .in = &a->in,
+                                 .arena = &a->arena,
+                                 .done = answered};
     a->asking = true;
-    client_send(a->client, &a->call);
+    channel_send(a->channel, &a->call);
 }
 
 static void ask_all(struct timer *timer)
@@ -277,24 +271,10 @@ static void ask_all(struct timer *timer)
             ask(&f->v[i]);
     look(f);
     if (!f->ending)
-        timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + ASK_AGAIN_MS * NS_PER_MS);
+        timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + POLL_MS * NS_PER_MS);
 }
 
 /* ---- the beginning ---- */
-
-static enum err clients_open(struct forming *f)
-{
-    for (int i = 0; i < f->n; i++) {
-        struct client_options o = dial_options(&f->net, DIAL_CONTROLLERS, "weir", ANSWER_MS);
-        enum err err;
-
-        o.bootstrap = f->v[i].name;
-        err = i == f->self ? E_OK : client_new(&o, &f->v[i].client);
-        if (err)
-            return err;
-    }
-    return E_OK;
-}
 
 /* On the NET loop. */
 static void begin_network(struct msg *msg)
@@ -302,19 +282,19 @@ static void begin_network(struct msg *msg)
     struct forming *f = container_of(msg, struct forming, begin);
     const struct config_listener *l = f->listener.config;
     enum err err = l ? listeners_open(f->node.net_shared, &f->net, &f->listener, 1) : E_OK;
+    const struct channel_options o = {
+        .home = f->net.loop, .net = &f->net, .to = DIAL_CONTROLLERS, .timeout_ms = ANSWER_MS};
     char why[400];
 
     if (err) {
         snprintf(why, sizeof(why), "listener %s://%.300s:%u could not be opened (%s)", l->name, l->host,
                  l->port, err_text(err));
         TRACE(f->node.io, server_failed, why);
-    } else {
-        err = clients_open(f);
-    }
-    if (err) {
         finish(f, err, "");
         return;
     }
+    for (int i = 0; i < f->n; i++)
+        f->v[i].channel = channel_new(&o, "weir");
     f->timer.fire = ask_all;
     f->quiet_until = loop_now(f->net.loop) + QUIET_MS * NS_PER_MS;
     ask_all(&f->timer);

@@ -14,20 +14,17 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "broker/peer/client.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/backoff.h"
+#include "broker/peer/channel.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport.h"
 #include "metadata/batches.h"
 #include "proto_gen.h"
-#include <stdio.h>
 
 enum {
     SOURCES_MAX = 64,
     SOURCE_SKIP_MS = 1000,
     LEADERLESS_MS = 3000, /* longer than an election takes */
-    RETRY_FIRST_MS = 20,
-    RETRY_MAX_MS = 500,
     VERSION_MIN = 17
 };
 
@@ -35,8 +32,6 @@ enum { SOURCE_REPLACED = -1 };
 struct source {
     int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown; or SOURCE_REPLACED */
     char *at;     /* host:port */
-    struct client *client;
-    struct client *bulk; /* for pieces of snapshots, which take longer; NULL before the first one */
     int64_t skip_until;
 };
 
@@ -44,7 +39,7 @@ struct log_fetch {
     struct msg msg;
     int64_t offset;
     int32_t epoch;
-    struct client_call call;
+    struct node_call call;
     struct arena arena;
     struct quorum_fetched result;
 };
@@ -55,7 +50,7 @@ struct snapshot_fetch {
     int32_t from;
     struct snapshot_id id;
     int64_t at;
-    struct client_call call;
+    struct node_call call;
     struct arena arena;
     enum err err;
     int64_t size;
@@ -72,18 +67,18 @@ struct metadata_fetch_client {
     bool stopping; /* set and read by the control loop */
     struct log_fetch log_fetch;
     /* ---- net[0] ---- */
+    struct channel *log_channel;
+    struct channel *snapshot_channel; /* its calls take longer */
     struct source sources[SOURCES_MAX];
     int n;
-    int at;         /* index of the voter that was asked last */
-    int logged;     /* the voter that the log last named; -1: none */
-    int32_t leader; /* as the last answer said; -1: none */
-    struct timer retry;
-    int64_t wait_ms;
+    int at;                 /* index of the voter that was asked last */
+    int logged;             /* the voter that the log last named; -1: none */
+    int32_t leader;         /* as the last answer said; -1: none */
+    struct backoff backoff; /* when all voters are skipped */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
     int64_t leaderless_since;
     int64_t useful_offset; /* the offset at which the last answer had records; -1: it had none */
     bool ending;
-    int n_clients;
     struct msg stop;
     struct msg *stopped;
 };
@@ -170,21 +165,6 @@ static void sources_from_settings(struct metadata_fetch_client *f)
         source_add(f, -2 - i, servers.v[i]);
 }
 
-static struct client *client_of(struct metadata_fetch_client *f, const struct source *s,
-                                struct client **client, int64_t ms)
-{
-    if (!*client) {
-        struct client_options o = dial_options(f->first, DIAL_CONTROLLERS, "metadata-fetch", ms);
-        enum err err;
-
-        o.bootstrap = s->at;
-        err = client_new(&o, client);
-        ASSERT(!err); /* the settings were checked when they were read */
-        f->n_clients++;
-    }
-    return *client;
-}
-
 /* Prefers the leader, then the voter that answered last, then the next one. -1: all are skipped. */
 static int source_choose(const struct metadata_fetch_client *f)
 {
@@ -204,7 +184,7 @@ static int source_choose(const struct metadata_fetch_client *f)
 
 /* ---- fetching the log ---- */
 
-static void fetch_answered(struct client_call *call);
+static void fetch_done(struct node_call *call);
 static void fetch_send(struct metadata_fetch_client *f);
 
 static void fetch_deliver(struct msg *msg)
@@ -213,11 +193,6 @@ static void fetch_deliver(struct msg *msg)
 
     if (!f->stopping)
         f->ops.fetched(f->ops.arg, &f->log_fetch.result); /* may start the next fetch */
-}
-
-static void fetch_return(struct metadata_fetch_client *f)
-{
-    loop_post(f->control, &f->log_fetch.msg, fetch_deliver);
 }
 
 static struct metadata_reader reader_of(const struct metadata_fetch_client *f)
@@ -240,9 +215,7 @@ static const struct FetchRequest *fetch_request(struct metadata_fetch_client *f)
 
 static void on_retry(struct timer *timer)
 {
-    struct metadata_fetch_client *f = container_of(timer, struct metadata_fetch_client, retry);
-
-    fetch_send(f);
+    fetch_send(container_of(timer, struct metadata_fetch_client, backoff.timer));
 }
 
 static void fetch_send(struct metadata_fetch_client *f)
@@ -254,20 +227,21 @@ static void fetch_send(struct metadata_fetch_client *f)
         sources_from_metadata(f);
         for (int i = 0; i < f->n; i++)
             f->sources[i].skip_until = 0;
-        timer_set(f->net, &f->retry, loop_now(f->net) + f->wait_ms * NS_PER_MS);
-        f->wait_ms = 2 * f->wait_ms < RETRY_MAX_MS ? 2 * f->wait_ms : RETRY_MAX_MS;
+        backoff_wait(&f->backoff, f->net);
         return;
     }
     f->at = at;
     arena_reset(&q->arena);
-    client_call_init(&q->call, API_Fetch, client_any(), fetch_request(f), &q->arena);
-    q->call.version_min = VERSION_MIN;
+    q->call = (struct node_call){.to = to_address(f->sources[at].at),
+                                 .api_key = API_Fetch,
+                                 .version_min = VERSION_MIN,
+                                 .in = fetch_request(f),
+                                 .arena = &q->arena,
+                                 .done = fetch_done};
     /* The first batch comes whole. One that is larger than this couldn't be replayed. */
     q->call.records_max =
         (size_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes) + BATCHES_MEMORY_MAX;
-    q->call.done = fetch_answered;
-    q->call.arg = f;
-    client_send(client_of(f, &f->sources[at], &f->sources[at].client, METADATA_FETCH_CALL_MS), &q->call);
+    channel_send(f->log_channel, &q->call);
 }
 
 static void source_skip(struct metadata_fetch_client *f)
@@ -282,7 +256,7 @@ static void source_failed(struct metadata_fetch_client *f, enum err why)
 {
     struct source *s = &f->sources[f->at];
 
-    if (f->logged == f->at || f->wait_ms == RETRY_FIRST_MS)
+    if (f->logged == f->at || f->backoff.failures == 0)
         TRACE(f->node->io, metadata_fetch_lost, s->at, err_text(why));
     source_skip(f);
     fetch_send(f);
@@ -301,7 +275,7 @@ static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const 
 }
 
 /* Reads the answer for the metadata partition. After an error another voter is asked. */
-static enum err answer_read(struct metadata_fetch_client *f, const struct FetchResponse *out)
+static enum err response_read(struct metadata_fetch_client *f, const struct FetchResponse *out)
 {
     struct log_fetch *q = &f->log_fetch;
     const struct FetchResponse_PartitionData *p;
@@ -339,10 +313,10 @@ static void check_leaderless(struct metadata_fetch_client *f)
         source_skip(f);
 }
 
-static void fetch_answered(struct client_call *call)
+static void fetch_done(struct node_call *call)
 {
-    struct metadata_fetch_client *f = call->arg;
-    enum err err = call->err ? call->err : answer_read(f, call->out);
+    struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, log_fetch.call);
+    enum err err = call->err ? call->err : response_read(f, call->out);
 
     if (f->ending)
         return;
@@ -350,7 +324,7 @@ static void fetch_answered(struct client_call *call)
         source_failed(f, err);
         return;
     }
-    f->wait_ms = RETRY_FIRST_MS;
+    backoff_reset(&f->backoff);
     if (f->logged != f->at)
         TRACE(f->node->io, metadata_fetch_from, f->sources[f->at].at);
     f->logged = f->at;
@@ -358,15 +332,13 @@ static void fetch_answered(struct client_call *call)
                            ? f->log_fetch.offset
                            : -1;
     check_leaderless(f);
-    fetch_return(f);
+    loop_return(&f->log_fetch.msg);
 }
 
 static void fetch_run(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
 
-    if (f->ending)
-        return;
     /* If that voter's records at this offset were damaged, another voter is asked. */
     if (f->useful_offset == f->log_fetch.offset)
         source_skip(f);
@@ -379,7 +351,7 @@ void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t
         return;
     f->log_fetch.offset = offset;
     f->log_fetch.epoch = epoch;
-    loop_post(f->net, &f->log_fetch.msg, fetch_run);
+    loop_call(f->control, f->net, &f->log_fetch.msg, fetch_run, fetch_deliver);
 }
 
 /* ---- pieces of a snapshot ---- */
@@ -398,12 +370,12 @@ static void snapshot_deliver(struct msg *msg)
 static void snapshot_return(struct snapshot_fetch *p, enum err err)
 {
     p->err = err;
-    loop_post(p->fetch_client->control, &p->msg, snapshot_deliver);
+    loop_return(&p->msg);
 }
 
-static void snapshot_answered(struct client_call *call)
+static void snapshot_done(struct node_call *call)
 {
-    struct snapshot_fetch *p = call->arg;
+    struct snapshot_fetch *p = container_of(call, struct snapshot_fetch, call);
 
     snapshot_return(p, call->err ? call->err
                                  : snapshot_piece_read(call->out, p->id, p->at, &p->size, &p->bytes));
@@ -421,16 +393,18 @@ static void snapshot_run(struct msg *msg)
         sources_from_metadata(f);
         at = source_of(f, p->from);
     }
-    if (at < 0 || f->ending) {
+    if (at < 0) {
         snapshot_return(p, E_BROKER_NOT_AVAILABLE);
         return;
     }
-    client_call_init(&p->call, API_FetchSnapshot, client_any(),
-                     snapshot_request(&p->arena, &me, p->id, p->at, max_bytes), &p->arena);
-    p->call.records_max = (size_t)max_bytes;
-    p->call.done = snapshot_answered;
-    p->call.arg = p;
-    client_send(client_of(f, &f->sources[at], &f->sources[at].bulk, SNAPSHOT_FETCH_CALL_MS), &p->call);
+    p->call = (struct node_call){.to = to_address(f->sources[at].at),
+                                 .api_key = API_FetchSnapshot,
+                                 .in = snapshot_request(&p->arena, &me, p->id, p->at, max_bytes),
+                                 .arena = &p->arena,
+                                 .timeout_ms = SNAPSHOT_FETCH_CALL_MS,
+                                 .records_max = (size_t)max_bytes,
+                                 .done = snapshot_done};
+    channel_send(f->snapshot_channel, &p->call);
 }
 
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id, int64_t at)
@@ -445,7 +419,7 @@ void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, stru
     p->id = id;
     p->at = at;
     arena_init(&p->arena, f->node->heap, SIZE_MAX);
-    loop_post(f->net, &p->msg, snapshot_run);
+    loop_call(f->control, f->net, &p->msg, snapshot_run, snapshot_deliver);
 }
 
 /* ---- start and stop ---- */
@@ -456,6 +430,10 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
                                                           const struct metadata_fetch_ops *ops)
 {
     struct metadata_fetch_client *f = heap_alloc(node->heap, sizeof(*f));
+    const struct channel_options o = {.home = node->net[0]->loop,
+                                      .net = node->net[0],
+                                      .to = DIAL_CONTROLLERS,
+                                      .timeout_ms = METADATA_FETCH_CALL_MS};
 
     f->node = node;
     f->control = control;
@@ -466,8 +444,9 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
     f->ops = *ops;
     f->leader = f->logged = -1;
     f->useful_offset = -1;
-    f->wait_ms = RETRY_FIRST_MS;
-    f->retry.fire = on_retry;
+    f->log_channel = channel_new(&o, "metadata-fetch");
+    f->snapshot_channel = channel_new(&o, "metadata-fetch");
+    backoff_init(&f->backoff, on_retry);
     arena_init(&f->log_fetch.arena, node->heap, SIZE_MAX);
     sources_from_settings(f);
     return f;
@@ -486,40 +465,21 @@ static void fetch_client_free(struct msg *msg)
     loop_return(stopped);
 }
 
-static void all_closed(struct metadata_fetch_client *f)
+static void stop_run(struct msg *call)
 {
-    loop_post(f->control, &f->stop, fetch_client_free);
-}
-
-static void client_closed(void *arg)
-{
-    struct metadata_fetch_client *f = arg;
-
-    if (--f->n_clients == 0)
-        all_closed(f);
-}
-
-static void stop_run(struct msg *msg)
-{
-    struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, stop);
+    struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, stop);
+    struct call_group *g = call_group_new(f->node->heap, f->net, call);
 
     f->ending = true;
-    timer_stop(&f->retry);
-    if (f->n_clients == 0) {
-        all_closed(f);
-        return;
-    }
-    for (int i = 0; i < f->n; i++) {
-        if (f->sources[i].client)
-            client_close(f->sources[i].client, client_closed, f);
-        if (f->sources[i].bulk)
-            client_close(f->sources[i].bulk, client_closed, f);
-    }
+    backoff_reset(&f->backoff);
+    channel_stop(f->log_channel, call_group_add(g, NULL));
+    channel_stop(f->snapshot_channel, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
-void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *stopped)
+void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *call)
 {
     f->stopping = true;
-    f->stopped = stopped;
-    loop_post(f->net, &f->stop, stop_run);
+    f->stopped = call;
+    loop_call(f->control, f->net, &f->stop, stop_run, fetch_client_free);
 }

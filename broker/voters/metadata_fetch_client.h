@@ -36,5 +36,5 @@ void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t
 /* from: who has the snapshot: quorum_fetched.node of the answer that named it, or the node id of a voter. */
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id,
                              int64_t at);
-/* Makes no more callbacks. net[0] must run until `stopped` is posted to the control loop; f is freed then. */
-void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *stopped);
+/* Makes no more callbacks. net[0] must run until `call` is returned; f is freed then. */
+void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *call);

@@ -1,53 +1,22 @@
 /* Checks the new voter of an AddRaftVoter request before the quorum adds it. The active controller connects to
- * the address in the request. The answer to ApiVersions tells whether the node there supports the quorum's
- * kraft.version. The answer to RaftHello, sent with VoterId -1, tells its node id and directory id. */
-#include "broker/peer/dial.h"
+ * the address in the request. The response to ApiVersions tells whether the node there supports the quorum's
+ * kraft.version. The response to RaftHello, sent with VoterId -1, tells its node id and directory id. */
+#include "base/call.h"
 #include "broker/voters/raft_transport_internal.h"
 #include "metadata/features.h"
 #include <stdio.h>
 
-static void check_deliver(struct msg *msg)
+/* ---- on net[0] ---- */
+
+static bool supports_kraft_version(const struct ApiVersionsResponse *has, int version)
 {
-    struct voter_check *v = container_of(msg, struct voter_check, msg);
-
-    v->done(v, v->err); /* may free v */
-}
-
-static void check_end(struct voter_check *v)
-{
-    arena_drop(&v->arena);
-    loop_post(v->link->control, &v->msg, check_deliver);
-}
-
-static void check_client_closed(void *arg)
-{
-    struct voter_check *v = arg;
-    struct raft_transport *l = v->link;
-
-    check_end(v);
-    raft_client_closed(l);
-}
-
-static void check_close(struct voter_check *v)
-{
-    if (v->closing)
-        return;
-    v->closing = true;
-    list_remove(&v->in_checks);
-    client_close(v->client, check_client_closed, v);
-}
-
-static void check_kraft_version(void *arg, int32_t node, const struct ApiVersionsResponse *has)
-{
-    struct voter_check *v = arg;
-
-    v->kraft_known = false;
     for (int i = 0; i < has->supported_features.n; i++) {
         const struct ApiVersionsResponse_SupportedFeatureKey *f = &has->supported_features.v[i];
 
         if (slice_eq(f->name, SLICE(FEATURE_KRAFT)))
-            v->kraft_known = f->min_version <= v->kraft_version && v->kraft_version <= f->max_version;
+            return f->min_version <= version && version <= f->max_version;
     }
+    return false;
 }
 
 static enum err refuse(struct voter_check *v, const char *why)
@@ -56,7 +25,7 @@ static enum err refuse(struct voter_check *v, const char *why)
     return E_INVALID_REQUEST;
 }
 
-static enum err answer_check(struct voter_check *v, const struct RaftHelloResponse *out)
+static enum err response_check(struct voter_check *v, const struct RaftHelloResponse *out)
 {
     char text[UUID_TEXT_LEN + 1], why[100];
 
@@ -74,63 +43,72 @@ static enum err answer_check(struct voter_check *v, const struct RaftHelloRespon
         snprintf(why, sizeof(why), "node %d has directory %s", out->node_id, text);
         return refuse(v, why);
     }
-    return v->kraft_known ? E_OK : refuse(v, "kraft.version isn't supported at the level of this quorum");
-}
-
-static void check_answered(struct client_call *call)
-{
-    struct voter_check *v = call->arg;
-
-    if (v->link->ending)
-        v->err = E_NOT_CONTROLLER;
-    else if (call->err == E_UNSUPPORTED_VERSION)
-        v->err = refuse(v, "the node there is no weir controller");
-    else if (!call->err)
-        v->err = answer_check(v, call->out);
-    else {
-        v->err = E_REQUEST_TIMED_OUT;
-        snprintf(v->why, sizeof(v->why), "node %d can't be reached at %.60s: %s", v->node, v->at,
-                 err_text(call->err));
-    }
-    check_close(v);
-}
-
-static enum err check_dial(struct voter_check *v)
-{
-    struct raft_transport *l = v->link;
-    struct client_options o = dial_options(l->first, DIAL_CONTROLLERS, "raft", v->timeout_ms);
-    enum err err;
-
-    if (v->host.len == 0 || v->host.len > DIAL_HOST_MAX || memchr(v->host.p, 0, v->host.len))
-        return E_INVALID_REQUEST;
-    dial_text(v->at, v->host, v->port);
-    o.bootstrap = v->at;
-    o.ready = check_kraft_version;
-    o.ready_arg = v;
-    err = client_new(&o, &v->client);
-    if (err)
-        return err;
-    l->n_clients++;
-    list_add(&l->checks, &v->in_checks);
-    raft_hello_fill(l, -1, &v->hello);
-    client_call_init(&v->call, API_RaftHello, client_any(), &v->hello, &v->arena);
-    v->call.timeout_ns = v->timeout_ms * NS_PER_MS;
-    v->call.done = check_answered;
-    v->call.arg = v;
-    client_send(v->client, &v->call);
+    if (!supports_kraft_version(node_call_versions(&v->call), v->kraft_version))
+        return refuse(v, "kraft.version isn't supported at the level of this quorum");
     return E_OK;
 }
 
-static void check_run(struct msg *msg)
+static enum err refuse_address(struct voter_check *v)
 {
-    struct voter_check *v = container_of(msg, struct voter_check, msg);
+    snprintf(v->why, sizeof(v->why), "invalid address: %.*s", (int)v->host.len,
+             v->host.len ? (const char *)v->host.p : "");
+    return E_INVALID_REQUEST;
+}
 
-    v->err = v->link->ending ? E_NOT_CONTROLLER : check_dial(v);
-    if (v->err == E_INVALID_REQUEST)
-        snprintf(v->why, sizeof(v->why), "invalid address: %.*s", (int)v->host.len,
-                 v->host.len ? (const char *)v->host.p : "");
-    if (v->err)
-        check_end(v);
+static enum err result_of(struct voter_check *v)
+{
+    if (v->link->ending)
+        return E_NOT_CONTROLLER;
+    switch (v->call.err) {
+    case E_OK:
+        return response_check(v, v->call.out);
+    case E_UNSUPPORTED_VERSION:
+        return refuse(v, "the node there is no weir controller");
+    case E_INVALID_REQUEST:
+        return refuse_address(v);
+    default:
+        snprintf(v->why, sizeof(v->why), "node %d can't be reached at %.60s: %s", v->node, v->at,
+                 err_text(v->call.err));
+        return E_REQUEST_TIMED_OUT;
+    }
+}
+
+static void hello_done(struct node_call *call)
+{
+    struct voter_check *v = container_of(call, struct voter_check, call);
+
+    v->err = result_of(v);
+    loop_return(&v->msg);
+}
+
+static void check_run(struct msg *call)
+{
+    struct voter_check *v = container_of(call, struct voter_check, msg);
+
+    if (v->host.len == 0 || v->host.len > DIAL_HOST_MAX || memchr(v->host.p, 0, v->host.len)) {
+        v->err = refuse_address(v);
+        loop_return(call);
+        return;
+    }
+    dial_text(v->at, v->host, v->port);
+    raft_hello_fill(v->link, -1, &v->hello);
+    v->call = (struct node_call){.to = to_address(v->at),
+                                 .api_key = API_RaftHello,
+                                 .in = &v->hello,
+                                 .arena = &v->arena,
+                                 .timeout_ms = v->timeout_ms,
+                                 .done = hello_done};
+    channel_send(v->link->queries, &v->call);
+}
+
+/* ---- on the control loop ---- */
+
+static void check_done(struct msg *call)
+{
+    struct voter_check *v = container_of(call, struct voter_check, msg);
+
+    arena_drop(&v->arena);
+    v->done(v, v->err); /* may free v */
 }
 
 void voter_check(struct raft_transport *l, struct voter_check *v)
@@ -138,18 +116,6 @@ void voter_check(struct raft_transport *l, struct voter_check *v)
     ASSERT(!l->stopping && v->timeout_ms > 0);
     v->link = l;
     v->why[0] = 0;
-    v->closing = v->kraft_known = false;
-    list_init(&v->in_checks);
     arena_init(&v->arena, l->node->heap, SIZE_MAX);
-    loop_post(l->net, &v->msg, check_run);
-}
-
-void voter_checks_stop(struct raft_transport *l)
-{
-    while (!list_empty(&l->checks)) {
-        struct voter_check *v = list_first(&l->checks, struct voter_check, in_checks);
-
-        v->err = E_NOT_CONTROLLER;
-        check_close(v);
-    }
+    loop_call(l->control, l->net, &v->msg, check_run, check_done);
 }

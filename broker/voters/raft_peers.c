@@ -5,13 +5,9 @@
  * 2. An address that another controller reports is stored for voters only, so that the table can't be filled with
  *    nodes that don't exist.
  * 3. If addresses are missing, this node asks a bootstrap server or a connected controller for them. One such
- *    request is in progress at a time, on a connection of its own. The delay between two requests grows up to
- *    SEARCH_RETRY_MAX_MS. Nothing is asked while every voter is connected or has an address in the settings. */
-#include "broker/peer/dial.h"
+ *    request is in progress at a time, on a connection of its own, and after a back-off.
+ *    Nothing is asked while every voter is connected or has an address in the settings. */
 #include "broker/voters/raft_transport_internal.h"
-#include <stdio.h>
-
-enum { SEARCH_RETRY_MAX_MS = 2000 };
 
 /* ---- the table ---- */
 
@@ -23,11 +19,14 @@ struct transport_peer *transport_peer_find(const struct raft_transport *l, int32
     return NULL;
 }
 
-int64_t raft_retry_ns(const struct raft_transport *l)
+void raft_backoff_init(const struct raft_transport *l, struct backoff *b, void (*retry)(struct timer *timer))
 {
     int64_t ms = config_int(l->node->config, C_controller_quorum_retry_backoff_ms);
 
-    return (ms > 0 ? ms : 1) * NS_PER_MS;
+    backoff_init(b, retry);
+    b->first_ms = ms > 0 ? ms : 1;
+    if (b->max_ms < ms)
+        b->max_ms = ms;
 }
 
 struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node)
@@ -40,7 +39,7 @@ struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node
     p = heap_alloc(l->node->heap, sizeof(*p));
     p->link = l;
     p->node = node;
-    p->wait_ns = raft_retry_ns(l);
+    raft_backoff_init(l, &p->backoff, transport_peer_retry);
     list_init(&p->inbound);
     arena_init(&p->arena, l->node->heap, SIZE_MAX);
     l->peers[l->n++] = p;
@@ -117,6 +116,14 @@ bool peer_address_find(const struct transport_peer *p, struct peer_address *out,
     *out = all[p->tries % n];
     *from_others = p->addresses[ADDRESS_FROM_OTHERS].port && p->tries % n == n - 1;
     return true;
+}
+
+const char *peer_address_text(const struct peer_address *at, struct arena *a)
+{
+    char text[DIAL_TEXT_MAX];
+
+    dial_text(text, at->host, at->port);
+    return arena_str(a, SLICE(text));
 }
 
 bool raft_transport_find_address(const struct raft_transport *l, int32_t node, struct slice *host,
@@ -204,7 +211,7 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
         transport_peer_connect(p);
     }
     if (news)
-        l->search.wait_ns = raft_retry_ns(l);
+        l->search.backoff.failures = 0;
 }
 
 /* ---- the search for addresses ---- */
@@ -218,136 +225,76 @@ static bool voters_missing(const struct raft_transport *l)
     return false;
 }
 
-static void search_address_set(struct controller_search *q, const struct peer_address *at)
-{
-    char text[DIAL_TEXT_MAX];
-
-    q->host = arena_copy(&q->arena, at->host);
-    dial_text(text, at->host, at->port);
-    q->at = arena_str(&q->arena, SLICE(text));
-}
-
-/* Parses host:port or [v6]:port. */
-static struct slice host_of(const char *at)
-{
-    const char *colon = strrchr(at, ':');
-    bool v6 = at[0] == '[';
-
-    ASSERT(colon && colon - at >= (v6 ? 2 : 0)); /* the settings were checked when they were read */
-    return v6 ? slice_of(at + 1, (size_t)(colon - at) - 2) : slice_of(at, (size_t)(colon - at));
-}
-
-/* The next node to ask: the bootstrap servers, then each connected controller. */
-static bool search_next(struct raft_transport *l)
+/* The address of the next node to ask: the bootstrap servers, then each connected controller. NULL: there is none. */
+static const char *search_next(struct raft_transport *l)
 {
     struct config_list servers = config_list(l->node->config, C_controller_quorum_bootstrap_servers);
-    struct controller_search *q = &l->search;
 
-    arena_reset(&q->arena);
     for (int tried = 0; tried < servers.n + l->n; tried++) {
-        int at = q->turn++ % (servers.n + l->n);
+        int at = l->search.turn++ % (servers.n + l->n);
         struct peer_address place;
         bool from_others;
 
-        if (at < servers.n) {
-            q->at = servers.v[at];
-            q->host = host_of(servers.v[at]);
-            return true;
-        }
-        if (l->peers[at - servers.n]->state != TRANSPORT_PEER_CONNECTED ||
-            !peer_address_find(l->peers[at - servers.n], &place, &from_others))
-            continue;
-        search_address_set(q, &place);
-        return true;
+        if (at < servers.n)
+            return servers.v[at];
+        if (l->peers[at - servers.n]->state == TRANSPORT_PEER_CONNECTED &&
+            peer_address_find(l->peers[at - servers.n], &place, &from_others))
+            return peer_address_text(&place, &l->search.arena);
     }
-    return false;
+    return NULL;
 }
 
-static void search_closed(void *arg)
+static void search_done(struct node_call *call)
 {
-    struct raft_transport *l = arg;
-
-    l->search.client = NULL;
-    l->search.closing = false;
-    if (!l->ending)
-        controller_search_run(l);
-    raft_client_closed(l);
-}
-
-static void search_done(struct client_call *call)
-{
-    struct raft_transport *l = call->arg;
-    struct controller_search *q = &l->search;
+    struct raft_transport *l = container_of(call, struct raft_transport, search.call);
     const struct RaftHelloResponse *out = call->out;
+    struct slice host;
+    uint16_t port;
 
     if (l->ending)
         return;
     if (out && out->error_code)
-        TRACE(l->node->io, controller_rejects_question, q->at, (int)out->error_message.len,
+        TRACE(l->node->io, controller_rejects_question, call->to.address, (int)out->error_message.len,
               out->error_message.len ? (const char *)out->error_message.p : "");
-    else if (out)
-        known_controllers_learn(l, out, q->host);
-    q->closing = true;
-    client_close(q->client, search_closed, l);
+    else if (out && client_parse_address(SLICE(call->to.address), &host, &port))
+        known_controllers_learn(l, out, host);
+    l->search.asking = false;
+    controller_search_run(l);
 }
 
-static void search_fire(struct timer *timer)
+static void search_send(struct timer *timer)
 {
-    struct controller_search *q = container_of(timer, struct controller_search, timer);
-    struct raft_transport *l = container_of(q, struct raft_transport, search);
-    int64_t timeout_ms = config_int(l->node->config, C_controller_quorum_request_timeout_ms);
-    struct client_options o;
-    enum err err;
+    struct raft_transport *l = container_of(timer, struct raft_transport, search.backoff.timer);
+    struct controller_search *q = &l->search;
+    const char *address;
 
-    q->timed = false;
-    if (!voters_missing(l) || !search_next(l))
+    arena_reset(&q->arena);
+    if (!voters_missing(l) || !(address = search_next(l)))
         return;
-    q->wait_ns =
-        q->wait_ns * 2 < SEARCH_RETRY_MAX_MS * NS_PER_MS ? q->wait_ns * 2 : SEARCH_RETRY_MAX_MS * NS_PER_MS;
-    o = dial_options(l->first, DIAL_CONTROLLERS, "raft", timeout_ms > 0 ? timeout_ms : 1);
-    o.bootstrap = q->at;
-    err = client_new(&o, &q->client);
-    if (err) { /* another controller gave a host name that is invalid: ask the next one */
-        q->client = NULL;
-        controller_search_run(l);
-        return;
-    }
-    l->n_clients++;
     raft_hello_fill(l, -1, &q->hello);
-    client_call_init(&q->call, API_RaftHello, client_any(), &q->hello, &q->arena);
-    q->call.done = search_done;
-    q->call.arg = l;
-    client_send(q->client, &q->call);
+    q->call = (struct node_call){.to = to_address(address),
+                                 .api_key = API_RaftHello,
+                                 .in = &q->hello,
+                                 .arena = &q->arena,
+                                 .done = search_done};
+    q->asking = true;
+    channel_send(l->queries, &q->call);
 }
 
 void controller_search_run(struct raft_transport *l)
 {
     struct controller_search *q = &l->search;
 
-    if (q->client || l->ending)
+    if (q->asking || l->ending)
         return;
-    if (voters_missing(l) && !q->timed) {
-        q->timed = true;
-        timer_set(l->net, &q->timer, loop_now(l->net) + q->wait_ns);
-    } else if (!voters_missing(l)) {
-        q->timed = false;
-        timer_stop(&q->timer);
-        q->wait_ns = raft_retry_ns(l);
-    }
+    if (!voters_missing(l))
+        backoff_reset(&q->backoff);
+    else if (!backoff_is_waiting(&q->backoff))
+        backoff_wait(&q->backoff, l->net);
 }
 
 void controller_search_init(struct raft_transport *l)
 {
-    l->search.timer.fire = search_fire;
-    l->search.wait_ns = raft_retry_ns(l);
+    raft_backoff_init(l, &l->search.backoff, search_send);
     arena_init(&l->search.arena, l->node->heap, SIZE_MAX);
-}
-
-void controller_search_stop(struct raft_transport *l)
-{
-    struct controller_search *q = &l->search;
-
-    timer_stop(&q->timer);
-    if (q->client && !q->closing)
-        client_close(q->client, search_closed, l);
 }

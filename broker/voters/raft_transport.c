@@ -19,19 +19,11 @@
  * 6. Each message that raft_transport_send() accepted returns to the control loop once, which then lowers its
  *    count of waiting messages. */
 #include "base/call.h"
-#include "broker/peer/dial.h"
 #include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport_internal.h"
 #include <strings.h>
 
-enum { RETRY_MAX_MS = 1000, REFUSED_MS = 5000 };
-
-static int64_t setting_ms(const struct raft_transport *l, enum config_id id)
-{
-    int64_t ms = config_int(l->node->config, id);
-
-    return ms > 0 ? ms : 1;
-}
+enum { REJECTED_MS = 5000 }; /* until a peer that has rejected this node is dialled again */
 
 /* ---- events from net[0] to the control loop ---- */
 
@@ -76,11 +68,10 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
 {
     struct peer_event *t = heap_alloc(p->link->node->heap, sizeof(*t));
 
-    t->msg.run = event_run;
     t->peer = p;
     t->event = event;
     t->directory_id = p->directory_id;
-    loop_post(p->link->control, &t->msg, t->msg.run);
+    loop_post(p->link->control, &t->msg, event_run);
 }
 
 static void directory_set(struct transport_peer *p, const struct uuid *directory_id)
@@ -103,12 +94,12 @@ static void check_dead(struct transport_peer *p)
 
 /* ---- the hello ---- */
 
-static void hello_send(struct transport_peer *p, void (*done)(struct client_call *call));
-static void probe_done(struct client_call *call);
+static void hello_send(struct transport_peer *p, void (*done)(struct node_call *call));
+static void probe_done(struct node_call *call);
 
-static void on_retry(struct timer *timer)
+void transport_peer_retry(struct timer *timer)
 {
-    struct transport_peer *p = container_of(timer, struct transport_peer, again);
+    struct transport_peer *p = container_of(timer, struct transport_peer, backoff.timer);
 
     if (p->state == TRANSPORT_PEER_CONNECTED)
         hello_send(p, probe_done);
@@ -118,14 +109,14 @@ static void on_retry(struct timer *timer)
 
 static void retry_in(struct transport_peer *p, int64_t ms)
 {
-    p->again.fire = on_retry;
-    timer_set(p->link->net, &p->again, loop_now(p->link->net) + ms * NS_PER_MS);
+    timer_set(p->link->net, &p->backoff.timer, loop_now(p->link->net) + ms * NS_PER_MS);
 }
 
-static void wait_and_retry(struct transport_peer *p, int64_t ms)
+/* The hello has failed, and the caller has set the timer for the next one. */
+static void hello_failed(struct transport_peer *p)
 {
+    p->tries++;
     p->state = TRANSPORT_PEER_IDLE;
-    retry_in(p, ms);
     controller_search_run(p->link);
 }
 
@@ -142,9 +133,9 @@ static bool hello_accepted(struct transport_peer *p, const struct RaftHelloRespo
     return false;
 }
 
-static void hello_done(struct client_call *call)
+static void hello_done(struct node_call *call)
 {
-    struct transport_peer *p = call->arg;
+    struct transport_peer *p = container_of(call, struct transport_peer, call);
     struct raft_transport *l = p->link;
     const struct RaftHelloResponse *out = call->out;
 
@@ -154,16 +145,18 @@ static void hello_done(struct client_call *call)
     p->refused = call->err == E_REFUSED && !p->from_others;
     if (call->err) {
         check_dead(p);
-        p->tries++;
-        wait_and_retry(p, p->wanted || p->n_inbound > 0 ? p->wait_ns / NS_PER_MS : RAFT_PROBE_MS);
-        p->wait_ns = p->wait_ns * 2 < RETRY_MAX_MS * NS_PER_MS ? p->wait_ns * 2 : RETRY_MAX_MS * NS_PER_MS;
+        if (p->wanted || p->n_inbound > 0)
+            backoff_wait(&p->backoff, l->net);
+        else
+            retry_in(p, RAFT_PROBE_MS);
+        hello_failed(p);
         return;
     }
     p->dead = false;
-    p->wait_ns = raft_retry_ns(l);
+    backoff_reset(&p->backoff);
     if (!hello_accepted(p, out)) {
-        p->tries++;
-        wait_and_retry(p, REFUSED_MS);
+        retry_in(p, REJECTED_MS);
+        hello_failed(p);
         return;
     }
     p->tries = 0;
@@ -178,9 +171,9 @@ static void hello_done(struct client_call *call)
 }
 
 /* A peer that doesn't vote may get no messages for a long time. The probe detects the end of its connection. */
-static void probe_done(struct client_call *call)
+static void probe_done(struct node_call *call)
 {
-    struct transport_peer *p = call->arg;
+    struct transport_peer *p = container_of(call, struct transport_peer, call);
 
     p->asking = false;
     if (p->link->ending)
@@ -194,61 +187,45 @@ static void probe_done(struct client_call *call)
     retry_in(p, RAFT_PROBE_MS);
 }
 
-/* A peer that closes each new connection at once is dialled with a growing delay. */
+/* A peer that closes each new connection at once is dialled after a delay. */
 static void connection_lost(struct transport_peer *p)
 {
     struct raft_transport *l = p->link;
-    bool soon = loop_now(l->net) - p->up_at < raft_retry_ns(l), again = soon && p->ended_soon;
+    bool soon = loop_now(l->net) - p->up_at < p->backoff.first_ms * NS_PER_MS, again = soon && p->ended_soon;
 
     if (p->state != TRANSPORT_PEER_CONNECTED)
         return;
     p->ended_soon = soon;
     p->state = TRANSPORT_PEER_IDLE;
     event_post(p, EVENT_DOWN);
-    if (again && !l->ending)
-        wait_and_retry(p, raft_retry_ns(l) / NS_PER_MS);
-    else
+    if (again && !l->ending) {
+        backoff_wait(&p->backoff, l->net);
+        controller_search_run(l);
+    } else {
         transport_peer_connect(p);
+    }
 }
 
-static void connection_ended(void *arg)
+static void connection_ended(void *arg, int32_t node)
 {
-    connection_lost(arg);
+    connection_lost(transport_peer_find(arg, node));
 }
 
-static void client_begin(struct transport_peer *p)
+static void hello_send(struct transport_peer *p, void (*done)(struct node_call *call))
 {
-    struct raft_transport *l = p->link;
-    struct client_options o = dial_options(l->first, DIAL_CONTROLLERS, "raft",
-                                           setting_ms(l, C_controller_quorum_request_timeout_ms));
-    enum err err;
-
-    o.ended = connection_ended;
-    o.ended_arg = p;
-    err = client_new(&o, &p->client);
-    ASSERT(!err); /* the list is empty, so it can't be wrong */
-    l->n_clients++;
-}
-
-static void hello_send(struct transport_peer *p, void (*done)(struct client_call *call))
-{
-    struct raft_transport *l = p->link;
     struct peer_address at;
     bool from_others;
 
     ASSERT(!p->asking);
     p->asking = true;
-    timer_stop(&p->again);
+    timer_stop(&p->backoff.timer);
     arena_reset(&p->arena);
-    raft_hello_fill(l, p->node, &p->hello);
-    client_call_init(&p->call, API_RaftHello, client_node(p->node), &p->hello, &p->arena);
-    p->call.done = done;
-    p->call.arg = p;
-    if (!p->client)
-        client_begin(p);
+    raft_hello_fill(p->link, p->node, &p->hello);
+    p->call = (struct node_call){
+        .to = to_node(p->node), .api_key = API_RaftHello, .in = &p->hello, .arena = &p->arena, .done = done};
     if (peer_address_find(p, &at, &from_others))
-        client_place(p->client, p->node, at.host, at.port);
-    client_send(p->client, &p->call);
+        p->call.to = to_node_at(p->node, peer_address_text(&at, &p->arena));
+    channel_send(p->link->messages, &p->call);
 }
 
 void transport_peer_connect(struct transport_peer *p)
@@ -278,8 +255,7 @@ void transport_peer_said_hello(struct transport_peer *p, const struct uuid *dire
 {
     p->n_inbound++;
     p->dead = p->refused = false;
-    p->wait_ns = raft_retry_ns(p->link);
-    p->tries = 0;
+    p->backoff.failures = p->tries = 0;
     directory_set(p, directory_id);
     transport_peer_connect(p);
 }
@@ -327,11 +303,10 @@ void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, i
     struct voters_message *v = heap_alloc(l->node->heap, sizeof(*v));
 
     ASSERT(n <= RAFT_PEERS_MAX);
-    v->msg.run = voters_run;
     v->link = l;
     v->n = n;
     memcpy(v->nodes, nodes, (size_t)n * sizeof(*nodes));
-    loop_post(l->net, &v->msg, v->msg.run);
+    loop_post(l->net, &v->msg, voters_run);
 }
 
 struct address_message {
@@ -359,13 +334,12 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
 {
     struct address_message *at = heap_alloc(l->node->heap, sizeof(*at) + host.len);
 
-    at->msg.run = address_run;
     at->link = l;
     at->node = node;
     at->port = port;
     at->len = host.len;
     memcpy(at->host, host.p, host.len);
-    loop_post(l->net, &at->msg, at->msg.run);
+    loop_post(l->net, &at->msg, address_run);
 }
 
 /* ---- messages ---- */
@@ -373,7 +347,7 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
 struct raft_send {
     struct msg msg;
     struct transport_peer *peer;
-    struct client_call call;
+    struct node_call call;
     struct arena arena;
     struct RaftRequest in;
     size_t len;
@@ -392,20 +366,15 @@ static void send_finished(struct msg *msg)
     heap_free(p->link->node->heap, s);
 }
 
-static void send_return(struct raft_send *s)
-{
-    loop_post(s->peer->link->control, &s->msg, send_finished);
-}
-
 /* The peer answered a message, but doesn't know this connection: say hello again. */
-static void send_done(struct client_call *call)
+static void send_done(struct node_call *call)
 {
-    struct raft_send *s = call->arg;
+    struct raft_send *s = container_of(call, struct raft_send, call);
     const struct RaftResponse *out = call->out;
 
     if (out && out->error_code)
         connection_lost(s->peer);
-    send_return(s);
+    loop_return(&s->msg);
 }
 
 static void send_run(struct msg *msg)
@@ -413,14 +382,16 @@ static void send_run(struct msg *msg)
     struct raft_send *s = container_of(msg, struct raft_send, msg);
 
     if (s->peer->state != TRANSPORT_PEER_CONNECTED || s->peer->link->ending) {
-        send_return(s);
+        loop_return(&s->msg);
         return;
     }
     s->in.message = slice_of(s->bytes, s->len);
-    client_call_init(&s->call, API_Raft, client_node(s->peer->node), &s->in, &s->arena);
-    s->call.done = send_done;
-    s->call.arg = s;
-    client_send(s->peer->client, &s->call);
+    s->call = (struct node_call){.to = to_node(s->peer->node),
+                                 .api_key = API_Raft,
+                                 .in = &s->in,
+                                 .arena = &s->arena,
+                                 .done = send_done};
+    channel_send(s->peer->link->messages, &s->call);
 }
 
 static struct transport_peer *reported_peer(const struct raft_transport *l, int32_t node)
@@ -440,7 +411,6 @@ bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice by
         (p->n_waiting > 0 && p->bytes_waiting + bytes.len > RAFT_TRANSPORT_BYTES))
         return false;
     s = heap_alloc(l->node->heap, sizeof(*s) + bytes.len);
-    s->msg.run = send_run;
     s->peer = p;
     arena_init(&s->arena, l->node->heap, SIZE_MAX);
     proto_defaults(&RaftRequest_type, &s->in);
@@ -448,7 +418,7 @@ bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice by
     memcpy(s->bytes, bytes.p, bytes.len);
     p->n_waiting++;
     p->bytes_waiting += bytes.len;
-    loop_post(l->net, &s->msg, s->msg.run);
+    loop_call(l->control, l->net, &s->msg, send_run, send_finished);
     return true;
 }
 
@@ -475,6 +445,22 @@ static const struct config_listener *own_listener(const struct node *node)
     return NULL;
 }
 
+static void channels_open(struct raft_transport *l)
+{
+    int64_t timeout_ms = config_int(l->node->config, C_controller_quorum_request_timeout_ms);
+    struct channel_options messages = {.home = l->net,
+                                       .net = l->first,
+                                       .to = DIAL_CONTROLLERS,
+                                       .timeout_ms = timeout_ms > 0 ? timeout_ms : 1};
+    struct channel_options queries = messages;
+
+    messages.ended = connection_ended;
+    messages.ended_arg = l;
+    l->messages = channel_new(&messages, "raft");
+    queries.transient = true;
+    l->queries = channel_new(&queries, "raft");
+}
+
 struct raft_transport *raft_transport_start(struct node *node, struct loop *control,
                                             const struct raft_transport_settings *settings,
                                             const struct raft_transport_ops *ops)
@@ -490,7 +476,7 @@ struct raft_transport *raft_transport_start(struct node *node, struct loop *cont
     io_random(node->io, l->incarnation.b, sizeof(l->incarnation.b));
     l->own = own_listener(node);
     controller_search_init(l);
-    list_init(&l->checks);
+    channels_open(l);
     for (int i = 0; i < settings->n_voters; i++) {
         const struct config_voter *v = &settings->voters[i];
         struct transport_peer *p = v->id == node->id ? NULL : transport_peer_add(l, v->id);
@@ -515,42 +501,23 @@ static void transport_free(struct msg *msg)
     loop_return(stopped);
 }
 
-static void all_closed(struct raft_transport *l)
+static void stop_run(struct msg *call)
 {
-    loop_post(l->control, &l->stop, transport_free);
-}
-
-void raft_client_closed(void *link)
-{
-    struct raft_transport *l = link;
-
-    if (--l->n_clients == 0 && l->ending)
-        all_closed(l);
-}
-
-static void stop_run(struct msg *msg)
-{
-    struct raft_transport *l = container_of(msg, struct raft_transport, stop);
+    struct raft_transport *l = container_of(call, struct raft_transport, stop);
+    struct call_group *g = call_group_new(l->node->heap, l->net, call);
 
     l->ending = true;
-    if (l->n_clients == 0) {
-        all_closed(l);
-        return;
-    }
-    controller_search_stop(l);
-    voter_checks_stop(l);
-    for (int i = 0; i < l->n; i++) {
-        struct transport_peer *p = l->peers[i];
-
-        timer_stop(&p->again);
-        if (p->client)
-            client_close(p->client, raft_client_closed, l);
-    }
+    backoff_reset(&l->search.backoff);
+    for (int i = 0; i < l->n; i++)
+        backoff_reset(&l->peers[i]->backoff);
+    channel_stop(l->messages, call_group_add(g, NULL));
+    channel_stop(l->queries, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
-void raft_transport_stop(struct raft_transport *l, struct msg *stopped)
+void raft_transport_stop(struct raft_transport *l, struct msg *call)
 {
     l->stopping = true;
-    l->stopped = stopped;
-    loop_post(l->net, &l->stop, stop_run);
+    l->stopped = call;
+    loop_call(l->control, l->net, &l->stop, stop_run, transport_free);
 }

@@ -1,7 +1,7 @@
 /* Carries Raft messages between the controllers of a cluster.
  *
  *     control loop             net[0]                                        net[0]              control loop
- *     raft_transport_send ──► one connection per controller (peer/client.h) ──► api/raft_messages.c ──► ops.came
+ *     raft_transport_send ──► one connection per controller (peer/channel.h) ─► api/raft_messages.c ──► ops.came
  *          ▲                  first RaftHello, then Raft messages             checks the hello          │
  *          └── the message no longer counts as waiting ◄──────────── answer ◄──────────────────────────┘
  *
@@ -22,7 +22,7 @@
  *          silent, unreachable or accepts connections is not. */
 #pragma once
 #include "broker/node/node.h"
-#include "broker/peer/dial.h"
+#include "broker/peer/channel.h"
 #include "proto_gen.h"
 #include "quorum/quorum.h"
 
@@ -77,14 +77,11 @@ struct voter_check {
     /* private to the transport */
     struct raft_transport *link;
     struct msg msg;
-    struct list in_checks;
-    struct client *client;
-    struct client_call call;
+    struct node_call call;
     struct RaftHelloRequest hello;
     struct arena arena;
     char at[DIAL_TEXT_MAX];
     enum err err;
-    bool kraft_known, closing;
 };
 void voter_check(struct raft_transport *l, struct voter_check *v);
 /* On net[0]: the address of a controller, lent for this callback. False: unknown. */
@@ -100,5 +97,5 @@ int raft_transport_addresses(const struct raft_transport *l, struct controller_a
 /* False: the message was dropped, because there is no connection or too much is waiting. */
 bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice bytes);
 /* Call it when no request of a peer is in progress here. Closes the connections and makes no more callbacks.
- * `stopped` is posted to the control loop when the transport has been freed. */
-void raft_transport_stop(struct raft_transport *l, struct msg *stopped);
+ * Returns `call` when the transport has been freed. */
+void raft_transport_stop(struct raft_transport *l, struct msg *call);

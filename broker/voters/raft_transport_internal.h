@@ -3,7 +3,7 @@
 #pragma once
 #include "base/check.h"
 #include "base/trace.h"
-#include "broker/peer/client.h"
+#include "broker/peer/backoff.h"
 #include "broker/voters/raft_transport.h"
 #include "proto/uuid.h"
 #include "proto_gen.h"
@@ -29,14 +29,12 @@ struct transport_peer {
     struct raft_transport *link;
     int32_t node;
     /* ---- net[0] ---- */
-    struct client *client; /* for messages; NULL before the first dial */
     enum transport_peer_state state;
-    struct client_call call; /* the hello */
+    struct node_call call; /* the hello */
     struct RaftHelloRequest hello;
     struct arena arena;
-    bool asking; /* the hello is in progress */
-    struct timer again;
-    int64_t wait_ns;
+    bool asking;            /* the hello is in progress */
+    struct backoff backoff; /* its timer also starts the probes */
     int64_t up_at;
     bool ended_soon; /* the last connection ended soon after the hello */
     struct peer_address addresses[ADDRESS_SOURCES];
@@ -59,16 +57,12 @@ struct transport_peer {
 
 /* Asks a node for the addresses of the other controllers. */
 struct controller_search {
-    struct client *client; /* NULL: no question is in progress */
-    struct client_call call;
+    bool asking; /* the call is in progress */
+    struct node_call call;
     struct RaftHelloRequest hello;
     struct arena arena;
-    const char *at; /* host:port, in the arena */
-    struct slice host;
-    struct timer timer;
-    int64_t wait_ns;
+    struct backoff backoff;
     int turn;
-    bool timed, closing;
 };
 
 struct raft_transport {
@@ -88,9 +82,9 @@ struct raft_transport {
     struct transport_peer *peers[RAFT_PEERS_MAX];
     int n;
     struct controller_search search;
-    struct list checks; /* struct voter_check.in_checks, in progress */
+    struct channel *messages; /* a connection to each peer, for its hello and the quorum's messages */
+    struct channel *queries;  /* for the search, and for checks of future voters */
     bool ending;
-    int n_clients; /* clients that haven't closed yet */
     struct msg begin, stop;
     struct msg *stopped;
 };
@@ -103,21 +97,19 @@ struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port);
 /* The address to dial next, lent for this callback. from_others: other controllers gave it. False: unknown. */
 bool peer_address_find(const struct transport_peer *p, struct peer_address *out, bool *from_others);
+const char *peer_address_text(const struct peer_address *at, struct arena *a); /* host:port */
 /* Learns from the answer to a hello: who answered, and where other controllers are. `host` is the dialled
  * host. */
 void known_controllers_learn(struct raft_transport *l, const struct RaftHelloResponse *out,
                              struct slice host);
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out);
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out);
-int64_t raft_retry_ns(const struct raft_transport *l);
+/* The back-off that controller.quorum.retry.backoff.ms asks for. */
+void raft_backoff_init(const struct raft_transport *l, struct backoff *b, void (*retry)(struct timer *timer));
 /* Searches for the addresses of voters that aren't connected. Call it after each change of the connections. */
 void controller_search_run(struct raft_transport *l);
 void controller_search_init(struct raft_transport *l);
-void controller_search_stop(struct raft_transport *l); /* its client counts in n_clients */
 void transport_peers_drop(struct raft_transport *l);
-
-/* ---- raft_handshake.c: net[0] ---- */
-void voter_checks_stop(struct raft_transport *l); /* their clients count in n_clients */
 
 /* ---- raft_transport.c: net[0] ---- */
 void transport_peer_connect(struct transport_peer *p); /* if it is idle and should be connected */
@@ -126,4 +118,4 @@ void transport_peer_verify(struct transport_peer *p);
 /* The peer has said hello here, or such a connection has ended. */
 void transport_peer_said_hello(struct transport_peer *p, const struct uuid *directory_id);
 void transport_peer_disconnected(struct transport_peer *p);
-void raft_client_closed(void *link);
+void transport_peer_retry(struct timer *timer); /* of its back-off */

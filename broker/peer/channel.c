@@ -1,0 +1,219 @@
+#include "broker/peer/channel.h"
+#include "base/call.h"
+#include "base/check.h"
+#include "base/version.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+struct channel {
+    struct channel_options o;
+    struct heap *heap;
+    char client_id[48];
+    struct msg stop;
+    struct msg *stopped; /* the call of channel_stop() */
+    /* used by the NET loop */
+    struct client *client; /* NULL before the first call */
+    int n_calls;
+};
+
+static bool is_home_net(const struct channel *ch)
+{
+    return ch->o.home == ch->o.net->loop;
+}
+
+/* ---- on the NET loop ---- */
+
+static void client_open(struct channel *ch)
+{
+    struct net_loop *net = ch->o.net;
+    const struct node *node = net->node;
+    struct client_options o = {
+        .io = node->io,
+        .net = net->loop,
+        .names = &net->names,
+        .client_id = ch->client_id,
+        .software_version = WEIR_VERSION_TEXT,
+        .security = ch->o.to == DIAL_BROKERS ? node->to_brokers : node->to_controllers,
+        .timeout_ns = ch->o.timeout_ms * NS_PER_MS,
+        .setup_ns = config_int(node->config, C_socket_connection_setup_timeout_ms) * NS_PER_MS,
+        .setup_max_ns = config_int(node->config, C_socket_connection_setup_timeout_max_ms) * NS_PER_MS,
+        .ready = ch->o.ready,
+        .ready_arg = ch->o.ready_arg,
+        .ended = ch->o.ended,
+        .ended_arg = ch->o.ended_arg};
+    enum err err;
+
+    if (ch->o.to == DIAL_BROKERS) /* the monitor's loop runs no handlers */
+        o.local = net->net ? net : node->net[FIRST_CLIENT_LOOP];
+    err = client_new(&o, &ch->client);
+    ASSERT(!err); /* only a list of bootstrap servers can be wrong */
+}
+
+static enum err route_find(struct channel *ch, struct target to, struct client_route *out)
+{
+    struct slice host;
+    uint16_t port;
+
+    *out = client_node(to.node);
+    if (to.address) {
+        if (!client_parse_address(SLICE(to.address), &host, &port))
+            return E_INVALID_REQUEST;
+        if (to.node < 0)
+            *out = client_address(host, port);
+    } else if (client_reaches(ch->client, to.node)) {
+        return E_OK;
+    } else if (!dial_find(ch->o.net, ch->o.to, to.node, &host, &port)) {
+        return E_BROKER_NOT_AVAILABLE;
+    }
+    client_place(ch->client, to.node, host, port);
+    return E_OK;
+}
+
+static void call_deliver(struct msg *msg)
+{
+    struct node_call *call = container_of(msg, struct node_call, msg);
+
+    call->done(call);
+}
+
+static void call_ended(struct client_call *sent)
+{
+    struct node_call *call = container_of(sent, struct node_call, client_call);
+    struct channel *ch = call->channel;
+
+    call->err = sent->err;
+    call->out = sent->out;
+    call->version = sent->version;
+    if (call->inspect)
+        call->inspect(call);
+    if (--ch->n_calls == 0 && ch->o.transient)
+        client_disconnect_all(ch->client);
+    if (is_home_net(ch))
+        call->done(call);
+    else
+        loop_return(&call->msg);
+}
+
+static void call_send(struct msg *msg)
+{
+    struct node_call *call = container_of(msg, struct node_call, msg);
+    struct client_call *sent = &call->client_call;
+    struct channel *ch = call->channel;
+    struct client_route route;
+
+    if (!ch->client)
+        client_open(ch);
+    call->out = NULL;
+    call->err = route_find(ch, call->to, &route);
+    if (!call->err && call->prepare)
+        call->err = call->prepare(call);
+    if (call->err) {
+        loop_return(msg);
+        return;
+    }
+    client_call_init(sent, call->api_key, route, call->in, call->arena);
+    if (call->version_min > sent->version_min)
+        sent->version_min = call->version_min;
+    sent->timeout_ns = call->timeout_ms * NS_PER_MS;
+    sent->response_more = call->response_more;
+    sent->records_max = call->records_max;
+    sent->done = call_ended;
+    ch->n_calls++;
+    client_send_portions(ch->client, sent);
+}
+
+struct cancel {
+    struct msg msg;
+    struct channel *channel;
+    int32_t node;
+};
+
+static void cancel_run(struct msg *msg)
+{
+    struct cancel *c = container_of(msg, struct cancel, msg);
+
+    if (c->channel->client)
+        client_disconnect(c->channel->client, c->node);
+    heap_free(c->channel->heap, c);
+}
+
+static void client_closed(void *arg)
+{
+    loop_return(arg);
+}
+
+static void stop_run(struct msg *call)
+{
+    struct channel *ch = container_of(call, struct channel, stop);
+
+    if (ch->client)
+        client_close(ch->client, client_closed, call);
+    else
+        loop_return(call);
+}
+
+const struct ApiVersionsResponse *node_call_versions(const struct node_call *call)
+{
+    return client_call_versions(&call->client_call);
+}
+
+const char *node_call_why(const struct node_call *call)
+{
+    return client_why(call->channel->client);
+}
+
+/* ---- on the home loop ---- */
+
+struct channel *channel_new(const struct channel_options *options, const char *format, ...)
+{
+    struct heap *heap = options->net->node->heap;
+    struct channel *ch = heap_alloc(heap, sizeof(*ch));
+    va_list args;
+
+    ch->o = *options;
+    ch->heap = heap;
+    va_start(args, format);
+    (void)vsnprintf(ch->client_id, sizeof(ch->client_id), format, args);
+    va_end(args);
+    return ch;
+}
+
+void channel_send(struct channel *ch, struct node_call *call)
+{
+    ASSERT(!ch->stopped && call->done);
+    call->channel = ch;
+    if (is_home_net(ch))
+        call_send(call_begin(ch->o.home, &call->msg, call_deliver));
+    else
+        loop_call(ch->o.home, ch->o.net->loop, &call->msg, call_send, call_deliver);
+}
+
+void channel_cancel(struct channel *ch, int32_t node)
+{
+    struct cancel *c = heap_alloc(ch->heap, sizeof(*c));
+
+    ASSERT(!ch->stopped);
+    *c = (struct cancel){.channel = ch, .node = node};
+    loop_post(ch->o.net->loop, &c->msg, cancel_run);
+}
+
+/* Runs after the last `done`, because the NET loop has returned all calls before this one. */
+static void channel_free(struct msg *call)
+{
+    struct channel *ch = container_of(call, struct channel, stop);
+    struct msg *stopped = ch->stopped;
+
+    heap_free(ch->heap, ch);
+    loop_return(stopped);
+}
+
+void channel_stop(struct channel *ch, struct msg *call)
+{
+    if (!ch) {
+        loop_return(call);
+        return;
+    }
+    ASSERT(!ch->stopped);
+    ch->stopped = call;
+    loop_call(ch->o.home, ch->o.net->loop, &ch->stop, stop_run, channel_free);
+}

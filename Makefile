@@ -5,7 +5,8 @@ MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 
 BUILD_PACKAGES := gcc libc6-dev make python3 pkg-config libuv1-dev libraft-dev libzstd-dev liblz4-dev libsnappy-dev \
-	zlib1g-dev libisal-dev libpcre2-dev librdkafka-dev libjansson-dev libedit-dev libssl-dev libkrb5-dev
+	zlib1g-dev libisal-dev libpcre2-dev librdkafka-dev libjansson-dev libedit-dev libssl-dev libkrb5-dev \
+	libprotobuf-c-dev protobuf-c-compiler
 INSTALL := deploy/packages.sh
 BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
@@ -31,7 +32,7 @@ ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -I. -isystem $(GEN) -isystem $(RAFT) $(WA
 	-fno-common -pthread -ffunction-sections -fdata-sections $(CFLAGS) $(HARDEN)
 # Without --exclude-libs, a shared library that has a function of the same name as ours would call ours: sasl_client_step().
 ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(LDFLAGS)
-LIBS := -L$(RAFT) -l:libraft.a -luv -lzstd -llz4 -lsnappy -lz -lisal -ljansson -lpcre2-8 -lssl -lcrypto -lm
+LIBS := -L$(RAFT) -l:libraft.a -luv -lzstd -llz4 -lsnappy -lz -lisal -ljansson -lprotobuf-c -lpcre2-8 -lssl -lcrypto -lm
 CONSOLE_LIBS := -lrdkafka -ledit
 
 # Sources: what lies in a product folder is built; nothing else needs to know.
@@ -39,10 +40,10 @@ LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name
 	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*'))
 UV_SRC := $(sort $(wildcard base/io_uv*.c))
 SIM_SRC := $(sort $(shell find tests/sim tests/wire -name '*.c' ! -path tests/sim/main.c))
-UNIT_SRC := $(sort $(shell find tests/unit -name '*.c'))
+UNIT_SRC := $(sort $(shell find tests/unit -name '*.c')) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(sort $(shell find tests/unit_uv -name '*.c'))
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
-GEN_SRC := $(GEN)/proto_gen.c
+GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c
 GEN_STAMP := $(GEN)/.done
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
@@ -54,11 +55,17 @@ all: $(B)/weir $(B)/weir-console ## build both programs (into build/opt)
 TARGET_FILES := deploy/targets.mk tests/targets.mk tests/bench/targets.mk
 include $(TARGET_FILES)
 
-$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg)
+$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h
 	@mkdir -p $(GEN)
 	python3 proto/gen.py --out $(GEN) proto/schema proto/records
 	@touch $@
-$(GEN_SRC): $(GEN_STAMP)
+$(GEN)/proto_gen.c: $(GEN_STAMP)
+vpath %.proto proto tests/unit/quorum
+$(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
+	@mkdir -p $(GEN)
+	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
+.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/newer.pb-c.c
+$(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
 
 $(B)/%.o: %.c $(GEN_STAMP)
 	@mkdir -p $(@D)

@@ -1,15 +1,25 @@
-/* The kinds of messages between voters. proto/schema/RaftMessage.msg says what each of them means. */
+/* Makes a message of each kind in proto/quorum.proto from the fields of that kind:
+ *
+ *     Quorum__Message m = MESSAGE_VOTE(.last_index = 7, .pre_vote = true);
+ *
+ * The message is a compound literal, so it is valid until the end of the enclosing block. */
 #pragma once
+#include "proto/protobuf.h"
+#include "quorum.pb-c.h"
 
-enum message_kind {
-    /* These have the numbers of the raft library (enum raft_message_type). */
-    MESSAGE_APPEND = 1,
-    MESSAGE_APPEND_RESULT = 2,
-    MESSAGE_VOTE = 3,
-    MESSAGE_VOTE_RESULT = 4,
-    MESSAGE_INSTALL = 5,
-    MESSAGE_TIMEOUT_NOW = 6,
-    /* The library doesn't know these. */
-    MESSAGE_REMOVED = 7,
-    MESSAGE_EMPTY = 8
-};
+#define MESSAGE_APPEND(...)        MESSAGE_OF(APPEND, Append, append, __VA_ARGS__)
+#define MESSAGE_APPEND_RESULT(...) MESSAGE_OF(APPEND_RESULT, AppendResult, append_result, __VA_ARGS__)
+#define MESSAGE_VOTE(...)          MESSAGE_OF(VOTE, Vote, vote, __VA_ARGS__)
+#define MESSAGE_VOTE_RESULT(...)   MESSAGE_OF(VOTE_RESULT, VoteResult, vote_result, __VA_ARGS__)
+#define MESSAGE_INSTALL_SNAPSHOT(...)                                                                        \
+    MESSAGE_OF(INSTALL_SNAPSHOT, InstallSnapshot, install_snapshot, __VA_ARGS__)
+#define MESSAGE_TIMEOUT_NOW(...) MESSAGE_OF(TIMEOUT_NOW, TimeoutNow, timeout_now, __VA_ARGS__)
+#define MESSAGE_REMOVED(...)     MESSAGE_OF(REMOVED, Removed, removed, __VA_ARGS__)
+#define MESSAGE_EMPTY_DISK(...)  MESSAGE_OF(EMPTY_DISK, EmptyDisk, empty_disk, __VA_ARGS__)
+
+/* protobuf-c spells the name of a kind in three ways. */
+#define MESSAGE_OF(KIND, Kind, kind, ...)                                                                    \
+    ((Quorum__Message){                                                                                      \
+        .base.descriptor = &quorum__message__descriptor,                                                     \
+        .kind_case = QUORUM__MESSAGE__KIND_##KIND,                                                           \
+        .kind = &(Quorum__##Kind){.base.descriptor = &quorum__##kind##__descriptor, __VA_ARGS__}})

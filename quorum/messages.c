@@ -2,252 +2,340 @@
 #include "proto/batch.h"
 
 enum {
-    VERSION = 0,
-    LIBRARY_VERSION = 2,        /* of the library's messages: the one that has pre-votes */
-    APPEND_BYTES_MAX = 1 << 20, /* the library's longer appends are split into several messages */
-    TERM_JUMP_MAX = 1 << 20
+    LIBRARY_VERSION = 2, /* of the library's messages: the one that has pre-votes */
+    EPOCH_JUMP_MAX = 1 << 20
 };
 
-/* ---- out ---- */
+/* ---- sending ---- */
 
-/* node -1: not known. Returns false if the message was dropped. */
-static bool send_to(struct messages *m, int32_t node, int32_t server, struct RaftMessage out)
+/* The receiver of a message, and the epoch that the message names. */
+struct envelope {
+    int32_t node; /* -1: not known */
+    int32_t server;
+    int32_t epoch;
+};
+
+/* Returns false if the message was dropped. */
+static bool send_message(struct messages *m, struct envelope to, Quorum__Message out)
 {
     struct bytes bytes;
     bool sent;
 
-    out.from = m->core->server_id;
-    out.to = server;
+    if (to.node < 0)
+        return false;
+    out.epoch = to.epoch;
+    out.sender = m->core->server_id;
+    out.receiver = to.server;
     bytes_init(&bytes, m->env->heap);
-    bytes_add(&bytes, (const uint8_t[]){VERSION}, 1);
-    ASSERT(!proto_encode(&RaftMessage_type, VERSION, &out, &bytes, NULL));
-    sent = node >= 0 && m->env->ops.send(m->env->ops.arg, node, bytes_slice(&bytes));
+    protobuf_encode(&out.base, &bytes);
+    sent = m->env->ops.send(m->env->ops.arg, to.node, bytes_slice(&bytes));
     bytes_drop(&bytes);
     return sent;
 }
 
-/* Sends the entries from `at` to `end`, in several messages if they are too long for one. */
-static void send_append(struct messages *m, int32_t server, uint64_t at, uint64_t end, struct RaftMessage out)
+/* Sends the entries that an append of the library names, in several messages if they are too many for one. They are encoded straight from
+ * the log. */
+static void send_append(struct messages *m, struct envelope to, const struct raft_append_entries *append)
 {
-    const int voter = voters_of_server(&m->core->voters.now, server);
-    struct bytes records;
-    bool sent;
+    const int voter = voters_of_server(&m->core->voters.now, to.server);
+    uint64_t at = append->prev_log_index + 1, end = at + append->n_entries;
+    ProtobufCBinaryData entries[APPEND_ENTRIES_MAX];
+    const Quorum__Message out = MESSAGE_APPEND(.previous_epoch = (int32_t)append->prev_log_term,
+                                               .commit_index = (int64_t)append->leader_commit,
+                                               .round = m->peers->round, .entries = entries);
 
     if (at < end && voter >= 0)
         end = peers_limit_append(m->peers, voter, at, end);
-    out.round = m->peers->round;
-    bytes_init(&records, m->env->heap);
-    do {
-        records.len = 0;
-        out.index = (int64_t)at - 1;
-        for (; at < end; at++) {
-            struct slice b = entries_at(&m->core->log, at)->batch;
+    for (;;) {
+        size_t n = 0, len = 0;
 
-            if (records.len > 0 && records.len + b.len > APPEND_BYTES_MAX)
+        out.append->previous_index = (int64_t)at - 1;
+        for (; at < end && n < APPEND_ENTRIES_MAX; at++) {
+            struct slice batch = entries_at(&m->core->log, at)->batch;
+
+            len += batch.len;
+            if (n > 0 && len > APPEND_BYTES_MAX)
                 break;
-            bytes_add(&records, b.p, b.len);
+            entries[n++] = (ProtobufCBinaryData){.len = batch.len, .data = batch.p};
         }
-        out.records = bytes_slice(&records);
-        sent = send_to(m, peers_node(m->peers, server), server, out);
-        out.epoch = core_place(m->core, at - 1).epoch;
-    } while (sent && at < end);
-    bytes_drop(&records);
+        out.append->n_entries = n;
+        if (!send_message(m, to, out) || at >= end)
+            return;
+        out.append->previous_epoch = core_place(m->core, at - 1).epoch;
+    }
 }
 
-void messages_send(struct messages *m, const struct raft_message *message)
+static void send_append_result(struct messages *m, struct envelope to,
+                               const struct raft_append_entries_result *r)
 {
-    const struct raft_append_entries *append = &message->append_entries;
-    const struct core_snapshot *newest = &m->storage->newest;
-    const int32_t server = (int32_t)message->server_id;
-    /* All messages of the library begin with a version and the term. */
-    struct RaftMessage out = {.kind = (int8_t)message->type, .term = (int32_t)message->request_vote.term};
+    const int64_t round = m->peers->leader.epoch == core_epoch(m->core) ? m->peers->leader.round : 0;
 
-    switch (message->type) {
+    send_message(m, to,
+                 MESSAGE_APPEND_RESULT(.last_index = (int64_t)r->last_log_index,
+                                       .rejected_index = (int64_t)r->rejected, .round = round,
+                                       .on_reserve = m->storage->space.on_reserve));
+}
+
+static void send_install_snapshot(struct messages *m, struct envelope to,
+                                  const struct raft_install_snapshot *r)
+{
+    const struct core_snapshot *newest = &m->storage->newest;
+
+    if ((uint64_t)newest->voters.index != r->last_index)
+        return; /* a newer file has been written, and the library will hear of it */
+    send_message(m, to,
+                 MESSAGE_INSTALL_SNAPSHOT(.last_index = newest->voters.index, .last_epoch = newest->id.epoch,
+                                          .end_offset = newest->id.offset));
+}
+
+void messages_send(struct messages *m, const struct raft_message *r)
+{
+    const int32_t server = (int32_t)r->server_id;
+    /* All messages of the library begin with a version and the term. */
+    const struct envelope to = {peers_node(m->peers, server), server, (int32_t)r->request_vote.term};
+
+    switch (r->type) {
     case RAFT_APPEND_ENTRIES:
-        out.epoch = (int32_t)append->prev_log_term;
-        out.commit_index = (int64_t)append->leader_commit;
-        send_append(m, server, append->prev_log_index + 1, append->prev_log_index + 1 + append->n_entries,
-                    out);
-        return;
+        send_append(m, to, &r->append_entries);
+        break;
     case RAFT_APPEND_ENTRIES_RESULT:
-        out.index = (int64_t)message->append_entries_result.last_log_index;
-        out.rejected_index = (int64_t)message->append_entries_result.rejected;
-        out.on_reserve = m->storage->space.on_reserve;
-        out.round = m->peers->leader.epoch == core_epoch(m->core) ? m->peers->leader.round : 0;
+        send_append_result(m, to, &r->append_entries_result);
         break;
     case RAFT_REQUEST_VOTE:
-        out.index = (int64_t)message->request_vote.last_log_index;
-        out.epoch = (int32_t)message->request_vote.last_log_term;
-        out.disrupt_leader = message->request_vote.disrupt_leader;
-        out.pre_vote = message->request_vote.pre_vote;
+        send_message(m, to,
+                     MESSAGE_VOTE(.last_index = (int64_t)r->request_vote.last_log_index,
+                                  .last_epoch = (int32_t)r->request_vote.last_log_term,
+                                  .pre_vote = r->request_vote.pre_vote,
+                                  .disrupt_leader = r->request_vote.disrupt_leader));
         break;
     case RAFT_REQUEST_VOTE_RESULT:
-        out.granted = message->request_vote_result.vote_granted;
-        out.pre_vote = message->request_vote_result.pre_vote;
+        send_message(m, to,
+                     MESSAGE_VOTE_RESULT(.granted = r->request_vote_result.vote_granted,
+                                         .pre_vote = r->request_vote_result.pre_vote));
         break;
     case RAFT_INSTALL_SNAPSHOT:
-        if ((uint64_t)newest->voters.index != message->install_snapshot.last_index)
-            return; /* a newer file has been written, and the library will hear of it */
-        out.index = newest->voters.index;
-        out.epoch = newest->id.epoch;
-        out.offset = newest->id.offset;
+        send_install_snapshot(m, to, &r->install_snapshot);
         break;
     case RAFT_TIMEOUT_NOW:
-        out.index = (int64_t)message->timeout_now.last_log_index;
-        out.epoch = (int32_t)message->timeout_now.last_log_term;
+        send_message(m, to,
+                     MESSAGE_TIMEOUT_NOW(.last_index = (int64_t)r->timeout_now.last_log_index,
+                                         .last_epoch = (int32_t)r->timeout_now.last_log_term));
         break;
     }
-    send_to(m, peers_node(m->peers, server), server, out);
 }
 
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
 {
     const struct core *c = m->core;
-    const struct RaftMessage out = {.kind = MESSAGE_APPEND,
-                                    .term = core_epoch(c),
-                                    .epoch = core_place(c, at).epoch,
-                                    .commit_index =
-                                        (int64_t)(core_committed(c) < at ? core_committed(c) : at)};
+    const Quorum__Message out =
+        MESSAGE_APPEND(.previous_index = (int64_t)at, .previous_epoch = core_place(c, at).epoch,
+                       .commit_index = (int64_t)(core_committed(c) < at ? core_committed(c) : at),
+                       .round = m->peers->round);
 
     for (const struct voter *v = c->voters.now.v; v < c->voters.now.v + c->voters.now.n; v++)
         if (v->server_id != c->server_id && core_match(c, v->server_id) >= least)
-            send_append(m, v->server_id, at + 1, at + 1, out);
+            send_message(m, (struct envelope){v->node, v->server_id, core_epoch(c)}, out);
 }
 
-void messages_say_disk_is_empty(struct messages *m, int32_t node, bool asks)
+void messages_say_disk_is_empty(struct messages *m, int32_t node, bool wants_response)
 {
-    send_to(m, node, voter_server_first(node), (struct RaftMessage){.kind = MESSAGE_EMPTY, .asks = asks});
+    send_message(m, (struct envelope){.node = node, .server = voter_server_first(node)},
+                 MESSAGE_EMPTY_DISK(.wants_response = wants_response));
 }
 
 void messages_ask_if_removed(struct messages *m)
 {
-    const struct RaftMessage out = {.kind = MESSAGE_VOTE, .term = core_epoch(m->core), .pre_vote = true};
-    const struct voters *v = &m->core->voters.now;
+    const struct core *c = m->core;
 
-    for (int i = 0; i < v->n; i++)
-        send_to(m, v->v[i].node, v->v[i].server_id, out);
+    for (const struct voter *v = c->voters.now.v; v < c->voters.now.v + c->voters.now.n; v++)
+        send_message(m, (struct envelope){v->node, v->server_id, core_epoch(c)},
+                     MESSAGE_VOTE(.pre_vote = true));
 }
 
-/* ---- in ---- */
+/* ---- checks that need no log ---- */
 
-/* Checks all that can be checked without this node's log. */
-static bool is_valid(const struct RaftMessage *in, int64_t our_epoch)
+/* True if an entry with this index and epoch can be in the sender's log. */
+static bool is_possible_entry(const Quorum__Message *in, int64_t index, int32_t epoch)
 {
-    if (in->term < 0 || in->term > our_epoch + TERM_JUMP_MAX || in->term == INT32_MAX || in->epoch < 0 ||
-        in->epoch > in->term || in->index < 0 || in->commit_index < 0 || in->rejected_index < 0)
-        return false;
-    if (in->kind == MESSAGE_APPEND && (in->index == 0) != (in->epoch == 0))
-        return false;
-    if (in->kind == MESSAGE_INSTALL)
-        return in->index > 0 && in->epoch > 0 && in->offset > 0;
-    if (in->kind == MESSAGE_REMOVED)
-        return in->index > 0;
-    return in->kind >= MESSAGE_APPEND && in->kind <= MESSAGE_EMPTY;
+    return index >= 0 && epoch >= 0 && epoch <= in->epoch;
 }
 
-/* Tells a candidate that it was removed, if the newest committed configuration doesn't have it. */
-static void answer_removed(struct messages *m, int32_t node, int32_t server)
+static bool is_valid(const Quorum__Message *in, int64_t our_epoch)
+{
+    if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET) /* a newer kind looks like an unknown field */
+        return in->base.n_unknown_fields > 0;
+    if (in->epoch < 0 || in->epoch > our_epoch + EPOCH_JUMP_MAX || in->epoch == INT32_MAX)
+        return false;
+    switch (in->kind_case) {
+    case QUORUM__MESSAGE__KIND_APPEND:
+        return is_possible_entry(in, in->append->previous_index, in->append->previous_epoch) &&
+               (in->append->previous_index == 0) == (in->append->previous_epoch == 0) &&
+               in->append->commit_index >= 0 && in->append->round >= 0 &&
+               in->append->n_entries <= APPEND_ENTRIES_MAX;
+    case QUORUM__MESSAGE__KIND_APPEND_RESULT:
+        return in->append_result->last_index >= 0 && in->append_result->rejected_index >= 0 &&
+               in->append_result->round >= 0;
+    case QUORUM__MESSAGE__KIND_VOTE:
+        return is_possible_entry(in, in->vote->last_index, in->vote->last_epoch);
+    case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:
+        return in->install_snapshot->last_index > 0 && in->install_snapshot->last_epoch > 0 &&
+               in->install_snapshot->last_epoch <= in->epoch && in->install_snapshot->end_offset > 0;
+    case QUORUM__MESSAGE__KIND_TIMEOUT_NOW:
+        return is_possible_entry(in, in->timeout_now->last_index, in->timeout_now->last_epoch);
+    case QUORUM__MESSAGE__KIND_REMOVED:
+        return in->removed->voters_index > 0;
+    default: /* the other kinds have only flags */
+        return true;
+    }
+}
+
+const Quorum__Message *message_decode(struct slice bytes, int32_t our_epoch, struct arena *a)
+{
+    const size_t max = arena_limit(a, bytes.len + MESSAGE_OVERHEAD_MAX);
+    const Quorum__Message *in = protobuf_decode(&quorum__message__descriptor, bytes, a);
+
+    a->max = max;
+    return in && is_valid(in, our_epoch) ? in : NULL;
+}
+
+bool message_read_entries(const Quorum__Message *in, struct entries *out)
+{
+    const Quorum__Append *append = in->append;
+    int32_t epoch = append->previous_epoch;
+
+    for (size_t i = 0; i < append->n_entries; i++) {
+        const struct slice batch = slice_of(append->entries[i].data, append->entries[i].len);
+        struct batch_view v;
+
+        if (batch_view(batch, &v) || v.len != batch.len || v.base_offset < 0 || v.leader_epoch > in->epoch)
+            return false;
+        if (i == 0)
+            entries_restart(out, (uint64_t)append->previous_index + 1, v.base_offset);
+        if (entries_read(out, batch, epoch) != E_EOF)
+            return false;
+        epoch = v.leader_epoch;
+    }
+    return true;
+}
+
+/* ---- receiving ---- */
+
+/* Notifies a candidate that it was removed, if the newest committed configuration doesn't have it. */
+static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
 {
     uint64_t at;
     const struct voters *v = voters_log_at(&m->core->voters, m->delivery->index, &at);
-    struct RaftMessage out = {
-        .kind = MESSAGE_REMOVED, .term = m->delivery->barrier_epoch, .index = (int64_t)at};
+    const struct envelope to = {node, server, m->delivery->barrier_epoch};
 
-    if (out.term > 0 && at > 0 && v->n > 0 && voters_of_server(v, server) < 0)
-        send_to(m, node, server, out);
+    if (to.epoch > 0 && at > 0 && v->n > 0 && voters_of_server(v, server) < 0)
+        send_message(m, to, MESSAGE_REMOVED(.voters_index = (int64_t)at));
 }
 
-/* Returns true if the message is for this server, and from a server that may send it. An observer accepts only MESSAGE_EMPTY. */
-static bool is_accepted(struct messages *m, int32_t node, const struct RaftMessage *in)
+/* Returns true if the message is of a known kind, for this server, and from a server that may send it. An observer accepts only
+ * EmptyDisk. */
+static bool is_accepted(struct messages *m, int32_t node, const Quorum__Message *in)
 {
-    if (!peers_check_sender(m->peers, node, in->from))
+    if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET || !peers_check_sender(m->peers, node, in->sender))
         return false;
-    if (in->kind == MESSAGE_VOTE && voters_of_server(&m->core->voters.now, in->from) < 0)
-        answer_removed(m, node, in->from);
-    if (in->to != m->core->server_id)
+    if (in->kind_case == QUORUM__MESSAGE__KIND_VOTE && voters_of_server(&m->core->voters.now, in->sender) < 0)
+        notify_if_removed(m, node, in->sender);
+    if (in->receiver != m->core->server_id)
         return false;
-    return in->kind == MESSAGE_EMPTY || (!m->core->observes && peers_is_trusted(m->peers, in->from));
+    return in->kind_case == QUORUM__MESSAGE__KIND_EMPTY_DISK ||
+           (!m->core->observes && peers_is_trusted(m->peers, in->sender));
 }
 
-/* Reads the entries of an append. Returns false unless they are complete and valid
- * batches that can continue this node's log, and no epoch is above the sender's. */
-static bool read_entries(const struct core *c, const struct RaftMessage *in, struct entries *out)
+/* If this node has the entry before those of an append, they must begin at the offset where it ends. */
+static bool continues_log(const struct core *c, const Quorum__Append *append, const struct entries *entries)
 {
-    struct snapshot_id prev = core_place(c, (uint64_t)in->index);
-    struct batch_view v;
+    const struct snapshot_id previous = core_place(c, (uint64_t)append->previous_index);
 
-    if (in->records.len == 0)
+    if (append->n_entries == 0)
         return true;
-    if (batch_view(in->records, &v) || v.base_offset < 0 || (in->index == 0 && v.base_offset != 0) ||
-        (prev.offset >= 0 && prev.epoch == in->epoch && v.base_offset != prev.offset))
+    if (append->previous_index == 0 && entries->base != 0)
         return false;
-    entries_restart(out, (uint64_t)in->index + 1, v.base_offset);
-    return entries_read(out, in->records, in->epoch) == E_EOF && out->v[out->n - 1].epoch <= in->term;
+    return previous.offset < 0 || previous.epoch != append->previous_epoch ||
+           entries->base == previous.offset;
 }
 
 /* The reverse of messages_send(). Also notes what the message says of its sender. */
-static void translate(struct messages *m, int32_t node, const struct RaftMessage *in, struct received *out)
+static void translate(struct messages *m, int32_t node, const Quorum__Message *in, struct raft_message *r)
 {
-    const int voter = voters_of_server(&m->core->voters.now, in->from);
-    struct raft_message *r = &out->raft;
+    const int voter = voters_of_server(&m->core->voters.now, in->sender);
 
-    r->type = (enum raft_message_type)in->kind;
-    r->server_id = (raft_id)in->from;
+    r->server_id = (raft_id)in->sender;
     r->request_vote.version = LIBRARY_VERSION; /* every kind begins with these two */
-    r->request_vote.term = (raft_term)in->term;
-    switch (in->kind) {
-    case MESSAGE_APPEND:
-        r->append_entries.prev_log_index = (raft_index)in->index;
-        r->append_entries.prev_log_term = (raft_term)in->epoch;
-        r->append_entries.leader_commit = (raft_index)in->commit_index;
-        r->append_entries.n_entries = (unsigned)out->entries.n;
-        if (in->term >= core_epoch(m->core))
-            peers_note_append(m->peers, node, in->term, (uint64_t)in->commit_index, in->round);
+    r->request_vote.term = (raft_term)in->epoch;
+    switch (in->kind_case) {
+    case QUORUM__MESSAGE__KIND_APPEND:
+        r->type = RAFT_APPEND_ENTRIES;
+        r->append_entries.prev_log_index = (raft_index)in->append->previous_index;
+        r->append_entries.prev_log_term = (raft_term)in->append->previous_epoch;
+        r->append_entries.leader_commit = (raft_index)in->append->commit_index;
+        r->append_entries.n_entries = (unsigned)in->append->n_entries;
+        if (in->epoch >= core_epoch(m->core))
+            peers_note_append(m->peers, node, in->epoch, r->append_entries.leader_commit, in->append->round);
         break;
-    case MESSAGE_APPEND_RESULT:
-        r->append_entries_result.last_log_index = (raft_index)in->index;
-        r->append_entries_result.rejected = (raft_index)in->rejected_index;
-        if (voter >= 0 && core_leads(m->core) && in->term == core_epoch(m->core))
-            peers_note_answer(m->peers, voter, &r->append_entries_result, in->on_reserve, in->round);
+    case QUORUM__MESSAGE__KIND_APPEND_RESULT:
+        r->type = RAFT_APPEND_ENTRIES_RESULT;
+        r->append_entries_result.last_log_index = (raft_index)in->append_result->last_index;
+        r->append_entries_result.rejected = (raft_index)in->append_result->rejected_index;
+        if (voter >= 0 && core_leads(m->core) && in->epoch == core_epoch(m->core))
+            peers_note_answer(m->peers, voter, &r->append_entries_result, in->append_result->on_reserve,
+                              in->append_result->round);
         break;
-    case MESSAGE_VOTE:
+    case QUORUM__MESSAGE__KIND_VOTE:
+        r->type = RAFT_REQUEST_VOTE;
         r->request_vote.candidate_id = r->server_id;
-        r->request_vote.last_log_index = (raft_index)in->index;
-        r->request_vote.last_log_term = (raft_term)in->epoch;
-        r->request_vote.disrupt_leader = in->disrupt_leader;
-        r->request_vote.pre_vote = in->pre_vote;
+        r->request_vote.last_log_index = (raft_index)in->vote->last_index;
+        r->request_vote.last_log_term = (raft_term)in->vote->last_epoch;
+        r->request_vote.disrupt_leader = in->vote->disrupt_leader;
+        r->request_vote.pre_vote = in->vote->pre_vote;
         break;
-    case MESSAGE_VOTE_RESULT:
-        r->request_vote_result.vote_granted = in->granted;
-        r->request_vote_result.pre_vote = in->pre_vote;
+    case QUORUM__MESSAGE__KIND_VOTE_RESULT:
+        r->type = RAFT_REQUEST_VOTE_RESULT;
+        r->request_vote_result.vote_granted = in->vote_result->granted;
+        r->request_vote_result.pre_vote = in->vote_result->pre_vote;
         break;
-    case MESSAGE_TIMEOUT_NOW:
-        r->timeout_now.last_log_index = (raft_index)in->index;
-        r->timeout_now.last_log_term = (raft_term)in->epoch;
+    case QUORUM__MESSAGE__KIND_TIMEOUT_NOW:
+        r->type = RAFT_TIMEOUT_NOW;
+        r->timeout_now.last_log_index = (raft_index)in->timeout_now->last_index;
+        r->timeout_now.last_log_term = (raft_term)in->timeout_now->last_epoch;
+        break;
+    default: /* the core doesn't get the other kinds */
         break;
     }
-    out->fields = *in;
+}
+
+static bool report_invalid(struct messages *m, int32_t node)
+{
+    TRACE(m->env->io, quorum_message_bad, node);
+    return false;
 }
 
 bool messages_receive(struct messages *m, int32_t node, struct slice bytes, struct received *out)
 {
-    struct RaftMessage in;
-    struct arena a;
-    bool ok;
+    const int32_t our_epoch = m->core->observes ? m->delivery->barrier_epoch : core_epoch(m->core);
+    const Quorum__Message *in;
 
     *out = (struct received){0};
     entries_init(&out->entries, m->env->heap);
-    arena_init(&a, m->env->heap, SIZE_MAX);
-    ok = node != m->env->settings.node_id && bytes.len > 0 &&
-         !proto_decode(&RaftMessage_type, bytes.p[0], slice_of(bytes.p + 1, bytes.len - 1), &a, &in) &&
-         is_valid(&in, m->core->observes ? m->delivery->barrier_epoch : core_epoch(m->core));
-    if (ok && is_accepted(m, node, &in)) {
-        ok = read_entries(m->core, &in, &out->entries);
-        if (ok)
-            translate(m, node, &in, out);
-    }
-    arena_drop(&a);
-    if (!ok)
-        TRACE(m->env->io, quorum_message_bad, node);
-    return ok;
+    arena_init(&out->arena, m->env->heap, SIZE_MAX);
+    in = message_decode(bytes, our_epoch, &out->arena);
+    if (!in || node == m->env->settings.node_id)
+        return report_invalid(m, node);
+    if (!is_accepted(m, node, in))
+        return true;
+    if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
+        !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
+        return report_invalid(m, node);
+    translate(m, node, in, &out->raft);
+    out->message = in;
+    return true;
+}
+
+void received_drop(struct received *r)
+{
+    entries_drop(&r->entries);
+    arena_drop(&r->arena);
 }

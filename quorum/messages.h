@@ -1,11 +1,16 @@
-/* Sends and receives the messages between voters: one byte for the version, then proto/schema/RaftMessage.msg, which says what each
- * kind of message means. A message may be dropped; the library and the timers repeat what is still needed. */
+/* Sends and receives the messages between voters, which proto/quorum.proto describes. A message may be dropped; the library and the
+ * timers repeat what is still needed. */
 #pragma once
-#include "proto_gen.h"
 #include "quorum/delivery.h"
 #include "quorum/message_kinds.h"
 #include "quorum/peers.h"
 #include "quorum/storage.h"
+
+enum {
+    APPEND_BYTES_MAX = 1 << 20, /* the library's longer appends are split into several messages */
+    APPEND_ENTRIES_MAX = 1024,
+    MESSAGE_OVERHEAD_MAX = 256 << 10 /* a decoded message may take this much more memory than its bytes */
+};
 
 struct messages {
     const struct quorum_env *env;
@@ -18,15 +23,24 @@ struct messages {
 void messages_send(struct messages *m, const struct raft_message *message); /* an effect of the core */
 /* Sends an append without entries after entry `at`, in addition to the library's heartbeats, to the voters that have entry `least`. */
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);
-/* asks: the node should say whether its disk is empty, too. */
-void messages_say_disk_is_empty(struct messages *m, int32_t node, bool asks);
-/* Asks for votes that nobody will give, to be told whether this server was removed. */
+/* wants_response: the node should say whether its disk is empty, too. */
+void messages_say_disk_is_empty(struct messages *m, int32_t node, bool wants_response);
+/* Asks for votes that nobody will give, to find out whether this server was removed. */
 void messages_ask_if_removed(struct messages *m);
 
+/* Decodes a message into the arena, and checks all that can be checked without this node's log. NULL: it is invalid. A message of an
+ * unknown kind is valid, and its kind_case is QUORUM__MESSAGE__KIND__NOT_SET. */
+const Quorum__Message *message_decode(struct slice bytes, int32_t our_epoch, struct arena *a);
+/* Adds copies of an append's entries to `out`. Returns false unless each is one intact batch that continues the one before. */
+bool message_read_entries(const Quorum__Message *in, struct entries *out);
+
 struct received {
-    struct RaftMessage fields; /* kind 0: the message isn't for this server, or its sender isn't believed */
-    struct raft_message raft;  /* the same for the core */
-    struct entries entries;    /* of an append; the caller's to drop */
+    /* NULL: it is invalid, of an unknown kind, for another server, or from a server that isn't trusted */
+    const Quorum__Message *message;
+    struct raft_message raft; /* the same for the core, if the core handles this kind */
+    struct entries entries;   /* of an append */
+    struct arena arena;
 };
-/* Checks the bytes, so that the core sees only valid messages. Returns false, with kind 0, if they are malformed. */
+/* Checks the bytes, so that the core sees only valid messages. Returns false if they are invalid. Drop `out` in either case. */
 bool messages_receive(struct messages *m, int32_t node, struct slice bytes, struct received *out);
+void received_drop(struct received *r);

@@ -430,39 +430,58 @@ static void ticker_fired(struct timer *timer)
 
 /* ---- what other nodes say ---- */
 
+static void handle_message(struct quorum *q, int32_t node, struct received *in)
+{
+    const Quorum__Message *m = in->message;
+    const struct core_event event = {.type = CORE_MESSAGE, .message = &in->raft, .entries = in->entries.v};
+
+    switch (m->kind_case) {
+    case QUORUM__MESSAGE__KIND_EMPTY_DISK:
+        initial_voters_reported(&q->initial_voters, node,
+                                m->empty_disk->wants_response && is_fixed_voter_without_log(q));
+        break;
+    case QUORUM__MESSAGE__KIND_REMOVED:
+        if (membership_is_removed(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
+            TRACE(q->env.io, quorum_removed);
+            reopen(q, (struct storage_changes){.removed_by = m->removed->voters_index,
+                                               .truncate_to = q->delivery.reached.offset});
+        }
+        break;
+    case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:
+        if (m->epoch == core_epoch(&q->core))
+            snapshots_fetch(
+                &q->snapshots, node, (uint64_t)m->install_snapshot->last_index,
+                (struct snapshot_id){m->install_snapshot->end_offset, m->install_snapshot->last_epoch});
+        break;
+    case QUORUM__MESSAGE__KIND_APPEND_RESULT:
+        if (!list_empty(&q->delivery.confirms))
+            delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK);
+        handle(q, &event);
+        break;
+    case QUORUM__MESSAGE__KIND_VOTE:
+        handle(q, &event);
+        if (q->phase == RUNNING && peers_should_replace_candidate(&q->peers, &in->raft.request_vote)) {
+            TRACE(q->env.io, candidate_lags);
+            handle(q, &(struct core_event){.type = CORE_STAND});
+        }
+        break;
+    default:
+        handle(q, &event);
+    }
+}
+
 bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
 {
     struct received in;
-    const struct RaftMessage *m = &in.fields;
-    bool ok;
+    bool valid;
 
     if (q->phase != RUNNING)
         return true;
-    ok = messages_receive(&q->messages, node, bytes, &in);
-    if (m->kind == MESSAGE_EMPTY) {
-        initial_voters_reported(&q->initial_voters, node, m->asks && is_fixed_voter_without_log(q));
-    } else if (m->kind == MESSAGE_REMOVED) {
-        if (membership_is_removed(&q->membership, m->term, (uint64_t)m->index)) {
-            TRACE(q->env.io, quorum_removed);
-            reopen(q, (struct storage_changes){.removed_by = m->index,
-                                               .truncate_to = q->delivery.reached.offset});
-        }
-    } else if (m->kind == MESSAGE_INSTALL) {
-        if (m->term == core_epoch(&q->core))
-            snapshots_fetch(&q->snapshots, node, (uint64_t)m->index,
-                            (struct snapshot_id){m->offset, m->epoch});
-    } else if (m->kind != 0) {
-        if (m->kind == MESSAGE_APPEND_RESULT && !list_empty(&q->delivery.confirms))
-            delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK);
-        handle(q, &(struct core_event){.type = CORE_MESSAGE, .message = &in.raft, .entries = in.entries.v});
-    }
-    entries_drop(&in.entries);
-    if (m->kind == MESSAGE_VOTE && q->phase == RUNNING &&
-        peers_should_replace_candidate(&q->peers, &in.raft.request_vote)) {
-        TRACE(q->env.io, candidate_lags);
-        handle(q, &(struct core_event){.type = CORE_STAND});
-    }
-    return ok;
+    valid = messages_receive(&q->messages, node, bytes, &in);
+    if (in.message)
+        handle_message(q, node, &in);
+    received_drop(&in);
+    return valid;
 }
 
 void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id)

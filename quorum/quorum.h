@@ -129,7 +129,8 @@ void quorum_submit(struct quorum *q, struct quorum_entry *e);
 /* A node has named its directory on a new connection; call this before its messages are delivered. Messages are dropped when
  * the configuration names another directory for that node: an emptied disk must not vote. */
 void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id);
-/* A message of another controller node has arrived. false: it was malformed, dropped, and logged. */
+/* A message of another controller node has arrived. false: it was malformed, dropped, and logged. A field or a kind of message that
+ * only a later version knows is ignored, and isn't malformed. */
 bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes);
 /* The answer to ops.fetch_snapshot(): one piece of a file of `size` bytes; err: why there is none. */
 void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,

@@ -1,4 +1,4 @@
-# Carries one message from a voter to another; quorum/messages.c encodes it. The response only says that it arrived.
+# Carries one Message of proto/quorum.proto from a voter to another. The response only says that it arrived.
 api Raft key=28673 versions=0 flexible=0+ listeners=controller
 
 request

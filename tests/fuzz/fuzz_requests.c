@@ -16,6 +16,7 @@
 #include "metadata/image_check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"
+#include "voter_message.h"
 #include <stdlib.h>
 
 enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };

@@ -54,6 +54,7 @@ struct maker {
 };
 
 static void make_struct(struct maker *m, const struct proto_type *t, int version, void *msg);
+static struct slice make_voter_message(struct maker *m); /* voter_message.h */
 
 static void make_inner(struct maker *m, const struct proto_type *t, int version, void *msg)
 {
@@ -194,11 +195,7 @@ static const struct usual_range {
     {"resourcePatternType patternType patternTypeFilter", 3, 4},
     {"permissionType", 2, 3},
     {"transactionStatus", 0, 5},
-    {"Value.epoch assignmentEpoch term RaftMessage.epoch", 1, 4},
-    {"RaftMessage.kind", 1, 8},
-    {"RaftMessage.index commitIndex", 0, 30},
-    {"RaftMessage.from", FAKE_VOTER + 1, FAKE_VOTER + 1}, /* server ids */
-    {"RaftMessage.to", 2, 2},
+    {"Value.epoch assignmentEpoch", 1, 4},
 };
 
 static const struct usual_range usual_lengths[] = {
@@ -262,7 +259,7 @@ static int64_t make_number(struct maker *m, const struct proto_type *t, const st
     int64_t n = number_or_odd(m, bits, usual_number(m, t, f));
 
     /* Bytes are stored now and read later, so the request is accepted with more odd numbers in them. */
-    if (m->nested && m->api != API_Raft && one_in(m, 4))
+    if (m->nested && one_in(m, 4))
         n = odd_number(m, bits, n);
 
     /* Thousands of partitions are allowed, and would take all of the fuzzer's time. */
@@ -576,8 +573,8 @@ static struct slice make_batch(struct maker *m)
 
 /* ---- Messages inside of bytes ---- */
 
-/* The message follows its version, which takes `version_len` bytes. */
-static struct slice make_nested(struct maker *m, const struct proto_type *t, size_t version_len)
+/* The message follows its version. */
+static struct slice make_nested(struct maker *m, const struct proto_type *t)
 {
     int version = (int)between(m, t->versions.first, t->versions.last);
     void *msg = arena_alloc(m->arena, t->size);
@@ -587,7 +584,7 @@ static struct slice make_nested(struct maker *m, const struct proto_type *t, siz
     make_inner(m, t, version, msg);
     put_be16(head, (uint16_t)number_or_odd(m, 16, version));
     bytes_init(&b, m->arena->heap);
-    bytes_add(&b, head + 2 - version_len, version_len);
+    bytes_add(&b, head, sizeof(head));
     ASSERT(!proto_encode(t, version, msg, &b, NULL));
     return finish(m, &b);
 }
@@ -617,13 +614,13 @@ static struct slice usual_bytes(struct maker *m, const struct proto_type *t, con
     if (f->kind == PROTO_RECORDS)
         return m->api == API_Produce || one_in(m, 4) ? make_batch(m) : SLICE_NULL;
     if (is_named(t, f, "metadata subscription"))
-        return make_nested(m, &ConsumerProtocolSubscription_type, 2);
+        return make_nested(m, &ConsumerProtocolSubscription_type);
     if (is_named(t, f, "assignment"))
-        return make_nested(m, &ConsumerProtocolAssignment_type, 2);
+        return make_nested(m, &ConsumerProtocolAssignment_type);
     if (is_named(t, f, "message"))
-        return make_nested(m, &RaftMessage_type, 1);
+        return make_voter_message(m);
     if (is_named(t, f, "requestPrincipal"))
-        return make_nested(m, &DefaultPrincipalData_type, 2);
+        return make_nested(m, &DefaultPrincipalData_type);
     if (is_named(t, f, "requestData"))
         return make_forwarded(m);
     if (is_named(t, f, "userData"))

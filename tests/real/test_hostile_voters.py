@@ -15,7 +15,7 @@ from real.voter_requests import (RAFT, RAFT_HELLO, add_voter, compact, flexible_
 pytestmark = pytest.mark.asan
 
 ENVELOPE, FETCH_SNAPSHOT = 58, 59
-APPEND, VOTE, REMOVED, KINDS = 1, 3, 7, range(13)  # of the messages between voters
+APPEND, VOTE, VOTE_RESULT, REMOVED, KINDS = 4, 6, 7, 10, range(4, 15)  # of proto/quorum.proto, and some unknown ones
 UNKNOWN_ID, UNKNOWN_DIRECTORY = 77, b"\7" * 16
 INT32_MAX = 2**31 - 1
 
@@ -37,14 +37,13 @@ def server_id(node):
 
 def vote_request(epoch, sender, receiver, disrupt=False):
     """It claims a longer log than all others. disrupt: the leader has asked the candidate to stand for election."""
-    return raft_message(VOTE, struct.pack(">iiiqi", epoch, sender, receiver, 1 << 40, epoch) + b"\0" + (b"\1\5\1\1" if disrupt else b"\0"))
+    return raft_message(epoch, sender, receiver, VOTE, {1: 1 << 40, 2: epoch, 4: disrupt})
 
 
 def disruptive_messages(epoch, sender, receiver):
     """Well-formed messages that disturb a node that believes them: vote requests, a leader's heartbeat, and the news of its removal."""
-    header = struct.pack(">iii", epoch, sender, receiver)
     return [vote_request(epoch, sender, receiver), vote_request(epoch, sender, receiver, disrupt=True),
-            raft_message(APPEND, header + struct.pack(">qixx", 0, 0)), raft_message(REMOVED, header + struct.pack(">qixx", 1 << 40, 0))]
+            raft_message(epoch, sender, receiver, APPEND, {}), raft_message(epoch, sender, receiver, REMOVED, {1: 1 << 40})]
 
 
 def error_code(response):
@@ -85,7 +84,7 @@ def send_false_identities(voter, cluster):
         assert is_refused(voter, wrong, vote_request(epoch, server_id(peer), server_id(voter))), reason
     for sender in (peer, third):
         assert is_refused(voter, vote_request(epoch, server_id(sender), server_id(voter)))
-    assert is_refused(voter, raft_message(APPEND, b"\xff" * 60))
+    assert is_refused(voter, raft_message(epoch, server_id(peer), server_id(voter), APPEND, b"\xff" * 60))
     for sender in (UNKNOWN_ID, UNKNOWN_ID + 1, server_id(peer)):  # the hello is accepted, but the voter ignores what follows
         with wire.Connection(voter.controller_address) as connection:
             connection.ask(hello(UNKNOWN_ID, UNKNOWN_DIRECTORY, voter.id))
@@ -143,7 +142,7 @@ def invalid_envelopes(rng):
     def envelope(contents):
         return flexible_request(ENVELOPE, 0, compact(contents) + compact(b"") + compact(b"\x7f\0\0\1"))
     request = wire.request(wire.CREATE_TOPICS, 4, struct.pack(">i", 1) + wire.text("t") + struct.pack(">i", 1))[4:]
-    nested = [envelope(request), hello(2, UNKNOWN_DIRECTORY, 1), raft_message(VOTE, b"")]
+    nested = [envelope(request), hello(2, UNKNOWN_DIRECTORY, 1), raft_message(1, 3, 2, VOTE, {})]
     return map(envelope, [*(request[:n] for n in range(len(request))), *(rng.randbytes(n) for n in (1, 8, 9, 10, 300, 70000)),
                           *(frame[4:] for frame in nested)])
 
@@ -191,6 +190,18 @@ def test_voter_that_sends_an_invalid_message_is_disconnected(cluster):
     cluster.wait_voters_caught_up()
 
 
+def test_voter_that_sends_an_unknown_field_or_kind_stays_connected(cluster):
+    """A later version may send them. Each message gets a response without an error, on the same connection."""
+    receiver = cluster.active_controller()
+    sender = others(cluster.nodes, receiver)[0]
+    sender.kill()
+    with wire.Connection(receiver.controller_address) as connection:
+        assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+        for kind, fields in [(1001, {1: b"a new kind"}), (VOTE_RESULT, {1000: b"a new field"}), (VOTE_RESULT, {})]:
+            assert error_code(connection.ask(raft_message(1, server_id(sender), server_id(receiver), kind, fields))) == 0
+    assert "dropped a message" not in receiver.output()
+
+
 def test_voter_sends_random_messages(cluster):
     """The two others keep running, and agree with that voter again when it behaves."""
     rng, leader = seeded_random(), cluster.active_controller()
@@ -206,9 +217,10 @@ def test_voter_sends_random_messages(cluster):
     for receiver in others(cluster.nodes, sender):
         for n in range(400):
             epoch, sender_id = rng.choice([-1, 0, 1, 2, 3, 100, INT32_MAX]), rng.choice([server_id(sender), 0, -1, 9])
-            header = struct.pack(">iii", epoch, sender_id, server_id(receiver))
-            fields = header[:rng.randrange(17)] if n % 3 == 0 else header + rng.randbytes(rng.randrange(200))
-            send_as_voter(receiver, raft_message(rng.choice(KINDS), fields), 0.005)
+            fields = rng.randbytes(rng.randrange(200))
+            if n % 3 == 0:
+                fields = {rng.randrange(1, 7): rng.choice([-1, -2**63, fields]) for _ in range(3)}
+            send_as_voter(receiver, raft_message(epoch, sender_id, server_id(receiver), rng.choice(KINDS), fields), 0.005)
         # These are valid, and raise the epoch: a voter may do that.
         send_as_voter(receiver, b"".join(disruptive_messages(100, server_id(sender), server_id(receiver))[:2]), 0.05)
         assert receiver.alive()

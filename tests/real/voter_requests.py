@@ -7,13 +7,17 @@ from harness.node import CLUSTER_ID
 ADD_VOTER, REMOVE_VOTER, UPDATE_VOTER, RAFT_HELLO, RAFT = 80, 81, 82, 0x7000, 0x7001
 
 
+def varint(number):
+    encoded = b""
+    while number > 127:
+        encoded += bytes([number & 127 | 128])
+        number >>= 7
+    return encoded + bytes([number])
+
+
 def compact(data):
     """A string or bytes in a flexible version."""
-    size, prefix = len(data) + 1, b""
-    while size > 127:
-        prefix += bytes([size & 127 | 128])
-        size >>= 7
-    return prefix + bytes([size]) + (data.encode() if isinstance(data, str) else data)
+    return varint(len(data) + 1) + (data.encode() if isinstance(data, str) else data)
 
 
 def flexible_request(key, version, body):
@@ -47,6 +51,18 @@ def hello(sender_id, directory, receiver_id, cluster_id=CLUSTER_ID):
     return flexible_request(RAFT_HELLO, 0, body)
 
 
-def raft_message(kind, fields):
-    """A message between voters: version 0, its kind, and the other fields of RaftMessage."""
-    return flexible_request(RAFT, 0, compact(bytes([0, kind]) + fields))
+def protobuf(fields):
+    """Encodes {number: value}. A value is an integer, bytes, or the fields of a nested message."""
+    encoded = b""
+    for number, value in fields.items():
+        if isinstance(value, int):
+            encoded += varint(number << 3) + varint(value % 2**64)
+        else:
+            data = protobuf(value) if isinstance(value, dict) else value
+            encoded += varint(number << 3 | 2) + varint(len(data)) + data
+    return encoded
+
+
+def raft_message(epoch, sender, receiver, kind, fields):
+    """A Message of proto/quorum.proto. `kind` is a number of its oneof, and `fields` is the value for it."""
+    return flexible_request(RAFT, 0, compact(protobuf({1: epoch, 2: sender, 3: receiver, kind: fields})))

@@ -21,7 +21,7 @@ def seed_of_sources():
     digest = hashlib.sha256()
     for folder in ("base", "proto", "log", "metadata", "quorum", "broker", "tools"):
         for path in sorted((ROOT / folder).rglob("[!.]*")):
-            if path.suffix in (".c", ".h", ".def", ".msg", ".py"):
+            if path.suffix in (".c", ".h", ".def", ".msg", ".proto", ".py"):
                 digest.update(path.read_bytes())
     return int(digest.hexdigest(), 16) % 10**9
 

@@ -15,13 +15,15 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
 BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration storage replica step group "
                 "transaction coordinator monitor api server").split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
-GENERATED = {"proto_gen.h": "proto"}
+GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
 SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
+         (r"protobuf-c/.*", r"proto/protobuf\.h"),
+         (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
@@ -41,6 +43,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/(mem|check)", r"abort|fprintf|__fprintf_chk|stderr|fflush|fwrite|fputs|fputc"),
               (r"base/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
               (r"base/regex", r"pcre2_\w+"),
+              (r"proto/protobuf|build/gen/\w+\.pb-c", r"protobuf_c_\w+"),
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
               (r"broker/net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS12|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"a2i_\w+"),
@@ -122,7 +125,7 @@ def check_owners(root, files):
 
 def check_words(root, files):
     for p in files:
-        if p.endswith((".c", ".h", ".py", ".sh", ".mk", ".md", ".java", ".go", ".js", ".def", ".msg", "Makefile", "run")) \
+        if p.endswith((".c", ".h", ".py", ".sh", ".mk", ".md", ".java", ".go", ".js", ".def", ".msg", ".proto", "Makefile", "run")) \
                 and not p.startswith("tests/tidy"):
             text = read(root, p)
             for word, why in WORDS:

@@ -1,5 +1,4 @@
 #include "judge_messages.h"
-#include "proto_gen.h"
 #include "quorum/message_kinds.h"
 #include "tests/sim/scenario.h"
 
@@ -103,76 +102,85 @@ static void votes(struct qwire *w, int node, int candidate, int64_t epoch)
     v->vote = candidate;
 }
 
-static void asks(struct qwire *w, int node, const struct RaftMessage *m)
+static void judge_vote(struct qwire *w, int node, const Quorum__Message *m)
 {
     struct speaker *v = &w->v[node];
 
-    if (m->pre_vote) {
-        v->asked = m->term;
+    if (m->vote->pre_vote) {
+        v->asked = m->epoch;
         return;
     }
-    JUDGE(v->asked == m->term || m->disrupt_leader || v->stood == m->term ||
-              (v->stood > 0 && v->stood == m->term - 1),
-          "node %d stands for epoch %lld without asking first", node, (long long)m->term);
-    w->seen.stood += v->stood != m->term;
-    v->stood = m->term;
+    JUDGE(v->asked == m->epoch || m->vote->disrupt_leader || v->stood == m->epoch ||
+              (v->stood > 0 && v->stood == m->epoch - 1),
+          "node %d stands for epoch %d without asking first", node, m->epoch);
+    w->seen.stood += v->stood != m->epoch;
+    v->stood = m->epoch;
     w->seen.candidate = node;
-    votes(w, node, m->from, m->term);
+    votes(w, node, m->sender, m->epoch);
 }
 
-static void answers(struct qwire *w, int node, const struct RaftMessage *m)
+static void judge_vote_result(struct qwire *w, int node, const Quorum__Message *m)
 {
-    w->seen.granted += m->granted;
-    w->seen.refused += !m->granted;
-    if (m->granted && !m->pre_vote) {
-        votes(w, node, m->to, m->term);
-        qvoters_voted(w->voters, m->from, m->to, m->term);
-    } else if (m->pre_vote) { /* of a vote in advance, the candidate's epoch if that is higher */
-        JUDGE(m->term >= w->v[node].named, "node %d, asked in advance, answers with epoch %lld after %d",
-              node, (long long)m->term, w->v[node].named);
+    const Quorum__VoteResult *result = m->vote_result;
+
+    w->seen.granted += result->granted;
+    w->seen.refused += !result->granted;
+    if (result->granted && !result->pre_vote) {
+        votes(w, node, m->receiver, m->epoch);
+        qvoters_voted(w->voters, m->sender, m->receiver, m->epoch);
+    } else if (result->pre_vote) { /* it names the candidate's epoch if that is higher */
+        JUDGE(m->epoch >= w->v[node].named, "node %d responds to a pre-vote with epoch %d after %d", node,
+              m->epoch, w->v[node].named);
     } else {
-        names(w, node, m->term);
+        names(w, node, m->epoch);
     }
 }
 
-static struct RaftMessage read_message(struct qwire *w, struct slice bytes)
+/* False for messages that any node may send: it has read the committed log, its disk is empty, or it only asks whether it was removed. */
+static bool is_sent_as_voter(const Quorum__Message *m)
 {
-    struct RaftMessage m;
-    struct arena a;
-
-    JUDGE(bytes.len > 0, "an empty message");
-    arena_init(&a, w->heap, SIZE_MAX);
-    JUDGE(proto_decode(&RaftMessage_type, bytes.p[0], slice_of(bytes.p + 1, bytes.len - 1), &a, &m) == E_OK,
-          "a message of %zu bytes doesn't read", bytes.len);
-    arena_drop(&a);
-    return m;
+    switch (m->kind_case) {
+    case QUORUM__MESSAGE__KIND_REMOVED:
+    case QUORUM__MESSAGE__KIND_EMPTY_DISK:
+        return false;
+    case QUORUM__MESSAGE__KIND_VOTE:
+        return !m->vote->pre_vote || m->vote->last_index > 0;
+    case QUORUM__MESSAGE__KIND_VOTE_RESULT:
+        return !m->vote_result->pre_vote;
+    default:
+        return true;
+    }
 }
 
 void qwire_sent(struct qwire *w, int node, struct slice bytes)
 {
-    const struct RaftMessage m = read_message(w, bytes);
+    const Quorum__Message *m;
+    struct arena a;
 
-    /* Any node may send the first of these, because it has read the committed log. The others only ask, or say that
-     * the log is empty. */
-    if (m.kind != MESSAGE_REMOVED && m.kind != MESSAGE_EMPTY && !(m.pre_vote && m.index == 0))
+    arena_init(&a, w->heap, SIZE_MAX);
+    m = protobuf_decode(&quorum__message__descriptor, bytes, &a);
+    JUDGE(m && m->kind_case != QUORUM__MESSAGE__KIND__NOT_SET, "a message of %zu bytes can't be decoded",
+          bytes.len);
+    if (is_sent_as_voter(m))
         qvoters_said(w->voters, node);
-    switch ((enum message_kind)m.kind) {
-    case MESSAGE_VOTE:
-        asks(w, node, &m);
+    switch (m->kind_case) {
+    case QUORUM__MESSAGE__KIND_VOTE:
+        judge_vote(w, node, m);
         break;
-    case MESSAGE_VOTE_RESULT:
-        answers(w, node, &m);
+    case QUORUM__MESSAGE__KIND_VOTE_RESULT:
+        judge_vote_result(w, node, m);
         break;
-    case MESSAGE_APPEND:
-        names(w, node, m.term);
-        qwire_leads(w, node, node, m.term);
+    case QUORUM__MESSAGE__KIND_APPEND:
+        names(w, node, m->epoch);
+        qwire_leads(w, node, node, m->epoch);
         break;
-    case MESSAGE_APPEND_RESULT:
-        names(w, node, m.term);
+    case QUORUM__MESSAGE__KIND_APPEND_RESULT:
+        names(w, node, m->epoch);
         break;
     default:
         break;
     }
+    arena_drop(&a);
 }
 
 void qwire_judge_disk(struct qwire *w, int node)

@@ -57,13 +57,14 @@ TEST_EACH(early_election, the_longest_log_leads_without_a_timeout, ranks)
 
 static bool loses_answers(struct vworld *w, int from, int to, struct slice bytes)
 {
-    return vworld_read(w, from, bytes).kind == MESSAGE_APPEND_RESULT;
+    return vworld_read(w, bytes)->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT;
 }
 
 /* Then the former leader learns of the next one by its append, not by a refusal of its own. */
 static bool loses_old_appends(struct vworld *w, int from, int to, struct slice bytes)
 {
-    return vworld_read(w, from, bytes).kind == MESSAGE_APPEND && w->nodes[from].epoch < w->nodes[to].epoch;
+    return vworld_read(w, bytes)->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
+           w->nodes[from].epoch < w->nodes[to].epoch;
 }
 
 /* A leader whose last entry is committed by the next leader hears first that it doesn't lead any more, and submits nothing more. */

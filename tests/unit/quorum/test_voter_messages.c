@@ -1,18 +1,20 @@
 /* What voters tell each other, message by message: how much at once, how often, and that nobody waits for an answer for good. */
+#include "base/time.h"
 #include "base/trace.h"
+#include "quorum/messages.h"
 #include "tests/unit/quorum/voters_world.h"
 
 /* The last offer of a snapshot. */
 static struct {
-    struct RaftMessage m;
+    const Quorum__Message *m;
     int from, to;
 } offer;
 
 static bool offers(struct vworld *w, int from, int to, struct slice bytes)
 {
-    struct RaftMessage m = vworld_read(w, from, bytes);
+    Quorum__Message *m = vworld_read(w, bytes);
 
-    if (m.kind == MESSAGE_INSTALL) {
+    if (m->kind_case == QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT) {
         offer.m = m;
         offer.from = from;
         offer.to = to;
@@ -45,41 +47,49 @@ TEST(voters, a_snapshot_is_installed_once)
     w.loses = offers;
     vworld_start(&w, away);
     vworld_agree(&w);
-    CHECK(offer.m.index > 0);
+    CHECK(offer.m && offer.m->install_snapshot->last_index > 0);
     vworld_write(&w, 5);
     vworld_agree(&w);
-    vworld_say(&w, offer.from, offer.to, &offer.m);
+    vworld_send(&w, offer.from, offer.to, &offer.m->base);
     vworld_write(&w, 5);
     vworld_agree(&w);
     CHECK_EQ(trace_count(io_trace(w.nodes[away].io), TR_quorum_installed), 1);
     vworld_drop(&w);
 }
 
-/* Each is wrong in one way; `term` is what it adds to the epoch of the cluster. */
-static const struct RaftMessage invalid[] = {
-    {.kind = 0},
-    {.kind = MESSAGE_EMPTY + 1},
-    {.kind = MESSAGE_APPEND, .term = 1 << 21},
-    {.kind = MESSAGE_APPEND, .epoch = 1 << 20},
-    {.kind = MESSAGE_APPEND, .epoch = -1},
-    {.kind = MESSAGE_APPEND, .index = 1},
-    {.kind = MESSAGE_APPEND, .index = -1},
-    {.kind = MESSAGE_APPEND, .commit_index = -1},
-    {.kind = MESSAGE_APPEND, .records = {(uint8_t *)"no batch", 8}},
-    {.kind = MESSAGE_APPEND_RESULT, .rejected_index = -1},
-    {.kind = MESSAGE_APPEND_RESULT, .index = -1},
-    {.kind = MESSAGE_VOTE, .epoch = 1 << 20},
-    {.kind = MESSAGE_TIMEOUT_NOW, .index = -1},
-    {.kind = MESSAGE_INSTALL, .epoch = 1, .offset = 1},
-    {.kind = MESSAGE_INSTALL, .index = 1, .offset = 1},
-    {.kind = MESSAGE_INSTALL, .index = 1, .epoch = 1},
-    {.kind = MESSAGE_REMOVED},
+/* Each is wrong in one way. */
+static const struct {
+    Quorum__Message message;
+    int32_t epochs_ahead; /* of the cluster */
+} invalid[] = {
+    {.message = QUORUM__MESSAGE__INIT},
+    {.message = MESSAGE_APPEND(), .epochs_ahead = 1 << 21},
+    {.message = MESSAGE_VOTE_RESULT(), .epochs_ahead = -1000},
+    {.message = MESSAGE_APPEND(.previous_index = 1, .previous_epoch = 1 << 20)},
+    {.message = MESSAGE_APPEND(.previous_index = 1, .previous_epoch = -1)},
+    {.message = MESSAGE_APPEND(.previous_index = 1)},
+    {.message = MESSAGE_APPEND(.previous_epoch = 1)},
+    {.message = MESSAGE_APPEND(.previous_index = -1, .previous_epoch = 1)},
+    {.message = MESSAGE_APPEND(.commit_index = -1)},
+    {.message = MESSAGE_APPEND(.round = -1)},
+    {.message = MESSAGE_APPEND(.n_entries = 1, .entries = &(ProtobufCBinaryData){8, (uint8_t *)"no batch"})},
+    {.message = MESSAGE_APPEND(.n_entries = 1, .entries = &(ProtobufCBinaryData){0, (uint8_t *)""})},
+    {.message = MESSAGE_APPEND_RESULT(.rejected_index = -1)},
+    {.message = MESSAGE_APPEND_RESULT(.last_index = -1)},
+    {.message = MESSAGE_APPEND_RESULT(.round = -1)},
+    {.message = MESSAGE_VOTE(.last_epoch = 1 << 20)},
+    {.message = MESSAGE_TIMEOUT_NOW(.last_index = -1)},
+    {.message = MESSAGE_INSTALL_SNAPSHOT(.last_epoch = 1, .end_offset = 1)},
+    {.message = MESSAGE_INSTALL_SNAPSHOT(.last_index = 1, .end_offset = 1)},
+    {.message = MESSAGE_INSTALL_SNAPSHOT(.last_index = 1, .last_epoch = 1)},
+    {.message = MESSAGE_INSTALL_SNAPSHOT(.last_index = 1, .last_epoch = 1 << 20, .end_offset = 1)},
+    {.message = MESSAGE_REMOVED()},
 };
 
 /* A voter drops invalid messages of another voter, and goes on. */
 TEST_EACH(voters, an_invalid_message_is_dropped, invalid)
 {
-    struct RaftMessage m = *row;
+    Quorum__Message m = row->message;
     struct vworld w;
     int leader, to;
 
@@ -87,10 +97,10 @@ TEST_EACH(voters, an_invalid_message_is_dropped, invalid)
     vworld_write(&w, 1);
     leader = vworld_leader(&w)->id;
     to = leader % 3 + 1;
-    m.term += w.nodes[leader].epoch;
-    m.from = leader + 1;
-    m.to = to + 1;
-    vworld_say(&w, leader, to, &m);
+    m.epoch = w.nodes[leader].epoch + row->epochs_ahead;
+    m.sender = leader + 1;
+    m.receiver = to + 1;
+    vworld_send(&w, leader, to, &m.base);
     vworld_write(&w, 1);
     vworld_agree(&w);
     CHECK_EQ(trace_count(io_trace(w.nodes[to].io), TR_quorum_message_bad), 1);
@@ -101,55 +111,99 @@ TEST_EACH(voters, an_invalid_message_is_dropped, invalid)
 /* A leader ignores entries of its own epoch, which only a faulty voter sends, also while a voter is being added. */
 TEST(voters, a_leader_takes_no_entries)
 {
-    struct RaftMessage m = {.kind = MESSAGE_APPEND, .index = 1, .epoch = 1};
+    Quorum__Message m = MESSAGE_APPEND(.previous_index = 1, .previous_epoch = 1);
     struct vworld w;
     int leader;
 
     vworld_init(&w, 3, 1);
     vworld_write(&w, 10);
     leader = vworld_leader(&w)->id;
-    m.term = w.nodes[leader].epoch;
-    m.from = leader % 3 + 2;
-    m.to = leader + 1;
-    vworld_say(&w, leader % 3 + 1, leader, &m);
+    m.epoch = w.nodes[leader].epoch;
+    m.sender = leader % 3 + 2;
+    m.receiver = leader + 1;
+    vworld_send(&w, leader % 3 + 1, leader, &m.base);
     vworld_write(&w, 10);
     vworld_start(&w, 4);
     CHECK_OK(vworld_change(&w, QUORUM_ADD, 4, 1, NULL));
     vworld_agree(&w);
-    CHECK(vworld_leader(&w)->id == leader && w.nodes[leader].epoch == m.term);
+    CHECK(vworld_leader(&w)->id == leader && w.nodes[leader].epoch == m.epoch);
     vworld_drop(&w);
 }
 
-static struct RaftMessage heartbeat;
+static bool is_heartbeat(const Quorum__Message *m)
+{
+    return m->kind_case == QUORUM__MESSAGE__KIND_APPEND && m->append->n_entries == 0;
+}
+
+static Quorum__Message *heartbeat;
 
 static bool keeps_heartbeat(struct vworld *w, int from, int to, struct slice bytes)
 {
-    struct RaftMessage m = vworld_read(w, from, bytes);
+    Quorum__Message *m = vworld_read(w, bytes);
 
-    if (m.kind == MESSAGE_APPEND && m.records.len == 0)
+    if (is_heartbeat(m))
         heartbeat = m;
     return false;
 }
 
-/* Two batches of one record each, from this offset on. */
-static void batches_make(struct vworld *w, int64_t offset, int32_t epoch, struct bytes *out)
+/* A batch of one record. */
+static ProtobufCBinaryData batch_make(struct arena *a, int64_t offset, int32_t epoch)
 {
     const size_t end = 1;
-    struct arena a;
+    struct bytes out;
+    struct slice batch;
 
-    arena_init(&a, out->heap, SIZE_MAX);
-    for (int i = 0; i < 2; i++)
-        batches_data(&(struct batch_place){.base_offset = offset + i, .epoch = epoch}, slice_of("x", 1), &end,
-                     1, &a, out);
-    arena_drop(&a);
+    bytes_init(&out, a->heap);
+    batches_data(&(struct batch_place){.base_offset = offset, .epoch = epoch}, slice_of("x", 1), &end, 1, a,
+                 &out);
+    batch = arena_copy(a, bytes_slice(&out));
+    bytes_drop(&out);
+    return (ProtobufCBinaryData){batch.len, batch.p};
+}
+
+/* Each changes an append of two valid entries. */
+enum entries_fault { VALID, GAP_BEFORE, GAP_BETWEEN, EPOCH_TOO_HIGH, EPOCH_FALLS, BAD_CHECKSUM, CUT_SHORT };
+static const enum entries_fault entries_faults[] = {VALID,       GAP_BEFORE,   GAP_BETWEEN, EPOCH_TOO_HIGH,
+                                                    EPOCH_FALLS, BAD_CHECKSUM, CUT_SHORT};
+
+/* A voter takes the entries of an append only if all of them are intact and continue its log. */
+TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
+{
+    ProtobufCBinaryData entries[2];
+    struct vworld w;
+    int64_t end, first;
+    int leader, to;
+
+    vworld_init(&w, 3, 1);
+    vworld_write(&w, 1);
+    leader = vworld_leader(&w)->id;
+    w.loses = keeps_heartbeat;
+    vworld_carry(&w, 500 * NS_PER_MS);
+    w.loses = NULL;
+    to = heartbeat->receiver - 1;
+    end = quorum_view(w.nodes[to].quorum).end;
+    first = end + (*row == GAP_BEFORE);
+    entries[0] = batch_make(&w.decoded, first, heartbeat->epoch);
+    entries[1] = batch_make(&w.decoded, first + 1 + (*row == GAP_BETWEEN),
+                            heartbeat->epoch + (*row == EPOCH_TOO_HIGH) - (*row == EPOCH_FALLS));
+    entries[1].data[entries[1].len - 1] ^= *row == BAD_CHECKSUM;
+    entries[1].len -= *row == CUT_SHORT;
+    heartbeat->append->entries = entries;
+    heartbeat->append->n_entries = 2;
+    vworld_send(&w, leader, to, &heartbeat->base);
+    vworld_carry(&w, 20 * NS_PER_MS);
+    CHECK_EQ(trace_count(io_trace(w.nodes[to].io), TR_quorum_message_bad), *row != VALID);
+    CHECK_EQ(quorum_view(w.nodes[to].quorum).end, *row == VALID ? end + 2 : end);
+    for (int i = 1; i <= 3; i++)
+        vworld_crash(&w, i, SIM_PROCESS);
+    vworld_drop(&w);
 }
 
 /* The last entry here has two records. A faulty leader says that it has one, and sends the next entry with the offset of the second. */
 TEST(voters, entries_that_overlap_stop_the_quorum)
 {
-    struct RaftMessage m;
+    ProtobufCBinaryData entries[2];
     struct vworld w;
-    struct bytes records;
     int leader, to;
 
     vworld_init(&w, 3, 1);
@@ -160,16 +214,16 @@ TEST(voters, entries_that_overlap_stop_the_quorum)
     w.loses = keeps_heartbeat;
     vworld_carry(&w, 500000000);
     w.loses = NULL;
-    m = heartbeat;
-    CHECK(m.to == to + 1 && m.term == w.nodes[leader].epoch);
-    bytes_init(&records, io_heap(w.nodes[to].io));
-    batches_make(&w, quorum_view(w.nodes[to].quorum).end - 2, m.epoch, &records);
-    m.index--;
-    m.records = bytes_slice(&records);
-    vworld_say(&w, leader, to, &m);
+    CHECK(heartbeat->receiver == to + 1 && heartbeat->epoch == w.nodes[leader].epoch);
+    for (int i = 0; i < 2; i++)
+        entries[i] = batch_make(&w.decoded, quorum_view(w.nodes[to].quorum).end - 2 + i,
+                                heartbeat->append->previous_epoch);
+    heartbeat->append->previous_index--;
+    heartbeat->append->entries = entries;
+    heartbeat->append->n_entries = 2;
+    vworld_send(&w, leader, to, &heartbeat->base);
     vworld_carry(&w, 500000000);
     CHECK_EQ(w.nodes[to].failed, E_CORRUPT_MESSAGE);
-    bytes_drop(&records);
     vworld_crash(&w, to, SIM_PROCESS);
     vworld_drop(&w);
 }
@@ -260,9 +314,9 @@ static int empties;
 
 static bool counts_empties(struct vworld *w, int from, int to, struct slice bytes)
 {
-    struct RaftMessage m = vworld_read(w, from, bytes);
+    Quorum__Message *m = vworld_read(w, bytes);
 
-    empties += m.kind == MESSAGE_APPEND && m.records.len == 0;
+    empties += is_heartbeat(m);
     return false;
 }
 
@@ -293,10 +347,12 @@ static struct {
 
 static bool counts_answers(struct vworld *w, int from, int to, struct slice bytes)
 {
-    struct RaftMessage m = vworld_read(w, from, bytes);
+    Quorum__Message *m = vworld_read(w, bytes);
 
-    answers.all += m.kind == MESSAGE_APPEND_RESULT;
-    answers.refused += m.rejected_index != 0;
+    if (m->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT) {
+        answers.all++;
+        answers.refused += m->append_result->rejected_index != 0;
+    }
     return false;
 }
 
@@ -315,5 +371,39 @@ TEST(voters, long_appends_are_sent_at_once)
     w.fat = 0;
     CHECK(answers.all >= WRITES && answers.refused == 0);
     vworld_agree(&w);
+    vworld_drop(&w);
+}
+
+static size_t most_entries;
+
+static bool counts_entries(struct vworld *w, int from, int to, struct slice bytes)
+{
+    const Quorum__Message *m = vworld_read(w, bytes);
+
+    if (m->kind_case == QUORUM__MESSAGE__KIND_APPEND && m->append->n_entries > most_entries)
+        most_entries = m->append->n_entries;
+    return false;
+}
+
+/* A follower that lacks more entries than one message may have gets them in several messages. */
+TEST(voters, many_entries_are_split_into_several_appends)
+{
+    struct vworld w;
+    int follower;
+
+    vworld_init(&w, 3, 1);
+    for (int i = 1; i <= 3; i++)
+        w.nodes[i].settings.snapshot_bytes = w.nodes[i].settings.segment_bytes = 1 << 30;
+    vworld_restart_all(&w);
+    vworld_write(&w, 1);
+    follower = vworld_leader(&w)->id % 3 + 1;
+    w.cut[follower] = true;
+    vworld_write(&w, APPEND_ENTRIES_MAX + 100);
+    most_entries = 0;
+    w.loses = counts_entries;
+    w.cut[follower] = false;
+    vworld_agree(&w);
+    CHECK_EQ(most_entries, APPEND_ENTRIES_MAX);
+    CHECK_EQ(trace_count(io_trace(w.nodes[follower].io), TR_quorum_message_bad), 0);
     vworld_drop(&w);
 }

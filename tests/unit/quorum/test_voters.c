@@ -472,19 +472,25 @@ TEST(voters, an_empty_disk_does_not_vote)
 /* Every kind of message, from a server that no configuration names. */
 static void talk(struct vworld *w, int from, int to, int32_t term)
 {
-    enum { STRANGER = 99 };
+    enum { STRANGER = 99, FAR = 1 << 30 };
 
-    for (int8_t kind = MESSAGE_APPEND; kind <= MESSAGE_EMPTY; kind++) {
-        struct RaftMessage m = {.kind = kind, .term = term, .from = STRANGER, .to = to + 1};
+    for (int flags = 0; flags < 4; flags++) {
+        const bool flag = flags & 1, pre_vote = flags & 2;
+        Quorum__Message all[] = {
+            MESSAGE_APPEND(),
+            MESSAGE_APPEND_RESULT(),
+            MESSAGE_VOTE(.last_index = FAR, .last_epoch = term, .pre_vote = pre_vote, .disrupt_leader = flag),
+            MESSAGE_VOTE_RESULT(.granted = flag, .pre_vote = pre_vote),
+            MESSAGE_INSTALL_SNAPSHOT(.last_index = FAR, .last_epoch = term, .end_offset = FAR),
+            MESSAGE_TIMEOUT_NOW(),
+            MESSAGE_REMOVED(.voters_index = FAR),
+            MESSAGE_EMPTY_DISK()};
 
-        if (kind == MESSAGE_VOTE || kind == MESSAGE_INSTALL || kind == MESSAGE_REMOVED)
-            m.index = m.offset = 1 << 30;
-        if (kind == MESSAGE_VOTE || kind == MESSAGE_INSTALL)
-            m.epoch = term;
-        for (int flags = 0; flags < 4; flags++) {
-            m.disrupt_leader = m.granted = flags & 1;
-            m.pre_vote = flags & 2;
-            vworld_say(w, from, to, &m);
+        for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+            all[i].epoch = term;
+            all[i].sender = STRANGER;
+            all[i].receiver = to + 1;
+            vworld_send(w, from, to, &all[i].base);
         }
     }
 }
@@ -552,7 +558,10 @@ static bool votes_by_the_first(struct vworld *w, void *arg)
 /* Entries that would tell the second one that it votes. */
 static bool entries_for_the_second(struct vworld *w, int from, int to, struct slice bytes)
 {
-    return from == 1 && to == 2 && vworld_read(w, from, bytes).records.len > 0 && votes_by_the_first(w, NULL);
+    const Quorum__Message *m = vworld_read(w, bytes);
+
+    return from == 1 && to == 2 && m->kind_case == QUORUM__MESSAGE__KIND_APPEND && m->append->n_entries > 0 &&
+           votes_by_the_first(w, NULL);
 }
 
 /* `arg`: the epoch that was. */
@@ -602,7 +611,7 @@ static bool knows_its_removal(struct vworld *w, void *arg)
 
 static bool loses_its_votes(struct vworld *w, int from, int to, struct slice bytes)
 {
-    return from == ADDED && vworld_read(w, from, bytes).kind == MESSAGE_VOTE;
+    return from == ADDED && vworld_read(w, bytes)->kind_case == QUORUM__MESSAGE__KIND_VOTE;
 }
 
 static bool change_ended(struct vworld *w, void *arg)

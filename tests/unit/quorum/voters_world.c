@@ -28,6 +28,7 @@ static void world_make(struct vworld *w, int voters, uint64_t seed)
                                 .retention_ms = -1};
 
     *w = (struct vworld){.sim = sim_new(seed)};
+    arena_init(&w->decoded, heap_new(true), SIZE_MAX);
     list_init(&w->queue);
     for (int i = 1; i <= voters; i++) {
         s.voters[s.n_voters] = i;
@@ -207,26 +208,22 @@ static bool on_send(void *arg, int32_t node, struct slice bytes)
     return true;
 }
 
-void vworld_say(struct vworld *w, int from, int to, const struct RaftMessage *m)
+void vworld_send(struct vworld *w, int from, int to, const ProtobufCMessage *m)
 {
     struct bytes b;
 
     CHECK(vnode_up(&w->nodes[from]));
-    bytes_init(&b, io_heap(w->nodes[from].io));
-    bytes_add(&b, (const uint8_t[]){0}, 1);
-    CHECK_OK(proto_encode(&RaftMessage_type, 0, m, &b, NULL));
+    bytes_init(&b, w->decoded.heap);
+    protobuf_encode(m, &b);
     CHECK(on_send(&w->nodes[from], to, bytes_slice(&b)));
     bytes_drop(&b);
 }
 
-struct RaftMessage vworld_read(struct vworld *w, int i, struct slice bytes)
+Quorum__Message *vworld_read(struct vworld *w, struct slice bytes)
 {
-    struct RaftMessage m;
-    struct arena a;
+    Quorum__Message *m = protobuf_decode(&quorum__message__descriptor, bytes, &w->decoded);
 
-    arena_init(&a, io_heap(w->nodes[i].io), SIZE_MAX);
-    CHECK_OK(proto_decode(&RaftMessage_type, bytes.p[0], slice_of(bytes.p + 1, bytes.len - 1), &a, &m));
-    arena_drop(&a);
+    CHECK(m != NULL);
     return m;
 }
 
@@ -589,6 +586,7 @@ void vworld_drop(struct vworld *w)
         free(l);
     }
     sim_drop(w->sim);
+    heap_drop(w->decoded.heap);
 }
 
 /* ---- topics ---- */

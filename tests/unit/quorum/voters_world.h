@@ -65,6 +65,7 @@ static inline void vnode_told(struct vnode *n, size_t len)
 
 struct vworld {
     struct sim *sim;
+    struct arena decoded;                               /* for vworld_read() */
     struct vnode nodes[VWORLD_NODES + 1];               /* from 1 on */
     struct list queue;                                  /* messages on their way */
     bool cut[VWORLD_NODES + 1];                         /* nothing comes or goes */
@@ -95,10 +96,10 @@ void vworld_stop(struct vworld *w, int i);
 void vworld_crash(struct vworld *w, int i, enum sim_crash how);
 void vworld_restart_all(struct vworld *w);
 void vworld_carry(struct vworld *w, int64_t ns); /* so long */
-/* A message that the test has made, on a connection of node `from`. */
-void vworld_say(struct vworld *w, int from, int to, const struct RaftMessage *m);
-/* What a message of node i says. Its records are part of `bytes`. */
-struct RaftMessage vworld_read(struct vworld *w, int i, struct slice bytes);
+/* Sends a message that the test has made, on a connection of node `from`. */
+void vworld_send(struct vworld *w, int from, int to, const ProtobufCMessage *m);
+/* Decodes a message. It is valid until vworld_drop(). */
+Quorum__Message *vworld_read(struct vworld *w, struct slice bytes);
 /* Carries until it holds; false: not within 30 s. */
 bool vworld_until(struct vworld *w, bool (*holds)(struct vworld *w, void *arg), void *arg);
 struct vnode *vworld_leader(struct vworld *w);   /* waits for one that a majority follows */

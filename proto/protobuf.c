@@ -1,0 +1,22 @@
+#include "proto/protobuf.h"
+
+void protobuf_encode(const ProtobufCMessage *message, struct bytes *out)
+{
+    protobuf_c_message_pack(message, bytes_more(out, protobuf_c_message_get_packed_size(message)));
+}
+
+static void *allocate(void *arena, size_t len)
+{
+    return arena_alloc(arena, len);
+}
+
+static void leave_to_arena(void *arena, void *p)
+{
+}
+
+void *protobuf_decode(const ProtobufCMessageDescriptor *type, struct slice bytes, struct arena *a)
+{
+    ProtobufCAllocator allocator = {.alloc = allocate, .free = leave_to_arena, .allocator_data = a};
+
+    return protobuf_c_message_unpack(type, &allocator, bytes.len, bytes.p);
+}

@@ -1,6 +1,7 @@
 /* `weir acls`: adds, removes and lists ACLs. */
 #include "metadata/acl.h"
 #include "tools/cli/commands.h"
+#include "tools/client/session.h"
 
 /* clang-format off */
 const struct flag flags_acls[] = {
@@ -24,7 +25,7 @@ const struct flag flags_acls[] = {
     {"consumer", 0, FLAG_BOOL, NULL, NULL, NULL, "all operations that a consumer needs on --topic and --group"},
     {"principal", 0, FLAG_LIST, "USER", NULL, NULL, "with --list: only the ACLs of these users"},
     {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "has no effect: ACLs are removed without a question"},
-    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "asking controllers directly", NULL},
+    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "Use --bootstrap-server", NULL},
     FLAGS_CLIENT,
     {0},
 };
@@ -36,16 +37,16 @@ enum { NUMBERS = 16 };
 struct resource {
     int8_t type;
     struct slice name;
-    int first, n; /* in acls.v */
+    int first, n; /* in acls.entries */
 };
 
+typedef struct AccessControlEntryRecord acl_entry;
+
+/* What the flags describe. */
 struct acls {
     int8_t pattern;
-    struct resource *resources;
-    int n;
-    struct AccessControlEntryRecord *v; /* of all resources */
-    int n_acls, room;
-    struct client_call **calls;
+    VECTOR(struct resource) resources;
+    VECTOR(acl_entry) entries; /* of all resources */
 };
 
 /* ---- names ---- */
@@ -72,12 +73,12 @@ static int8_t number_of(const char *(*name)(int number), const char *word)
 
 /* ---- which resources ---- */
 
-static void resource_add(struct acls *s, int8_t type, struct slice name)
+static void resource_add(struct tool *t, struct acls *s, int8_t type, struct slice name)
 {
-    s->resources[s->n++] = (struct resource){.type = type, .name = name};
+    *vector_add(&t->arena, &s->resources) = (struct resource){.type = type, .name = name};
 }
 
-static void resources_read(struct tool *t)
+static void resources_read(struct tool *t, struct acls *s)
 {
     static const struct {
         const char *flag;
@@ -87,57 +88,37 @@ static void resources_read(struct tool *t)
               {"transactional-id", RES_TRANSACTIONAL_ID},
               {"delegation-token", RES_DELEGATION_TOKEN},
               {"user-principal", RES_USER}};
-    struct acls *s = t->state;
-    int n = 1;
 
-    for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++)
-        n += flag_list(&t->flags, of[i].flag)->n;
-    s->resources = arena_alloc(&t->arena, (size_t)n * sizeof(*s->resources));
     for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++) {
         const struct flag_value *v = flag_list(&t->flags, of[i].flag);
 
         for (int k = 0; k < v->n; k++)
-            resource_add(s, of[i].type, SLICE(v->list[k]));
+            resource_add(t, s, of[i].type, SLICE(v->list[k]));
     }
     if (s->pattern == ACL_LITERAL &&
         (flag_given(&t->flags, "cluster") || flag_given(&t->flags, "idempotent")))
-        resource_add(s, RES_CLUSTER, CLUSTER_NAME);
+        resource_add(t, s, RES_CLUSTER, CLUSTER_NAME);
 }
 
 /* ---- which ACLs ---- */
 
-static void acl_add(struct tool *t, const struct resource *r, const char *who, const char *host,
-                    int8_t operation, int8_t permission)
-{
-    struct acls *s = t->state;
-
-    if (s->n_acls == s->room) {
-        struct AccessControlEntryRecord *v = arena_alloc(&t->arena, (size_t)(2 * s->room + 16) * sizeof(*v));
-
-        if (s->room)
-            memcpy(v, s->v, (size_t)s->room * sizeof(*v));
-        s->v = v;
-        s->room = 2 * s->room + 16;
-    }
-    s->v[s->n_acls++] = (struct AccessControlEntryRecord){.resource_type = r->type,
-                                                          .resource_name = r->name,
-                                                          .pattern_type = s->pattern,
-                                                          .principal = SLICE(who),
-                                                          .host = SLICE(host),
-                                                          .operation = operation,
-                                                          .permission_type = permission};
-}
-
 /* Makes an ACL for each combination of operation, principal and host. */
-static void acls_add(struct tool *t, const struct resource *r, const int8_t *ops, int n_ops,
-                     const char *principals, const char *hosts, int8_t permission)
+static void entries_add(struct tool *t, struct acls *s, const struct resource *r, const int8_t *ops,
+                        int n_ops, const char *principals, const char *hosts, int8_t permission)
 {
     const struct flag_value *who = flag_list(&t->flags, principals), *from = flag_list(&t->flags, hosts);
 
     for (int i = 0; i < who->n; i++)
         for (int k = 0; k < n_ops; k++)
             for (int h = 0; h < (from->n ? from->n : 1); h++)
-                acl_add(t, r, who->list[i], from->n ? from->list[h] : "*", ops[k], permission);
+                *vector_add(&t->arena, &s->entries) =
+                    (acl_entry){.resource_type = r->type,
+                                .resource_name = r->name,
+                                .pattern_type = s->pattern,
+                                .principal = SLICE(who->list[i]),
+                                .host = SLICE(from->n ? from->list[h] : "*"),
+                                .operation = ops[k],
+                                .permission_type = permission};
 }
 
 /* The operations that producers and consumers need on a resource, as a bit for each operation. */
@@ -187,131 +168,100 @@ static bool operations_read(struct tool *t, const struct resource *r, int8_t *op
     return true;
 }
 
-static bool acls_read(struct tool *t)
+static bool entries_read(struct tool *t, struct acls *s)
 {
-    struct acls *s = t->state;
     int8_t ops[NUMBERS];
     int n = 0, kept = 0;
 
-    for (int i = 0; i < s->n; i++) {
-        struct resource *r = &s->resources[i];
+    for (int i = 0; i < s->resources.n; i++) {
+        struct resource *r = &s->resources.v[i];
 
         if (!operations_read(t, r, ops, &n))
             return false;
-        r->first = s->n_acls;
-        acls_add(t, r, ops, n, "allow-principal", "allow-host", ACL_ALLOW);
-        acls_add(t, r, ops, n, "deny-principal", "deny-host", ACL_DENY);
-        r->n = s->n_acls - r->first;
+        r->first = s->entries.n;
+        entries_add(t, s, r, ops, n, "allow-principal", "allow-host", ACL_ALLOW);
+        entries_add(t, s, r, ops, n, "deny-principal", "deny-host", ACL_DENY);
+        r->n = s->entries.n - r->first;
         if (n > 0) /* 0: --producer needs no operation on a group */
-            s->resources[kept++] = *r;
+            s->resources.v[kept++] = *r;
     }
-    s->n = kept;
+    s->resources.n = kept;
     return true;
 }
 
 /* ---- output ---- */
 
-static void acl_print(struct tool *t, const struct AccessControlEntryRecord *a)
-{
-    const char *op = acl_operation_name(a->operation), *permission = acl_permission_name(a->permission_type);
-
-    bytes_printf(&t->out, "\t(principal=%.*s, host=%.*s, operation=%s, permissionType=%s)",
-                 (int)a->principal.len, a->principal.p, (int)a->host.len, a->host.p, op ? op : "UNKNOWN",
-                 permission ? permission : "UNKNOWN");
-}
-
 /* The blanks are those of kafka-acls.sh. */
-static void resource_print(struct tool *t, bool added, const struct AccessControlEntryRecord *v, int n)
+#define RESOURCE_TEXT                                                                                        \
+    "ACLs for resource `ResourcePattern(resourceType={resourceType|UNKNOWN}, name={resourceName}, "          \
+    "patternType={patternType|UNKNOWN})`:"
+static const struct layout entry_lines = {
+    .line = "\t(principal={principal}, host={host}, operation={operation|UNKNOWN}, "
+            "permissionType={permissionType|UNKNOWN})\n"};
+
+/* heading: a template that is printed before the entry, or NULL. */
+static void entry_row(struct rows *r, const acl_entry *a, const char *heading)
 {
-    const char *type = acl_resource_name(v->resource_type), *pattern = acl_pattern_name(v->pattern_type);
-
-    bytes_printf(&t->out,
-                 "%s ACLs for resource `ResourcePattern(resourceType=%s, name=%.*s, patternType=%s)`:%s",
-                 added ? "Adding" : "Current", type ? type : "UNKNOWN", (int)v->resource_name.len,
-                 v->resource_name.p, pattern ? pattern : "UNKNOWN", added ? " \n " : "\n");
-    for (int i = 0; i < n; i++) {
-        acl_print(t, &v[i]);
-        bytes_printf(&t->out, "%s", i + 1 < n ? "\n" : "\n\n");
-    }
-}
-
-static void acl_json(struct json *j, const struct AccessControlEntryRecord *a)
-{
-    json_open(j, NULL, '{');
-    json_str(j, "resourceType", acl_resource_name(a->resource_type));
-    json_text(j, "resourceName", a->resource_name);
-    json_str(j, "patternType", acl_pattern_name(a->pattern_type));
-    json_text(j, "principal", a->principal);
-    json_text(j, "host", a->host);
-    json_str(j, "operation", acl_operation_name(a->operation));
-    json_str(j, "permissionType", acl_permission_name(a->permission_type));
-    json_close(j, '}');
-}
-
-static void acls_json(struct tool *t, const struct AccessControlEntryRecord *v, int n)
-{
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '[');
-    for (int i = 0; i < n; i++)
-        acl_json(&j, &v[i]);
-    json_close(&j, ']');
-    bytes_printf(&t->out, "\n");
+    row_begin(r, NULL);
+    row_str(r, "resourceType", acl_resource_name(a->resource_type));
+    row_text(r, "resourceName", a->resource_name);
+    row_str(r, "patternType", acl_pattern_name(a->pattern_type));
+    row_text(r, "principal", a->principal);
+    row_text(r, "host", a->host);
+    row_str(r, "operation", acl_operation_name(a->operation));
+    row_str(r, "permissionType", acl_permission_name(a->permission_type));
+    if (heading)
+        row_print(r, heading);
+    row_end(r);
 }
 
 /* ---- --add ---- */
 
-static void add_ask(struct tool *t)
+static void acls_add(struct tool *t, const struct acls *s)
 {
-    struct acls *s = t->state;
-    struct CreateAclsRequest *in = tool_request(t, API_CreateAcls);
+    struct CreateAclsRequest *in = session_request(t, API_CreateAcls);
 
-    PROTO_ARRAY_NEW(&t->arena, CreateAclsRequest_AclCreation, in->creations, s->n_acls);
-    for (int i = 0; i < s->n_acls; i++)
-        in->creations.v[i] =
-            (struct CreateAclsRequest_AclCreation){.resource_type = s->v[i].resource_type,
-                                                   .resource_name = s->v[i].resource_name,
-                                                   .resource_pattern_type = s->v[i].pattern_type,
-                                                   .principal = s->v[i].principal,
-                                                   .host = s->v[i].host,
-                                                   .operation = s->v[i].operation,
-                                                   .permission_type = s->v[i].permission_type};
-    s->calls = arena_alloc(&t->arena, sizeof(struct client_call *));
-    s->calls[0] = tool_ask(t, client_any(), API_CreateAcls, in);
-}
+    PROTO_ARRAY_NEW(&t->arena, CreateAclsRequest_AclCreation, in->creations, s->entries.n);
+    for (int i = 0; i < s->entries.n; i++) {
+        const acl_entry *a = &s->entries.v[i];
 
-static void add_print(struct tool *t)
-{
-    const struct acls *s = t->state;
-    const struct CreateAclsResponse *out = tool_answer(t, s->calls[0]);
-
-    if (!out)
-        return;
-    for (int i = 0; i < out->results.n; i++)
-        if (out->results.v[i].error_code) {
+        in->creations.v[i] = (struct CreateAclsRequest_AclCreation){.resource_type = a->resource_type,
+                                                                    .resource_name = a->resource_name,
+                                                                    .resource_pattern_type = a->pattern_type,
+                                                                    .principal = a->principal,
+                                                                    .host = a->host,
+                                                                    .operation = a->operation,
+                                                                    .permission_type = a->permission_type};
+    }
+    const struct CreateAclsResponse *out = session_ask(t, client_any(), API_CreateAcls, in);
+    for (int i = 0; !t->ended && i < out->results.n; i++)
+        if (out->results.v[i].error_code)
             tool_fail(t, "the ACLs can't be added: %s",
                       tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
-            return;
-        }
-    if (t->json) {
-        acls_json(t, s->v, s->n_acls);
+    if (t->ended)
         return;
+    rows_begin(&t->rows, NULL, &entry_lines);
+    for (int i = 0; i < s->resources.n; i++) {
+        const struct resource *r = &s->resources.v[i];
+
+        for (int k = 0; k < r->n; k++)
+            entry_row(&t->rows, &s->entries.v[r->first + k], k ? NULL : "Adding " RESOURCE_TEXT " \n ");
+        rows_printf(&t->rows, "\n");
     }
-    for (int i = 0; i < s->n; i++)
-        resource_print(t, true, &s->v[s->resources[i].first], s->resources[i].n);
+    rows_end(&t->rows);
 }
 
 /* ---- --remove ---- */
 
-static void remove_ask(struct tool *t)
+static struct DeleteAclsRequest *remove_request(struct tool *t, const struct acls *s)
 {
-    struct acls *s = t->state;
-    struct DeleteAclsRequest *in = tool_request(t, API_DeleteAcls);
+    struct DeleteAclsRequest *in = session_request(t, API_DeleteAcls);
     int n = 0;
 
-    PROTO_ARRAY_NEW(&t->arena, DeleteAclsRequest_DeleteAclsFilter, in->filters, s->n_acls + s->n);
-    for (int i = 0; i < s->n; i++) {
-        const struct resource *r = &s->resources[i];
+    PROTO_ARRAY_NEW(&t->arena, DeleteAclsRequest_DeleteAclsFilter, in->filters,
+                    s->entries.n + s->resources.n);
+    for (int i = 0; i < s->resources.n; i++) {
+        const struct resource *r = &s->resources.v[i];
         struct DeleteAclsRequest_DeleteAclsFilter f = {.resource_type_filter = r->type,
                                                        .resource_name_filter = r->name,
                                                        .pattern_type_filter = s->pattern,
@@ -321,120 +271,108 @@ static void remove_ask(struct tool *t)
         if (r->n == 0) /* without a principal, remove all ACLs of the resource */
             in->filters.v[n++] = f;
         for (int k = r->first; k < r->first + r->n; k++) {
-            f.principal_filter = s->v[k].principal;
-            f.host_filter = s->v[k].host;
-            f.operation = s->v[k].operation;
-            f.permission_type = s->v[k].permission_type;
+            f.principal_filter = s->entries.v[k].principal;
+            f.host_filter = s->entries.v[k].host;
+            f.operation = s->entries.v[k].operation;
+            f.permission_type = s->entries.v[k].permission_type;
             in->filters.v[n++] = f;
         }
     }
     in->filters.n = n;
-    s->calls = arena_alloc(&t->arena, sizeof(struct client_call *));
-    s->calls[0] = tool_ask(t, client_any(), API_DeleteAcls, in);
+    return in;
 }
 
-static void remove_print(struct tool *t)
+static void acls_remove(struct tool *t, const struct acls *s)
 {
-    const struct acls *s = t->state;
-    const struct DeleteAclsResponse *out = tool_answer(t, s->calls[0]);
-    struct json j = tool_json(t);
+    const struct DeleteAclsResponse *out = session_ask(t, client_any(), API_DeleteAcls, remove_request(t, s));
 
-    if (!out)
-        return;
-    for (int i = 0; i < out->filter_results.n; i++)
-        if (out->filter_results.v[i].error_code) {
+    for (int i = 0; !t->ended && i < out->filter_results.n; i++)
+        if (out->filter_results.v[i].error_code)
             tool_fail(
                 t, "the ACLs can't be removed: %s",
                 tool_error(t, out->filter_results.v[i].error_code, out->filter_results.v[i].error_message));
-            return;
-        }
-    if (!t->json)
+    if (t->ended)
         return;
-    json_open(&j, NULL, '[');
+    rows_begin(&t->rows, NULL, NULL); /* Kafka's tool prints nothing */
     for (int i = 0; i < out->filter_results.n; i++)
         for (int k = 0; k < out->filter_results.v[i].matching_acls.n; k++) {
             const struct DeleteAclsResponse_DeleteAclsMatchingAcl *a =
                 &out->filter_results.v[i].matching_acls.v[k];
+            const acl_entry entry = {.resource_type = a->resource_type,
+                                     .resource_name = a->resource_name,
+                                     .pattern_type = a->pattern_type,
+                                     .principal = a->principal,
+                                     .host = a->host,
+                                     .operation = a->operation,
+                                     .permission_type = a->permission_type};
 
-            acl_json(&j, &(struct AccessControlEntryRecord){.resource_type = a->resource_type,
-                                                            .resource_name = a->resource_name,
-                                                            .pattern_type = a->pattern_type,
-                                                            .principal = a->principal,
-                                                            .host = a->host,
-                                                            .operation = a->operation,
-                                                            .permission_type = a->permission_type});
+            entry_row(&t->rows, &entry, NULL);
         }
-    json_close(&j, ']');
-    bytes_printf(&t->out, "\n");
+    rows_end(&t->rows);
 }
 
 /* ---- --list ---- */
 
-static void list_ask(struct tool *t)
+/* Prints the ACLs of one principal, or of all if it is NULL. */
+static void described_rows(struct rows *r, const struct DescribeAclsResponse *out, const char *principal)
 {
-    struct acls *s = t->state;
+    for (int i = 0; i < out->resources.n; i++) {
+        const struct DescribeAclsResponse_DescribeAclsResource *resource = &out->resources.v[i];
+        int printed = 0;
 
-    if (s->n == 0)
-        resource_add(s, RES_ANY, SLICE_NULL);
-    s->calls = arena_alloc(&t->arena, (size_t)s->n * sizeof(struct client_call *));
-    for (int i = 0; i < s->n; i++) {
-        struct DescribeAclsRequest *in = tool_request(t, API_DescribeAcls);
+        for (int k = 0; k < resource->acls.n; k++) {
+            const struct DescribeAclsResponse_AclDescription *a = &resource->acls.v[k];
+            const acl_entry entry = {.resource_type = resource->resource_type,
+                                     .resource_name = resource->resource_name,
+                                     .pattern_type = resource->pattern_type,
+                                     .principal = a->principal,
+                                     .host = a->host,
+                                     .operation = a->operation,
+                                     .permission_type = a->permission_type};
 
-        in->resource_type_filter = s->resources[i].type;
-        in->resource_name_filter = s->resources[i].name;
-        in->pattern_type_filter = s->resources[i].name.p ? s->pattern : ACL_ANY_PATTERN;
+            if (!principal || slice_eq(a->principal, SLICE(principal)))
+                entry_row(r, &entry, printed++ ? NULL : "Current " RESOURCE_TEXT "\n");
+        }
+        if (printed)
+            rows_printf(r, "\n");
+    }
+}
+
+static void acls_list(struct tool *t, struct acls *s)
+{
+    const struct flag_value *only = flag_list(&t->flags, "principal");
+
+    if (s->resources.n == 0)
+        resource_add(t, s, RES_ANY, SLICE_NULL);
+    struct client_call **calls = arena_alloc(&t->arena, (size_t)s->resources.n * sizeof(*calls));
+    for (int i = 0; i < s->resources.n; i++) {
+        struct DescribeAclsRequest *in = session_request(t, API_DescribeAcls);
+
+        in->resource_type_filter = s->resources.v[i].type;
+        in->resource_name_filter = s->resources.v[i].name;
+        in->pattern_type_filter = s->resources.v[i].name.p ? s->pattern : ACL_ANY_PATTERN;
         in->principal_filter = in->host_filter = SLICE_NULL;
         in->operation = OP_ANY;
         in->permission_type = ACL_ANY_PERMISSION;
-        s->calls[i] = tool_ask(t, client_any(), API_DescribeAcls, in);
+        calls[i] = session_add(t, client_any(), API_DescribeAcls, in);
     }
-}
+    session_wait(t);
+    for (int i = 0; i < s->resources.n; i++) {
+        const struct DescribeAclsResponse *out = tool_answer(t, calls[i]);
 
-/* Selects the ACLs of one principal. NULL: all ACLs. */
-static void list_collect(struct tool *t, const struct DescribeAclsResponse *out, const char *who)
-{
-    struct acls *s = t->state;
-
-    for (int i = 0; i < out->resources.n; i++) {
-        const struct DescribeAclsResponse_DescribeAclsResource *r = &out->resources.v[i];
-        int first = s->n_acls;
-
-        for (int k = 0; k < r->acls.n; k++) {
-            const struct DescribeAclsResponse_AclDescription *a = &r->acls.v[k];
-            struct resource of = {.type = r->resource_type, .name = r->resource_name};
-
-            if (who && !slice_eq(a->principal, SLICE(who)))
-                continue;
-            s->pattern = r->pattern_type;
-            acl_add(t, &of, arena_str(&t->arena, a->principal), arena_str(&t->arena, a->host), a->operation,
-                    a->permission_type);
-        }
-        if (s->n_acls > first && !t->json)
-            resource_print(t, false, &s->v[first], s->n_acls - first);
+        if (out && out->error_code)
+            tool_fail(t, "the ACLs can't be listed: %s", tool_error(t, out->error_code, out->error_message));
+        if (t->ended)
+            return;
     }
-}
-
-static void list_print(struct tool *t)
-{
-    const struct flag_value *only = flag_list(&t->flags, "principal");
-    struct acls *s = t->state;
-
+    rows_begin(&t->rows, NULL, &entry_lines);
     for (int p = 0; p < (only->n ? only->n : 1); p++) {
-        if (only->n && !t->json)
-            bytes_printf(&t->out, "ACLs for principal `%s`\n", only->list[p]);
-        for (int i = 0; i < s->n; i++) {
-            const struct DescribeAclsResponse *out = tool_answer(t, s->calls[i]);
-
-            if (out && out->error_code)
-                tool_fail(t, "the ACLs can't be listed: %s",
-                          tool_error(t, out->error_code, out->error_message));
-            if (!out || out->error_code)
-                return;
-            list_collect(t, out, only->n ? only->list[p] : NULL);
-        }
+        if (only->n)
+            rows_printf(&t->rows, "ACLs for principal `%s`\n", only->list[p]);
+        for (int i = 0; i < s->resources.n; i++)
+            described_rows(&t->rows, calls[i]->out, only->n ? only->list[p] : NULL);
     }
-    if (t->json)
-        acls_json(t, s->v, s->n_acls);
+    rows_end(&t->rows);
 }
 
 /* ---- arguments ---- */
@@ -483,10 +421,8 @@ static bool principals_ok(struct tool *t, const char *flag)
 
 void cmd_acls(struct tool *t)
 {
-    static const tool_step add[] = {add_ask, add_print, NULL}, list[] = {list_ask, list_print, NULL},
-                           delete[] = {remove_ask, remove_print, NULL};
     const char *pattern = flag_text(&t->flags, "resource-pattern-type");
-    struct acls *s = t->state = arena_alloc(&t->arena, sizeof(*s));
+    struct acls acls = {0}, *s = &acls;
     bool adds = flag_given(&t->flags, "add"), lists = flag_given(&t->flags, "list");
 
     if (!arguments_agree(t) || !principals_ok(t, "allow-principal") || !principals_ok(t, "deny-principal") ||
@@ -498,11 +434,17 @@ void cmd_acls(struct tool *t)
                    adds ? "" : ", any or match", pattern);
         return;
     }
-    resources_read(t);
-    if (!lists && s->n == 0) {
+    resources_read(t, s);
+    if (!lists && s->resources.n == 0) {
         tool_usage(t, "acls needs a resource: --topic, --group, --transactional-id or --cluster");
         return;
     }
-    if (lists || acls_read(t))
-        tool_steps(t, lists ? list : adds ? add : delete);
+    if ((!lists && !entries_read(t, s)) || !session_begin(t))
+        return;
+    if (lists)
+        acls_list(t, s);
+    else if (adds)
+        acls_add(t, s);
+    else
+        acls_remove(t, s);
 }

@@ -1,8 +1,7 @@
 /* `weir log-dirs` and `weir api-versions`: commands that ask each broker. */
-#include "tools/admin/cmd_topics.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include <inttypes.h>
+#include "tools/client/session.h"
 
 /* clang-format off */
 const struct flag flags_log_dirs[] = {
@@ -15,236 +14,196 @@ const struct flag flags_log_dirs[] = {
 const struct flag flags_api_versions[] = {FLAGS_CLIENT, {0}};
 /* clang-format on */
 
+enum { OWN_API_KEYS = 0x7000 }; /* from here on, API keys are weir's and not Kafka's */
+
+typedef struct DescribeLogDirsResponse_DescribeLogDirsResult described_dir;
+
 struct broker {
-    int32_t id;
-    const struct MetadataResponse_MetadataResponseBroker *b;
+    const struct MetadataResponse_MetadataResponseBroker *node;
     struct client_call *call;
 };
+typedef VECTOR(struct broker) broker_list;
 
-struct brokers {
-    struct client_call *metadata;
-    struct broker *v;
-    int n;
-    struct properties topics;
-    int32_t *ids;
-    int32_t n_ids;
-};
-
-static void metadata_ask(struct tool *t)
+/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. false after tool_fail(). */
+static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_list *out)
 {
-    struct brokers *s = t->state;
-    struct MetadataRequest *in = tool_request(t, API_Metadata);
-
+    if (!session_begin(t))
+        return false;
+    struct MetadataRequest *in = session_request(t, API_Metadata);
     in->topics.n = 0;
     in->allow_auto_topic_creation = false;
-    s->metadata = tool_ask(t, client_any(), API_Metadata, in);
-}
+    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    for (int i = 0; m && i < m->brokers.n; i++) {
+        bool wanted = n_ids == 0;
 
-static bool brokers_know(struct tool *t)
-{
-    struct brokers *s = t->state;
-    const struct MetadataResponse *m = tool_answer(t, s->metadata);
-
-    if (!m)
-        return false;
-    s->v = arena_alloc(&t->arena, ((size_t)m->brokers.n + 1) * sizeof(*s->v));
-    for (int i = 0; i < m->brokers.n; i++) {
-        bool wanted = s->n_ids == 0;
-
-        for (int k = 0; k < s->n_ids; k++)
-            wanted = wanted || s->ids[k] == m->brokers.v[i].node_id;
+        for (int k = 0; k < n_ids; k++)
+            wanted = wanted || ids[k] == m->brokers.v[i].node_id;
         if (wanted)
-            s->v[s->n++] = (struct broker){.id = m->brokers.v[i].node_id, .b = &m->brokers.v[i]};
+            vector_add(&t->arena, out)->node = &m->brokers.v[i];
     }
-    for (int k = 0; k < s->n_ids && !t->ended; k++) {
+    for (int k = 0; k < n_ids && !t->ended; k++) {
         bool found = false;
 
-        for (int i = 0; i < s->n; i++)
-            found = found || s->v[i].id == s->ids[k];
+        for (int i = 0; i < out->n; i++)
+            found = found || out->v[i].node->node_id == ids[k];
         if (!found)
-            tool_fail(t, "there is no broker %d", s->ids[k]);
+            tool_fail(t, "there is no broker %d", ids[k]);
     }
     return !t->ended;
 }
 
-static const char *brokers_text(struct tool *t)
+/* Sends the same request to each broker, and waits for all responses. */
+static void brokers_call(struct tool *t, const broker_list *brokers, int16_t api_key, const void *in)
 {
-    const struct brokers *s = t->state;
-    const char *text = "";
-
-    for (int i = 0; i < s->n; i++)
-        text = arena_printf(&t->arena, "%s%s%d", text, i ? "," : "", s->v[i].id);
-    return text;
+    for (int i = 0; i < brokers->n; i++)
+        brokers->v[i].call = session_add(t, client_node(brokers->v[i].node->node_id), api_key, in);
+    session_wait(t);
 }
 
 /* ---- log-dirs ---- */
 
-static void dirs_ask(struct tool *t)
+static bool topic_wanted(const struct properties *topics, struct slice name)
 {
-    struct brokers *s = t->state;
-
-    if (!brokers_know(t))
-        return;
-    if (!t->json && !screen_shown(t))
-        bytes_printf(&t->out, "Querying brokers for log directories information\n");
-    for (int i = 0; i < s->n; i++) {
-        struct DescribeLogDirsRequest *in = tool_request(t, API_DescribeLogDirs);
-
-        in->topics.n = -1;
-        s->v[i].call = tool_ask(t, client_node(s->v[i].id), API_DescribeLogDirs, in);
-    }
-}
-
-static bool topic_wanted(const struct brokers *s, struct slice name)
-{
-    for (int i = 0; i < s->topics.n; i++)
-        if (slice_eq(name, SLICE(s->topics.v[i].name)))
+    for (int i = 0; i < topics->n; i++)
+        if (slice_eq(name, SLICE(topics->v[i].name)))
             return true;
-    return s->topics.n == 0;
+    return topics->n == 0;
 }
 
-static void dir_json(struct tool *t, struct json *j,
-                     const struct DescribeLogDirsResponse_DescribeLogDirsResult *dir)
+/* Adds a row for each replica in the directory, and returns their number. */
+static int replica_rows(struct tool *t, struct rows *r, int32_t broker, const described_dir *dir,
+                        const struct properties *topics)
 {
-    const struct brokers *s = t->state;
+    int n = 0;
 
-    json_open(j, NULL, '{');
-    json_open(j, "partitions", '[');
     for (int i = 0; i < dir->topics.n; i++) {
         const struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = &dir->topics.v[i];
 
-        if (!topic_wanted(s, topic->name))
-            continue;
-        for (int k = 0; k < topic->partitions.n; k++) {
+        for (int k = 0; k < topic->partitions.n && topic_wanted(topics, topic->name); k++, n++) {
             const struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = &topic->partitions.v[k];
 
-            json_open(j, NULL, '{');
-            json_str(
-                j, "partition",
+            row_begin(r, NULL);
+            row_label(r, "broker", "%d", broker);
+            row_str(
+                r, "partition",
                 arena_printf(&t->arena, "%.*s-%d", (int)topic->name.len, topic->name.p, p->partition_index));
-            json_int(j, "size", p->partition_size);
-            json_int(j, "offsetLag", p->offset_lag);
-            json_bool(j, "isFuture", p->is_future_key);
-            json_close(j, '}');
+            row_int(r, "size", p->partition_size);
+            row_label(r, "size", "%s", text_of_bytes(&t->arena, p->partition_size));
+            row_int(r, "offsetLag", p->offset_lag);
+            row_bool(r, "isFuture", p->is_future_key);
+            row_label(r, "directory", "%.*s%s", (int)dir->log_dir.len, dir->log_dir.p,
+                      p->is_future_key ? " (moving to it)" : "");
+            row_end(r);
         }
     }
-    json_close(j, ']');
-    json_str(j, "error", dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : NULL);
-    json_text(j, "logDir", dir->log_dir);
-    json_close(j, '}');
+    return n;
 }
 
-static void dir_rows(struct tool *t, struct table *table, int32_t broker,
-                     const struct DescribeLogDirsResponse_DescribeLogDirsResult *dir)
+/* The response of a broker. NULL after tool_fail(). */
+static const struct DescribeLogDirsResponse *dirs_of(struct tool *t, const struct broker *b)
 {
-    const char *path = arena_str(&t->arena, dir->log_dir);
-    int rows = 0;
+    const struct DescribeLogDirsResponse *out = tool_answer(t, b->call);
 
-    for (int i = 0; i < dir->topics.n; i++) {
-        const struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = &dir->topics.v[i];
+    if (out && out->error_code)
+        tool_fail(t, "broker %d: %s", b->node->node_id, tool_error(t, out->error_code, SLICE_NULL));
+    return out;
+}
 
-        for (int k = 0; k < topic->partitions.n && topic_wanted(t->state, topic->name); k++, rows++) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = &topic->partitions.v[k];
+/* At a terminal: one table of all replicas. A directory without replicas has a row of its own. */
+static void dirs_table(struct tool *t, const broker_list *brokers, const struct properties *topics)
+{
+    static const struct column columns[] = {
+        COLUMN("BROKER", "{broker}"),   COLUMN("PARTITION", "{partition|-}"), COLUMN("SIZE", "{size|-}"),
+        COLUMN("LAG", "{offsetLag|-}"), COLUMN("DIRECTORY", "{directory}"),   {0},
+    };
+    static const struct layout layout = {.columns = columns};
+    struct rows *r = &t->rows;
 
-            table_cell(table, "%d", broker);
-            table_cell(table, "%.*s-%d", (int)topic->name.len, topic->name.p, p->partition_index);
-            table_cell(table, "%s", text_of_bytes(&t->arena, p->partition_size));
-            table_cell(table, "%" PRId64, p->offset_lag);
-            table_cell(table, "%s%s", path, p->is_future_key ? " (moving to it)" : "");
+    rows_begin(r, NULL, &layout);
+    for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
+        const struct DescribeLogDirsResponse *out = dirs_of(t, b);
+
+        for (int k = 0; out && k < out->results.n; k++) {
+            const described_dir *dir = &out->results.v[k];
+
+            if (replica_rows(t, r, b->node->node_id, dir, topics))
+                continue;
+            row_begin(r, NULL);
+            row_int(r, "broker", b->node->node_id);
+            row_str(r, "partition", NULL);
+            row_str(r, "size", NULL);
+            row_str(r, "offsetLag", NULL);
+            row_label(r, "directory", "%.*s%s%s", (int)dir->log_dir.len, dir->log_dir.p,
+                      dir->error_code ? ": " : "",
+                      dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : "");
+            row_end(r);
         }
     }
-    if (rows)
-        return;
-    table_cell(table, "%d", broker);
-    for (int i = 0; i < 3; i++)
-        table_cell(table, "-");
-    table_cell(table, "%s%s%s", path, dir->error_code ? ": " : "",
-               dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : "");
+    rows_end(r);
 }
 
-static void dirs_show(struct tool *t)
+/* Kafka's tool prints JSON even without being asked for it. */
+static void dirs_document(struct tool *t, const broker_list *brokers, const struct properties *topics)
 {
-    static const char *const heads[] = {"BROKER", "PARTITION", "SIZE", "LAG", "DIRECTORY"};
-    const struct brokers *s = t->state;
-    struct table table;
+    struct rows json, *r = &json;
 
-    table_init(&table, t->heap, 5);
-    for (int i = 0; i < 5; i++)
-        table_cell(&table, "%s", heads[i]);
-    for (int i = 0; i < s->n; i++) {
-        const struct DescribeLogDirsResponse *out = tool_answer(t, s->v[i].call);
+    rows_init(r, &t->out, ROWS_JSON, 0);
+    row_begin(r, NULL);
+    rows_begin(r, "brokers", NULL);
+    for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
+        const struct DescribeLogDirsResponse *out = dirs_of(t, b);
 
-        for (int k = 0; out && k < out->results.n; k++)
-            dir_rows(t, &table, s->v[i].id, &out->results.v[k]);
-        if (out && out->error_code)
-            tool_fail(t, "broker %d: %s", s->v[i].id, tool_error(t, out->error_code, SLICE_NULL));
+        row_begin(r, NULL);
+        row_int(r, "broker", b->node->node_id);
+        rows_begin(r, "logDirs", NULL);
+        for (int k = 0; out && k < out->results.n; k++) {
+            const described_dir *dir = &out->results.v[k];
+
+            row_begin(r, NULL);
+            rows_begin(r, "partitions", NULL);
+            replica_rows(t, r, b->node->node_id, dir, topics);
+            rows_end(r);
+            row_str(r, "error", dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : NULL);
+            row_text(r, "logDir", dir->log_dir);
+            row_end(r);
+        }
+        rows_end(r);
+        row_end(r);
     }
-    screen_table(t, &table);
-    table_drop(&table);
-}
-
-static void dirs_print(struct tool *t)
-{
-    const struct brokers *s = t->state;
-    struct json j = tool_json(t);
-
-    if (screen_shown(t)) {
-        dirs_show(t);
-        return;
-    }
-    if (!t->json)
-        bytes_printf(&t->out, "Received log directory information from brokers %s\n", brokers_text(t));
-    json_open(&j, NULL, '{');
-    json_open(&j, "brokers", '[');
-    for (int i = 0; i < s->n; i++) {
-        const struct DescribeLogDirsResponse *out = tool_answer(t, s->v[i].call);
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "broker", s->v[i].id);
-        json_open(&j, "logDirs", '[');
-        for (int k = 0; out && k < out->results.n; k++)
-            dir_json(t, &j, &out->results.v[k]);
-        json_close(&j, ']');
-        json_close(&j, '}');
-        if (out && out->error_code)
-            tool_fail(t, "broker %d: %s", s->v[i].id, tool_error(t, out->error_code, SLICE_NULL));
-    }
-    json_close(&j, ']');
-    json_int(&j, "version", 1);
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
+    rows_end(r);
+    row_int(r, "version", 1);
+    row_end(r);
+    rows_drop(r);
 }
 
 void cmd_log_dirs(struct tool *t)
 {
-    static const tool_step steps[] = {metadata_ask, dirs_ask, dirs_print, NULL};
-    struct brokers *s = arena_alloc(&t->arena, sizeof(*s));
-    const char *ids = flag_text(&t->flags, "broker-list");
+    const char *list = flag_text(&t->flags, "broker-list");
+    struct properties topics;
+    broker_list brokers = {0};
+    int32_t *ids = NULL, n_ids = 0;
 
-    t->state = s;
-    properties_names(&t->arena, flag_text(&t->flags, "topic-list"), &s->topics);
-    if (*ids && !ids_parse(&t->arena, ids, ',', &s->ids, &s->n_ids))
-        tool_usage(t, "--broker-list takes numbers separated by commas, not \"%s\"", ids);
-    else
-        tool_steps(t, steps);
+    properties_names(&t->arena, flag_text(&t->flags, "topic-list"), &topics);
+    if (*list && !ids_parse(&t->arena, list, ',', &ids, &n_ids))
+        tool_usage(t, "--broker-list takes numbers separated by commas, not \"%s\"", list);
+    if (t->ended || !brokers_find(t, ids, n_ids, &brokers))
+        return;
+    struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
+    in->topics.n = -1;
+    brokers_call(t, &brokers, API_DescribeLogDirs, in);
+    if (screen_shown(t)) {
+        dirs_table(t, &brokers, &topics);
+        return;
+    }
+    rows_printf(&t->rows, "Querying brokers for log directories information\n"
+                          "Received log directory information from brokers ");
+    for (int i = 0; i < brokers.n; i++)
+        rows_printf(&t->rows, "%s%d", i ? "," : "", brokers.v[i].node->node_id);
+    rows_printf(&t->rows, "\n");
+    dirs_document(t, &brokers, &topics);
 }
 
 /* ---- api-versions ---- */
-
-static void versions_ask(struct tool *t)
-{
-    struct brokers *s = t->state;
-
-    if (!brokers_know(t))
-        return;
-    for (int i = 0; i < s->n; i++) {
-        struct ApiVersionsRequest *in = tool_request(t, API_ApiVersions);
-
-        in->client_software_name = SLICE("weir-tools");
-        in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-        s->v[i].call = tool_ask(t, client_node(s->v[i].id), API_ApiVersions, in);
-    }
-}
 
 static const struct ApiVersionsResponse_ApiVersion *version_of(const struct ApiVersionsResponse *out,
                                                                int16_t key)
@@ -264,95 +223,75 @@ static int16_t usable(const struct proto_api *api, const struct ApiVersionsRespo
     return max < min ? -1 : max;
 }
 
-static void api_print(struct tool *t, const char *comma, const struct proto_api *api, int16_t key,
-                      const struct ApiVersionsResponse_ApiVersion *v)
+static void versions_print(struct rows *r, const struct proto_api *api,
+                           const struct ApiVersionsResponse_ApiVersion *v)
 {
-    bytes_printf(&t->out, "%s\n\t", comma);
-    if (api)
-        bytes_printf(&t->out, "%s(%d): ", api->name, key);
-    else
-        bytes_printf(&t->out, "UNKNOWN(%d): ", key);
     if (!v) {
-        bytes_printf(&t->out, "UNSUPPORTED");
+        rows_printf(r, "UNSUPPORTED");
         return;
     }
     if (v->min_version == v->max_version)
-        bytes_printf(&t->out, "%d", v->min_version);
+        rows_printf(r, "%d", v->min_version);
     else
-        bytes_printf(&t->out, "%d to %d", v->min_version, v->max_version);
-    if (!api)
-        return;
-    if (usable(api, v) >= 0)
-        bytes_printf(&t->out, " [usable: %d]", usable(api, v));
-    else
-        bytes_printf(&t->out, " [unusable: node too %s]", v->min_version > api->stable_max ? "new" : "old");
+        rows_printf(r, "%d to %d", v->min_version, v->max_version);
+    if (api && usable(api, v) >= 0)
+        rows_printf(r, " [usable: %d]", usable(api, v));
+    else if (api)
+        rows_printf(r, " [unusable: node too %s]", v->min_version > api->stable_max ? "new" : "old");
 }
 
-static void broker_print(struct tool *t, const struct broker *b, const struct ApiVersionsResponse *out)
+/* The text also names the APIs of Kafka that the broker doesn't support. */
+static void broker_row(struct rows *r, const struct broker *b, const struct ApiVersionsResponse *out)
 {
     const char *comma = "";
 
-    bytes_printf(&t->out, "%.*s:%d (id: %d rack: %s isFenced: false) -> (", (int)b->b->host.len, b->b->host.p,
-                 b->b->port, b->id, b->b->rack.p ? arena_str(&t->arena, b->b->rack) : "null");
+    row_begin(r, NULL);
+    row_int(r, "broker", b->node->node_id);
+    row_text(r, "host", b->node->host);
+    row_int(r, "port", b->node->port);
+    struct slice rack = b->node->rack.p ? b->node->rack : SLICE("null");
+    row_label(r, "rack", "%.*s", (int)rack.len, rack.p);
+    row_print(r, "{host}:{port} (id: {broker} rack: {rack} isFenced: false) -> (");
+    rows_begin(r, "apis", NULL);
     for (int key = 0; key <= INT16_MAX; key++) {
         const struct proto_api *api = proto_api((int16_t)key);
         const struct ApiVersionsResponse_ApiVersion *v = version_of(out, (int16_t)key);
 
-        if (!v && (!api || !(api->listeners & PROTO_ON_BROKER) || key >= 0x7000))
+        if (!v && (!api || !(api->listeners & PROTO_ON_BROKER) || key >= OWN_API_KEYS))
             continue;
-        api_print(t, comma, api, (int16_t)key, v);
+        rows_printf(r, "%s\n\t%s(%d): ", comma, api ? api->name : "UNKNOWN", key);
+        versions_print(r, api, v);
         comma = ",";
+        if (!v)
+            continue;
+        row_begin(r, NULL);
+        row_str(r, "name", api ? api->name : NULL);
+        row_int(r, "key", key);
+        row_int(r, "min", v->min_version);
+        row_int(r, "max", v->max_version);
+        row_end(r);
     }
-    bytes_printf(&t->out, "\n)\n");
-}
-
-static void broker_json(struct json *j, const struct broker *b, const struct ApiVersionsResponse *out)
-{
-    json_open(j, NULL, '{');
-    json_int(j, "broker", b->id);
-    json_text(j, "host", b->b->host);
-    json_int(j, "port", b->b->port);
-    json_open(j, "apis", '[');
-    for (int i = 0; i < out->api_keys.n; i++) {
-        const struct ApiVersionsResponse_ApiVersion *v = &out->api_keys.v[i];
-        const struct proto_api *api = proto_api(v->api_key);
-
-        json_open(j, NULL, '{');
-        json_str(j, "name", api ? api->name : NULL);
-        json_int(j, "key", v->api_key);
-        json_int(j, "min", v->min_version);
-        json_int(j, "max", v->max_version);
-        json_close(j, '}');
-    }
-    json_close(j, ']');
-    json_close(j, '}');
-}
-
-static void versions_print(struct tool *t)
-{
-    const struct brokers *s = t->state;
-    struct json j = tool_json(t);
-
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < s->n; i++) {
-        const struct ApiVersionsResponse *out = tool_answer(t, s->v[i].call);
-
-        if (out && t->json)
-            broker_json(&j, &s->v[i], out);
-        else if (out)
-            broker_print(t, &s->v[i], out);
-    }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_end(r);
+    row_print(r, "\n)\n");
+    row_end(r);
 }
 
 void cmd_api_versions(struct tool *t)
 {
-    static const tool_step steps[] = {metadata_ask, versions_ask, versions_print, NULL};
+    broker_list brokers = {0};
 
-    t->state = arena_alloc(&t->arena, sizeof(struct brokers));
-    tool_steps(t, steps);
+    if (!brokers_find(t, NULL, 0, &brokers))
+        return;
+    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
+    in->client_software_name = SLICE("weir-tools");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    brokers_call(t, &brokers, API_ApiVersions, in);
+    rows_begin(&t->rows, NULL, NULL);
+    for (int i = 0; i < brokers.n; i++) {
+        const struct ApiVersionsResponse *out = tool_answer(t, brokers.v[i].call);
+
+        if (out)
+            broker_row(&t->rows, &brokers.v[i], out);
+    }
+    rows_end(&t->rows);
 }

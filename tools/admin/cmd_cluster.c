@@ -36,78 +36,51 @@ static const struct DescribeClusterResponse *cluster_describe(struct tool *t)
 static void cluster_id(struct tool *t)
 {
     const struct DescribeClusterResponse *out = cluster_describe(t);
-    struct json j = tool_json(t);
 
     if (!out)
         return;
-    if (t->json) {
-        json_open(&j, NULL, '{');
-        json_text(&j, "clusterId", out->cluster_id);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else {
-        bytes_printf(&t->out, "Cluster ID: %.*s\n", (int)out->cluster_id.len, out->cluster_id.p);
-    }
-}
-
-static void endpoints_json(struct tool *t, const struct DescribeClusterResponse *out)
-{
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '[');
-    for (int i = 0; i < out->brokers.n; i++) {
-        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "id", b->broker_id);
-        json_text(&j, "host", b->host);
-        json_int(&j, "port", b->port);
-        json_text(&j, "rack", b->rack);
-        if (!session_is_controller(t))
-            json_bool(&j, "fenced", b->is_fenced);
-        json_close(&j, '}');
-    }
-    json_close(&j, ']');
-    bytes_printf(&t->out, "\n");
+    row_begin(&t->rows, NULL);
+    row_text(&t->rows, "clusterId", out->cluster_id);
+    row_print(&t->rows, "Cluster ID: {clusterId}\n");
+    row_end(&t->rows);
 }
 
 static void list_endpoints(struct tool *t)
 {
-    bool controllers = session_is_controller(t);
     const struct DescribeClusterResponse *out = cluster_describe(t);
-    struct table table;
-    bool racks = false;
+    bool controllers = session_is_controller(t), racks = false;
+    struct rows *r = &t->rows;
 
     if (!out)
         return;
-    if (t->json) {
-        endpoints_json(t, out);
-        return;
-    }
     for (int i = 0; i < out->brokers.n; i++)
         racks = racks || out->brokers.v[i].rack.p;
-    const int widths[] = {10, 1, 10, racks ? 1 : 10, controllers ? 15 : 10, 15};
-    table_init(&table, t->heap, controllers ? 5 : 6);
-    table_cell(&table, "ID");
-    table_cell(&table, "HOST");
-    table_cell(&table, "PORT");
-    table_cell(&table, "RACK");
-    if (!controllers)
-        table_cell(&table, "STATE");
-    table_cell(&table, "ENDPOINT_TYPE");
+    const struct column columns[] = {
+        COLUMN("ID", "{id}", 10),
+        COLUMN("HOST", "{host}", 1),
+        COLUMN("PORT", "{port}", 10),
+        COLUMN("RACK", "{rack|null}", racks ? 1 : 10),
+        COLUMN("STATE", "{state}", 10, .hidden = controllers),
+        COLUMN("ENDPOINT_TYPE", controllers ? "controller" : "broker", 15),
+        {0},
+    };
+    const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS};
+
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 
-        table_cell(&table, "%d", b->broker_id);
-        table_cell(&table, "%.*s", (int)b->host.len, b->host.p);
-        table_cell(&table, "%d", b->port);
-        table_cell(&table, "%s", b->rack.p ? arena_str(&t->arena, b->rack) : "null");
+        row_begin(r, NULL);
+        row_int(r, "id", b->broker_id);
+        row_text(r, "host", b->host);
+        row_int(r, "port", b->port);
+        row_text(r, "rack", b->rack);
         if (!controllers)
-            table_cell(&table, "%s", b->is_fenced ? "fenced" : "unfenced");
-        table_cell(&table, "%s", controllers ? "controller" : "broker");
+            row_bool(r, "fenced", b->is_fenced);
+        row_label(r, "state", "%s", b->is_fenced ? "fenced" : "unfenced");
+        row_end(r);
     }
-    screen_table_wide(t, &table, widths);
-    table_drop(&table);
+    rows_end(r);
 }
 
 static void unregister(struct tool *t)
@@ -125,16 +98,18 @@ static void unregister(struct tool *t)
     const struct UnregisterBrokerResponse *out = session_ask(t, client_any(), API_UnregisterBroker, in);
     if (!out)
         return;
-    if (out->error_code)
+    if (out->error_code) {
         tool_fail(
             t,
             "broker %d stays registered: %s; `weir cluster list-endpoints --include-fenced-brokers` shows "
             "the brokers",
             id, tool_error(t, out->error_code, out->error_message));
-    else if (t->json)
-        bytes_printf(&t->out, "{\"unregistered\":%d}\n", id);
-    else
-        bytes_printf(&t->out, "Broker %d is no longer registered.\n", id);
+        return;
+    }
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "unregistered", id);
+    row_print(&t->rows, "Broker {unregistered} is no longer registered.\n");
+    row_end(&t->rows);
 }
 
 void cmd_cluster(struct tool *t)
@@ -150,7 +125,7 @@ void cmd_cluster(struct tool *t)
         if (strcmp(actions[i].name, tool_word(t)) != 0)
             continue;
         if (actions[i].run == unregister && !flag_given(&t->flags, "id"))
-            tool_usage(t, "which broker? --id ID");
+            tool_usage(t, "unregister needs the broker's id: --id ID");
         else if (session_begin(t))
             actions[i].run(t);
         return;

@@ -4,6 +4,7 @@
 #include "metadata/image.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/client/session.h"
 #include <stdlib.h>
 
 /* clang-format off */
@@ -23,7 +24,7 @@ const struct flag flags_configs[] = {
     {"add-config", 0, FLAG_TEXT, "K=V,K=[V,V]", NULL, NULL, "settings to add or change; lists in brackets"},
     {"add-config-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file with settings to add or change, as properties"},
     {"delete-config", 0, FLAG_TEXT, "K,K", NULL, NULL, "settings to reset to their defaults"},
-    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "the quorum of several controllers", NULL},
+    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "Use --bootstrap-server", NULL},
     {"user", 0, FLAG_TEXT, "NAME", NULL, NULL, "for --entity-type users --entity-name NAME"},
     {"user-defaults", 0, FLAG_BOOL, NULL, NULL, NULL, "for --entity-type users --entity-default"},
     {"client", 0, FLAG_TEXT, "NAME", NULL, NULL, "for --entity-type clients --entity-name NAME"},
@@ -60,6 +61,9 @@ static const char *const sources[] = {"UNKNOWN",
                                       "DYNAMIC_CLIENT_METRICS_CONFIG",
                                       "DYNAMIC_GROUP_CONFIG"};
 
+typedef struct DescribeConfigsResponse_DescribeConfigsResult entity_configs;
+typedef struct DescribeConfigsResponse_DescribeConfigsResourceResult config_entry;
+
 struct entity {
     struct slice name; /* empty: the defaults of all brokers */
     struct client_call *call;
@@ -68,9 +72,7 @@ struct entity {
 struct configs {
     const struct entity_type *type;
     const char *name; /* NULL: all of the type; "": the defaults */
-    struct entity *entities;
-    int n;
-    struct client_call *listed, *altered;
+    VECTOR(struct entity) entities;
     struct properties add, remove;
 };
 
@@ -89,122 +91,103 @@ static struct client_route route_of(const struct configs *s, struct slice name)
 
 /* ---- Which entities ---- */
 
-static void entities_find(struct tool *t)
+static void entity_add(struct tool *t, struct configs *s, struct slice name)
 {
-    struct configs *s = t->state;
+    vector_add(&t->arena, &s->entities)->name = name;
+}
 
-    if (s->name) {
-        s->entities = arena_alloc(&t->arena, sizeof(*s->entities));
-        s->entities[s->n++].name = SLICE(s->name);
-        return;
-    }
-    if (s->type->resource == CONFIG_CLIENT_METRICS || s->type->resource == CONFIG_GROUP) {
-        struct ListConfigResourcesRequest *in = tool_request(t, API_ListConfigResources);
+static void entities_from_resources(struct tool *t, struct configs *s)
+{
+    struct ListConfigResourcesRequest *in = session_request(t, API_ListConfigResources);
+    int8_t type = s->type->resource;
 
-        in->resource_types.v = arena_alloc(&t->arena, 1);
-        in->resource_types.n = 1;
-        in->resource_types.v[0] = s->type->resource;
-        s->listed = tool_ask(t, client_any(), API_ListConfigResources, in);
-        return;
-    }
-    struct MetadataRequest *in = tool_request(t, API_Metadata);
-    in->topics.n = s->type->resource == CONFIG_TOPIC ? -1 : 0;
+    in->resource_types.v = &type;
+    in->resource_types.n = 1;
+    const struct ListConfigResourcesResponse *out = session_ask(t, client_any(), API_ListConfigResources, in);
+    if (out && out->error_code)
+        tool_fail(t, "the %s can't be listed: %s", s->type->plural,
+                  tool_error(t, out->error_code, SLICE_NULL));
+    for (int i = 0; out && i < out->config_resources.n; i++)
+        entity_add(t, s, out->config_resources.v[i].resource_name);
+}
+
+static void entities_from_metadata(struct tool *t, struct configs *s)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+    bool topics = s->type->resource == CONFIG_TOPIC;
+
+    in->topics.n = topics ? -1 : 0;
     in->allow_auto_topic_creation = false;
-    s->listed = tool_ask(t, client_any(), API_Metadata, in);
-}
-
-static void entity_add(struct configs *s, struct slice name)
-{
-    s->entities[s->n++].name = name;
-}
-
-static void entities_list(struct tool *t)
-{
-    struct configs *s = t->state;
-    const void *answer = s->listed ? tool_answer(t, s->listed) : NULL;
-
-    if (!answer)
-        return;
-    if (s->listed->api->key == API_ListConfigResources) {
-        const struct ListConfigResourcesResponse *out = answer;
-
-        if (out->error_code)
-            tool_fail(t, "the %s can't be listed: %s", s->type->plural,
-                      tool_error(t, out->error_code, SLICE_NULL));
-        s->entities = arena_alloc(&t->arena, ((size_t)out->config_resources.n + 1) * sizeof(*s->entities));
-        for (int i = 0; i < out->config_resources.n; i++)
-            entity_add(s, out->config_resources.v[i].resource_name);
-        return;
-    }
-    const struct MetadataResponse *m = answer;
-    size_t n = (size_t)m->brokers.n + (m->topics.n > 0 ? (size_t)m->topics.n : 0);
-    s->entities = arena_alloc(&t->arena, (n + 1) * sizeof(*s->entities));
-    if (s->type->resource == CONFIG_TOPIC) {
-        for (int i = 0; i < m->topics.n; i++)
-            entity_add(s, m->topics.v[i].name);
-        return;
-    }
-    for (int i = 0; i < m->brokers.n; i++)
-        entity_add(s, SLICE(arena_printf(&t->arena, "%d", m->brokers.v[i].node_id)));
+    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    for (int i = 0; m && topics && i < m->topics.n; i++)
+        entity_add(t, s, m->topics.v[i].name);
+    for (int i = 0; m && !topics && i < m->brokers.n; i++)
+        entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", m->brokers.v[i].node_id)));
     if (s->type->resource == CONFIG_BROKER)
-        entity_add(s, SLICE(""));
+        entity_add(t, s, SLICE(""));
 }
 
 /* ---- --describe ---- */
 
-static void describe_ask(struct tool *t)
+/* Finds the entities and requests their settings. false after tool_fail(). */
+static bool entities_describe(struct tool *t, struct configs *s)
 {
-    struct configs *s = t->state;
-
-    for (int i = 0; i < s->n; i++) {
-        struct DescribeConfigsRequest *in = tool_request(t, API_DescribeConfigs);
+    if (s->name)
+        entity_add(t, s, SLICE(s->name));
+    else if (s->type->resource == CONFIG_CLIENT_METRICS || s->type->resource == CONFIG_GROUP)
+        entities_from_resources(t, s);
+    else
+        entities_from_metadata(t, s);
+    if (t->ended)
+        return false;
+    for (int i = 0; i < s->entities.n; i++) {
+        struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+        struct entity *e = &s->entities.v[i];
 
         PROTO_ARRAY_NEW(&t->arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
         in->resources.v[0].resource_type = s->type->resource;
-        in->resources.v[0].resource_name = s->entities[i].name;
+        in->resources.v[0].resource_name = e->name;
         in->resources.v[0].configuration_keys.n = -1;
         in->include_synonyms = true;
         in->include_documentation = s->type->resource == CONFIG_BROKER;
-        s->entities[i].call = tool_ask(t, route_of(s, s->entities[i].name), API_DescribeConfigs, in);
+        e->call = session_add(t, route_of(s, e->name), API_DescribeConfigs, in);
     }
+    session_wait(t);
+    return true;
 }
 
 static int by_name(const void *a, const void *b)
 {
-    const struct DescribeConfigsResponse_DescribeConfigsResourceResult *x = a, *y = b;
+    const config_entry *x = a, *y = b;
 
     return slice_cmp(x->name, y->name);
 }
 
-/* An entity's settings by name, or NULL after tool_fail(). */
-static const struct DescribeConfigsResponse_DescribeConfigsResult *described(struct tool *t,
-                                                                             const struct entity *e)
+/* An entity's settings, sorted by name. NULL after tool_fail(), and if Kafka's script reports that the entity doesn't exist. */
+static const entity_configs *configs_of(struct tool *t, const struct configs *s, const struct entity *e)
 {
-    const struct configs *s = t->state;
-    int16_t code = e->call->err ? err_wire(e->call->err) : 0;
+    const struct DescribeConfigsResponse *out = e->call->err ? NULL : e->call->out;
+    int16_t code = !out ? err_wire(e->call->err) : out->results.n == 1 ? out->results.v[0].error_code : 0;
 
-    if (!e->call->err && ((const struct DescribeConfigsResponse *)e->call->out)->results.n == 1)
-        code = ((const struct DescribeConfigsResponse *)e->call->out)->results.v[0].error_code;
     if (t->as_script &&
         (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || e->call->err == E_BROKER_NOT_AVAILABLE)) {
-        bytes_printf(&t->out, "The %s '%.*s' doesn't exist and doesn't have dynamic config.\n",
-                     s->type->singular, (int)e->name.len, e->name.p);
+        rows_printf(&t->rows, "The %s '%.*s' doesn't exist and doesn't have dynamic config.\n",
+                    s->type->singular, (int)e->name.len, e->name.p);
         return NULL;
     }
-    const struct DescribeConfigsResponse *out = tool_answer(t, e->call);
-    if (!out || !tool_answer_fits(t, e->call, out->results.n == 1))
+    if (!tool_answer(t, e->call) || !tool_answer_fits(t, e->call, out->results.n == 1))
         return NULL;
-    if (out->results.v[0].error_code) {
-        tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p,
-                  tool_error(t, out->results.v[0].error_code, out->results.v[0].error_message));
+    const entity_configs *result = &out->results.v[0];
+    if (code) {
+        tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p, tool_error(t, code, result->error_message));
         return NULL;
     }
-    if (out->results.v[0].configs.n > 0)
-        qsort(out->results.v[0].configs.v, (size_t)out->results.v[0].configs.n,
-              sizeof(*out->results.v[0].configs.v), by_name);
-    return &out->results.v[0];
+    if (result->configs.n > 0)
+        qsort(result->configs.v, (size_t)result->configs.n, sizeof(config_entry), by_name);
+    return result;
 }
 
+/* True if the value is set on the entity itself, and not inherited. */
 static bool is_own(const struct configs *s, const struct entity *e, int8_t source)
 {
     int8_t own =
@@ -218,202 +201,159 @@ static const char *or_null(struct tool *t, struct slice value)
     return value.p ? arena_str(&t->arena, value) : "null";
 }
 
-static bool waits_for_restart(const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c)
+static bool waits_for_restart(const config_entry *c)
 {
     return c->documentation.p &&
            memmem(c->documentation.p, c->documentation.len, CONFIG_WAITS, strlen(CONFIG_WAITS)) != NULL;
 }
 
-static void config_print(struct tool *t,
-                         const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c)
+static void setting_row(struct tool *t, const config_entry *c)
 {
-    bytes_printf(&t->out, "  %.*s=%s sensitive=%s synonyms={", (int)c->name.len, c->name.p,
-                 or_null(t, c->value), c->is_sensitive ? "true" : "false");
-    for (int i = 0; i < c->synonyms.n; i++)
-        bytes_printf(&t->out, "%s%s:%.*s=%s", i ? ", " : "", source_name(c->synonyms.v[i].source),
-                     (int)c->synonyms.v[i].name.len, c->synonyms.v[i].name.p,
-                     or_null(t, c->synonyms.v[i].value));
-    bytes_printf(&t->out, "}%s\n", waits_for_restart(c) ? " (takes effect at the next start)" : "");
-}
+    struct rows *r = &t->rows;
+    const char *synonyms = "";
 
-/* For a person at a terminal. */
-static void configs_show(struct tool *t, const struct entity *e,
-                         const struct DescribeConfigsResponse_DescribeConfigsResult *r, bool all)
-{
-    struct table table;
-
-    table_init(&table, t->heap, 3);
-    table_cell(&table, "SETTING");
-    table_cell(&table, "FROM");
-    table_cell(&table, "VALUE");
-    for (int i = 0; i < r->configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c = &r->configs.v[i];
-
-        if (!all && !is_own(t->state, e, c->config_source))
-            continue;
-        table_cell(&table, "%.*s", (int)c->name.len, c->name.p);
-        table_cell(&table, "%s", source_name(c->config_source));
-        table_cell(&table, "%s%s", c->is_sensitive ? "(secret)" : or_null(t, c->value),
-                   waits_for_restart(c) ? " (takes effect at the next start)" : "");
-    }
-    if (table.n > 3)
-        screen_table(t, &table);
-    else
-        bytes_printf(&t->out, "none\n");
-    table_drop(&table);
-}
-
-static void config_json(struct json *j, const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c)
-{
-    json_open(j, NULL, '{');
-    json_text(j, "name", c->name);
-    json_text(j, "value", c->value);
-    json_str(j, "source", source_name(c->config_source));
-    json_bool(j, "readOnly", c->read_only);
-    json_bool(j, "sensitive", c->is_sensitive);
+    row_begin(r, NULL);
+    row_text(r, "name", c->name);
+    row_text(r, "value", c->value);
+    row_str(r, "source", source_name(c->config_source));
+    row_bool(r, "readOnly", c->read_only);
+    row_bool(r, "sensitive", c->is_sensitive);
     if (waits_for_restart(c))
-        json_bool(j, "waitsForRestart", true);
-    json_open(j, "synonyms", '[');
+        row_bool(r, "waitsForRestart", true);
+    rows_begin(r, "synonyms", NULL);
     for (int i = 0; i < c->synonyms.n; i++) {
-        json_open(j, NULL, '{');
-        json_text(j, "name", c->synonyms.v[i].name);
-        json_text(j, "value", c->synonyms.v[i].value);
-        json_str(j, "source", source_name(c->synonyms.v[i].source));
-        json_close(j, '}');
+        const struct DescribeConfigsResponse_DescribeConfigsSynonym *synonym = &c->synonyms.v[i];
+
+        row_begin(r, NULL);
+        row_text(r, "name", synonym->name);
+        row_text(r, "value", synonym->value);
+        row_str(r, "source", source_name(synonym->source));
+        row_end(r);
+        synonyms =
+            arena_printf(&t->arena, "%s%s%s:%.*s=%s", synonyms, i ? ", " : "", source_name(synonym->source),
+                         (int)synonym->name.len, synonym->name.p, or_null(t, synonym->value));
     }
-    json_close(j, ']');
-    json_close(j, '}');
+    rows_end(r);
+    row_label(r, "synonyms", "{%s}", synonyms);
+    row_label(r, "visible", "%s", c->is_sensitive ? "(secret)" : or_null(t, c->value));
+    row_label(r, "note", "%s", waits_for_restart(c) ? " (takes effect at the next start)" : "");
+    row_end(r);
 }
 
-static void entity_head(struct tool *t, const struct configs *s, const struct entity *e, bool all)
+static void configs_describe(struct tool *t, struct configs *s)
 {
-    if (e->name.len == 0)
-        bytes_printf(&t->out, "Default configs for %s in the cluster are:\n", s->type->plural);
-    else
-        bytes_printf(&t->out, "%s configs for %s %.*s are:\n", all ? "All" : "Dynamic", s->type->singular,
-                     (int)e->name.len, e->name.p);
-}
-
-static void describe_print(struct tool *t)
-{
-    const struct configs *s = t->state;
+    static const struct column columns[] = {
+        COLUMN("SETTING", "{name}"),
+        COLUMN("FROM", "{source}"),
+        COLUMN("VALUE", "{visible}{note}"),
+        {0},
+    };
+    const struct layout layout = {
+        .line = "  {name}={value|null} sensitive={sensitive} synonyms={synonyms}{note}\n",
+        .columns = columns,
+        .empty = screen_shown(t) ? "none\n" : NULL};
     bool all = flag_given(&t->flags, "all");
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
 
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < s->n && !t->ended; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResult *r = described(t, &s->entities[i]);
+    if (!entities_describe(t, s))
+        return;
+    rows_begin(r, NULL, NULL);
+    for (int i = 0; i < s->entities.n; i++) {
+        const struct entity *e = &s->entities.v[i];
+        const entity_configs *result = configs_of(t, s, e);
 
-        if (!r)
-            return;
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_str(&j, "entityType", s->type->plural);
-            json_text(&j, "entityName", s->entities[i].name);
-            json_open(&j, "configs", '[');
-        } else {
-            entity_head(t, s, &s->entities[i], all);
-        }
-        if (screen_shown(t))
-            configs_show(t, &s->entities[i], r, all);
-        for (int k = 0; k < r->configs.n && !screen_shown(t); k++) {
-            if (!all && !is_own(s, &s->entities[i], r->configs.v[k].config_source))
-                continue;
-            if (t->json)
-                config_json(&j, &r->configs.v[k]);
-            else
-                config_print(t, &r->configs.v[k]);
-        }
-        if (t->json) {
-            json_close(&j, ']');
-            json_close(&j, '}');
-        }
+        if (!result)
+            break;
+        row_begin(r, NULL);
+        row_str(r, "entityType", s->type->plural);
+        row_text(r, "entityName", e->name);
+        if (e->name.len)
+            rows_printf(r, "%s configs for %s %.*s are:\n", all ? "All" : "Dynamic", s->type->singular,
+                        (int)e->name.len, e->name.p);
+        else
+            row_print(r, "Default configs for {entityType} in the cluster are:\n");
+        rows_begin(r, "configs", &layout);
+        for (int k = 0; k < result->configs.n; k++)
+            if (all || is_own(s, e, result->configs.v[k].config_source))
+                setting_row(t, &result->configs.v[k]);
+        rows_end(r);
+        row_end(r);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_end(r);
 }
 
 /* ---- --alter ---- */
 
-/* As in Kafka, --delete-config fails if the setting isn't set here. */
-static void remove_check(struct tool *t)
+/* As in Kafka, --delete-config fails if the setting isn't set on the entity itself. */
+static bool removals_check(struct tool *t, struct configs *s)
 {
-    const struct configs *s = t->state;
-    const struct entity *e = &s->entities[0];
-    const struct DescribeConfigsResponse_DescribeConfigsResult *r = described(t, e);
-
-    for (int i = 0; r && i < s->remove.n; i++) {
+    if (!entities_describe(t, s))
+        return false;
+    const struct entity *e = &s->entities.v[0];
+    const entity_configs *result = configs_of(t, s, e);
+    for (int i = 0; result && i < s->remove.n && !t->ended; i++) {
         bool found = false;
 
-        for (int k = 0; k < r->configs.n; k++)
-            found = found || (slice_eq(r->configs.v[k].name, SLICE(s->remove.v[i].name)) &&
-                              is_own(s, e, r->configs.v[k].config_source));
-        if (!found) {
-            tool_fail(t, "%s isn't set here, so it can't be taken back", s->remove.v[i].name);
-            return;
-        }
+        for (int k = 0; k < result->configs.n; k++)
+            found = found || (slice_eq(result->configs.v[k].name, SLICE(s->remove.v[i].name)) &&
+                              is_own(s, e, result->configs.v[k].config_source));
+        if (!found)
+            tool_fail(t, "%s isn't set here, so it can't be deleted", s->remove.v[i].name);
     }
+    return !t->ended;
 }
 
-static void alter_ask(struct tool *t)
+void configs_print_altered(struct tool *t, const char *plural, const char *singular, const char *name,
+                           int changes)
 {
-    struct configs *s = t->state;
-    struct IncrementalAlterConfigsRequest *in = tool_request(t, API_IncrementalAlterConfigs);
+    struct rows *r = &t->rows;
 
+    row_begin(r, NULL);
+    if (flag_given(&t->flags, "dry-run")) {
+        row_int(r, "changed", 0);
+        row_print(r, "The cluster accepts these changes. Nothing was changed.\n");
+    } else {
+        row_str(r, "entityType", plural);
+        row_str(r, "entityName", name);
+        row_int(r, "changed", changes);
+        row_label(r, "singular", "%s", singular);
+        row_print(r, *name ? "Completed updating config for {singular} {entityName}.\n"
+                           : "Completed updating default config for {entityType} in the cluster.\n");
+    }
+    row_end(r);
+}
+
+static void configs_alter(struct tool *t, struct configs *s)
+{
+    enum { OPERATION_DELETE = 1 };
+    struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource;
+
+    if (s->remove.n && !removals_check(t, s))
+        return;
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = s->type->resource;
-    in->resources.v[0].resource_name = SLICE(s->name);
-    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs,
+    resource = &in->resources.v[0];
+    resource->resource_type = s->type->resource;
+    resource->resource_name = SLICE(s->name);
+    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterableConfig, resource->configs,
                     s->add.n + s->remove.n);
     for (int i = 0; i < s->add.n; i++) {
-        in->resources.v[0].configs.v[i].name = SLICE(s->add.v[i].name);
-        in->resources.v[0].configs.v[i].value = SLICE(s->add.v[i].value);
+        resource->configs.v[i].name = SLICE(s->add.v[i].name);
+        resource->configs.v[i].value = SLICE(s->add.v[i].value);
     }
     for (int i = 0; i < s->remove.n; i++) {
-        in->resources.v[0].configs.v[s->add.n + i].name = SLICE(s->remove.v[i].name);
-        in->resources.v[0].configs.v[s->add.n + i].config_operation = 1;
-        in->resources.v[0].configs.v[s->add.n + i].value = SLICE_NULL;
+        resource->configs.v[s->add.n + i].name = SLICE(s->remove.v[i].name);
+        resource->configs.v[s->add.n + i].config_operation = OPERATION_DELETE;
+        resource->configs.v[s->add.n + i].value = SLICE_NULL;
     }
-    s->altered = tool_ask(t, route_of(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
-}
-
-bool configs_only_checked(struct tool *t)
-{
-    if (flag_given(&t->flags, "dry-run"))
-        bytes_printf(&t->out, t->json ? "{\"changed\":0}\n"
-                                      : "The cluster accepts these changes. Nothing was changed.\n");
-    return flag_given(&t->flags, "dry-run");
-}
-
-static void alter_print(struct tool *t)
-{
-    const struct configs *s = t->state;
-    const struct IncrementalAlterConfigsResponse *out = tool_answer(t, s->altered);
-    struct json j = tool_json(t);
-
-    if (!out)
-        return;
-    if (out->responses.n && out->responses.v[0].error_code) {
+    const struct IncrementalAlterConfigsResponse *out =
+        session_ask(t, route_of(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
+    if (out && out->responses.n && out->responses.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
-    } else if (configs_only_checked(t)) {
-        return;
-    } else if (t->json) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "entityType", s->type->plural);
-        json_str(&j, "entityName", s->name);
-        json_int(&j, "changed", s->add.n + s->remove.n);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else if (s->name[0]) {
-        bytes_printf(&t->out, "Completed updating config for %s %s.\n", s->type->singular, s->name);
-    } else {
-        bytes_printf(&t->out, "Completed updating default config for %s in the cluster.\n", s->type->plural);
-    }
+    else if (out)
+        configs_print_altered(t, s->type->plural, s->type->singular, s->name, s->add.n + s->remove.n);
 }
 
 /* ---- Arguments ---- */
@@ -439,7 +379,7 @@ static void entity_parse(struct tool *t, struct configs *s)
         s->name = "";
     }
     if (!s->type)
-        tool_usage(t, "of what? --entity-type topics, brokers, broker-loggers, client-metrics, groups, "
+        tool_usage(t, "configs needs --entity-type topics, brokers, broker-loggers, client-metrics, groups, "
                       "users, clients or ips");
     else if (name->n)
         s->name = name->list[0];
@@ -456,7 +396,7 @@ static void entity_check(struct tool *t, const struct configs *s)
     else if (s->name && broker && s->name[strspn(s->name, "0123456789")])
         tool_usage(t, "a broker is named by its number, not \"%s\"", s->name);
     else if (!s->name && (flag_given(&t->flags, "alter") || s->type->resource == CONFIG_BROKER_LOGGER))
-        tool_usage(t, "which of the %s? --entity-name NAME", s->type->plural);
+        tool_usage(t, "--entity-type %s also needs --entity-name NAME", s->type->plural);
 }
 
 void configs_changes(struct tool *t, struct properties *added, struct properties *removed)
@@ -467,7 +407,7 @@ void configs_changes(struct tool *t, struct properties *added, struct properties
 
     bytes_init(&why, t->heap);
     if (add && file)
-        tool_usage(t, "--add-config or --add-config-file, not both");
+        tool_usage(t, "--add-config can't be combined with --add-config-file");
     else if (add && !properties_inline(&t->arena, add, added, &why))
         tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
     else if (file)
@@ -481,14 +421,9 @@ void configs_changes(struct tool *t, struct properties *added, struct properties
 
 void cmd_configs(struct tool *t)
 {
-    static const tool_step describe[] = {entities_find, entities_list, describe_ask, describe_print, NULL};
-    static const tool_step alter[] = {alter_ask, alter_print, NULL};
-    static const tool_step remove[] = {entities_find, describe_ask, remove_check,
-                                       alter_ask,     alter_print,  NULL};
-    struct configs *s = arena_alloc(&t->arena, sizeof(*s));
+    struct configs configs = {0}, *s = &configs;
     bool altering = flag_given(&t->flags, "alter");
 
-    t->state = s;
     if (altering == flag_given(&t->flags, "describe"))
         tool_usage(t, "configs takes one of --describe and --alter");
     if (t->ended || configs_of_clients(t))
@@ -498,6 +433,10 @@ void cmd_configs(struct tool *t)
         entity_check(t, s);
     if (!t->ended && altering)
         configs_changes(t, &s->add, &s->remove);
-    if (!t->ended)
-        tool_steps(t, !altering ? describe : s->remove.n ? remove : alter);
+    if (t->ended || !session_begin(t))
+        return;
+    if (altering)
+        configs_alter(t, s);
+    else
+        configs_describe(t, s);
 }

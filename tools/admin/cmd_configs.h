@@ -4,7 +4,8 @@
 
 /* Reads --add-config, --add-config-file and --delete-config. After an error, t->ended is true. */
 void configs_changes(struct tool *t, struct properties *add, struct properties *remove);
-/* With --dry-run, says that the cluster accepts the changes, and returns true. */
-bool configs_only_checked(struct tool *t);
+/* Reports that the cluster has accepted the changes. `plural` and `singular` name the entity's type; name "" is its defaults. */
+void configs_print_altered(struct tool *t, const char *plural, const char *singular, const char *name,
+                           int changes);
 /* Runs the command and returns true if --entity-type is users, clients or ips. */
 bool configs_of_clients(struct tool *t);

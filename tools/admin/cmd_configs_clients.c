@@ -3,6 +3,7 @@
 #include "tools/admin/cmd_configs.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
+#include "tools/client/session.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -11,7 +12,7 @@
 static const struct part_type {
     const char *plural, *singular; /* the value of --entity-type, and the word in the output */
     const char *named, *defaults;  /* the short flags, such as --user and --user-defaults */
-    const char *shown;
+    const char *label;
     enum quota_entity type;
 } types[] = {{"users", "user", "user", "user-defaults", "user-principal", QUOTA_USER},
              {"clients", "client", "client", "client-defaults", "client-id", QUOTA_CLIENT},
@@ -27,7 +28,6 @@ struct client_configs {
     struct entity_part parts[PARTS_MAX];
     int n;
     struct properties add, remove;
-    struct client_call *described, *altered;
 };
 
 typedef struct DescribeClientQuotasResponse_EntryData quotas_entry;
@@ -43,7 +43,7 @@ static const struct part_type *type_find(const char *plural)
 }
 
 /* Reads --entity-name and --entity-default in the order in which they were given. */
-static int names_typed(struct tool *t, const char **names)
+static int entity_names(struct tool *t, const char **names)
 {
     const struct flag_value *given = flag_list(&t->flags, "entity-name");
     int n = 0, at = 0;
@@ -61,7 +61,7 @@ static bool parts_read(struct tool *t, struct client_configs *s)
 {
     const struct flag_value *wanted = flag_list(&t->flags, "entity-type");
     const char *names[PARTS_MAX];
-    int n_names = names_typed(t, names);
+    int n_names = entity_names(t, names);
 
     for (int i = 0; i < wanted->n && s->n < PARTS_MAX; i++) {
         const struct part_type *type = type_find(wanted->list[i]);
@@ -83,11 +83,11 @@ static bool parts_read(struct tool *t, struct client_configs *s)
 
 /* ---- --describe ---- */
 
-static void describe_ask(struct tool *t)
+/* NULL after tool_fail(). */
+static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, const struct client_configs *s)
 {
     enum { EXACT, DEFAULT, SPECIFIED };
-    struct client_configs *s = t->state;
-    struct DescribeClientQuotasRequest *in = tool_request(t, API_DescribeClientQuotas);
+    struct DescribeClientQuotasRequest *in = session_request(t, API_DescribeClientQuotas);
 
     in->strict = true;
     PROTO_ARRAY_NEW(&t->arena, DescribeClientQuotasRequest_ComponentData, in->components, s->n);
@@ -101,14 +101,8 @@ static void describe_ask(struct tool *t)
                                   : DEFAULT,
             .match = name && *name ? SLICE(name) : SLICE_NULL};
     }
-    s->described = tool_ask(t, client_any(), API_DescribeClientQuotas, in);
-}
-
-static const struct DescribeClientQuotasResponse *described(struct tool *t)
-{
-    const struct client_configs *s = t->state;
-    const struct DescribeClientQuotasResponse *out = tool_answer(t, s->described);
-
+    const struct DescribeClientQuotasResponse *out =
+        session_ask(t, client_any(), API_DescribeClientQuotas, in);
     if (out && out->error_code) {
         tool_fail(t, "the quotas can't be read: %s", tool_error(t, out->error_code, out->error_message));
         return NULL;
@@ -151,62 +145,57 @@ static const char *entity_text(struct tool *t, const quotas_entry *e)
 
             if (!slice_eq(e->entity.v[k].entity_type, SLICE(quota_entity_name(types[i].type))))
                 continue;
-            text = name.p ? arena_printf(&t->arena, "%s%s%s '%.*s'", text, *text ? ", " : "", types[i].shown,
+            text = name.p ? arena_printf(&t->arena, "%s%s%s '%.*s'", text, *text ? ", " : "", types[i].label,
                                          (int)name.len, name.p)
                           : arena_printf(&t->arena, "%s%sthe default %s", text, *text ? ", " : "",
-                                         types[i].shown);
+                                         types[i].label);
         }
     return text;
 }
 
-static void entry_json(struct json *j, const quotas_entry *e)
+static void entry_row(struct tool *t, const quotas_entry *e)
 {
-    json_open(j, NULL, '{');
-    json_open(j, "entity", '{');
+    struct rows *r = &t->rows;
+
+    row_begin(r, NULL);
+    row_begin(r, "entity");
     for (int i = 0; i < e->entity.n; i++) {
         enum quota_entity type;
 
         if (quota_entity_find(e->entity.v[i].entity_type, &type))
-            json_text(j, quota_entity_name(type), e->entity.v[i].entity_name);
+            row_text(r, quota_entity_name(type), e->entity.v[i].entity_name);
     }
-    json_close(j, '}');
-    json_open(j, "quotas", '[');
+    row_end(r);
+    rows_printf(r, "Quota configs for %s are ", entity_text(t, e));
+    rows_begin(r, "quotas", NULL);
     for (int i = 0; i < e->values.n; i++) {
-        json_open(j, NULL, '{');
-        json_text(j, "name", e->values.v[i].key);
-        json_number(j, "value", e->values.v[i].value, 3);
-        json_close(j, '}');
+        row_begin(r, NULL);
+        row_text(r, "name", e->values.v[i].key);
+        row_number(r, "value", e->values.v[i].value, 3);
+        row_label(r, "value", "%s", java_double(&t->arena, e->values.v[i].value));
+        row_print(r, i ? ", {name}={value}" : "{name}={value}");
+        row_end(r);
     }
-    json_close(j, ']');
-    json_close(j, '}');
+    rows_end(r);
+    row_print(r, "\n");
+    row_end(r);
 }
 
-static void describe_print(struct tool *t)
+static void clients_describe(struct tool *t, const struct client_configs *s)
 {
-    const struct DescribeClientQuotasResponse *out = described(t);
-    struct json j = tool_json(t);
+    const struct entity_part *part = &s->parts[0];
+    const struct DescribeClientQuotasResponse *out;
 
-    if (!out)
+    if (!session_begin(t) || !(out = quotas_read(t, s)))
         return;
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < out->entries.n; i++) {
-        const quotas_entry *e = &out->entries.v[i];
-
-        if (t->json) {
-            entry_json(&j, e);
-            continue;
-        }
-        bytes_printf(&t->out, "Quota configs for %s are ", entity_text(t, e));
-        for (int k = 0; k < e->values.n; k++)
-            bytes_printf(&t->out, "%s%.*s=%s", k ? ", " : "", (int)e->values.v[k].key.len,
-                         e->values.v[k].key.p, java_double(&t->arena, e->values.v[k].value));
-        bytes_printf(&t->out, "\n");
-    }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_begin(&t->rows, NULL, NULL);
+    for (int i = 0; i < out->entries.n; i++)
+        entry_row(t, &out->entries.v[i]);
+    rows_end(&t->rows);
+    /* The JSON has only quotas, so it doesn't need the permission to read credentials. */
+    if (!flag_given(&t->flags, "json") && s->n == 1 && part->type->type == QUOTA_USER &&
+        (!part->name || *part->name))
+        scram_users_describe(t, part->name);
 }
 
 /* ---- --alter ---- */
@@ -220,15 +209,14 @@ static bool is_set(const struct DescribeClientQuotasResponse *now, const char *n
     return false;
 }
 
-static void alter_ask(struct tool *t)
+static void quotas_alter(struct tool *t, const struct client_configs *s)
 {
-    struct client_configs *s = t->state;
-    const struct DescribeClientQuotasResponse *now = described(t);
-    struct AlterClientQuotasRequest *in = tool_request(t, API_AlterClientQuotas);
+    const struct DescribeClientQuotasResponse *now;
     struct AlterClientQuotasRequest_EntryData *e;
 
-    if (!now)
+    if (!session_begin(t) || !(now = quotas_read(t, s)))
         return;
+    struct AlterClientQuotasRequest *in = session_request(t, API_AlterClientQuotas);
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, AlterClientQuotasRequest_EntryData, in->entries, 1);
     e = &in->entries.v[0];
@@ -256,76 +244,30 @@ static void alter_ask(struct tool *t)
             return;
         }
     }
-    s->altered = tool_ask(t, client_any(), API_AlterClientQuotas, in);
-}
-
-static void alter_print(struct tool *t)
-{
-    const struct client_configs *s = t->state;
-    const struct AlterClientQuotasResponse *out = tool_answer(t, s->altered);
-    struct json j = tool_json(t);
-
-    if (!out)
-        return;
-    if (out->entries.n && out->entries.v[0].error_code) {
+    const struct AlterClientQuotasResponse *out = session_ask(t, client_any(), API_AlterClientQuotas, in);
+    if (out && out->entries.n && out->entries.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error(t, out->entries.v[0].error_code, out->entries.v[0].error_message));
-    } else if (configs_only_checked(t)) {
-        return;
-    } else if (t->json) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "entityType", s->parts[0].type->plural);
-        json_str(&j, "entityName", s->parts[0].name);
-        json_int(&j, "changed", s->add.n + s->remove.n);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else if (*s->parts[0].name) {
-        bytes_printf(&t->out, "Completed updating config for %s %s.\n", s->parts[0].type->singular,
-                     s->parts[0].name);
-    } else {
-        bytes_printf(&t->out, "Completed updating default config for %s in the cluster.\n",
-                     s->parts[0].type->plural);
-    }
+    else if (out)
+        configs_print_altered(t, s->parts[0].type->plural, s->parts[0].type->singular, s->parts[0].name,
+                              s->add.n + s->remove.n);
 }
 
-/* ---- passwords of users ---- */
-
-static bool of_passwords(const struct client_configs *s)
+static bool changes_passwords(const struct client_configs *s)
 {
     const char *name = s->add.n ? s->add.v[0].name : s->remove.v[0].name;
 
     return strncmp(name, "SCRAM-", 6) == 0;
 }
 
-static void passwords_ask(struct tool *t)
-{
-    struct client_configs *s = t->state;
-
-    s->described = NULL;
-    if (!t->json && s->n == 1 && s->parts[0].type->type == QUOTA_USER &&
-        (!s->parts[0].name || *s->parts[0].name))
-        s->described = scram_users_ask(t, s->parts[0].name);
-}
-
-static void passwords_print(struct tool *t)
-{
-    const struct client_configs *s = t->state;
-
-    if (s->described)
-        scram_users_print(t, s->described);
-}
-
 bool configs_of_clients(struct tool *t)
 {
-    static const tool_step describe[] = {describe_ask, describe_print, passwords_ask, passwords_print, NULL},
-                           alter[] = {describe_ask, alter_ask, alter_print, NULL};
-    struct client_configs *s = arena_alloc(&t->arena, sizeof(*s));
+    struct client_configs configs = {0}, *s = &configs;
 
     if (!parts_read(t, s))
         return t->ended;
-    t->state = s;
     if (!flag_given(&t->flags, "alter")) {
-        tool_steps(t, describe);
+        clients_describe(t, s);
         return true;
     }
     for (int i = 0; i < s->n && !t->ended; i++)
@@ -336,8 +278,8 @@ bool configs_of_clients(struct tool *t)
         configs_changes(t, &s->add, &s->remove);
     if (t->ended)
         return true;
-    if (s->n != 1 || s->parts[0].type->type != QUOTA_USER || !of_passwords(s))
-        tool_steps(t, alter);
+    if (s->n != 1 || s->parts[0].type->type != QUOTA_USER || !changes_passwords(s))
+        quotas_alter(t, s);
     else if (flag_given(&t->flags, "dry-run"))
         tool_usage(
             t, "--dry-run has no meaning for passwords: the cluster can't check them without setting them");

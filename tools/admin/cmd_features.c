@@ -1,9 +1,7 @@
 /* `weir features`: shows and changes the feature levels of a cluster. The controller validates every change; with --dry-run it
  * does nothing else. */
-#include "base/check.h"
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/screen.h"
 #include "tools/client/session.h"
 #include "tools/node/features.h"
 #include "tools/node/storage.h"
@@ -62,57 +60,42 @@ static int finalized_level(const struct ApiVersionsResponse *out, struct slice n
     return 0;
 }
 
-static void feature_print(struct tool *t, struct json *j, const struct ApiVersionsResponse *out,
-                          const struct ApiVersionsResponse_SupportedFeatureKey *f)
+static void features_print(struct tool *t, const struct ApiVersionsResponse *out)
 {
-    int level = finalized_level(out, f->name);
+    static const struct column columns[] = {
+        COLUMN("FEATURE", "{feature}"),
+        COLUMN("LEVEL", "{finalizedVersionLevel}"),
+        COLUMN("LOWEST", "{supportedMinVersion}"),
+        COLUMN("HIGHEST", "{supportedMaxVersion}"),
+        {0},
+    };
+    static const struct layout layout = {
+        .line = "Feature: {feature:40}  SupportedMinVersion: {supportedMinVersion:15}  "
+                "SupportedMaxVersion: {supportedMaxVersion:15}  "
+                "FinalizedVersionLevel: {finalizedVersionLevel:15}  Epoch: {epoch}\n",
+        .columns = columns};
+    long long epoch = out->finalized_features_epoch;
+    struct rows *r = &t->rows;
 
-    if (t->json) {
-        json_open(j, NULL, '{');
-        json_text(j, "feature", f->name);
-        json_str(j, "supportedMinVersion", level_text(t, f->name, f->min_version));
-        json_str(j, "supportedMaxVersion", level_text(t, f->name, f->max_version));
-        json_str(j, "finalizedVersionLevel", level_text(t, f->name, level));
-        json_int(j, "level", level);
-        json_close(j, '}');
-        return;
-    }
-    bytes_printf(&t->out,
-                 "Feature: %-40s  SupportedMinVersion: %-15s  SupportedMaxVersion: %-15s  "
-                 "FinalizedVersionLevel: %-15s  Epoch: ",
-                 arena_str(&t->arena, f->name), level_text(t, f->name, f->min_version),
-                 level_text(t, f->name, f->max_version), level_text(t, f->name, level));
-    if (out->finalized_features_epoch < 0)
-        bytes_printf(&t->out, "-\n");
-    else
-        bytes_printf(&t->out, "%lld\n", (long long)out->finalized_features_epoch);
-}
-
-static void features_show(struct tool *t, const struct ApiVersionsResponse *out)
-{
-    struct table table;
-
-    table_init(&table, t->heap, 4);
-    table_cell(&table, "FEATURE");
-    table_cell(&table, "LEVEL");
-    table_cell(&table, "LOWEST");
-    table_cell(&table, "HIGHEST");
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < out->supported_features.n; i++) {
         const struct ApiVersionsResponse_SupportedFeatureKey *f = &out->supported_features.v[i];
+        int level = finalized_level(out, f->name);
 
-        table_cell(&table, "%s", arena_str(&t->arena, f->name));
-        table_cell(&table, "%s", level_text(t, f->name, finalized_level(out, f->name)));
-        table_cell(&table, "%s", level_text(t, f->name, f->min_version));
-        table_cell(&table, "%s", level_text(t, f->name, f->max_version));
+        row_begin(r, NULL);
+        row_text(r, "feature", f->name);
+        row_str(r, "supportedMinVersion", level_text(t, f->name, f->min_version));
+        row_str(r, "supportedMaxVersion", level_text(t, f->name, f->max_version));
+        row_str(r, "finalizedVersionLevel", level_text(t, f->name, level));
+        row_int(r, "level", level);
+        row_label(r, "epoch", epoch < 0 ? "-" : "%lld", epoch);
+        row_end(r);
     }
-    screen_table(t, &table);
-    table_drop(&table);
+    rows_end(r);
 }
 
 static void describe(struct tool *t)
 {
-    struct json j = tool_json(t);
-
     if (!session_begin(t))
         return;
     struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
@@ -124,18 +107,7 @@ static void describe(struct tool *t)
     if (out->supported_features.n > 0)
         qsort(out->supported_features.v, (size_t)out->supported_features.n,
               sizeof(*out->supported_features.v), supported_order);
-    if (screen_shown(t)) {
-        features_show(t, out);
-        return;
-    }
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < out->supported_features.n; i++)
-        feature_print(t, &j, out, &out->supported_features.v[i]);
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    features_print(t, out);
 }
 
 /* ---- upgrade, downgrade, disable ---- */
@@ -197,7 +169,7 @@ static bool updates_parse(struct tool *t, struct updates *u)
     if (metadata) {
         int version = features_find(metadata);
 
-        bytes_printf(&t->out, " `metadata` flag is deprecated and may be removed in a future release.\n");
+        rows_printf(&t->rows, " `metadata` flag is deprecated and may be removed in a future release.\n");
         if (version < 0)
             tool_usage(t, "there is no metadata.version \"%s\"; the versions are %s to %s", metadata,
                        features_version_name(FEATURES_FIRST), features_version_name(FEATURES_LAST));
@@ -233,11 +205,10 @@ static int16_t result_of(const struct UpdateFeaturesResponse *out, const char *n
 static void results_print(struct tool *t, const struct updates *u, const struct UpdateFeaturesResponse *out)
 {
     bool dry = flag_given(&t->flags, "dry-run"), disable = strcmp(u->verb, "disable") == 0;
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
     int failed = 0;
 
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, NULL);
     for (int i = 0; i < u->n; i++) {
         struct slice message;
         int16_t code = result_of(out, u->v[i].name, &message);
@@ -247,23 +218,17 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
                                         : err_text(err_of_wire(code));
 
         failed += code != 0;
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_str(&j, "feature", u->v[i].name);
-            json_int(&j, "level", u->v[i].level);
-            json_str(&j, "error", why);
-            json_close(&j, '}');
-        } else if (code) {
-            bytes_printf(&t->out, "%s %s %s%s. %s\n", dry ? "Can not" : "Could not", u->verb, u->v[i].name,
-                         to, why);
-        } else {
-            bytes_printf(&t->out, "%s %s %sd%s.\n", u->v[i].name, dry ? "can be" : "was", u->verb, to);
-        }
+        row_begin(r, NULL);
+        row_str(r, "feature", u->v[i].name);
+        row_int(r, "level", u->v[i].level);
+        row_str(r, "error", why);
+        if (code)
+            rows_printf(r, "%s %s %s%s. %s\n", dry ? "Can not" : "Could not", u->verb, u->v[i].name, to, why);
+        else
+            rows_printf(r, "%s %s %sd%s.\n", u->v[i].name, dry ? "can be" : "was", u->verb, to);
+        row_end(r);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_end(r);
     if (failed)
         tool_fail(t, "%d out of %d operation(s) failed.", failed, u->n);
 }

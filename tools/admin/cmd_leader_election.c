@@ -28,14 +28,12 @@ struct election {
     int8_t type;
     bool all;
     struct named_partitions of;
-    struct client_call *call;
 };
 
 /* The request has one row for each topic. */
-static void ask(struct tool *t)
+static struct ElectLeadersRequest *election_request(struct tool *t, const struct election *s)
 {
-    struct election *s = t->state;
-    struct ElectLeadersRequest *in = tool_request(t, API_ElectLeaders);
+    struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
 
     in->election_type = s->type;
     in->timeout_ms = TIMEOUT_MS;
@@ -57,23 +55,23 @@ static void ask(struct tool *t)
         }
         topic->partitions.v[topic->partitions.n++] = s->of.v[i].partition;
     }
-    s->call = tool_ask(t, client_any(), API_ElectLeaders, in);
+    return in;
 }
 
-/* The partitions of the answer, by result. */
+/* Kafka's text groups the partitions by their result. */
 struct outcomes {
     struct bytes elected, not_needed; /* partitions, separated by commas */
     struct bytes failed;              /* a line each */
     int failures;
 };
 
-static void outcome_add(struct tool *t, struct outcomes *o, struct slice topic,
-                        const struct ElectLeadersResponse_PartitionResult *p, struct json *j)
+static void outcome_add(struct tool *t, const struct election *s, struct outcomes *o, struct slice topic,
+                        const struct ElectLeadersResponse_PartitionResult *p)
 {
-    const struct election *s = t->state;
     const char *name = arena_printf(&t->arena, "%.*s-%d", (int)topic.len, topic.p, p->partition_id),
                *why = NULL;
     struct bytes *list = p->error_code ? &o->not_needed : &o->elected;
+    struct rows *r = &t->rows;
 
     if (p->error_code && p->error_code != err_wire(E_ELECTION_NOT_NEEDED)) {
         why = tool_error(t, p->error_code, p->error_message);
@@ -83,37 +81,21 @@ static void outcome_add(struct tool *t, struct outcomes *o, struct slice topic,
     } else {
         bytes_printf(list, "%s%s", list->len ? ", " : "", name);
     }
-    if (t->json) {
-        json_open(j, NULL, '{');
-        json_text(j, "topic", topic);
-        json_int(j, "partition", p->partition_id);
-        json_bool(j, "elected", p->error_code == 0);
-        json_str(j, "error", why);
-        json_close(j, '}');
-    }
+    row_begin(r, NULL);
+    row_text(r, "topic", topic);
+    row_int(r, "partition", p->partition_id);
+    row_bool(r, "elected", p->error_code == 0);
+    row_str(r, "error", why);
+    row_end(r);
 }
 
-static void outcomes_print(struct tool *t, const struct outcomes *o)
+static void leaders_elect(struct tool *t, const struct election *s)
 {
-    const struct election *s = t->state;
-
-    if (o->elected.len)
-        bytes_printf(&t->out, "Successfully completed leader election (%s) for partitions %.*s\n",
-                     TYPES[s->type], (int)o->elected.len, (const char *)o->elected.p);
-    if (o->not_needed.len)
-        bytes_printf(&t->out, "Valid replica already elected for partitions %.*s\n", (int)o->not_needed.len,
-                     (const char *)o->not_needed.p);
-    bytes_printf(&t->out, "%.*s", (int)o->failed.len, (const char *)o->failed.p);
-}
-
-static void print(struct tool *t)
-{
-    const struct election *s = t->state;
-    const struct ElectLeadersResponse *out = tool_answer(t, s->call);
-    struct json j = tool_json(t);
+    const struct ElectLeadersResponse *out;
     struct outcomes o = {.failures = 0};
+    struct rows *r = &t->rows;
 
-    if (!out)
+    if (!session_begin(t) || !(out = session_ask(t, client_any(), API_ElectLeaders, election_request(t, s))))
         return;
     if (out->error_code) {
         tool_fail(t, "no election was held: %s", tool_error(t, out->error_code, SLICE_NULL));
@@ -122,25 +104,27 @@ static void print(struct tool *t)
     bytes_init(&o.elected, t->heap);
     bytes_init(&o.not_needed, t->heap);
     bytes_init(&o.failed, t->heap);
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, NULL);
     for (int i = 0; i < out->replica_election_results.n; i++) {
         const struct ElectLeadersResponse_ReplicaElectionResult *topic = &out->replica_election_results.v[i];
 
         for (int k = 0; k < topic->partition_result.n; k++)
-            outcome_add(t, &o, topic->topic, &topic->partition_result.v[k], &j);
+            outcome_add(t, s, &o, topic->topic, &topic->partition_result.v[k]);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else {
-        outcomes_print(t, &o);
+    rows_end(r);
+    if (o.elected.len)
+        rows_printf(r, "Successfully completed leader election (%s) for partitions %.*s\n", TYPES[s->type],
+                    (int)o.elected.len, o.elected.p);
+    if (o.not_needed.len)
+        rows_printf(r, "Valid replica already elected for partitions %.*s\n", (int)o.not_needed.len,
+                    o.not_needed.p);
+    if (o.failures) {
+        rows_printf(r, "%.*s", (int)o.failed.len, o.failed.p);
+        tool_fail(t, "%d replica(s) could not be elected", o.failures);
     }
     bytes_drop(&o.elected);
     bytes_drop(&o.not_needed);
     bytes_drop(&o.failed);
-    if (o.failures)
-        tool_fail(t, "%d replica(s) could not be elected", o.failures);
 }
 
 /* ---- --dry-run ---- */
@@ -153,8 +137,8 @@ static bool is_chosen(const struct election *s, const struct view_partition *p)
     return s->all;
 }
 
-/* The broker that would be elected. -1: the partition needs no such election, or nobody can be elected. */
-static int32_t who_would_lead(const struct view *v, const struct view_partition *p, int type)
+/* The broker that would be elected. -1: the partition needs no such election, or no replica can be elected. */
+static int32_t next_leader(const struct view *v, const struct view_partition *p, int type)
 {
     int n = type == PREFERRED ? 1 : p->leader < 0 ? p->n : 0;
 
@@ -167,37 +151,29 @@ static int32_t who_would_lead(const struct view *v, const struct view_partition 
     return -1;
 }
 
-static void elections_show(struct tool *t, const struct election *s)
+static void elections_preview(struct tool *t, const struct election *s)
 {
-    struct json j = tool_json(t);
+    static const struct layout layout = {.line = "Broker {leader} would lead {topic}-{partition}.\n",
+                                         .empty = "No leader would change.\n"};
+    struct rows *r = &t->rows;
     struct view v;
-    int n = 0;
 
     if (!session_begin(t) || !view_read(t, &v))
         return;
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < v.n_partitions; i++) {
         const struct view_partition *p = &v.partitions[i];
-        int32_t leader = is_chosen(s, p) ? who_would_lead(&v, p, s->type) : -1;
+        int32_t leader = is_chosen(s, p) ? next_leader(&v, p, s->type) : -1;
 
         if (leader < 0)
             continue;
-        n++;
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_text(&j, "topic", p->topic);
-            json_int(&j, "partition", p->id);
-            json_int(&j, "leader", leader);
-            json_close(&j, '}');
-        } else {
-            bytes_printf(&t->out, "Broker %d would lead %.*s-%d.\n", leader, (int)p->topic.len, p->topic.p,
-                         p->id);
-        }
+        row_begin(r, NULL);
+        row_text(r, "topic", p->topic);
+        row_int(r, "partition", p->id);
+        row_int(r, "leader", leader);
+        row_end(r);
     }
-    if (t->json)
-        json_close(&j, ']');
-    bytes_printf(&t->out, t->json ? "\n" : n ? "" : "No leader would change.\n");
+    rows_end(r);
 }
 
 /* ---- the command ---- */
@@ -224,11 +200,9 @@ static void partitions_choose(struct tool *t, struct election *s)
 
 void cmd_leader_election(struct tool *t)
 {
-    static const tool_step steps[] = {ask, print, NULL};
-    struct election *s = arena_alloc(&t->arena, sizeof(*s));
+    struct election election = {0}, *s = &election;
     const char *type = flag_text(&t->flags, "election-type");
 
-    t->state = s;
     flag_renamed(&t->flags, "admin.config", "command-config");
     if (!type || (strcasecmp(type, "preferred") && strcasecmp(type, "unclean"))) {
         tool_usage(t, "--election-type must be preferred or unclean");
@@ -239,9 +213,9 @@ void cmd_leader_election(struct tool *t)
     if (t->ended)
         return;
     if (flag_given(&t->flags, "dry-run"))
-        elections_show(t, s);
+        elections_preview(t, s);
     else if (s->type == PREFERRED ||
              screen_confirm(t, "If no replica in sync is alive, another one will lead, and the records that "
                                "it lacks are lost for good."))
-        tool_steps(t, steps);
+        leaders_elect(t, s);
 }

@@ -4,6 +4,7 @@
 #include "tools/cli/screen.h"
 #include "tools/client/view.h"
 #include "tools/node/storage.h"
+#include <ctype.h>
 
 /* clang-format off */
 const struct flag flags_metadata_quorum[] = {
@@ -34,32 +35,32 @@ static const replica *leader_of(const quorum *q)
     return NULL;
 }
 
-static void nodes_add(struct tool *t, const struct DescribeQuorumResponse *out, const replica *v, int n)
+static void nodes_print(struct rows *r, const struct DescribeQuorumResponse *out, const replica *v, int n)
 {
-    bytes_printf(&t->out, "[");
+    rows_printf(r, "[");
     for (int i = 0; i < n; i++) {
         char id[UUID_TEXT_LEN + 1];
         const char *before = ", \"endpoints\": [";
 
         uuid_text(v[i].replica_directory_id, id);
-        bytes_printf(&t->out, "%s{\"id\": %d, \"directoryId\": ", i ? ", " : "", v[i].replica_id);
-        bytes_printf(&t->out, uuid_is_zero(v[i].replica_directory_id) ? "null" : "\"%s\"", id);
+        rows_printf(r, "%s{\"id\": %d, \"directoryId\": ", i ? ", " : "", v[i].replica_id);
+        rows_printf(r, uuid_is_zero(v[i].replica_directory_id) ? "null" : "\"%s\"", id);
         for (int k = 0; k < out->nodes.n; k++)
             for (int l = 0; out->nodes.v[k].node_id == v[i].replica_id && l < out->nodes.v[k].listeners.n;
                  l++) {
                 const struct DescribeQuorumResponse_Listener *e = &out->nodes.v[k].listeners.v[l];
                 bool v6 = memchr(e->host.p, ':', e->host.len) != NULL;
 
-                bytes_printf(&t->out, "%s\"%.*s://%s%.*s%s:%u\"", before, (int)e->name.len, e->name.p,
-                             v6 ? "[" : "", (int)e->host.len, e->host.p, v6 ? "]" : "", e->port);
+                rows_printf(r, "%s\"%.*s://%s%.*s%s:%u\"", before, (int)e->name.len, e->name.p, v6 ? "[" : "",
+                            (int)e->host.len, e->host.p, v6 ? "]" : "", e->port);
                 before = ", ";
             }
-        bytes_printf(&t->out, "%s}", before[2] == '"' ? "" : "]");
+        rows_printf(r, "%s}", before[2] == '"' ? "" : "]");
     }
-    bytes_printf(&t->out, "]");
+    rows_printf(r, "]");
 }
 
-static void status_print(struct tool *t, const struct DescribeQuorumResponse *out, struct slice cluster_id)
+static void status_print(struct rows *r, const struct DescribeQuorumResponse *out, struct slice cluster_id)
 {
     const quorum *q = &out->topics.v[0].partitions.v[0];
     const replica *leader = leader_of(q), *last = leader;
@@ -72,96 +73,75 @@ static void status_print(struct tool *t, const struct DescribeQuorumResponse *ou
         lag_ms = leader->last_caught_up_timestamp < 0 || last->last_caught_up_timestamp < 0
                      ? -1
                      : leader->last_caught_up_timestamp - last->last_caught_up_timestamp;
-    bytes_printf(&t->out, "ClusterId:              %.*s\n", (int)cluster_id.len, cluster_id.p);
-    bytes_printf(&t->out, "LeaderId:               %d\n", q->leader_id);
-    bytes_printf(&t->out, "LeaderEpoch:            %d\n", q->leader_epoch);
-    bytes_printf(&t->out, "HighWatermark:          %lld\n", (long long)q->high_watermark);
-    bytes_printf(&t->out, "MaxFollowerLag:         %lld\n",
-                 (long long)(leader->log_end_offset - last->log_end_offset));
-    bytes_printf(&t->out, "MaxFollowerLagTimeMs:   %lld\n", (long long)lag_ms);
-    bytes_printf(&t->out, "CurrentVoters:          ");
-    nodes_add(t, out, q->current_voters.v, q->current_voters.n);
-    bytes_printf(&t->out, "\nCurrentObservers:       ");
-    nodes_add(t, out, q->observers.v, q->observers.n);
-    bytes_printf(&t->out, "\n");
+    rows_printf(r, "ClusterId:              %.*s\n", (int)cluster_id.len, cluster_id.p);
+    rows_printf(r, "LeaderId:               %d\n", q->leader_id);
+    rows_printf(r, "LeaderEpoch:            %d\n", q->leader_epoch);
+    rows_printf(r, "HighWatermark:          %lld\n", (long long)q->high_watermark);
+    rows_printf(r, "MaxFollowerLag:         %lld\n",
+                (long long)(leader->log_end_offset - last->log_end_offset));
+    rows_printf(r, "MaxFollowerLagTimeMs:   %lld\n", (long long)lag_ms);
+    rows_printf(r, "CurrentVoters:          ");
+    nodes_print(r, out, q->current_voters.v, q->current_voters.n);
+    rows_printf(r, "\nCurrentObservers:       ");
+    nodes_print(r, out, q->observers.v, q->observers.n);
+    rows_printf(r, "\n");
 }
 
-static void time_cell(struct tool *t, struct table *table, int64_t ms)
+static void timestamp_field(struct tool *t, const char *key, int64_t ms)
 {
+    row_int(&t->rows, key, ms);
     if (ms >= 0 && flag_given(&t->flags, "human-readable"))
-        table_cell(table, "%lld ms ago", (long long)(io_wall_ms(t->io) - ms));
-    else
-        table_cell(table, "%lld", (long long)ms);
+        row_label(&t->rows, key, "%lld ms ago", (long long)(io_wall_ms(t->io) - ms));
 }
 
-static void replica_row(struct tool *t, struct table *table, const replica *leader, const replica *r,
-                        const char *status)
+static void replica_row(struct tool *t, const replica *leader, const replica *node, const char *role)
 {
+    struct rows *r = &t->rows;
     char id[UUID_TEXT_LEN + 1];
 
-    uuid_text(r->replica_directory_id, id);
-    table_cell(table, "%d", r->replica_id);
-    table_cell(table, "%s", id);
-    table_cell(table, "%lld", (long long)r->log_end_offset);
-    table_cell(table, "%lld", (long long)(leader->log_end_offset - r->log_end_offset));
-    time_cell(t, table, r->last_fetch_timestamp);
-    time_cell(t, table, r->last_caught_up_timestamp);
-    table_cell(table, "%s", status);
+    uuid_text(node->replica_directory_id, id);
+    row_begin(r, NULL);
+    row_int(r, "id", node->replica_id);
+    row_str(r, "directoryId", uuid_is_zero(node->replica_directory_id) ? NULL : id);
+    row_label(r, "directoryId", "%s", id);
+    row_str(r, "role", role);
+    row_label(r, "role", "%c%s", toupper(*role), role + 1);
+    row_int(r, "logEndOffset", node->log_end_offset);
+    row_label(r, "lag", "%lld", (long long)(leader->log_end_offset - node->log_end_offset));
+    timestamp_field(t, "lastFetchTimestamp", node->last_fetch_timestamp);
+    timestamp_field(t, "lastCaughtUpTimestamp", node->last_caught_up_timestamp);
+    row_end(r);
 }
 
-static void replication_print(struct tool *t, const quorum *q)
+static void quorum_row(struct tool *t, const quorum *q, bool with_table)
 {
-    static const char *const headings[] = {"NodeId", "DirectoryId",        "LogEndOffset",
-                                           "Lag",    "LastFetchTimestamp", "LastCaughtUpTimestamp",
-                                           "Status"};
+    static const struct column columns[] = {
+        COLUMN("NodeId", "{id}"),
+        COLUMN("DirectoryId", "{directoryId}"),
+        COLUMN("LogEndOffset", "{logEndOffset}"),
+        COLUMN("Lag", "{lag}"),
+        COLUMN("LastFetchTimestamp", "{lastFetchTimestamp}"),
+        COLUMN("LastCaughtUpTimestamp", "{lastCaughtUpTimestamp}"),
+        COLUMN("Status", "{role}"),
+        {0},
+    };
+    static const struct layout table = {.columns = columns, .padding = PAD_TABS};
     const replica *leader = leader_of(q);
-    struct table table;
+    struct rows *r = &t->rows;
 
-    table_init(&table, t->heap, 7);
-    for (int i = 0; i < 7; i++)
-        table_cell(&table, "%s", headings[i]);
-    replica_row(t, &table, leader, leader, "Leader");
+    row_begin(r, NULL);
+    row_int(r, "leaderId", q->leader_id);
+    row_int(r, "leaderEpoch", q->leader_epoch);
+    row_int(r, "highWatermark", q->high_watermark);
+    rows_begin(r, "nodes", with_table ? &table : NULL);
+    replica_row(t, leader, leader, "leader");
     for (int i = 0; i < q->current_voters.n; i++)
         if (&q->current_voters.v[i] != leader)
-            replica_row(t, &table, leader, &q->current_voters.v[i], "Follower");
+            replica_row(t, leader, &q->current_voters.v[i], "follower");
     for (int i = 0; i < q->observers.n; i++)
-        replica_row(t, &table, leader, &q->observers.v[i], "Observer");
-    screen_table_tabs(t, &table);
-    table_drop(&table);
-}
-
-static void replica_json(struct json *j, const replica *r, const char *role)
-{
-    char id[UUID_TEXT_LEN + 1];
-
-    uuid_text(r->replica_directory_id, id);
-    json_open(j, NULL, '{');
-    json_int(j, "id", r->replica_id);
-    json_str(j, "directoryId", uuid_is_zero(r->replica_directory_id) ? NULL : id);
-    json_str(j, "role", role);
-    json_int(j, "logEndOffset", r->log_end_offset);
-    json_int(j, "lastFetchTimestamp", r->last_fetch_timestamp);
-    json_int(j, "lastCaughtUpTimestamp", r->last_caught_up_timestamp);
-    json_close(j, '}');
-}
-
-static void quorum_json(struct tool *t, const quorum *q)
-{
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '{');
-    json_int(&j, "leaderId", q->leader_id);
-    json_int(&j, "leaderEpoch", q->leader_epoch);
-    json_int(&j, "highWatermark", q->high_watermark);
-    json_open(&j, "nodes", '[');
-    for (int i = 0; i < q->current_voters.n; i++)
-        replica_json(&j, &q->current_voters.v[i],
-                     q->current_voters.v[i].replica_id == q->leader_id ? "leader" : "follower");
-    for (int i = 0; i < q->observers.n; i++)
-        replica_json(&j, &q->observers.v[i], "observer");
-    json_close(&j, ']');
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
+        replica_row(t, leader, &q->observers.v[i], "observer");
+    rows_end(r);
+    row_end(r);
 }
 
 /* Asks for the cluster id, which isn't part of the response to DescribeQuorum. */
@@ -184,7 +164,7 @@ static void describe(struct tool *t)
     struct slice id;
     const char *why;
 
-    if (status == replication && !t->json) {
+    if (status == replication && !flag_given(&t->flags, "json")) {
         tool_usage(t, "describe needs one of --status and --replication");
         return;
     }
@@ -202,14 +182,13 @@ static void describe(struct tool *t)
         return;
     }
     const quorum *q = &out->topics.v[0].partitions.v[0];
-    if (!leader_of(q))
+    if (!leader_of(q)) {
         tool_fail(t, "there is no active controller at the moment; try again in a second");
-    else if (t->json)
-        quorum_json(t, q);
-    else if (replication)
-        replication_print(t, q);
-    else
-        status_print(t, out, id);
+        return;
+    }
+    quorum_row(t, q, replication);
+    if (status)
+        status_print(&t->rows, out, id);
 }
 
 /* ---- add-controller ---- */
@@ -304,8 +283,13 @@ static void add_controller(struct tool *t)
             return;
         }
     }
-    bytes_printf(&t->out, "%s controller %d with directory id %s and endpoints: %s\n",
-                 dry ? "DRY RUN of adding" : "Added", in->voter_id, id, endpoints_text(t, in));
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "controller", in->voter_id);
+    row_str(&t->rows, "directoryId", id);
+    row_bool(&t->rows, "added", !dry);
+    rows_printf(&t->rows, "%s controller %d with directory id %s and endpoints: %s\n",
+                dry ? "DRY RUN of adding" : "Added", in->voter_id, id, endpoints_text(t, in));
+    row_end(&t->rows);
 }
 
 /* ---- remove-controller ---- */
@@ -346,8 +330,13 @@ static void remove_controller(struct tool *t)
             return;
         }
     }
-    bytes_printf(&t->out, "%s KRaft controller %d with directory id %s\n",
-                 dry ? "DRY RUN of removing " : "Removed ", id, directory);
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "controller", id);
+    row_str(&t->rows, "directoryId", directory);
+    row_bool(&t->rows, "removed", !dry);
+    rows_printf(&t->rows, "%s KRaft controller %d with directory id %s\n",
+                dry ? "DRY RUN of removing " : "Removed ", id, directory);
+    row_end(&t->rows);
 }
 
 void cmd_metadata_quorum(struct tool *t)

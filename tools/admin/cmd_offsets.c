@@ -1,5 +1,4 @@
 /* `weir get-offsets`: the offsets of partitions, one line topic:partition:offset each. */
-#include "tools/admin/cmd_topics.h"
 #include "tools/cli/commands.h"
 #include "tools/client/positions.h"
 #include <inttypes.h>

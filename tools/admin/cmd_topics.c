@@ -1,7 +1,7 @@
 #include "tools/admin/cmd_topics.h"
-#include "base/check.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/client/session.h"
 #include <stdlib.h>
 
 /* clang-format off */
@@ -17,7 +17,7 @@ const struct flag flags_topics[] = {
     {"replication-factor", 0, FLAG_NUMBER, "N", NULL, NULL, "the number of replicas of each partition; the default is default.replication.factor"},
     {"replica-assignment", 0, FLAG_TEXT, "1:2,2:3", NULL, NULL, "the brokers of each partition, the preferred leader first"},
     {"config", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the new topic; may be repeated"},
-    {"delete-config", 0, FLAG_TEXT, "NAME", NULL, "`weir configs --alter --delete-config`, as in Kafka since 4.0", NULL},
+    {"delete-config", 0, FLAG_TEXT, "NAME", NULL, "Use `weir configs --alter --delete-config`, as in Kafka since 4.0", NULL},
     {"if-exists", 0, FLAG_BOOL, NULL, NULL, NULL, "succeed if the topic doesn't exist"},
     {"if-not-exists", 0, FLAG_BOOL, NULL, NULL, NULL, "succeed if the topic already exists"},
     {"exclude-internal", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out internal topics, such as __consumer_offsets"},
@@ -34,28 +34,11 @@ const struct flag flags_topics[] = {
 };
 /* clang-format on */
 
-int slice_order(const void *a, const void *b)
+enum { TIMEOUT_MS = 30000 };
+
+static int slice_order(const void *a, const void *b)
 {
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n)
-{
-    *out = arena_alloc(a, (strlen(text) + 1) * sizeof(**out));
-    *n = 0;
-    for (;;) {
-        char *end;
-        long id = strtol(text, &end, 10);
-
-        if (end == text || id < 0 || id > INT32_MAX)
-            return false;
-        (*out)[(*n)++] = (int32_t)id;
-        if (*end == 0)
-            return true;
-        if (*end != separator)
-            return false;
-        text = end + 1;
-    }
 }
 
 /* ---- Which topics ---- */
@@ -66,83 +49,69 @@ static bool is_literal(const char *text)
     return text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-")] == 0;
 }
 
-void topics_find(struct tool *t)
+/* Requests only the topic with that name or id, or all topics if both are NULL. */
+static const struct MetadataResponse *metadata_request(struct tool *t, const char *name, const char *id)
 {
-    struct topics *s = t->state;
-    struct MetadataRequest *in = tool_request(t, API_Metadata);
-    const char *id = flag_text(&t->flags, "topic-id");
+    struct MetadataRequest *in = session_request(t, API_Metadata);
 
     in->allow_auto_topic_creation = false;
     in->topics.n = -1;
-    if (s->literal || id) {
+    if (name || id) {
         PROTO_ARRAY_NEW(&t->arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-        in->topics.v[0].name = s->literal ? SLICE(s->literal) : SLICE_NULL;
+        in->topics.v[0].name = name ? SLICE(name) : SLICE_NULL;
         if (id && !uuid_parse(SLICE(id), &in->topics.v[0].topic_id)) {
             tool_usage(t, "--topic-id takes an id of 22 characters, not \"%s\"", id);
-            return;
+            return NULL;
         }
     }
-    s->metadata = tool_ask(t, client_any(), API_Metadata, in);
+    return session_ask(t, client_any(), API_Metadata, in);
 }
 
-static bool is_chosen(struct tool *t, const struct MetadataResponse_MetadataResponseTopic *topic)
+bool topics_find(struct tool *t, struct topics *out)
 {
-    const struct topics *s = t->state;
-
-    if (flag_given(&t->flags, "exclude-internal") && is_internal_topic(topic->name))
-        return false;
-    return !s->wanted || s->literal || pattern_matches(s->wanted, topic->name);
-}
-
-void topics_choose(struct tool *t)
-{
-    struct topics *s = t->state;
-    const struct MetadataResponse *m = tool_answer(t, s->metadata);
     const char *name = flag_text(&t->flags, "topic"), *id = flag_text(&t->flags, "topic-id");
+    const struct pattern *pattern = name && !is_literal(name) ? pattern_new(t, name) : NULL;
+    bool exclude_internal = flag_given(&t->flags, "exclude-internal");
+    const struct MetadataResponse *m;
 
-    if (!m)
-        return;
-    s->names = arena_alloc(&t->arena, ((size_t)m->topics.n + 1) * sizeof(*s->names));
+    if (t->ended || !session_begin(t) || !(m = metadata_request(t, pattern ? NULL : name, id)))
+        return false;
+    *out = (struct topics){.metadata = m};
+    out->names = arena_alloc(&t->arena, ((size_t)m->topics.n + 1) * sizeof(*out->names));
     for (int i = 0; i < m->topics.n; i++) {
+        struct slice topic = m->topics.v[i].name;
         enum err err = m->topics.v[i].error_code ? err_of_wire(m->topics.v[i].error_code) : E_OK;
 
-        if (err && err != E_UNKNOWN_TOPIC_OR_PARTITION && err != E_UNKNOWN_TOPIC_ID &&
-            err != E_LEADER_NOT_AVAILABLE) {
-            tool_fail(t, "topic \"%.*s\": %s", (int)m->topics.v[i].name.len, m->topics.v[i].name.p,
-                      err_text(err));
-            return;
+        if (err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_UNKNOWN_TOPIC_ID)
+            continue;
+        if (err && err != E_LEADER_NOT_AVAILABLE) {
+            tool_fail(t, "topic \"%.*s\": %s", (int)topic.len, topic.p, err_text(err));
+            return false;
         }
-        if ((!err || err == E_LEADER_NOT_AVAILABLE) && is_chosen(t, &m->topics.v[i]))
-            s->names[s->n++] = m->topics.v[i].name;
+        if (!(exclude_internal && is_internal_topic(topic)) && (!pattern || pattern_matches(pattern, topic)))
+            out->names[out->n++] = topic;
     }
-    qsort(s->names, (size_t)s->n, sizeof(*s->names), slice_order);
-    if (!t->ended && s->n == 0 && (name || id) && !flag_given(&t->flags, "if-exists") &&
+    qsort(out->names, (size_t)out->n, sizeof(*out->names), slice_order);
+    if (!t->ended && out->n == 0 && (name || id) && !flag_given(&t->flags, "if-exists") &&
         !flag_given(&t->flags, "list"))
         tool_fail(t, "there is no topic %s \"%s\"; `weir topics --list` shows all topics",
                   name ? "called" : "with the id", name ? name : id);
+    return !t->ended;
 }
 
 /* ---- --list ---- */
 
-static void list_print(struct tool *t)
+static void topics_list(struct tool *t)
 {
-    const struct topics *s = t->state;
-    struct json j = tool_json(t);
+    const struct layout layout = {.line = "{}\n", .empty = t->as_script ? "\n" : NULL};
+    struct topics topics;
 
-    if (t->json)
-        json_open(&j, NULL, '[');
-    for (int i = 0; i < s->n; i++) {
-        if (t->json)
-            json_text(&j, NULL, s->names[i]);
-        else
-            bytes_printf(&t->out, "%.*s\n", (int)s->names[i].len, s->names[i].p);
-    }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else if (s->n == 0 && t->as_script) {
-        bytes_printf(&t->out, "\n");
-    }
+    if (!topics_find(t, &topics))
+        return;
+    rows_begin(&t->rows, NULL, &layout);
+    for (int i = 0; i < topics.n; i++)
+        row_text(&t->rows, NULL, topics.names[i]);
+    rows_end(&t->rows);
 }
 
 /* ---- --create ---- */
@@ -165,106 +134,94 @@ static bool config_add(struct tool *t, struct CreateTopicsRequest_CreatableTopic
     return true;
 }
 
-/* 1:2,2:3: the brokers of partition 0, of partition 1 … */
-static bool assignment_parse(struct tool *t, char ***parts, int *n)
+struct replicas {
+    int32_t *v, n;
+};
+typedef VECTOR(struct replicas) replica_assignment; /* by partition */
+
+/* Parses --replica-assignment, such as 1:2,2:3. Without the flag, the result is empty. */
+static bool assignment_parse(struct tool *t, replica_assignment *out)
 {
-    char *rest = arena_str(&t->arena, SLICE(flag_text(&t->flags, "replica-assignment"))), *part;
+    const char *text = flag_text(&t->flags, "replica-assignment");
+    char *rest = text ? arena_str(&t->arena, SLICE(text)) : NULL, *part;
 
-    *parts = arena_alloc(&t->arena, (strlen(rest) + 1) * sizeof(**parts));
-    *n = 0;
-    while ((part = strsep(&rest, ",")))
-        (*parts)[(*n)++] = part;
-    for (int i = 0; i < *n; i++) {
-        int32_t *ids, n_ids;
+    *out = (replica_assignment){0};
+    while ((part = strsep(&rest, ","))) {
+        struct replicas *replicas = vector_add(&t->arena, out);
 
-        if (!ids_parse(&t->arena, (*parts)[i], ':', &ids, &n_ids)) {
-            tool_usage(t, "--replica-assignment takes brokers, such as 1:2,2:3, not \"%s\"", (*parts)[i]);
+        if (!ids_parse(&t->arena, part, ':', &replicas->v, &replicas->n)) {
+            tool_usage(t, "--replica-assignment takes brokers, such as 1:2,2:3, not \"%s\"", part);
             return false;
         }
     }
     return true;
 }
 
-static bool assignment_add(struct tool *t, struct CreateTopicsRequest_CreatableTopic *topic)
+/* NULL after tool_usage(). */
+static struct CreateTopicsRequest *create_request(struct tool *t)
 {
-    char **parts;
-    int n;
-
-    if (!assignment_parse(t, &parts, &n))
-        return false;
-    PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableReplicaAssignment, topic->assignments, n);
-    for (int i = 0; i < n; i++) {
-        topic->assignments.v[i].partition_index = i;
-        ASSERT(ids_parse(&t->arena, parts[i], ':', &topic->assignments.v[i].broker_ids.v,
-                         &topic->assignments.v[i].broker_ids.n));
-    }
-    return true;
-}
-
-static void create_ask(struct tool *t)
-{
-    struct topics *s = t->state;
-    struct CreateTopicsRequest *in = tool_request(t, API_CreateTopics);
+    struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
     struct CreateTopicsRequest_CreatableTopic *topic;
-    const char *name = flag_text(&t->flags, "topic");
+    replica_assignment assignment;
 
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     topic = &in->topics.v[0];
-    topic->name = SLICE(name);
+    topic->name = SLICE(flag_text(&t->flags, "topic"));
     topic->num_partitions =
         flag_given(&t->flags, "partitions") ? (int32_t)flag_number(&t->flags, "partitions") : -1;
     topic->replication_factor = flag_given(&t->flags, "replication-factor")
                                     ? (int16_t)flag_number(&t->flags, "replication-factor")
                                     : -1;
-    if (!config_add(t, topic))
-        return;
-    if (flag_given(&t->flags, "replica-assignment") && !assignment_add(t, topic))
-        return;
-    if (strchr(name, '.') || strchr(name, '_'))
-        tool_warn(t, "WARNING: names of metrics don't distinguish '.' and '_', so use only one of them in "
-                     "names of topics.");
-    s->call = tool_ask(t, client_any(), API_CreateTopics, in);
+    if (!config_add(t, topic) || !assignment_parse(t, &assignment))
+        return NULL;
+    PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableReplicaAssignment, topic->assignments,
+                    assignment.n);
+    for (int i = 0; i < assignment.n; i++) {
+        topic->assignments.v[i].partition_index = i;
+        topic->assignments.v[i].broker_ids.v = assignment.v[i].v;
+        topic->assignments.v[i].broker_ids.n = assignment.v[i].n;
+    }
+    return in;
 }
 
-static void create_print(struct tool *t)
+static void topics_create(struct tool *t)
 {
-    const struct topics *s = t->state;
-    const struct CreateTopicsResponse *out = tool_answer(t, s->call);
-    const bool dry = flag_given(&t->flags, "dry-run");
-    struct json j = tool_json(t);
+    bool dry = flag_given(&t->flags, "dry-run");
+    struct rows *r = &t->rows;
+    struct CreateTopicsRequest *in;
 
-    if (!out)
+    if (!session_begin(t) || !(in = create_request(t)))
         return;
-    for (int i = 0; i < out->topics.n; i++) {
-        const struct CreateTopicsResponse_CreatableTopicResult *r = &out->topics.v[i];
-        bool there =
-            r->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) && flag_given(&t->flags, "if-not-exists");
+    if (strpbrk(flag_text(&t->flags, "topic"), "._"))
+        tool_warn(t, "WARNING: names of metrics don't distinguish '.' and '_', so use only one of them in "
+                     "names of topics.");
+    const struct CreateTopicsResponse *out = session_ask(t, client_any(), API_CreateTopics, in);
+    for (int i = 0; out && i < out->topics.n; i++) {
+        const struct CreateTopicsResponse_CreatableTopicResult *result = &out->topics.v[i];
+        bool existed =
+            result->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) && flag_given(&t->flags, "if-not-exists");
         char id[UUID_TEXT_LEN + 1];
 
-        if (r->error_code && !there) {
-            tool_fail(t, "topic \"%.*s\" was not created: %s", (int)r->name.len, r->name.p,
-                      tool_error(t, r->error_code, r->error_message));
+        if (result->error_code && !existed) {
+            tool_fail(t, "topic \"%.*s\" was not created: %s", (int)result->name.len, result->name.p,
+                      tool_error(t, result->error_code, result->error_message));
             return;
         }
-        uuid_text(r->topic_id, id);
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_text(&j, "topic", r->name);
-            json_bool(&j, "created", !there && !dry);
-            json_str(&j, "topicId", there || dry ? NULL : id);
-            json_close(&j, '}');
-            bytes_printf(&t->out, "\n");
-        } else if (!there) {
-            bytes_printf(&t->out, dry ? "Topic %.*s can be created.\n" : "Created topic %.*s.\n",
-                         (int)r->name.len, r->name.p);
-        }
+        uuid_text(result->topic_id, id);
+        row_begin(r, NULL);
+        row_text(r, "topic", result->name);
+        row_bool(r, "created", !existed && !dry);
+        row_str(r, "topicId", existed || dry ? NULL : id);
+        if (!existed)
+            row_print(r, dry ? "Topic {topic} can be created.\n" : "Created topic {topic}.\n");
+        row_end(r);
     }
 }
 
 /* ---- --alter ---- */
 
-static int32_t partitions_now(const struct MetadataResponse *m, struct slice name)
+static int32_t partition_count(const struct MetadataResponse *m, struct slice name)
 {
     for (int i = 0; i < m->topics.n; i++)
         if (slice_eq(m->topics.v[i].name, name))
@@ -272,94 +229,98 @@ static int32_t partitions_now(const struct MetadataResponse *m, struct slice nam
     return 0;
 }
 
-static void alter_ask(struct tool *t)
+static bool partitions_add(struct tool *t, const struct topics *topics)
 {
-    struct topics *s = t->state;
-    struct CreatePartitionsRequest *in = tool_request(t, API_CreatePartitions);
-    bool assigned = flag_given(&t->flags, "replica-assignment");
-    char **parts;
-    int n_parts = 0;
+    struct CreatePartitionsRequest *in = session_request(t, API_CreatePartitions);
+    replica_assignment assignment;
 
-    if (s->n == 0 || (assigned && !assignment_parse(t, &parts, &n_parts)))
-        return;
-    in->timeout_ms = 30000;
+    if (!assignment_parse(t, &assignment))
+        return false;
+    in->timeout_ms = TIMEOUT_MS;
     in->validate_only = flag_given(&t->flags, "dry-run");
-    PROTO_ARRAY_NEW(&t->arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, s->n);
-    for (int i = 0; i < s->n; i++) {
+    PROTO_ARRAY_NEW(&t->arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, topics->n);
+    for (int i = 0; i < topics->n; i++) {
         struct CreatePartitionsRequest_CreatePartitionsTopic *topic = &in->topics.v[i];
-        int32_t now = partitions_now(s->metadata->out, s->names[i]);
-        int n_new = n_parts > now ? n_parts - now : 0;
+        int32_t existing = partition_count(topics->metadata, topics->names[i]);
+        int added = assignment.n > existing ? assignment.n - existing : 0;
 
-        topic->name = s->names[i];
+        topic->name = topics->names[i];
         topic->count = (int32_t)flag_number(&t->flags, "partitions");
         topic->assignments.n = -1;
-        if (assigned)
+        if (assignment.n)
             PROTO_ARRAY_NEW(&t->arena, CreatePartitionsRequest_CreatePartitionsAssignment, topic->assignments,
-                            n_new);
-        for (int k = 0; k < topic->assignments.n; k++)
-            ASSERT(ids_parse(&t->arena, parts[now + k], ':', &topic->assignments.v[k].broker_ids.v,
-                             &topic->assignments.v[k].broker_ids.n));
+                            added);
+        for (int k = 0; k < added; k++) {
+            topic->assignments.v[k].broker_ids.v = assignment.v[existing + k].v;
+            topic->assignments.v[k].broker_ids.n = assignment.v[existing + k].n;
+        }
     }
-    s->call = tool_ask(t, client_any(), API_CreatePartitions, in);
-}
-
-static void alter_print(struct tool *t)
-{
-    const struct topics *s = t->state;
-    const struct CreatePartitionsResponse *out = s->call ? tool_answer(t, s->call) : NULL;
-
+    const struct CreatePartitionsResponse *out = session_ask(t, client_any(), API_CreatePartitions, in);
     for (int i = 0; out && i < out->results.n; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "topic \"%.*s\" keeps its partitions: %s", (int)out->results.v[i].name.len,
                       out->results.v[i].name.p,
                       tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
-    const bool dry = flag_given(&t->flags, "dry-run");
-    if (t->json && !t->ended)
-        bytes_printf(&t->out, "{\"altered\":%d}\n", dry ? 0 : s->n);
-    else if (dry && !t->ended)
-        bytes_printf(&t->out, "%d topic%s can have that many partitions.\n", s->n, s->n == 1 ? "" : "s");
+    return !t->ended;
+}
+
+static void topics_alter(struct tool *t)
+{
+    bool dry = flag_given(&t->flags, "dry-run");
+    struct topics topics;
+
+    if (!topics_find(t, &topics) || (topics.n && !partitions_add(t, &topics)))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "altered", dry ? 0 : topics.n);
+    row_end(&t->rows);
+    if (dry)
+        rows_printf(&t->rows, "%d topic%s can have that many partitions.\n", topics.n,
+                    topics.n == 1 ? "" : "s");
 }
 
 /* ---- --delete ---- */
 
-static void delete_ask(struct tool *t)
+static bool confirm_and_delete(struct tool *t, const struct topics *topics)
 {
-    struct topics *s = t->state;
-    struct DeleteTopicsRequest *in = tool_request(t, API_DeleteTopics);
+    struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
 
-    if (s->n == 0 ||
-        !screen_confirm(t, "%d topic%s will be deleted with all records: %.*s%s", s->n, s->n == 1 ? "" : "s",
-                        (int)s->names[0].len, s->names[0].p, s->n > 1 ? " …" : ""))
-        return;
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&t->arena, DeleteTopicsRequest_DeleteTopicState, in->topics, s->n);
-    for (int i = 0; i < s->n; i++)
-        in->topics.v[i].name = s->names[i];
-    s->call = tool_ask(t, client_any(), API_DeleteTopics, in);
-}
-
-static void delete_print(struct tool *t)
-{
-    const struct topics *s = t->state;
-    const struct DeleteTopicsResponse *out = s->call ? tool_answer(t, s->call) : NULL;
-
+    if (!screen_confirm(t, "%d topic%s will be deleted with all records: %.*s%s", topics->n,
+                        topics->n == 1 ? "" : "s", (int)topics->names[0].len, topics->names[0].p,
+                        topics->n > 1 ? " …" : ""))
+        return false;
+    in->timeout_ms = TIMEOUT_MS;
+    PROTO_ARRAY_NEW(&t->arena, DeleteTopicsRequest_DeleteTopicState, in->topics, topics->n);
+    for (int i = 0; i < topics->n; i++)
+        in->topics.v[i].name = topics->names[i];
+    const struct DeleteTopicsResponse *out = session_ask(t, client_any(), API_DeleteTopics, in);
     for (int i = 0; out && i < out->responses.n; i++)
         if (out->responses.v[i].error_code)
             tool_fail(t, "topic \"%.*s\" was not deleted: %s", (int)out->responses.v[i].name.len,
                       out->responses.v[i].name.p,
                       tool_error(t, out->responses.v[i].error_code, out->responses.v[i].error_message));
-    if (t->json && !t->ended)
-        bytes_printf(&t->out, "{\"deleted\":%d}\n", s->n);
+    return !t->ended;
 }
 
-/* ---- Which action, and what goes with it ---- */
+static void topics_delete(struct tool *t)
+{
+    struct topics topics;
+
+    if (!topics_find(t, &topics) || (topics.n && !confirm_and_delete(t, &topics)))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "deleted", topics.n);
+    row_end(&t->rows);
+}
+
+/* ---- Arguments ---- */
 
 enum { CREATE = 1, LIST = 2, DESCRIBE = 4, ALTER = 8, DELETE = 16 };
 
 static const struct {
     const char *name;
-    int with;
-} belongs[] = {
+    int actions; /* that accept the flag */
+} flag_actions[] = {
     {"partitions", CREATE | ALTER},
     {"replication-factor", CREATE},
     {"replica-assignment", CREATE | ALTER},
@@ -391,9 +352,9 @@ static int action_choose(struct tool *t)
         tool_usage(t, "topics takes one of --create, --list, --describe, --alter, --delete");
         return 0;
     }
-    for (size_t i = 0; i < sizeof(belongs) / sizeof(belongs[0]); i++)
-        if (flag_given(&t->flags, belongs[i].name) && !(belongs[i].with & action))
-            tool_usage(t, "--%s can't be combined with --%s", belongs[i].name,
+    for (size_t i = 0; i < sizeof(flag_actions) / sizeof(flag_actions[0]); i++)
+        if (flag_given(&t->flags, flag_actions[i].name) && !(flag_actions[i].actions & action))
+            tool_usage(t, "--%s can't be combined with --%s", flag_actions[i].name,
                        actions[__builtin_ctz((unsigned)action)]);
     if ((action & (CREATE | ALTER | DELETE)) && !flag_given(&t->flags, "topic"))
         tool_usage(t, "--topic NAME is missing");
@@ -413,23 +374,21 @@ static int action_choose(struct tool *t)
 
 void cmd_topics(struct tool *t)
 {
-    static const tool_step create[] = {create_ask, create_print, NULL};
-    static const tool_step list[] = {topics_find, topics_choose, list_print, NULL};
-    static const tool_step alter[] = {topics_find, topics_choose, alter_ask, alter_print, NULL};
-    static const tool_step delete[] = {topics_find, topics_choose, delete_ask, delete_print, NULL};
-    struct topics *s = arena_alloc(&t->arena, sizeof(*s));
-    int action = action_choose(t);
-    const char *topic = flag_text(&t->flags, "topic");
-
-    t->state = s;
-    if (action && action != CREATE && topic) {
-        s->literal = is_literal(topic) ? topic : NULL;
-        s->wanted = pattern_new(t, topic);
-    }
-    if (t->ended)
-        return;
-    if (action == DESCRIBE)
+    switch (action_choose(t)) {
+    case CREATE:
+        topics_create(t);
+        break;
+    case LIST:
+        topics_list(t);
+        break;
+    case DESCRIBE:
         topics_describe(t);
-    else
-        tool_steps(t, action == CREATE ? create : action == LIST ? list : action == ALTER ? alter : delete);
+        break;
+    case ALTER:
+        topics_alter(t);
+        break;
+    case DELETE:
+        topics_delete(t);
+        break;
+    }
 }

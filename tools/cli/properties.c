@@ -1,5 +1,6 @@
 #include "tools/cli/properties.h"
 #include "broker/config/rows.h"
+#include <stdlib.h>
 
 static struct slice trimmed(const char *p, size_t len)
 {
@@ -65,6 +66,25 @@ void properties_names(struct arena *a, const char *text, struct properties *out)
         if (name.len)
             out->v[out->n++].name = arena_str(a, name);
         text += len + (text[len] == ',');
+    }
+}
+
+bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n)
+{
+    *out = arena_alloc(a, (strlen(text) + 1) * sizeof(**out));
+    *n = 0;
+    for (;;) {
+        char *end;
+        long id = strtol(text, &end, 10);
+
+        if (end == text || id < 0 || id > INT32_MAX)
+            return false;
+        (*out)[(*n)++] = (int32_t)id;
+        if (*end == 0)
+            return true;
+        if (*end != separator)
+            return false;
+        text = end + 1;
     }
 }
 

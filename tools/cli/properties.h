@@ -20,3 +20,5 @@ void properties_names(struct arena *a, const char *text, struct properties *out)
 const char *properties_file(struct arena *a, struct slice text, struct properties *out);
 /* One name=value. false: there is no '='. */
 bool property_parse(struct arena *a, const char *text, struct property *out);
+/* Numbers from 0 on, such as ids of brokers, with `separator` between them. false: the text is something else. */
+bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n);

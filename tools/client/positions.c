@@ -1,5 +1,4 @@
 #include "tools/client/positions.h"
-#include "tools/admin/cmd_topics.h"
 #include <stdlib.h>
 
 int position_order(const void *a, const void *b)

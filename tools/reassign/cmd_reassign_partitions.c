@@ -1,7 +1,6 @@
 /* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
 #include "broker/config/config.h"
-#include "tools/admin/cmd_topics.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"

@@ -73,8 +73,8 @@ def roff(text):
 
 def commands(weir):
     """(name, summary, [(flag, what it does)]) of each command."""
-    for line in answer(weir, "help").splitlines()[1:]:
-        if line:
+    for line in answer(weir, "help").splitlines():
+        if line.startswith("  "):
             name = re.match(r"  (\S+(?: \S+)?)  ", line)[1]
             first, _, *flags = answer(weir, *name.split(), "--help").splitlines()
             yield name, first.split(": ", 1)[1], [re.split(r"  +", flag.strip(), maxsplit=1) for flag in flags if flag]

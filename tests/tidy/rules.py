@@ -14,6 +14,8 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
 # Inside broker/ a folder includes from itself and from those before it.
 BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration storage replica step group "
                 "transaction coordinator monitor api server").split()
+# The same inside tools/. The files directly in tools/ stand above all of them.
+TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata lab console".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto"}
 
@@ -101,6 +103,20 @@ def check_broker_order(root, files):
             to = name.split("/")[1] if name.startswith("broker/") else None
             if to in BROKER_ORDER and BROKER_ORDER.index(to) > BROKER_ORDER.index(folder):
                 yield f"{p} includes {name}: broker/{folder} stands below broker/{to}"
+
+
+def check_tools_order(root, files):
+    for p in sources(files):
+        if not p.startswith("tools/") or p.count("/") == 1:
+            continue
+        folder = p.split("/")[1]
+        if folder not in TOOLS_ORDER:
+            yield f"{p} lies in no folder of TOOLS_ORDER"
+            continue
+        for name in includes(root, p):
+            to = name.split("/")[1] if name.startswith("tools/") else None
+            if to in TOOLS_ORDER and TOOLS_ORDER.index(to) > TOOLS_ORDER.index(folder):
+                yield f"{p} includes {name}: tools/{folder} stands below tools/{to}"
 
 
 def check_seams(root, files):

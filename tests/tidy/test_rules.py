@@ -26,6 +26,9 @@ CASES = [
     (rules.check_broker_order, {"broker/net/a.c": '#include "broker/api/x.h"\n'}, ["broker/net stands below broker/api"]),
     (rules.check_broker_order, {"broker/a.c": ""}, ["broker/a.c lies in no folder"]),
     (rules.check_broker_order, {"broker/api/a.c": '#include "broker/api/x.h"\n#include "broker/net/x.h"\n'}, []),
+    (rules.check_tools_order, {"tools/client/a.c": '#include "tools/admin/x.h"\n', "tools/new/a.c": "",
+                               "tools/lab/a.c": '#include "tools/roll/x.h"\n', "tools/a.c": '#include "tools/lab/x.h"\n'},
+     ["tools/client stands below tools/admin", "tools/new/a.c lies in no folder"]),
     (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
                                         "    char four[N_MAX];\n};\n",
                           "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},

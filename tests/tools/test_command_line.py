@@ -81,6 +81,13 @@ def test_settings_explains_the_settings_that_match_a_word():
     assert "no setting has" in weir("settings", "nobody", code=1).stderr
 
 
+def test_help_groups_the_commands_under_headings_within_100_columns():
+    lines = weir("--help").stdout.splitlines()
+    assert max(map(len, lines)) <= 100
+    assert lines[2] == "Everyday commands" and lines[3].split()[0] == "server"
+    assert sum(line.startswith("  ") for line in lines) == (ROOT / "tools/cli/commands.def").read_text().count("\nCOMMAND(")
+
+
 def test_manual_pages_are_made_from_the_help_texts(tmp_path):
     run(sys.executable, ROOT / "deploy/help_pages.py", WEIR, tmp_path)
     assert ".SS weir \\&status\n" in (tmp_path / "weir.1").read_text()

@@ -93,7 +93,7 @@ def test_a_gap_in_the_log_is_never_skipped(tmp_path):
 
 
 @pytest.mark.parametrize("command, code, message", [
-    ("", 2, "does what? dump, at, diff"),
+    ("", 2, "needs one of dump, at, diff"),
     ("dump", 2, "which metadata?"),
     ("at nowhere", 1, "can't be read"),
     ("at localhost:9092", 1, "a running cluster is read with --bootstrap-controller"),

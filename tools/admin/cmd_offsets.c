@@ -1,7 +1,6 @@
 /* `weir get-offsets`: the offsets of partitions, one line topic:partition:offset each. */
 #include "tools/cli/commands.h"
 #include "tools/client/positions.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 /* clang-format off */
@@ -36,15 +35,11 @@ static bool is_wanted(const struct offsets *s, struct slice topic, int32_t parti
     return s->n_ranges == 0;
 }
 
-static struct positions partitions_choose(struct tool *t, const struct MetadataResponse *m)
+static struct positions partitions_choose(struct tool *t, const struct offsets *s,
+                                          const struct MetadataResponse *m)
 {
-    const struct offsets *s = t->state;
     struct positions out = {0};
-    size_t room = 0;
 
-    for (int i = 0; i < m->topics.n; i++)
-        room += (size_t)m->topics.v[i].partitions.n;
-    out.v = arena_alloc(&t->arena, (room + 1) * sizeof(*out.v));
     for (int i = 0; i < m->topics.n; i++) {
         const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
 
@@ -52,38 +47,30 @@ static struct positions partitions_choose(struct tool *t, const struct MetadataR
             continue;
         for (int k = 0; k < topic->partitions.n; k++)
             if (is_wanted(s, topic->name, topic->partitions.v[k].partition_index))
-                out.v[out.n++] = (struct position){.topic = topic->name,
-                                                   .partition = topic->partitions.v[k].partition_index,
-                                                   .leader = topic->partitions.v[k].leader_id};
+                *vector_add(&t->arena, &out) =
+                    (struct position){.topic = topic->name,
+                                      .partition = topic->partitions.v[k].partition_index,
+                                      .leader = topic->partitions.v[k].leader_id};
     }
     positions_sort(&out);
     return out;
 }
 
-static void offsets_print(struct tool *t, const struct positions *at)
+static void offsets_print(struct rows *r, const struct positions *at)
 {
-    struct json j = tool_json(t);
+    static const struct layout layout = {.line = "{topic}:{partition}:{offset}\n"};
 
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < at->n; i++) {
         if (at->v[i].offset < 0)
             continue;
-        if (t->json) {
-            json_open(&j, NULL, '{');
-            json_text(&j, "topic", at->v[i].topic);
-            json_int(&j, "partition", at->v[i].partition);
-            json_int(&j, "offset", at->v[i].offset);
-            json_close(&j, '}');
-        } else {
-            bytes_printf(&t->out, "%.*s:%d:%" PRId64 "\n", (int)at->v[i].topic.len, at->v[i].topic.p,
-                         at->v[i].partition, at->v[i].offset);
-        }
+        row_begin(r, NULL);
+        row_text(r, "topic", at->v[i].topic);
+        row_int(r, "partition", at->v[i].partition);
+        row_int(r, "offset", at->v[i].offset);
+        row_end(r);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_end(r);
 }
 
 static void offsets_get(struct tool *t, const struct offsets *s)
@@ -95,13 +82,13 @@ static void offsets_get(struct tool *t, const struct offsets *s)
     const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
     if (!m)
         return;
-    struct positions wanted = partitions_choose(t, m);
+    struct positions wanted = partitions_choose(t, s, m);
     if (wanted.n == 0)
         tool_fail(t, "no partition matches; `weir topics --describe` shows all partitions");
     if (t->ended)
         return;
     wanted = positions_offsets(t, &wanted, s->time);
-    offsets_print(t, &wanted);
+    offsets_print(&t->rows, &wanted);
 }
 
 /* ---- Arguments ---- */
@@ -190,7 +177,6 @@ void cmd_get_offsets(struct tool *t)
     struct offsets *s = arena_alloc(&t->arena, sizeof(*s));
     const char *ranges = flag_text(&t->flags, "topic-partitions"), *time = flag_text(&t->flags, "time");
 
-    t->state = s;
     if (!time_parse(time, &s->time))
         tool_usage(
             t, "--time takes a timestamp in milliseconds, or a word such as latest or earliest, not \"%s\"",

@@ -1,4 +1,4 @@
-/* The table of commands, and which one the arguments name. */
+/* Declares the flags and the function of each command. tools/commands.c, which stands above all folders, runs them. */
 #pragma once
 #include "base/version.h"
 #include "tools/cli/tool.h"
@@ -13,18 +13,18 @@ struct command {
     const struct flag *flags;
     void (*run)(struct tool *t);
     const char *summary;
+    const char *details; /* its actions or arguments, for its own help; may be NULL */
 };
 
-#define COMMAND(name, second, script, words, id, summary)                                                    \
+#define HEADING(text)
+#define COMMAND(name, second, script, words, id, summary, details)                                           \
     extern const struct flag flags_##id[];                                                                   \
     void cmd_##id(struct tool *t);
 #include "tools/cli/commands.def"
 #undef COMMAND
+#undef HEADING
 
-extern const struct command commands[];
-extern const int commands_n;
-
-/* Finds the command, parses its flags and begins it. If t->running is true after that, the caller has to run the loops. */
+/* Finds the command, parses its flags and runs it. If t->running is true after that, the caller has to run the loops until they end. */
 void command_run(struct tool *t, int argc, char **argv);
 /* Call this after the command has ended: sets t->exit to the code that scripts and monitoring systems expect. */
 void command_settle(struct tool *t);

@@ -176,8 +176,8 @@ static bool word_parse(struct flags *f, int argc, char **argv, int *at, int rest
     }
     if (!row)
         return unknown_flag(f->rows, word, a, why);
-    if (row->later) {
-        bytes_printf(why, "--%s isn't there yet: it comes with %s", row->name, row->later);
+    if (row->advice) {
+        bytes_printf(why, "--%s isn't supported. %s.", row->name, row->advice);
         return false;
     }
     return value_take(row, &f->values[row - f->rows], joined, argc, argv, at, why);
@@ -264,7 +264,7 @@ void flags_help(const struct flag *rows, struct table *out, struct heap *heap)
     for (; rows->name; rows++) {
         char left[128], letter[8] = "";
 
-        if (!rows->help || rows->later)
+        if (!rows->help || rows->advice)
             continue;
         if (rows->letter)
             snprintf(letter, sizeof(letter), "-%c, ", rows->letter);

@@ -5,7 +5,7 @@
  *
  * Loop:   any.
  * Memory: values point into argv; lists come from the arena.
- * Always: a flag that needs a feature of a later version is refused with a sentence that says so. For an
+ * Always: a flag of Kafka that weir doesn't support is refused with advice on what to do instead. For an
  *         unknown flag, the error names the most similar one. */
 #pragma once
 #include "base/mem.h"
@@ -24,8 +24,9 @@ struct flag {
     enum flag_kind kind;
     const char *value;  /* what the help calls its value */
     const char *preset; /* the default; for FLAG_MAYBE, the value if none is given; NULL: none */
-    const char *later;  /* the flag is refused, because it needs this feature, which isn't supported */
-    const char *help;   /* NULL: left out of the help */
+    const char
+        *advice;      /* the flag isn't supported, and this sentence says what to do; NULL: it is supported */
+    const char *help; /* NULL: left out of the help */
 };
 
 struct flag_value {

@@ -13,6 +13,16 @@ bool screen_shown(const struct tool *t)
     return !t->as_script && !t->json && columns(t) > 0;
 }
 
+bool screen_is_redirected(const struct tool *t)
+{
+    return t->rows.format != ROWS_JSON && t->world->terminal_columns && columns(t) == 0;
+}
+
+int screen_width(const struct tool *t)
+{
+    return screen_shown(t) ? columns(t) : INT_MAX;
+}
+
 void screen_choose_format(struct tool *t)
 {
     t->rows.width = columns(t);
@@ -45,12 +55,12 @@ void screen_table_tabs(struct tool *t, const struct table *table)
 
 void screen_list(struct tool *t, const struct table *table)
 {
-    table_print_list(table, screen_shown(t) ? columns(t) : INT_MAX, rows_text(&t->rows));
+    table_print_list(table, screen_width(t), rows_text(&t->rows));
 }
 
 void screen_text(struct tool *t, const char *text)
 {
-    text_print_wrapped(text, 0, screen_shown(t) ? columns(t) : INT_MAX, rows_text(&t->rows));
+    text_print_wrapped(text, 0, screen_width(t), rows_text(&t->rows));
 }
 
 bool screen_confirm(struct tool *t, const char *fmt, ...)
@@ -65,10 +75,10 @@ bool screen_confirm(struct tool *t, const char *fmt, ...)
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     if (dry_run) {
-        if (t->json)
-            bytes_printf(&t->out, "{\"dryRun\":true}\n");
-        else
-            bytes_printf(&t->out, "%s\nNothing was changed, because of --dry-run.\n", text);
+        row_begin(&t->rows, NULL);
+        row_bool(&t->rows, "dryRun", true);
+        row_end(&t->rows);
+        rows_printf(&t->rows, "%s\nNothing was changed, because of --dry-run.\n", text);
         t->ended = true;
         return false;
     }

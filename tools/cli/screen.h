@@ -6,8 +6,10 @@
 #pragma once
 #include "tools/cli/tool.h"
 
-void screen_choose_format(struct tool *t); /* of t->rows, by the flags and the terminal */
-bool screen_shown(const struct tool *t);   /* true if a person reads the output at a terminal */
+void screen_choose_format(struct tool *t);       /* of t->rows, by the flags and the terminal */
+bool screen_is_redirected(const struct tool *t); /* true if text, not JSON, goes to a file or a program */
+int screen_width(const struct tool *t);  /* the columns of that terminal; INT_MAX if the output is plain */
+bool screen_shown(const struct tool *t); /* true if a person reads the output at a terminal */
 /* For a table that has no JSON form: fits it to the terminal. Plain output is that of table_print(). */
 void screen_table(struct tool *t, const struct table *table);
 /* The same, but plain output is that of table_print_wide() or table_print_tabs(). */

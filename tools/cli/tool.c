@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/regex.h"
 #include "base/text.h"
+#include "base/time.h"
 #include "base/utf8.h"
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
@@ -10,14 +11,13 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000, RETRY_MS = 50 };
+enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000 };
 enum { RESPONSE_MAX = 512 << 20 }; /* Metadata of a million partitions takes a quarter of it */
 
 void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
 {
     *t = (struct tool){.io = io, .heap = io_heap(io), .world = world};
     arena_init(&t->arena, t->heap, SIZE_MAX);
-    arena_init(&t->before_steps, t->heap, SIZE_MAX);
     bytes_init(&t->out, t->heap);
     rows_init(&t->rows, &t->out, ROWS_PLAIN, 0);
 }
@@ -98,87 +98,14 @@ struct json tool_json(struct tool *t)
     return (struct json){.out = &t->out};
 }
 
-/* ---- Steps ---- */
-
-static void steps_repeat(struct timer *timer)
-{
-    struct tool *t = container_of(timer, struct tool, again);
-
-    arena_reset(&t->arena);
-    t->repeat_ms = 0;
-    t->ended = false;
-    t->exit = EXIT_OK;
-    t->steps = t->first_step;
-    t->first.run(&t->first);
-}
-
-static void client_gone(void *arg)
-{
-    struct tool *t = arg;
-
-    if (t->repeat_ms) {
-        t->again.fire = steps_repeat;
-        timer_set(t->net, &t->again, loop_now(t->net) + t->repeat_ms * 1000000ll);
-        return;
-    }
-    host_lookup_stop(&t->names);
-    loop_stop(t->net, NULL);
-}
-
-static void step_run(void *arg)
-{
-    struct tool *t = arg;
-
-    if (!t->ended && *t->steps) {
-        (*t->steps++)(t);
-        client_then(t->client, step_run, t);
-        return;
-    }
-    client_close(t->client, client_gone, t);
-}
-
-void tool_again(struct tool *t)
-{
-    t->steps--;
-}
-
-void tool_repeat(struct tool *t, int ms)
-{
-    t->repeat_ms = ms;
-}
-
-bool tool_retry(struct tool *t)
-{
-    int64_t now = loop_now(t->net);
-
-    if (!t->retry_until)
-        t->retry_until = now + t->options.timeout_ns;
-    if (now > t->retry_until)
-        return false;
-    t->ended = true;
-    t->repeat_ms = RETRY_MS;
-    return true;
-}
-
-static void client_begin(struct msg *msg)
-{
-    struct tool *t = container_of(msg, struct tool, first);
-
-    if (client_new(&t->options, &t->client)) {
-        tool_usage(t, "--bootstrap-server takes host:port, or several separated by commas, not \"%s\"",
-                   t->options.bootstrap);
-        client_gone(t);
-        return;
-    }
-    step_run(t);
-}
+/* ---- Options of the client ---- */
 
 /* 0: the value isn't a number of milliseconds. */
 static int64_t timeout_ns(const char *value)
 {
     int64_t ms;
 
-    return slice_int(SLICE(value), 0, INT64_MAX / 1000000, &ms) ? ms * 1000000 : 0;
+    return slice_int(SLICE(value), 0, INT64_MAX / NS_PER_MS, &ms) ? ms * NS_PER_MS : 0;
 }
 
 /* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored. */
@@ -266,10 +193,10 @@ void tool_options_at(struct tool *t, const char *bootstrap)
                                 .bootstrap = bootstrap,
                                 .client_id = "weir-tools",
                                 .software_version = WEIR_VERSION_TEXT,
-                                .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * 1000000ll,
+                                .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * NS_PER_MS,
                                 .response_more = RESPONSE_MAX,
-                                .setup_ns = SETUP_MS * 1000000ll,
-                                .setup_max_ns = SETUP_MAX_MS * 1000000ll};
+                                .setup_ns = SETUP_MS * NS_PER_MS,
+                                .setup_max_ns = SETUP_MAX_MS * NS_PER_MS};
 }
 
 bool tool_options(struct tool *t, const char *servers)
@@ -287,26 +214,6 @@ void tool_loops(struct tool *t)
     t->options.net = t->net;
     t->options.names = &t->names;
     t->running = true;
-}
-
-void tool_steps(struct tool *t, const tool_step *steps)
-{
-    if (!tool_options(t, "bootstrap-server"))
-        return;
-    arena_take(&t->before_steps, &t->arena);
-    tool_loops(t);
-    t->steps = t->first_step = steps;
-    loop_post(t->net, &t->first, client_begin);
-}
-
-void *tool_request(struct tool *t, int16_t api_key)
-{
-    return client_in(t->client, api_key);
-}
-
-struct client_call *tool_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
-{
-    return client_ask(t->client, route, api_key, in);
 }
 
 const void *tool_answer(struct tool *t, const struct client_call *call)
@@ -332,7 +239,7 @@ const void *tool_answer(struct tool *t, const struct client_call *call)
         tool_fail(t, "there is no host of that name: %s", at);
         break;
     case E_TIMEOUT:
-        tool_fail(t, "%s didn't answer in time (%s); is it up, and is that the port of a broker?", at,
+        tool_fail(t, "%s didn't respond in time (%s); is it up, and is that the port of a broker?", at,
                   call->api->name);
         break;
     case E_RESET:
@@ -430,7 +337,6 @@ void tool_end(struct tool *t)
     rows_drop(&t->rows);
     bytes_drop(&t->out);
     arena_drop(&t->arena);
-    arena_drop(&t->before_steps);
 }
 
 bool pattern_matches(const struct pattern *p, struct slice name)

@@ -1,29 +1,10 @@
-/* One run of one command: its arguments, its output, and its client if it asks a broker.
+/* One run of one command: its arguments, its output (rows.h) and its errors. client/session.h lets it ask a broker.
  *
- * A command that asks a broker is a list of steps that reads from top to bottom. Each step sends its requests,
- * and the next step runs when all answers have arrived.
- *
- *     static void ask(struct tool *t)
- *     {
- *         t->state = tool_ask(t, client_any(), API_Metadata, tool_request(t, API_Metadata));
- *     }
- *     static void print(struct tool *t)
- *     {
- *         const struct MetadataResponse *m = tool_answer(t, t->state);
- *         …
- *     }
- *     void cmd_list(struct tool *t)
- *     {
- *         static const tool_step steps[] = {ask, print, NULL};
- *         tool_steps(t, steps);
- *     }
- *
- * Loop:   a command begins on the main thread, where it may read files. Its steps run on the NET loop that
- *         tool_steps() starts. A command with a session stays on the main thread (session.h).
+ * Loop:   the main thread. Only `weir server` prints from a loop, while the main thread waits.
  * Memory: all from t->arena, until tool_end().
  * Ends:   with an exit code. 0: success. 1: the command failed, and a sentence on stderr says why. 2: the arguments are
  *         wrong. 75: a server can't resolve a host name yet, and may start later. 78: the settings of a server are wrong,
- *         and trying again doesn't help. After a step has failed, no other step runs. */
+ *         and trying again doesn't help. */
 #pragma once
 #include "base/io.h"
 #include "broker/peer/client.h"
@@ -52,9 +33,6 @@ struct tool_world {
     void *arg;
 };
 
-struct tool;
-typedef void (*tool_step)(struct tool *t);
-
 struct tool {
     struct io *io;
     struct heap *heap;
@@ -66,6 +44,7 @@ struct tool {
     struct flags flags;
     bool json;
     int exit;
+    bool ended;   /* it has failed or was cancelled, and does nothing more */
     bool restart; /* start this program again with the same arguments */
     struct arena arena;
     struct bytes out; /* stdout, until tool_flush() */
@@ -75,22 +54,14 @@ struct tool {
     bool running; /* loops have started: main() waits for them */
     struct loop *net;
     struct host_lookups names;
-    struct msg first;
     struct client_options options;
     struct client *client;
-    const tool_step *steps, *first_step;
-    bool ended;
-    int timeout_ms;      /* of a request, and of all retries together; 0: a minute */
-    int repeat_ms;       /* set by tool_repeat(); 0: the steps run once */
-    int64_t retry_until; /* 0: no retry yet */
-    struct timer again;
-    struct arena before_steps; /* memory that the command took before its first step */
+    int timeout_ms; /* of a request, and of all retries together; 0: a minute */
     /* Called on the main thread after the command, to clean up (session.c); may be NULL. */
     void (*behind)(struct tool *t, void *arg);
     void *behind_arg;
     struct pattern *patterns;
     struct session *session; /* session.h */
-    void *state;             /* the command's own */
 };
 
 void tool_init(struct tool *t, struct io *io, const struct tool_world *world);
@@ -131,18 +102,6 @@ bool tool_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
 void tool_options_at(struct tool *t, const char *bootstrap);
 void tool_loops(struct tool *t); /* starts the loops that the client needs */
-/* Starts the client and runs the steps, a list that ends with NULL. */
-void tool_steps(struct tool *t, const tool_step *steps);
-void tool_again(struct tool *t); /* runs the current step again when its requests are answered */
-/* Runs all steps again, `ms` after they have ended or failed, on new connections. Memory that the steps took from t->arena
- * is freed first; what the command took before tool_steps() stays. */
-void tool_repeat(struct tool *t, int ms);
-/* For a temporary error: ends the steps, and runs them again after a moment. false: the timeout is over, and the caller has to
- * report the error. */
-bool tool_retry(struct tool *t);
-void *tool_request(struct tool *t, int16_t api_key);
-/* The request is sent when the step ends. Until then, version_min and version_max of the call may be changed. */
-struct client_call *tool_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* The response, or NULL after tool_fail(). */
 const void *tool_answer(struct tool *t, const struct client_call *call);
 /* A response must have one result for each thing that was asked. Returns `fits`, and calls tool_fail() if it is false. */

@@ -143,24 +143,25 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
         if (out->results.v[i].error_code)
             tool_fail(t, "nothing was changed: %s",
                       tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
-    if (out && !t->ended)
-        bytes_printf(&t->out, "Completed updating config for user %s.\n", user);
+    if (t->ended)
+        return;
+    row_begin(&t->rows, NULL);
+    row_str(&t->rows, "entityType", "users");
+    row_str(&t->rows, "entityName", user);
+    row_int(&t->rows, "changed", add->n + remove->n);
+    row_print(&t->rows, "Completed updating config for user {entityName}.\n");
+    row_end(&t->rows);
 }
 
-struct client_call *scram_users_ask(struct tool *t, const char *user)
+void scram_users_describe(struct tool *t, const char *user)
 {
-    struct DescribeUserScramCredentialsRequest *in = tool_request(t, API_DescribeUserScramCredentials);
+    struct DescribeUserScramCredentialsRequest *in = session_request(t, API_DescribeUserScramCredentials);
 
     PROTO_ARRAY_NEW(&t->arena, DescribeUserScramCredentialsRequest_UserName, in->users, user != NULL);
     if (user)
         in->users.v[0].name = SLICE(user);
-    return tool_ask(t, client_any(), API_DescribeUserScramCredentials, in);
-}
-
-void scram_users_print(struct tool *t, const struct client_call *call)
-{
-    const struct DescribeUserScramCredentialsResponse *out = tool_answer(t, call);
-
+    const struct DescribeUserScramCredentialsResponse *out =
+        session_ask(t, client_any(), API_DescribeUserScramCredentials, in);
     if (out && out->error_code)
         tool_fail(t, "the SCRAM credentials can't be read: %s",
                   tool_error(t, out->error_code, out->error_message));
@@ -169,11 +170,11 @@ void scram_users_print(struct tool *t, const struct client_call *call)
             &out->results.v[i];
 
         if (r->credential_infos.n > 0)
-            bytes_printf(&t->out, "SCRAM credential configs for user-principal '%.*s' are ", (int)r->user.len,
-                         r->user.p);
+            rows_printf(&t->rows, "SCRAM credential configs for user-principal '%.*s' are ", (int)r->user.len,
+                        r->user.p);
         for (int k = 0; k < r->credential_infos.n; k++)
-            bytes_printf(
-                &t->out, "%s=iterations=%d%s",
+            rows_printf(
+                &t->rows, "%s=iterations=%d%s",
                 names[r->credential_infos.v[k].mechanism == SCRAM_SHA_512 ? SCRAM_SHA_512 : SCRAM_SHA_256],
                 r->credential_infos.v[k].iterations, k < r->credential_infos.n - 1 ? ", " : "\n");
     }

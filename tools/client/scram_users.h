@@ -10,6 +10,5 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
 /* Parses the values of `storage format --add-scram`: SCRAM-SHA-256=[name=alice,password=SECRET], also with iterations=,
  * salt= and saltedpassword=. Memory: t->arena. false after tool_usage(). */
 bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out);
-/* Two steps of a command (tool.h): the first requests the credentials of a user (NULL: all), the second prints them. */
-struct client_call *scram_users_ask(struct tool *t, const char *user);
-void scram_users_print(struct tool *t, const struct client_call *call);
+/* Prints the mechanisms of a user's credentials, as text only. user NULL: of all users. It needs a session. */
+void scram_users_describe(struct tool *t, const char *user);

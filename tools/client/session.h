@@ -1,5 +1,5 @@
-/* Sends requests to a cluster from the main thread and waits for each response. It suits commands whose next request depends
- * on the last response, that repeat, or that ask the user a question in between. Other commands are a list of steps (tool.h).
+/* Sends requests to a cluster from the main thread and waits for each response. It is the only way in which a command
+ * asks a broker.
  *
  *     const struct MetadataResponse *m;
  *

@@ -1,10 +1,11 @@
 /* `weir dump` prints the files of a log as text. This file checks the flags and passes each file to its reader
  * (dump.h). */
 #include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
 #include "tools/dump/dump.h"
 #include <stdarg.h>
 
-#define LATER_JAVA "Java classes, which can't run here"
+#define NO_JAVA "weir can't run Java classes; use --print-data-log"
 
 /* clang-format off */
 const struct flag flags_dump[] = {
@@ -20,9 +21,9 @@ const struct flag flags_dump[] = {
     {"offsets-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __consumer_offsets"},
     {"transaction-log-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __transaction_state"},
     {"share-group-state-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __share_group_state"},
-    {"remote-log-metadata-decoder", 0, FLAG_BOOL, NULL, NULL, "tiered storage", NULL},
-    {"key-decoder-class", 0, FLAG_MAYBE, "CLASS", "", LATER_JAVA, NULL},
-    {"value-decoder-class", 0, FLAG_MAYBE, "CLASS", "", LATER_JAVA, NULL},
+    {"remote-log-metadata-decoder", 0, FLAG_BOOL, NULL, NULL, "weir has no tiered storage", NULL},
+    {"key-decoder-class", 0, FLAG_MAYBE, "CLASS", "", NO_JAVA, NULL},
+    {"value-decoder-class", 0, FLAG_MAYBE, "CLASS", "", NO_JAVA, NULL},
     FLAGS_TOOL,
     {0},
 };
@@ -111,8 +112,7 @@ static void one_file(struct dump *d, const char *path)
                  {".txnindex", dump_txnindex}, {".snapshot", dump_snapshot}};
     size_t len = strlen(path);
 
-    if (!d->t->json)
-        bytes_printf(&d->t->out, "Dumping %s\n", path);
+    rows_printf(&d->t->rows, "Dumping %s\n", path);
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         size_t n = strlen(kinds[i].suffix);
 
@@ -148,8 +148,7 @@ void cmd_dump(struct tool *t)
     const char *files = flag_text(&t->flags, "files");
     char *rest, *path;
 
-    t->raw = !t->json && t->world->terminal_columns && t->world->terminal_columns(t->world->arg) == 0 &&
-             flag_given(&t->flags, "print-data-log");
+    t->raw = screen_is_redirected(t) && flag_given(&t->flags, "print-data-log");
     if (!files) {
         tool_usage(t, "--files FILE,FILE is missing");
         return;
@@ -158,10 +157,12 @@ void cmd_dump(struct tool *t)
     d.deep = d.data || flag_given(&t->flags, "deep-iteration");
     d.codecs = codec_cache_new(t->heap);
     arena_init(&d.arena, t->heap, SIZE_MAX);
+    bytes_init(&d.text, t->heap);
     t->world->interruptible(t->world->arg);
     rest = arena_str(&t->arena, SLICE(files));
     while ((path = strsep(&rest, ",")))
         one_file(&d, path + strspn(path, " "));
+    bytes_drop(&d.text);
     arena_drop(&d.arena);
     codec_cache_drop(d.codecs);
     t->exit = d.faults ? EXIT_FAILED : EXIT_OK;

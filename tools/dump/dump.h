@@ -17,6 +17,7 @@ struct dump {
     size_t max_record;
     struct codec_cache *codecs;
     struct arena arena; /* of one batch */
+    struct bytes text;  /* of one record */
     int faults;         /* errors found in the files; if there are any, the exit code is 1 */
 };
 

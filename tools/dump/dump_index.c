@@ -38,8 +38,8 @@ static bool indexed_open(struct indexed *x, struct dump *d, const char *path, si
     enum err err = whole_file_read(d->t->io, path, FILE_MAX, &x->rows);
     if (err)
         dump_fault(d, "%s can't be read: %s", path, err_text(err));
-    else if (x->rows.len == 0 && !d->t->json)
-        bytes_printf(&d->t->out, "%s is empty.\n", path);
+    else if (x->rows.len == 0)
+        rows_printf(&d->t->rows, "%s is empty.\n", path);
     else if (x->rows.len % row)
         dump_fault(d, "%s: its size of %zu bytes isn't a multiple of %zu, the size of a row", path,
                    x->rows.len, row);
@@ -66,25 +66,23 @@ static void indexed_close(struct indexed *x)
 /* rising: the offsets of the rows increase. Zeros after the last row are only reserved space. */
 static void sanity(struct indexed *x, bool rising)
 {
-    struct json j = tool_json(x->d->t);
+    struct rows *r = &x->d->t->rows;
 
     if (!rising)
         dump_fault(x->d, "%s is damaged: its rows aren't in order", x->path);
-    if (x->d->t->json) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "file", x->path);
-        json_bool(&j, "sane", rising);
-        json_close(&j, '}');
-        bytes_printf(&x->d->t->out, "\n");
-    } else if (rising)
-        bytes_printf(&x->d->t->out, "%s passed sanity check.\n", x->path);
+    row_begin(r, NULL);
+    row_str(r, "file", x->path);
+    row_bool(r, "sane", rising);
+    if (rising)
+        row_print(r, "{file} passed sanity check.\n");
+    row_end(r);
 }
 
 /* ---- .index ---- */
 
 static void index_row(struct indexed *x, int64_t offset, uint32_t position)
 {
-    struct bytes *out = &x->d->t->out;
+    struct rows *r = &x->d->t->rows;
     struct batch_view v;
     enum err err = dump_batch(&x->log, position, &v);
 
@@ -95,10 +93,11 @@ static void index_row(struct indexed *x, int64_t offset, uint32_t position)
                    v.last_offset);
     if (x->d->verify)
         return;
-    if (x->d->t->json)
-        bytes_printf(out, "{\"offset\":%" PRId64 ",\"position\":%u}\n", offset, position);
-    else
-        bytes_printf(out, "offset: %" PRId64 " position: %u\n", offset, position);
+    row_begin(r, NULL);
+    row_int(r, "offset", offset);
+    row_int(r, "position", position);
+    row_print(r, "offset: {offset} position: {position}\n");
+    row_end(r);
 }
 
 void dump_index(struct dump *d, const char *path)
@@ -161,7 +160,7 @@ static int64_t batch_time(struct dump *d, const struct batch_view *v)
 static void time_row(struct indexed *x, const struct bytes *index, int64_t timestamp, int64_t offset,
                      int64_t before)
 {
-    struct bytes *out = &x->d->t->out;
+    struct rows *r = &x->d->t->rows;
     int64_t at = position_of(index, x->base, offset);
     struct batch_view v;
     enum err err;
@@ -177,10 +176,11 @@ static void time_row(struct indexed *x, const struct bytes *index, int64_t times
         dump_fault(x->d, "%s: index timestamp: %" PRId64 " comes after %" PRId64, x->path, timestamp, before);
     if (x->d->verify)
         return;
-    if (x->d->t->json)
-        bytes_printf(out, "{\"timestamp\":%" PRId64 ",\"offset\":%" PRId64 "}\n", timestamp, offset);
-    else
-        bytes_printf(out, "timestamp: %" PRId64 " offset: %" PRId64 "\n", timestamp, offset);
+    row_begin(r, NULL);
+    row_int(r, "timestamp", timestamp);
+    row_int(r, "offset", offset);
+    row_print(r, "timestamp: {timestamp} offset: {offset}\n");
+    row_end(r);
 }
 
 void dump_timeindex(struct dump *d, const char *path)
@@ -217,64 +217,64 @@ out:
 
 /* ---- .txnindex ---- */
 
+static void transaction_row(struct rows *r, const uint8_t *p)
+{
+    row_begin(r, NULL);
+    row_int(r, "version", get_be16(p));
+    row_int(r, "producerId", (int64_t)get_be64(p + 2));
+    row_int(r, "firstOffset", (int64_t)get_be64(p + 10));
+    row_int(r, "lastOffset", (int64_t)get_be64(p + 18));
+    row_int(r, "lastStableOffset", (int64_t)get_be64(p + 26));
+    row_print(
+        r, "version: {version} producerId: {producerId} firstOffset: {firstOffset} lastOffset: {lastOffset} "
+           "lastStableOffset: {lastStableOffset}\n");
+    row_end(r);
+}
+
 void dump_txnindex(struct dump *d, const char *path)
 {
     struct indexed x;
 
     if (indexed_open(&x, d, path, TXN_ROW))
-        for (const uint8_t *p = x.rows.p; p < x.rows.p + x.rows.len; p += TXN_ROW)
-            bytes_printf(&d->t->out,
-                         d->t->json ? "{\"version\":%d,\"producerId\":%" PRId64 ",\"firstOffset\":%" PRId64
-                                      ",\"lastOffset\":%" PRId64 ",\"lastStableOffset\":%" PRId64 "}\n"
-                                    : "version: %d producerId: %" PRId64 " firstOffset: %" PRId64
-                                      " lastOffset: %" PRId64 " lastStableOffset: %" PRId64 "\n",
-                         get_be16(p), (int64_t)get_be64(p + 2), (int64_t)get_be64(p + 10),
-                         (int64_t)get_be64(p + 18), (int64_t)get_be64(p + 26));
+        for (size_t at = 0; at < x.rows.len; at += TXN_ROW)
+            transaction_row(&d->t->rows, x.rows.p + at);
     indexed_close(&x);
 }
 
 /* ---- .snapshot ---- */
 
-static void producer_json(struct json *j, const struct producer *r)
+static void producer_row(struct rows *r, const struct producer *p)
 {
-    json_open(j, NULL, '{');
-    json_int(j, "producerId", r->id);
-    json_int(j, "producerEpoch", r->epoch);
-    json_int(j, "coordinatorEpoch", r->coordinator_epoch);
-    json_int(j, "currentTxnFirstOffset", r->txn_first);
-    json_int(j, "lastTimestamp", r->last_timestamp);
-    json_int(j, "lastSequence", producer_last_sequence(r));
-    json_int(j, "lastOffset", producer_last_offset(r));
-    json_close(j, '}');
-}
+    row_begin(r, NULL);
+    row_int(r, "producerId", p->id);
+    row_int(r, "producerEpoch", p->epoch);
+    row_int(r, "coordinatorEpoch", p->coordinator_epoch);
+    row_int(r, "currentTxnFirstOffset", p->txn_first);
+    row_label(r, "currentTxnFirstOffset",
+              p->txn_first >= 0 ? "OptionalLong[%" PRId64 "]" : "OptionalLong.empty", p->txn_first);
+    row_int(r, "lastTimestamp", p->last_timestamp);
+    row_int(r, "lastSequence", producer_last_sequence(p));
+    row_int(r, "lastOffset", producer_last_offset(p));
+    row_print(r,
+              "producerId: {producerId} producerEpoch: {producerEpoch} coordinatorEpoch: {coordinatorEpoch} "
+              "currentTxnFirstOffset: {currentTxnFirstOffset} lastTimestamp: {lastTimestamp}");
+    if (p->n) {
+        const struct producer_past *last = &p->past[p->n - 1];
 
-static void producer_print(struct bytes *out, const struct producer *r)
-{
-    bytes_printf(
-        out, "producerId: %" PRId64 " producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: ", r->id,
-        r->epoch, r->coordinator_epoch);
-    if (r->txn_first >= 0)
-        bytes_printf(out, "OptionalLong[%" PRId64 "]", r->txn_first);
-    else
-        bytes_printf(out, "OptionalLong.empty");
-    bytes_printf(out, " lastTimestamp: %" PRId64, r->last_timestamp);
-    if (r->n) {
-        const struct producer_past *p = &r->past[r->n - 1];
-
-        bytes_printf(out,
-                     " firstSequence: %d lastSequence: %d lastOffset: %" PRId64
-                     " offsetDelta: %d timestamp: %" PRId64,
-                     producer_sequence_sub(p->last_sequence, p->offset_delta), p->last_sequence,
-                     p->last_offset, p->offset_delta, p->timestamp);
+        rows_printf(r,
+                    " firstSequence: %d lastSequence: %d lastOffset: %" PRId64
+                    " offsetDelta: %d timestamp: %" PRId64,
+                    producer_sequence_sub(last->last_sequence, last->offset_delta), last->last_sequence,
+                    last->last_offset, last->offset_delta, last->timestamp);
     }
-    bytes_printf(out, "\n");
+    row_print(r, "\n");
+    row_end(r);
 }
 
 void dump_snapshot(struct dump *d, const char *path)
 {
     struct producers producers;
     struct bytes file;
-    struct json j;
 
     producers_init(&producers, d->t->heap, 0);
     bytes_init(&file, d->t->heap);
@@ -283,15 +283,8 @@ void dump_snapshot(struct dump *d, const char *path)
         err = snapshot_decode(&producers, bytes_slice(&file));
     if (err)
         dump_fault(d, "%s can't be read: %s", path, err_text(err));
-    for (uint32_t i = 0; i < producers.n; i++) {
-        j = tool_json(d->t);
-        if (d->t->json) {
-            producer_json(&j, &producers.rows[i]);
-            bytes_printf(&d->t->out, "\n");
-        } else {
-            producer_print(&d->t->out, &producers.rows[i]);
-        }
-    }
+    for (uint32_t i = 0; i < producers.n; i++)
+        producer_row(&d->t->rows, &producers.rows[i]);
     bytes_drop(&file);
     producers_drop(&producers);
 }

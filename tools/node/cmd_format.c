@@ -93,8 +93,8 @@ static struct uuid directory_id(struct tool *t, const struct formatted *first, i
 static bool one_format(struct tool *t, const struct config *c, const char *dir, bool metadata,
                        const struct log_meta *like, const struct storage_plan *plan)
 {
-    static const struct formatted nobody;
-    const struct formatted *first = metadata ? &plan->first : &nobody;
+    static const struct formatted no_voters;
+    const struct formatted *first = metadata ? &plan->first : &no_voters;
     struct config_list names = config_list(c, C_controller_listener_names);
     const struct initial_features usual = initial_features_of(METADATA_VERSION);
     struct log_meta meta = *like;
@@ -111,13 +111,13 @@ static bool one_format(struct tool *t, const struct config *c, const char *dir, 
     if (err)
         tool_fail(t, "%s can't be formatted: %s%s", dir, err_text(err),
                   err == E_READ_ONLY ? ". " SERVICE_WRITES_ADVICE : "");
-    else if (!t->json)
-        bytes_printf(&t->out, "Formatting %s directory %s with metadata.version %s.\n",
-                     votes          ? "dynamic metadata voter"
-                     : first->n > 0 ? "dynamic metadata"
-                     : metadata     ? "metadata"
-                                    : "data",
-                     dir, features_version_name(plan->features.metadata));
+    else
+        rows_printf(&t->rows, "Formatting %s directory %s with metadata.version %s.\n",
+                    votes          ? "dynamic metadata voter"
+                    : first->n > 0 ? "dynamic metadata"
+                    : metadata     ? "metadata"
+                                   : "data",
+                    dir, features_version_name(plan->features.metadata));
     return !err;
 }
 
@@ -156,8 +156,8 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
     for (int i = 0; i < n; i++)
         if (is_fresh[i] && !one_format(t, c, dirs[i], i == 0, &like, plan))
             return false;
-    if (fresh == 0 && !t->json)
-        bytes_printf(&t->out, "All of the log directories are already formatted.\n");
+    if (fresh == 0)
+        rows_printf(&t->rows, "All of the log directories are already formatted.\n");
     return true;
 }
 
@@ -255,24 +255,23 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     return !t->ended;
 }
 
-static void format_json(struct tool *t, const struct config *c)
+static void formatted_row(struct tool *t, const struct config *c)
 {
     const char **dirs;
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
     struct log_meta meta = {.cluster_id = ""};
     int n = storage_dirs(t, c, &dirs);
 
     if (log_meta_read(t->io, dirs[0], &meta))
         return;
-    json_open(&j, NULL, '{');
-    json_str(&j, "clusterId", meta.cluster_id);
-    json_int(&j, "nodeId", meta.node_id);
-    json_open(&j, "directories", '[');
+    row_begin(r, NULL);
+    row_str(r, "clusterId", meta.cluster_id);
+    row_int(r, "nodeId", meta.node_id);
+    rows_begin(r, "directories", NULL);
     for (int i = 0; i < n; i++)
-        json_str(&j, NULL, dirs[i]);
-    json_close(&j, ']');
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
+        row_str(r, NULL, dirs[i]);
+    rows_end(r);
+    row_end(r);
 }
 
 /* ---- the first voters ---- */
@@ -340,7 +339,7 @@ void cmd_format(struct tool *t)
         return;
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&
         voters_find(t, c, &plan.first) && features_choose(t, c, &plan.features) &&
-        storage_format(t, c, &plan) && t->json)
-        format_json(t, c);
+        storage_format(t, c, &plan))
+        formatted_row(t, c);
     config_drop(c);
 }

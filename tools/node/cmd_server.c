@@ -21,7 +21,7 @@ const struct flag flags_server[] = {
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
     {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port"},
     {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
-    {"daemon", 0, FLAG_BOOL, NULL, NULL, "the packages: a service manager does it", NULL},
+    {"daemon", 0, FLAG_BOOL, NULL, NULL, "Run weir as a systemd service", NULL},
     FLAGS_TOOL,
     {0},
 };
@@ -42,28 +42,28 @@ static void guide(struct server *s, unsigned port)
     const char *to = client ? arena_printf(&t->arena, "%s --command-config %s", at, client) : at;
     const char *page = config_str(s->config, C_metrics_listener);
 
-    bytes_printf(&t->out, "weir is ready at %s. ", at);
+    rows_printf(&t->rows, "weir is ready at %s. ", at);
     if (client)
-        bytes_printf(&t->out,
-                     "It lets in only clients that log in over TLS. %s has what the user " SECURED_ADMIN
-                     " needs for that: copy it to wherever you work, and keep it secret. ",
-                     client);
-    bytes_printf(&t->out,
-                 "In another terminal:\n\n"
-                 "  ./weir topics --bootstrap-server %s --create --topic hello --partitions 3\n"
-                 "  echo 'a first record' | ./weir produce --bootstrap-server %s --topic hello\n"
-                 "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n",
-                 to, to, to);
+        rows_printf(&t->rows,
+                    "It lets in only clients that log in over TLS. %s has what the user " SECURED_ADMIN
+                    " needs for that: copy it to wherever you work, and keep it secret. ",
+                    client);
+    rows_printf(&t->rows,
+                "In another terminal:\n\n"
+                "  ./weir topics --bootstrap-server %s --create --topic hello --partitions 3\n"
+                "  echo 'a first record' | ./weir produce --bootstrap-server %s --topic hello\n"
+                "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n",
+                to, to, to);
     if (*page)
-        bytes_printf(&t->out, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
-    bytes_printf(&t->out, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
+        rows_printf(&t->rows, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
+    rows_printf(&t->rows, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
 }
 
 /* Prints how to connect as admin. A single node that a person starts prints more: guide(). */
 static void secure_hint(struct server *s)
 {
-    bytes_printf(
-        &s->tool->out,
+    rows_printf(
+        &s->tool->rows,
         "Only clients that log in over TLS are let in. The user " SECURED_ADMIN
         " connects with --command-config %s; `weir configs` adds users, `weir acls` says what they may do.\n",
         s->presets.secured.client);
@@ -76,21 +76,16 @@ static void ready(void *arg, const struct addr *bound, int n_bound)
 
     if (flag_given(&t->flags, "ready-line"))
         bytes_printf(&t->out, "%s\n", flag_text(&t->flags, "ready-line"));
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_open(&j, "ports", '[');
-        for (int i = 0; i < n_bound; i++)
-            json_int(&j, NULL, bound[i].port);
-        json_close(&j, ']');
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else if (s->embedded && s->presets.kind == NODE_ALONE && n_bound) {
+    row_begin(&t->rows, NULL);
+    rows_begin(&t->rows, "ports", NULL);
+    for (int i = 0; i < n_bound; i++)
+        row_int(&t->rows, NULL, bound[i].port);
+    rows_end(&t->rows);
+    row_end(&t->rows);
+    if (s->embedded && s->presets.kind == NODE_ALONE && n_bound)
         guide(s, bound[0].port);
-    } else if (s->presets.secured.client) {
+    else if (s->presets.secured.client)
         secure_hint(s);
-    }
     tool_flush(t);
 }
 
@@ -228,8 +223,12 @@ static void check(struct tool *t, const struct config *c, bool formats)
         t->exit = EXIT_CONFIG;
         return;
     }
-    bytes_printf(&t->out, "The settings are valid%s.\n",
-                 err == E_BUSY ? "; the directories are those of a running node" : "");
+    row_begin(&t->rows, NULL);
+    row_bool(&t->rows, "valid", true);
+    row_bool(&t->rows, "running", err == E_BUSY);
+    row_end(&t->rows);
+    rows_printf(&t->rows, "The settings are valid%s.\n",
+                err == E_BUSY ? "; the directories are those of a running node" : "");
 }
 
 /* Translates --cluster, --join, --node-id and --secure into the settings that they stand for. */
@@ -267,7 +266,7 @@ void cmd_server(struct tool *t)
     s->embedded = !path;
     if (path && (flag_given(&t->flags, "data") || flag_given(&t->flags, "port"))) {
         tool_usage(
-            t, "--data and --port belong to a node without --config; log.dirs and listeners say it there");
+            t, "--data and --port can't be combined with --config; set log.dirs and listeners in the file");
         return;
     }
     if (flag_number(&t->flags, "port") < 0 || flag_number(&t->flags, "port") > UINT16_MAX) {

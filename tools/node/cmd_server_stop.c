@@ -15,7 +15,7 @@ const struct flag flags_server_stop[] = {
 };
 /* clang-format on */
 
-static bool is_meant(struct tool *t, const struct local_node *p)
+static bool is_selected(struct tool *t, const struct local_node *p)
 {
     const char *role = flag_text(&t->flags, "process-role");
 
@@ -32,10 +32,12 @@ static void stop(struct tool *t, const struct local_node *p)
         tool_fail(t, "node %s (process %d) can't be stopped: %s", p->id, p->pid, strerror(errno));
         return;
     }
-    if (t->json)
-        bytes_printf(&t->out, "{\"node\":%s,\"process\":%d}\n", p->id, p->pid);
-    else if (!t->as_script)
-        bytes_printf(&t->out, "%s node %s (process %d).\n", dry ? "Would stop" : "Stopping", p->id, p->pid);
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "node", atoll(p->id));
+    row_int(&t->rows, "process", p->pid);
+    if (!t->as_script)
+        rows_printf(&t->rows, "%s node %s (process %d).\n", dry ? "Would stop" : "Stopping", p->id, p->pid);
+    row_end(&t->rows);
 }
 
 void cmd_server_stop(struct tool *t)
@@ -45,14 +47,14 @@ void cmd_server_stop(struct tool *t)
     if (flag_given(&t->flags, "node-id") && flag_given(&t->flags, "process-role"))
         tool_warn(t, "--process-role is ignored, because --node-id names the node");
     for (const struct local_node *p = local_nodes(t); p; p = p->next)
-        if (is_meant(t, p)) {
+        if (is_selected(t, p)) {
             found++;
             stop(t, p);
         }
     if (found)
         return;
     if (t->as_script)
-        bytes_printf(&t->out, "No kafka server to stop\n");
+        rows_printf(&t->rows, "No kafka server to stop\n");
     else
         tool_fail(t, "no such node runs on this machine, or it belongs to another user");
     t->exit = EXIT_FAILED;

@@ -2,7 +2,6 @@
  * weir.properties(5) is generated from its output. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
-#include "tools/cli/screen.h"
 
 /* clang-format off */
 const struct flag flags_settings[] = {FLAGS_TOOL, {0}};
@@ -13,49 +12,35 @@ static const char *const RESOURCES[] = {[CONFIG_BROKER] = "server.properties",
                                         [CONFIG_GROUP] = "group",
                                         [CONFIG_CLIENT_METRICS] = "metrics"};
 
-static void setting_json(struct tool *t, struct json *j, const struct config_row *row)
-{
-    json_open(j, NULL, '{');
-    json_str(j, "name", row->name);
-    json_str(j, "of", RESOURCES[row->resource]);
-    json_str(j, "default", row->preset);
-    json_str(j, "what", config_doc(row, &t->arena));
-    json_close(j, '}');
-}
-
 void cmd_settings(struct tool *t)
 {
+    static const struct column columns[] = {
+        COLUMN(NULL, "{name}"),
+        COLUMN(NULL, "{what} ({of}; default: {default|none})"),
+        {0},
+    };
+    static const struct layout layout = {.columns = columns, .padding = PAD_LIST};
     const char *word = tool_word(t);
-    struct json j = tool_json(t);
-    struct table table;
+    struct rows *r = &t->rows;
     int found = 0;
 
-    table_init(&table, t->heap, 2);
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < CONFIG_COUNT; i++) {
-        const struct config_row *row = config_row((enum config_id)i);
+        const struct config_row *setting = config_row((enum config_id)i);
 
-        if (!strstr(row->name, word))
+        if (!strstr(setting->name, word))
             continue;
         found++;
-        if (t->json) {
-            setting_json(t, &j, row);
-            continue;
-        }
-        table_cell(&table, "%s", row->name);
-        table_cell(&table, "%s (%s; default: %s)", config_doc(row, &t->arena), RESOURCES[row->resource],
-                   !row->preset   ? "none"
-                   : *row->preset ? row->preset
-                                  : "empty");
+        row_begin(r, NULL);
+        row_str(r, "name", setting->name);
+        row_str(r, "of", RESOURCES[setting->resource]);
+        row_str(r, "default", setting->preset);
+        if (setting->preset && !*setting->preset)
+            row_label(r, "default", "empty");
+        row_str(r, "what", config_doc(setting, &t->arena));
+        row_end(r);
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else {
-        screen_list(t, &table);
-    }
-    table_drop(&table);
+    rows_end(r);
     if (!found)
         tool_fail(t, "no setting has \"%s\" in its name; `weir settings` lists all", word);
 }

@@ -109,28 +109,39 @@ static const char *problem_of(struct tool *t, const char *dir, const struct log_
     return NULL;
 }
 
-static void info_print(struct tool *t, const char **dirs, const char *const *problems, int n, int faults,
+static void info_print(struct rows *r, const char **dirs, const char *const *problems, int n, int faults,
                        const struct log_meta *meta)
 {
     char id[UUID_TEXT_LEN + 1];
 
-    bytes_printf(&t->out, "Found log director%s:\n", n == 1 ? "y" : "ies");
-    for (int i = 0; i < n; i++)
+    row_begin(r, NULL);
+    row_str(r, "clusterId", meta->cluster_id[0] ? meta->cluster_id : NULL);
+    row_int(r, "nodeId", meta->node_id);
+    rows_printf(r, "Found log director%s:\n", n == 1 ? "y" : "ies");
+    rows_begin(r, "directories", NULL);
+    for (int i = 0; i < n; i++) {
+        row_begin(r, NULL);
+        row_str(r, "path", dirs[i]);
+        row_str(r, "problem", problems[i]);
         if (!problems[i] || strcmp(problems[i], "does not exist") != 0)
-            bytes_printf(&t->out, "  %s\n", dirs[i]);
-    bytes_printf(&t->out, "\n");
+            row_print(r, "  {path}\n");
+        row_end(r);
+    }
+    rows_end(r);
+    row_end(r);
+    rows_printf(r, "\n");
     if (meta->cluster_id[0]) {
         uuid_text(meta->directory_id, id);
-        bytes_printf(&t->out, "Found metadata: {cluster.id=%s, directory.id=%s, node.id=%d, version=1}\n\n",
-                     meta->cluster_id, id, meta->node_id);
+        rows_printf(r, "Found metadata: {cluster.id=%s, directory.id=%s, node.id=%d, version=1}\n\n",
+                    meta->cluster_id, id, meta->node_id);
     }
-    if (faults)
-        bytes_printf(&t->out, "Found problem%s:\n", faults == 1 ? "" : "s");
+    if (!faults)
+        return;
+    rows_printf(r, "Found problem%s:\n", faults == 1 ? "" : "s");
     for (int i = 0; i < n; i++)
         if (problems[i])
-            bytes_printf(&t->out, "  %s %s\n", dirs[i], problems[i]);
-    if (faults)
-        bytes_printf(&t->out, "\n");
+            rows_printf(r, "  %s %s\n", dirs[i], problems[i]);
+    rows_printf(r, "\n");
 }
 
 static void info(struct tool *t)
@@ -149,25 +160,7 @@ static void info(struct tool *t)
         if (!problems[i] && !first.cluster_id[0])
             first = meta;
     }
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_str(&j, "clusterId", first.cluster_id[0] ? first.cluster_id : NULL);
-        json_int(&j, "nodeId", first.node_id);
-        json_open(&j, "directories", '[');
-        for (int i = 0; i < n; i++) {
-            json_open(&j, NULL, '{');
-            json_str(&j, "path", dirs[i]);
-            json_str(&j, "problem", problems[i]);
-            json_close(&j, '}');
-        }
-        json_close(&j, ']');
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else {
-        info_print(t, dirs, problems, n, faults, &first);
-    }
+    info_print(&t->rows, dirs, problems, n, faults, &first);
     t->exit = faults ? EXIT_FAILED : EXIT_OK;
     config_drop(c);
 }
@@ -178,57 +171,41 @@ void storage_version_mapping(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
     int level = features_find(text ? text : features_version_name(FEATURES_LAST));
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
 
     if (level < 0) {
         tool_fail(t, "there is no release version \"%s\"; the versions are %s to %s", text,
                   features_version_name(FEATURES_FIRST), features_version_name(FEATURES_LAST));
         return;
     }
-    if (t->json)
-        json_open(&j, NULL, '{');
-    if (t->json)
-        json_int(&j, FEATURE_METADATA, level);
-    else
-        bytes_printf(&t->out, "%s=%d (%s)\n", FEATURE_METADATA, level,
-                     text ? text : features_version_name(level));
+    row_begin(r, NULL);
+    row_int(r, FEATURE_METADATA, level);
+    rows_printf(r, "%s=%d (%s)\n", FEATURE_METADATA, level, text ? text : features_version_name(level));
     for (int i = 0; i < FEATURES_N; i++) {
-        if (t->json)
-            json_int(&j, features_names[i], features_level(i, level));
-        else
-            bytes_printf(&t->out, "%s=%d\n", features_names[i], features_level(i, level));
+        row_int(r, features_names[i], features_level(i, level));
+        rows_printf(r, "%s=%d\n", features_names[i], features_level(i, level));
     }
-    if (t->json)
-        json_close(&j, '}');
-    if (t->json)
-        bytes_printf(&t->out, "\n");
+    row_end(r);
 }
 
-static void dependencies_print(struct tool *t, const char *name, int level, int feature)
+static void dependencies_print(struct rows *r, const char *name, int level)
 {
-    bool metadata = strcmp(name, FEATURE_METADATA) == 0;
-    bool elr = feature >= 0 && strcmp(name, "eligible.leader.replicas.version") == 0 && level > 0;
+    bool elr = strcmp(name, FEATURE_ELR) == 0 && level > 0;
 
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_str(&j, "feature", name);
-        json_int(&j, "level", level);
-        json_open(&j, "requires", '{');
-        if (elr)
-            json_int(&j, FEATURE_METADATA, 23);
-        json_close(&j, '}');
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else if (metadata) {
-        bytes_printf(&t->out, "%s=%d (%s) has no dependencies.\n", name, level, features_version_name(level));
-    } else if (elr) {
-        bytes_printf(&t->out, "%s=%d requires:\n    %s=23 (%s)\n", name, level, FEATURE_METADATA,
-                     features_version_name(23));
-    } else {
-        bytes_printf(&t->out, "%s=%d has no dependencies.\n", name, level);
+    row_begin(r, NULL);
+    row_str(r, "feature", name);
+    row_int(r, "level", level);
+    if (strcmp(name, FEATURE_METADATA) == 0)
+        row_label(r, "level", "%d (%s)", level, features_version_name(level));
+    row_print(r, elr ? "{feature}={level} requires:\n" : "{feature}={level} has no dependencies.\n");
+    row_begin(r, "requires");
+    if (elr) {
+        row_int(r, FEATURE_METADATA, METADATA_VERSION_ELR);
+        rows_printf(r, "    %s=%d (%s)\n", FEATURE_METADATA, METADATA_VERSION_ELR,
+                    features_version_name(METADATA_VERSION_ELR));
     }
+    row_end(r);
+    row_end(r);
 }
 
 void storage_feature_dependencies(struct tool *t)
@@ -254,7 +231,7 @@ void storage_feature_dependencies(struct tool *t)
                              : level < 0 || level > features_max(feature))
             tool_fail(t, "%s has no level %s", p.name, p.value);
         else
-            dependencies_print(t, p.name, level, feature);
+            dependencies_print(&t->rows, p.name, level);
     }
 }
 
@@ -263,10 +240,8 @@ void cmd_random_uuid(struct tool *t)
     char text[UUID_TEXT_LEN + 1];
 
     storage_random_uuid(t, text);
-    if (t->json)
-        bytes_printf(&t->out, "\"%s\"\n", text);
-    else
-        bytes_printf(&t->out, "%s\n", text);
+    row_str(&t->rows, NULL, text);
+    rows_printf(&t->rows, "%s\n", text);
 }
 
 void cmd_storage(struct tool *t)

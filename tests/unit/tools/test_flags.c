@@ -8,7 +8,7 @@ static const struct flag rows[] = {
     {"sync", 0, FLAG_BOOL, NULL, NULL, NULL, "wait"},
     {"codec", 0, FLAG_MAYBE, "CODEC", "gzip", NULL, "which"},
     {"config", 0, FLAG_LIST, "K=V", NULL, NULL, "settings"},
-    {"group", 0, FLAG_TEXT, "NAME", NULL, "consumer groups", NULL},
+    {"group", 0, FLAG_TEXT, "NAME", NULL, "Use --topic", NULL},
     {0},
 };
 
@@ -92,7 +92,7 @@ TEST(flags, refusals_say_what_to_do)
     CHECK(!PARSE(&w, 0, "--partitoins", "3"));
     CHECK_STR((char *)w.why.p, "there is no flag --partitoins; did you mean --partitions?");
     CHECK(!PARSE(&w, 0, "--group", "g"));
-    CHECK_STR((char *)w.why.p, "--group isn't there yet: it comes with consumer groups");
+    CHECK_STR((char *)w.why.p, "--group isn't supported. Use --topic.");
     CHECK(!PARSE(&w, 0, "--partitions", "many"));
     CHECK_STR((char *)w.why.p, "--partitions takes a whole number, not \"many\"");
     CHECK(!PARSE(&w, 0, "--topic"));

@@ -5,7 +5,7 @@
 #pragma once
 #include "tools/cli/flags.h"
 #include "tools/cli/properties.h"
-#include "tools/cli/table.h"
+#include "tools/cli/rows.h"
 #include <librdkafka/rdkafka.h>
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
@@ -19,8 +19,8 @@ struct console {
     struct heap *heap;
     struct arena arena;
     struct flags flags;
-    bool json;
     struct bytes out; /* stdout, until console_flush() */
+    struct rows rows; /* prints to `out` */
     rd_kafka_conf_t *conf;
     rd_kafka_t *rk;
     bool idempotence;                 /* enable.idempotence was given */

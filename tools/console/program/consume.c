@@ -6,6 +6,7 @@
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
 
 struct format {
+    bool json; /* --json; the other fields describe the text */
     bool timestamp, key, offset, epoch, partition, headers, value;
     const char *key_separator, *line_separator, *headers_separator, *null_literal;
 };
@@ -123,53 +124,50 @@ static struct slice bytes_of(const void *p, size_t len)
     return p ? slice_of(p, len) : SLICE_NULL;
 }
 
-static void message_json(struct bytes *out, const rd_kafka_message_t *m)
+static void message_row(struct rows *r, const rd_kafka_message_t *m)
 {
-    struct json j = {.out = out};
     rd_kafka_timestamp_type_t type;
     rd_kafka_headers_t *headers;
     const char *name;
     const void *value;
     size_t len;
 
-    json_open(&j, NULL, '{');
-    json_str(&j, "topic", rd_kafka_topic_name(m->rkt));
-    json_int(&j, "partition", m->partition);
-    json_int(&j, "offset", m->offset);
-    json_int(&j, "timestamp", rd_kafka_message_timestamp(m, &type));
-    json_str(&j, "timestampType",
-             type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME ? "LogAppendTime" : "CreateTime");
-    json_bytes(&j, "key", bytes_of(m->key, m->key_len));
-    json_bytes(&j, "value", bytes_of(m->payload, m->len));
-    json_open(&j, "headers", '[');
+    row_begin(r, NULL);
+    row_str(r, "topic", rd_kafka_topic_name(m->rkt));
+    row_int(r, "partition", m->partition);
+    row_int(r, "offset", m->offset);
+    row_int(r, "timestamp", rd_kafka_message_timestamp(m, &type));
+    row_str(r, "timestampType", type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME ? "LogAppendTime" : "CreateTime");
+    row_binary(r, "key", bytes_of(m->key, m->key_len));
+    row_binary(r, "value", bytes_of(m->payload, m->len));
+    rows_begin(r, "headers", NULL);
     if (!rd_kafka_message_headers(m, &headers))
         for (size_t i = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
-            json_open(&j, NULL, '{');
-            json_str(&j, "key", name);
-            json_bytes(&j, "value", bytes_of(value, len));
-            json_close(&j, '}');
+            row_begin(r, NULL);
+            row_str(r, "key", name);
+            row_binary(r, "value", bytes_of(value, len));
+            row_end(r);
         }
-    json_close(&j, ']');
-    json_close(&j, '}');
-    bytes_printf(out, "\n");
+    rows_end(r);
+    row_end(r);
 }
 
 /* Prints records until --max-messages, --timeout-ms or Ctrl-C. Returns their number. */
 static int64_t messages_read(struct console *c, struct feed *f, const struct format *format)
 {
     int64_t max = flag_given(&c->flags, "max-messages") ? flag_number(&c->flags, "max-messages") : INT64_MAX;
-    int64_t patience =
+    int64_t timeout_us =
         flag_given(&c->flags, "timeout-ms") ? flag_number(&c->flags, "timeout-ms") * 1000 : INT64_MAX;
     int64_t n = 0, last = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    while (n < max && !console_stopped() && !c->failed && console_now_us() - last < patience) {
+    while (n < max && !console_stopped() && !c->failed && console_now_us() - last < timeout_us) {
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (feed_is_record(c, v[i])) {
-                if (c->json)
-                    message_json(&c->out, v[i]);
+                if (format->json) /* the text needs no row, and building one would slow it down */
+                    message_row(&c->rows, v[i]);
                 else
                     message_print(&c->out, format, v[i]);
                 n++;
@@ -194,11 +192,11 @@ static bool offset_parse(struct console *c, int64_t *out)
     if (!text)
         return true;
     if (!flag_given(&c->flags, "partition")) {
-        console_usage(c, "--offset needs --partition: offsets count within one");
+        console_usage(c, "--offset needs --partition, because each partition has its own offsets");
         return false;
     }
     if (flag_given(&c->flags, "from-beginning")) {
-        console_usage(c, "--from-beginning or --offset, not both");
+        console_usage(c, "--from-beginning can't be combined with --offset");
         return false;
     }
     if (strcmp(text, "earliest") == 0) {
@@ -219,7 +217,8 @@ static bool format_read(struct console *c, struct format *f)
     const char *why = NULL, *java[] = {flag_text(&c->flags, "key-deserializer"),
                                        flag_text(&c->flags, "value-deserializer")};
 
-    *f = (struct format){.value = true,
+    *f = (struct format){.json = flag_given(&c->flags, "json"),
+                         .value = true,
                          .key_separator = "\t",
                          .line_separator = "\n",
                          .headers_separator = ",",
@@ -245,11 +244,12 @@ int console_consume(struct console *c)
     struct feed f;
 
     if (!topic == !include || (include && partition >= 0)) {
-        console_usage(c, "which topic? --topic NAME, or --include REGEX without --partition");
+        console_usage(c, "consume needs --topic NAME, or --include REGEX without --partition");
         return c->exit;
     }
     if (flag_given(&c->flags, "group") && partition >= 0) {
-        console_usage(c, "--group or --partition, not both: the group says who reads which partition");
+        console_usage(c,
+                      "--group can't be combined with --partition, because the group assigns the partitions");
         return c->exit;
     }
     if (!offset_parse(c, &offset) || !format_read(c, &format) || !console_conf_begin(c) ||
@@ -264,7 +264,7 @@ int console_consume(struct console *c)
         n = messages_read(c, &f, &format);
     feed_close(c, &f);
     rd_kafka_destroy(c->rk);
-    if (!c->json && !c->failed)
+    if (!format.json && !c->failed)
         fprintf(stderr, "Processed a total of %lld messages\n", (long long)n);
     return c->failed ? c->exit : EXIT_OK;
 }

@@ -121,8 +121,10 @@ static int command_run(struct console *c, int argc, char **argv)
             bytes_drop(&why);
             return EXIT_USAGE;
         }
-        c->json = flag_given(&c->flags, "json");
-        return commands[i].run(c);
+        rows_init(&c->rows, &c->out, flag_given(&c->flags, "json") ? ROWS_JSON : ROWS_PLAIN, 0);
+        int code = commands[i].run(c);
+        rows_drop(&c->rows);
+        return code;
     }
     console_usage(c, "weir-console is run by `weir produce`, `consume` and `perf`, not by itself");
     return EXIT_USAGE;

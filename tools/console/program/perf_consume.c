@@ -34,10 +34,10 @@ static void detail_print(struct perf *p, int64_t now)
     char text[64];
 
     time_text(console_wall_ms(), text);
-    bytes_printf(&p->c->out, "%s, 0, %.4f, %.4f, %lld, %.4f, %d, %lld, %.4f, %.4f\n", text, mb(p->bytes),
-                 mb(p->bytes - p->last_bytes) / seconds, (long long)p->n,
-                 (double)(p->n - p->last_n) / seconds, 0, (long long)((now - p->last_us) / 1000),
-                 mb(p->bytes - p->last_bytes) / seconds, (double)(p->n - p->last_n) / seconds);
+    rows_printf(&p->c->rows, "%s, 0, %.4f, %.4f, %lld, %.4f, %d, %lld, %.4f, %.4f\n", text, mb(p->bytes),
+                mb(p->bytes - p->last_bytes) / seconds, (long long)p->n, (double)(p->n - p->last_n) / seconds,
+                0, (long long)((now - p->last_us) / 1000), mb(p->bytes - p->last_bytes) / seconds,
+                (double)(p->n - p->last_n) / seconds);
     console_flush(p->c);
 }
 
@@ -84,37 +84,34 @@ static void total_print(struct perf *p)
 {
     int64_t end_us = console_now_us();
     double seconds = (double)(end_us - p->start_us) / 1e6, fetch = (double)(end_us - p->joined_us) / 1e6;
+    struct rows *r = &p->c->rows;
     char from[64], to[64];
 
-    if (p->c->json) {
-        struct json j = {.out = &p->c->out};
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "records", p->n);
-        json_number(&j, "megabytes", mb(p->bytes), 4);
-        json_number(&j, "megabytesPerSecond", mb(p->bytes) / seconds, 4);
-        json_number(&j, "recordsPerSecond", (double)p->n / seconds, 4);
-        json_number(&j, "fetchSeconds", fetch, 3);
-        json_close(&j, '}');
-        bytes_printf(&p->c->out, "\n");
-        return;
-    }
+    row_begin(r, NULL);
+    row_int(r, "records", p->n);
+    row_number(r, "megabytes", mb(p->bytes), 4);
+    row_number(r, "megabytesPerSecond", mb(p->bytes) / seconds, 4);
+    row_number(r, "recordsPerSecond", (double)p->n / seconds, 4);
+    row_number(r, "fetchSeconds", fetch, 3);
+    row_end(r);
+    if (flag_given(&p->c->flags, "show-detailed-stats"))
+        return; /* as in Kafka, the text has no total then */
     time_text(p->start_ms, from);
     time_text(console_wall_ms(), to);
-    bytes_printf(&p->c->out, "%s, %s, %.4f, %.4f, %lld, %.4f, %lld, %lld, %.4f, %.4f\n", from, to,
-                 mb(p->bytes), mb(p->bytes) / seconds, (long long)p->n, (double)p->n / seconds,
-                 (long long)((p->joined_us - p->start_us) / 1000),
-                 (long long)((end_us - p->joined_us) / 1000), mb(p->bytes) / fetch, (double)p->n / fetch);
+    rows_printf(r, "%s, %s, %.4f, %.4f, %lld, %.4f, %lld, %lld, %.4f, %.4f\n", from, to, mb(p->bytes),
+                mb(p->bytes) / seconds, (long long)p->n, (double)p->n / seconds,
+                (long long)((p->joined_us - p->start_us) / 1000), (long long)((end_us - p->joined_us) / 1000),
+                mb(p->bytes) / fetch, (double)p->n / fetch);
 }
 
 static void header_print(struct console *c)
 {
     bool detailed = flag_given(&c->flags, "show-detailed-stats");
 
-    if (c->json || flag_given(&c->flags, "hide-header"))
+    if (flag_given(&c->flags, "hide-header"))
         return;
-    bytes_printf(
-        &c->out,
+    rows_printf(
+        &c->rows,
         "%s, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, "
         "fetch.MB.sec, fetch.nMsg.sec\n",
         detailed ? "time, threadId" : "start.time, end.time");
@@ -171,8 +168,7 @@ int console_perf_consume(struct console *c)
         messages_read(&p, &f, max);
         if (p.joined_us == 0)
             p.joined_us = p.start_us; /* no partition was assigned */
-        if (c->json || !flag_given(&c->flags, "show-detailed-stats"))
-            total_print(&p);
+        total_print(&p);
     }
     feed_close(c, &f);
     rd_kafka_destroy(c->rk);

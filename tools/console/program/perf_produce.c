@@ -89,7 +89,7 @@ static bool payloads_init(struct console *c, struct payloads *p)
 
     *p = (struct payloads){.size = -1};
     if (ways != 1) {
-        console_usage(c, "what to send? one of --record-size, --payload-file, --payload-monotonic");
+        console_usage(c, "perf produce needs one of --record-size, --payload-file and --payload-monotonic");
         return false;
     }
     if (flag_given(&c->flags, "payload-file"))
@@ -124,10 +124,7 @@ static void progress(struct perf *p)
 
     if (now - p->all.window.start_us < p->interval_us)
         return;
-    if (!p->c->json)
-        latency_window_print(&p->all, now, &p->c->out);
-    else
-        p->all.window = (struct latency_window){.start_us = now};
+    latency_window_print(&p->all, now, rows_text(&p->c->rows));
     console_flush(p->c);
 }
 
@@ -214,35 +211,27 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
 static void total_print(struct perf *p, struct latency *l, const char *which, int64_t now)
 {
     static const double parts[] = {0.5, 0.95, 0.99, 0.999};
+    static const char *const names[] = {"p50Ms", "p95Ms", "p99Ms", "p999Ms"};
     double seconds = (double)(now - l->all.start_us) / 1e6, n = (double)l->all.n;
     double avg = l->all.n ? (double)l->all.sum_us / n / 1000 : 0;
-    struct bytes *out = &p->c->out;
+    struct rows *r = &p->c->rows;
     long long ms[4];
 
     for (int i = 0; i < 4; i++)
         ms[i] = (latency_percentile_us(l, parts[i]) + 500) / 1000;
-    if (p->c->json) {
-        struct json j = {.out = out};
-
-        json_open(&j, NULL, '{');
-        json_str(&j, "part", *which ? "steady" : "all");
-        json_int(&j, "records", l->all.n);
-        json_int(&j, "failed", p->failed);
-        json_number(&j, "recordsPerSecond", n / seconds, 1);
-        json_number(&j, "megabytesPerSecond", (double)l->all.bytes / seconds / (1 << 20), 2);
-        json_number(&j, "avgMs", avg, 3);
-        json_number(&j, "maxMs", (double)l->all.max_us / 1000, 3);
-        for (int i = 0; i < 4; i++) {
-            static const char *const names[] = {"p50Ms", "p95Ms", "p99Ms", "p999Ms"};
-
-            json_number(&j, names[i], (double)latency_percentile_us(l, parts[i]) / 1000, 3);
-        }
-        json_close(&j, '}');
-        bytes_printf(out, "\n");
-        return;
-    }
-    bytes_printf(
-        out,
+    row_begin(r, NULL);
+    row_str(r, "part", *which ? "steady" : "all");
+    row_int(r, "records", l->all.n);
+    row_int(r, "failed", p->failed);
+    row_number(r, "recordsPerSecond", n / seconds, 1);
+    row_number(r, "megabytesPerSecond", (double)l->all.bytes / seconds / (1 << 20), 2);
+    row_number(r, "avgMs", avg, 3);
+    row_number(r, "maxMs", (double)l->all.max_us / 1000, 3);
+    for (int i = 0; i < 4; i++)
+        row_number(r, names[i], (double)latency_percentile_us(l, parts[i]) / 1000, 3);
+    row_end(r);
+    rows_printf(
+        r,
         "%lld%s records sent, %f records/sec (%.2f MB/sec), %.2f ms avg latency, %.2f ms max latency, "
         "%lld ms 50th, %lld ms 95th, %lld ms 99th, %lld ms 99.9th.\n",
         (long long)l->all.n, which, n / seconds, (double)l->all.bytes / seconds / (1 << 20), avg,

@@ -141,18 +141,14 @@ static bool rules_read(struct console *c, struct line_rules *rules)
 static int produce_end(struct produce *p, const char *name)
 {
     struct console *c = p->c;
-    struct json j = {.out = &c->out};
 
     for (int64_t end = console_now_us() + 120000000; rd_kafka_outq_len(c->rk) && console_now_us() < end;)
         rd_kafka_flush(c->rk, 200);
-    if (c->json) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "topic", name);
-        json_int(&j, "sent", p->sent);
-        json_int(&j, "failed", p->failed);
-        json_close(&j, '}');
-        bytes_printf(&c->out, "\n");
-    }
+    row_begin(&c->rows, NULL);
+    row_str(&c->rows, "topic", name);
+    row_int(&c->rows, "sent", p->sent);
+    row_int(&c->rows, "failed", p->failed);
+    row_end(&c->rows);
     return c->failed ? c->exit : EXIT_OK;
 }
 
@@ -164,7 +160,7 @@ int console_produce(struct console *c)
     int code;
 
     if (!name) {
-        console_usage(c, "which topic? --topic NAME");
+        console_usage(c, "--topic NAME is missing");
         return c->exit;
     }
     if (!rules_read(c, &p.rules) || !produce_conf(c))

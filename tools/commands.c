@@ -1,14 +1,22 @@
+/* Finds the command that the arguments name, and prints the help texts. */
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/diagnosis.h"
 
-const struct command commands[] = {
-#define COMMAND(name, second, script, words, id, summary)                                                    \
-    {name, second, script, words, flags_##id, cmd_##id, summary},
+static const struct command commands[] = {
+#define HEADING(text)
+#define COMMAND(name, second, script, words, id, summary, details)                                           \
+    {name, second, script, words, flags_##id, cmd_##id, summary, details},
 #include "tools/cli/commands.def"
 #undef COMMAND
+#undef HEADING
 };
-const int commands_n = sizeof(commands) / sizeof(commands[0]);
+static const int commands_n = sizeof(commands) / sizeof(commands[0]);
+
+static const char *full_name(struct tool *t, const char *name, const char *second)
+{
+    return second ? arena_printf(&t->arena, "%s %s", name, second) : name;
+}
 
 /* kafka-topics.sh, and without .sh as some packages call it. */
 static const struct command *by_script(const char *word)
@@ -44,23 +52,31 @@ static const struct command *by_words(int argc, char **argv, int *used)
 
 static void overview(struct tool *t)
 {
-    struct table table;
+    enum { SUMMARY_COLUMN = 23 };
+    static const struct {
+        const char *heading, *name, *second, *summary;
+    } lines[] = {
+#define HEADING(text)                                              {.heading = text},
+#define COMMAND(name, second, script, words, id, summary, details) {NULL, name, second, summary},
+#include "tools/cli/commands.def"
+#undef COMMAND
+#undef HEADING
+    };
 
-    bytes_printf(&t->out, "weir COMMAND [FLAGS]      weir COMMAND --help says more\n\n");
-    table_init(&table, t->heap, 3);
-    for (int i = 0; i < commands_n; i++) {
-        const struct command *c = &commands[i];
-
-        table_cell(&table, "  %s%s%s", c->name, c->second ? " " : "", c->second ? c->second : "");
-        table_cell(&table, "%s", c->script ? c->script : "");
-        table_cell(&table, "%s", c->summary);
+    bytes_printf(&t->out, "Usage: weir COMMAND [FLAGS]\n");
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        if (lines[i].heading) {
+            bytes_printf(&t->out, "\n%s\n", lines[i].heading);
+            continue;
+        }
+        bytes_printf(&t->out, "  %-*s", SUMMARY_COLUMN - 2, full_name(t, lines[i].name, lines[i].second));
+        text_print_wrapped(lines[i].summary, SUMMARY_COLUMN, screen_width(t), &t->out);
     }
-    screen_list(t, &table);
-    table_drop(&table);
+    bytes_printf(&t->out, "\n`weir COMMAND --help` lists its flags.\n");
 }
 
 /* Lists the subcommands of a command. "": it has none, or doesn't exist. */
-static const char *seconds_of(struct tool *t, const char *name)
+static const char *subcommands_of(struct tool *t, const char *name)
 {
     const char *text = "";
 
@@ -83,8 +99,9 @@ static void no_command(struct tool *t, int argc, char **argv)
         t->exit = argc < 2 ? EXIT_USAGE : EXIT_OK;
     } else if (strcmp(argv[1], "version") == 0 || strcmp(argv[1], "--version") == 0) {
         bytes_printf(&t->out, "weir %s (as Kafka %s)\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT);
-    } else if (seconds_of(t, argv[1])[0]) {
-        tool_usage(t, "weir %s does what? %s; `weir help` says more", argv[1], seconds_of(t, argv[1]));
+    } else if (subcommands_of(t, argv[1])[0]) {
+        tool_usage(t, "weir %s needs one of %s; `weir help` describes them", argv[1],
+                   subcommands_of(t, argv[1]));
     } else if ((near = nearest(argv[1], names, commands_n))) {
         tool_usage(t, "there is no command \"%s\"; did you mean \"%s\"? `weir help` lists them", argv[1],
                    near);
@@ -98,10 +115,14 @@ static void command_help(struct tool *t)
     const struct command *c = t->command;
     struct table table;
 
-    bytes_printf(&t->out, "weir %s%s%s: %s\n\n", c->name, c->second ? " " : "", c->second ? c->second : "",
-                 c->summary);
+    bytes_printf(&t->out, "weir %s: %s", full_name(t, c->name, c->second), c->summary);
+    if (c->details)
+        bytes_printf(&t->out, ": %s", c->details);
+    if (c->script)
+        bytes_printf(&t->out, " (like %s)", c->script);
+    bytes_printf(&t->out, "\n\n");
     flags_help(c->flags, &table, t->heap);
-    screen_list(t, &table);
+    table_print_list(&table, screen_width(t), &t->out);
     table_drop(&table);
 }
 
@@ -149,13 +170,14 @@ void command_run(struct tool *t, int argc, char **argv)
     t->argc = argc - used;
     t->argv = argv + used;
     bool parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);
-    if (!parsed)
-        tool_usage(t, "%.*s; `weir %s%s%s --help` lists the flags", (int)why.len, (char *)why.p, c->name,
-                   c->second ? " " : "", c->second ? c->second : "");
+    if (!parsed && why.p[why.len - 1] == '.') /* it has advice of its own */
+        tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
+    else if (!parsed)
+        tool_usage(t, "%.*s; `weir %s --help` lists the flags", (int)why.len, (char *)why.p,
+                   full_name(t, c->name, c->second));
     bytes_drop(&why);
-    if (!parsed) {
+    if (!parsed)
         return;
-    }
     t->json = flag_given(&t->flags, "json");
     screen_choose_format(t);
     servers_preset(t);

@@ -9,6 +9,8 @@
 #include "broker/voters/raft_transport.h"
 #include "proto_gen.h"
 
+enum { VERSION_MIN = 12 }; /* the first whose response can name the leader, a snapshot or a diverging epoch */
+
 struct metadata_fetch {
     struct observer_fetch fetch;
     struct request *r;
@@ -32,6 +34,15 @@ static enum err whole_check(const struct request *r)
     if (in->cluster_id.p && !slice_eq(in->cluster_id, SLICE(r->net->node->cluster_id)))
         return E_INCONSISTENT_CLUSTER_ID;
     return in->topics.n == 1 && in->topics.v[0].partitions.n == 1 ? E_OK : E_INVALID_REQUEST;
+}
+
+static enum err partition_check(const struct request *r, const struct FetchRequest_FetchTopic *t)
+{
+    if (t->partitions.v[0].fetch_offset < 0)
+        return E_OFFSET_OUT_OF_RANGE;
+    if (!is_metadata(r, t) || t->partitions.v[0].partition != 0)
+        return r->version >= 13 ? E_UNKNOWN_TOPIC_ID : E_UNKNOWN_TOPIC_OR_PARTITION;
+    return r->version < VERSION_MIN ? E_UNSUPPORTED_VERSION : E_OK;
 }
 
 static void add_leader_endpoint(struct request *r, int32_t leader)
@@ -93,7 +104,6 @@ static void fetch_begin(struct metadata_fetch *f)
         max = in->max_bytes;
     f->fetch = (struct observer_fetch){
         .node = f->r->net->node,
-        .back = f->r->net->loop,
         .replica = f->r->version >= 15 ? in->replica_state.replica_id : in->replica_id,
         .directory = f->asked->replica_directory_id,
         .offset = f->asked->fetch_offset,
@@ -105,7 +115,7 @@ static void fetch_begin(struct metadata_fetch *f)
                                                   : METADATA_FETCH_BYTES,
         .done = fetch_answered,
     };
-    observers_fetch(&f->fetch);
+    observers_fetch(f->r->net->loop, &f->fetch);
 }
 
 void fetch_metadata(struct request *r)
@@ -130,12 +140,9 @@ void fetch_metadata(struct request *r)
     f->out->partition_index = f->asked->partition;
     f->out->high_watermark = -1;
     f->out->records = slice_of("", 0);
-    if (is_metadata(r, &in->topics.v[0]) && f->asked->partition == 0 && f->asked->fetch_offset >= 0) {
+    f->out->error_code = err_wire(partition_check(r, &in->topics.v[0]));
+    if (f->out->error_code)
+        request_reply(r);
+    else
         fetch_begin(f);
-        return;
-    }
-    f->out->error_code = err_wire(f->asked->fetch_offset < 0 ? E_OFFSET_OUT_OF_RANGE
-                                  : r->version >= 13         ? E_UNKNOWN_TOPIC_ID
-                                                             : E_UNKNOWN_TOPIC_OR_PARTITION);
-    request_reply(r);
 }

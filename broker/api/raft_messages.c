@@ -7,6 +7,7 @@
  * VoterId -1 binds nothing: it only asks which node this is and which controllers it knows.
  *
  * A Raft message is answered after the control loop has taken it. This limits what a connection can queue. */
+#include "base/call.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
@@ -97,7 +98,7 @@ static bool connected(const struct transport_peer *p)
     list_each (it, &p->inbound) {
         const struct inbound_connection *in = container_of(it, struct inbound_connection, link);
 
-        if (!in->old && now - in->heard_ns < SILENT_MS * INT64_C(1000000))
+        if (!in->old && now - in->heard_ns < SILENT_MS * NS_PER_MS)
             return true;
     }
     return false;
@@ -249,7 +250,7 @@ static void in_came(struct msg *msg)
 
     in->reads = l->stopping ||
                 l->ops.came(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
-    loop_post(l->net, msg, in_taken);
+    loop_return(msg);
 }
 
 void raft_message(struct request *r)
@@ -268,7 +269,7 @@ void raft_message(struct request *r)
     in = arena_alloc(&r->arena, sizeof(*in));
     in->r = r;
     in->peer = binding->peer;
-    loop_post(binding->peer->link->control, &in->msg, in_came);
+    loop_call(r->net->loop, binding->peer->link->control, &in->msg, in_came, in_taken);
 }
 
 /* ---- snapshots ---- */

@@ -1,5 +1,6 @@
 #include "broker/liveness/broker_liveness.h"
 #include "base/check.h"
+#include "base/vector.h"
 #include "proto_gen.h"
 
 struct known_broker {
@@ -32,11 +33,9 @@ struct broker_liveness {
     int64_t self_epoch;
     struct liveness_rules rules;
     struct broker_liveness_ops ops;
-    const struct image *image; /* NULL before the first image */
-    struct known_broker *v;    /* sorted by id */
-    int n, room;
-    struct early_connections *early;
-    int n_early, early_room;
+    const struct image *image;           /* NULL before the first image */
+    VECTOR(struct known_broker) brokers; /* sorted by id */
+    VECTOR(struct early_connections) early;
     bool leads;
     int64_t leads_ms;
 };
@@ -44,12 +43,12 @@ struct broker_liveness {
 /* The index of a broker, or where it would be inserted. */
 static int index_of(const struct broker_liveness *w, int32_t id)
 {
-    int from = 0, to = w->n;
+    int from = 0, to = w->brokers.n;
 
     while (from < to) {
         int at = from + (to - from) / 2;
 
-        if (w->v[at].id < id)
+        if (w->brokers.v[at].id < id)
             from = at + 1;
         else
             to = at;
@@ -61,7 +60,7 @@ static struct known_broker *broker_find(const struct broker_liveness *w, int32_t
 {
     int at = index_of(w, id);
 
-    return at < w->n && w->v[at].id == id ? &w->v[at] : NULL;
+    return at < w->brokers.n && w->brokers.v[at].id == id ? &w->brokers.v[at] : NULL;
 }
 
 static struct known_broker *broker_find_epoch(const struct broker_liveness *w, int32_t id, int64_t epoch)
@@ -76,38 +75,34 @@ static int early_connections_take(struct broker_liveness *w, int32_t id, int64_t
 {
     int n_open = 0, kept = 0;
 
-    for (int i = 0; i < w->n_early; i++) {
-        const struct early_connections *e = &w->early[i];
+    for (int i = 0; i < w->early.n; i++) {
+        const struct early_connections *e = &w->early.v[i];
 
         if (e->id == id && e->epoch == epoch)
             n_open = e->n_open;
         if (e->id != id || e->epoch > epoch)
-            w->early[kept++] = *e;
+            w->early.v[kept++] = *e;
     }
-    w->n_early = kept;
+    w->early.n = kept;
     return n_open;
 }
 
 /* by: 1 or -1. */
 static void early_connections_count(struct broker_liveness *w, int32_t id, int64_t epoch, int by)
 {
-    for (int i = 0; i < w->n_early; i++) {
-        struct early_connections *e = &w->early[i];
+    for (int i = 0; i < w->early.n; i++) {
+        struct early_connections *e = &w->early.v[i];
 
         if (e->id != id || e->epoch != epoch)
             continue;
         e->n_open += by;
         if (e->n_open == 0)
-            *e = w->early[--w->n_early];
+            *e = w->early.v[--w->early.n];
         return;
     }
     if (by < 0) /* a connection of an older epoch */
         return;
-    if (w->n_early == w->early_room) {
-        w->early_room = w->early_room ? 2 * w->early_room : 8;
-        w->early = heap_resize(w->heap, w->early, (size_t)w->early_room * sizeof(*w->early));
-    }
-    w->early[w->n_early++] = (struct early_connections){.id = id, .epoch = epoch, .n_open = by};
+    *vector_add(w->heap, &w->early) = (struct early_connections){.id = id, .epoch = epoch, .n_open = by};
 }
 
 static void broker_reset(struct broker_liveness *w, struct known_broker *b, int32_t id, int64_t epoch)
@@ -125,19 +120,13 @@ static struct known_broker *broker_find_or_add(struct broker_liveness *w, int32_
 {
     int at = index_of(w, id);
 
-    if (at < w->n && w->v[at].id == id) {
-        if (w->v[at].epoch != epoch)
-            broker_reset(w, &w->v[at], id, epoch);
-        return &w->v[at];
+    if (at < w->brokers.n && w->brokers.v[at].id == id) {
+        if (w->brokers.v[at].epoch != epoch)
+            broker_reset(w, &w->brokers.v[at], id, epoch);
+        return &w->brokers.v[at];
     }
-    if (w->n == w->room) {
-        w->room = w->room ? 2 * w->room : 8;
-        w->v = heap_resize(w->heap, w->v, (size_t)w->room * sizeof(*w->v));
-    }
-    memmove(&w->v[at + 1], &w->v[at], (size_t)(w->n - at) * sizeof(*w->v));
-    w->n++;
-    broker_reset(w, &w->v[at], id, epoch);
-    return &w->v[at];
+    broker_reset(w, vector_insert(w->heap, &w->brokers, at), id, epoch);
+    return &w->brokers.v[at];
 }
 
 void broker_liveness_set_image(struct broker_liveness *w, const struct image *image)
@@ -147,26 +136,26 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
     int n = 0;
 
     w->image = image;
-    for (int i = 0; i < w->n; i++)
-        w->v[i].in_image = false;
+    for (int i = 0; i < w->brokers.n; i++)
+        w->brokers.v[i].in_image = false;
     while ((b = image_brokers_next(&walk))) {
         struct known_broker *k = broker_find_or_add(w, b->reg.id, b->reg.epoch);
 
         k->in_image = true;
         k->leaving &= !b->reg.fenced;
     }
-    for (int i = 0; i < w->n; i++)
-        if (w->v[i].in_image)
-            w->v[n++] = w->v[i];
-    w->n = n;
+    for (int i = 0; i < w->brokers.n; i++)
+        if (w->brokers.v[i].in_image)
+            w->brokers.v[n++] = w->brokers.v[i];
+    w->brokers.n = n;
 }
 
 void broker_liveness_set_active(struct broker_liveness *w, bool leads, int64_t now_ms)
 {
     w->leads = leads;
     w->leads_ms = now_ms;
-    for (int i = 0; leads && i < w->n; i++) {
-        struct known_broker *b = &w->v[i];
+    for (int i = 0; leads && i < w->brokers.n; i++) {
+        struct known_broker *b = &w->brokers.v[i];
 
         /* A broker that had a connection here and has none now is suspected at once. */
         b->evidence = (struct liveness_evidence){
@@ -270,14 +259,14 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 
     if (!w->leads || !w->image)
         return next;
-    for (int i = 0; i < w->n; i++) {
-        const struct image_broker *in = image_broker(w->image, w->v[i].id);
+    for (int i = 0; i < w->brokers.n; i++) {
+        const struct image_broker *in = image_broker(w->image, w->brokers.v[i].id);
         int64_t again;
 
-        ASSERT(in && in->reg.epoch == w->v[i].epoch);
-        if (in->reg.fenced || is_self(w, &w->v[i]))
+        ASSERT(in && in->reg.epoch == w->brokers.v[i].epoch);
+        if (in->reg.fenced || is_self(w, &w->brokers.v[i]))
             continue;
-        again = check_broker(w, &w->v[i], in, now_ms);
+        again = check_broker(w, &w->brokers.v[i], in, now_ms);
         next = again < next ? again : next;
     }
     return next;
@@ -324,8 +313,8 @@ static int64_t lowest_offset(const struct broker_liveness *w)
 {
     int64_t lowest = INT64_MAX;
 
-    for (int i = 0; i < w->n; i++) {
-        const struct known_broker *b = &w->v[i];
+    for (int i = 0; i < w->brokers.n; i++) {
+        const struct known_broker *b = &w->brokers.v[i];
         const struct image_broker *in = image_broker(w->image, b->id);
         int64_t offset = is_self(w, b) ? w->image->offset : b->offset;
 
@@ -379,7 +368,7 @@ struct broker_liveness *broker_liveness_new(struct heap *h, int32_t self, const 
 
 void broker_liveness_drop(struct broker_liveness *w)
 {
-    heap_free(w->heap, w->v);
-    heap_free(w->heap, w->early);
+    vector_drop(w->heap, &w->brokers);
+    vector_drop(w->heap, &w->early);
     heap_free(w->heap, w);
 }

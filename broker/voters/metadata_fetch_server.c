@@ -1,4 +1,5 @@
 #include "broker/voters/metadata_fetch_server.h"
+#include "base/call.h"
 #include "base/check.h"
 
 struct known {
@@ -92,7 +93,7 @@ static void answer(struct observers *f, struct observer_fetch *x)
         k->sent_leader = v.leader;
         k->sent_epoch = v.epoch;
     }
-    loop_post(x->back, &x->msg, fetch_deliver); /* x may be freed from now on */
+    loop_return(&x->msg); /* x may be freed from now on */
 }
 
 /* Answers what can be answered without reading the log. */
@@ -203,11 +204,11 @@ static void fetch_run(struct msg *msg)
         list_add(&f->waiting, &x->link);
 }
 
-void observers_fetch(struct observer_fetch *x)
+void observers_fetch(struct loop *here, struct observer_fetch *x)
 {
     x->read.range = (struct log_range){0};
     x->begins_later = false;
-    loop_post(x->node->observers->control, &x->msg, fetch_run);
+    loop_call(here, x->node->observers->control, &x->msg, fetch_run, fetch_deliver);
 }
 
 /* ---- commits and leader changes ---- */

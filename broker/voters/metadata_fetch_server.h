@@ -6,7 +6,7 @@
  *     observers_fetch ─────────────────────────► quorum_read ────────────────────► reads the log
  *     done ◄── records, or the time is over ◄─── nothing new: waits for a commit ◄──┘
  *
- * Loop:   the control loop. observers_fetch() may be called on any loop; `done` runs on the loop `back`.
+ * Loop:   the control loop. observers_fetch() may be called on any loop, and `done` runs there.
  * Memory: the caller keeps a fetch until `done`. At most OBSERVERS_MAX observers are remembered; the one that
  *         was silent for longest is forgotten first.
  * Ends:   a fetch waits for wait_ms at most, and never longer than OBSERVER_WAIT_MAX_MS. observers_stop()
@@ -20,7 +20,6 @@ enum { OBSERVERS_MAX = 256, OBSERVER_WAIT_MAX_MS = 10000 };
 struct observer_fetch {
     /* filled by the caller */
     struct node *node;
-    struct loop *back;
     int32_t replica; /* node id; -1: a tool, which isn't remembered */
     struct uuid directory;
     int64_t offset;
@@ -47,7 +46,7 @@ struct observer_fetch {
 struct observers;
 struct observers *observers_new(struct node *node, struct loop *control);
 void observers_open(struct observers *f, struct quorum *q); /* fetches wait until then */
-void observers_fetch(struct observer_fetch *f);
+void observers_fetch(struct loop *here, struct observer_fetch *f);
 /* Something has committed, or the leader has changed. */
 void observers_wake(struct observers *f);
 void observers_stop(struct observers *f);

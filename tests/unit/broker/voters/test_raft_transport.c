@@ -282,6 +282,7 @@ static void stranger_drop(struct stranger *s)
 
 struct stranger_asks {
     struct stranger *s;
+    int version;
     const void *in;
 };
 
@@ -289,7 +290,7 @@ static void stranger_ask_run(struct loop *loop, void *arg)
 {
     struct stranger_asks *a = arg;
 
-    CHECK(wire_ask(&a->s->wire, &a->s->ask, -1, a->in));
+    CHECK(wire_ask(&a->s->wire, &a->s->ask, a->version, a->in));
 }
 
 static bool stranger_done(void *arg)
@@ -298,14 +299,19 @@ static bool stranger_done(void *arg)
 }
 
 /* NULL: the connection was closed instead. */
-static const void *stranger_asks(struct stranger *s, const void *in)
+static const void *stranger_asks_in_version(struct stranger *s, int version, const void *in)
 {
-    struct stranger_asks a = {.s = s, .in = in};
+    struct stranger_asks a = {.s = s, .version = version, .in = in};
 
     s->answered = false;
     CHECK(sim_call(s->sim, s->io, LOOP_NET, stranger_ask_run, &a));
     CHECK(sim_run(s->sim, stranger_done, s, 5000 * NS_PER_MS));
     return s->ask.err ? NULL : s->ask.out;
+}
+
+static const void *stranger_asks(struct stranger *s, const void *in)
+{
+    return stranger_asks_in_version(s, -1, in);
 }
 
 struct hello {
@@ -474,6 +480,25 @@ TEST(raft_transport, only_controllers_are_served_early)
     out = stranger_asks(&s, in);
     CHECK(out && out->error_code == err_wire(E_INVALID_REQUEST));
     CHECK(stranger_asks(&s, wire_in(&s.ask, API_DescribeCluster)) == NULL);
+    stranger_drop(&s);
+}
+
+/* A Fetch of the metadata log below version 12 gets UNSUPPORTED_VERSION, because its response couldn't name the leader. */
+TEST(raft_transport, an_old_fetch_of_the_metadata_log_is_refused)
+{
+    struct stranger s;
+    struct FetchRequest *in;
+    const struct FetchResponse *out;
+
+    stranger_init(&s, 3);
+    for (int version = 4; version < 12; version++) {
+        in = wire_in(&s.ask, API_Fetch);
+        PROTO_ARRAY_NEW(&s.ask.arena, FetchRequest_FetchTopic, in->topics, 1);
+        in->topics.v[0].topic = SLICE("__cluster_metadata");
+        PROTO_ARRAY_NEW(&s.ask.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+        out = stranger_asks_in_version(&s, version, in);
+        CHECK(out && out->responses.v[0].partitions.v[0].error_code == err_wire(E_UNSUPPORTED_VERSION));
+    }
     stranger_drop(&s);
 }
 

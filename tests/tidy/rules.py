@@ -127,6 +127,16 @@ def check_seams(root, files):
                     yield f"{p} includes {name}, which only {place} may"
 
 
+def check_node_calls(root, files):
+    """In broker/, only peer/ uses the client directly, or doubles a delay."""
+    for p in (p for p in sources(files) if p.startswith("broker/") and not p.startswith("broker/peer/")):
+        text = read(root, p)
+        for name in sorted(set(re.findall(r"\bclient_(?:new|close|place|send\w*|disconnect\w*)(?=\()", text))):
+            yield f"{p} calls {name}: call a node through broker/peer/channel.h"
+        if re.search(r"_(MS|NS) <<|_(ms|ns) (\*= 2|<<=)|\b(\w+_(?:ms|ns)) = [^;]*(\b2 \* [\w.>-]*\b\4\b|\b\4 \* 2\b)", text):
+            yield f"{p} has a back-off of its own: use broker/peer/backoff.h"
+
+
 def check_owners(root, files):
     """Only quorum/NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
     folder = [p for p in sources(files) if p.startswith("quorum/")]

@@ -29,6 +29,10 @@ CASES = [
     (rules.check_tools_order, {"tools/client/a.c": '#include "tools/admin/x.h"\n', "tools/new/a.c": "",
                                "tools/lab/a.c": '#include "tools/roll/x.h"\n', "tools/a.c": '#include "tools/lab/x.h"\n'},
      ["tools/client stands below tools/admin", "tools/new/a.c lies in no folder"]),
+    (rules.check_node_calls, {"broker/api/a.c": "client_new(&o, &c);\nliveness_client_new(n);\n", "broker/peer/a.c": "client_new(&o, &c);\n",
+                              "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
+    (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
+                              "broker/api/c.c": "s->wait_ms = 2 * lag_ms;\n"}, ["a.c has a back-off", "b.c has a back-off"]),
     (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
                                         "    char four[N_MAX];\n};\n",
                           "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},

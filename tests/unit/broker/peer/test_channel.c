@@ -1,0 +1,279 @@
+/* Channels of the node of net_world. It calls itself by its node id, and by its address as if it were another node. The home loop
+ * is a DISK loop. */
+#include "base/call.h"
+#include "broker/peer/channel.h"
+#include "tests/unit/broker/support/net_world.h"
+
+enum { SELF = 1, UNKNOWN = 9, TIMEOUT_MS = 1000, ALLOWED = 41 };
+static const char ADDRESS[] = "10.0.0.1:9092";
+
+struct caller {
+    struct net_world *w;
+    struct small_world settings;
+    struct channel_options options;
+    struct channel *channel;
+    struct node_call call;
+    struct MetadataRequest in;
+    struct arena arena;
+    struct msg stop;
+    int n_done;
+    int n_done_at_stop; /* -1: the channel hasn't stopped */
+};
+
+static void respond(struct request *r)
+{
+    bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+
+    ((struct MetadataResponse *)r->out)->controller_id = allowed ? ALLOWED : -1;
+    request_reply(r);
+}
+
+static void run_test_handler(struct request *r)
+{
+    nw_of(r)->run(r);
+}
+
+static const struct handler *handler_of(int16_t key)
+{
+    static const struct handler metadata = {.key = API_Metadata,
+                                            .in = &MetadataRequest_type,
+                                            .out = &MetadataResponse_type,
+                                            .run = run_test_handler};
+
+    return &metadata;
+}
+
+static void caller_init(struct caller *c, void (*handler)(struct request *r))
+{
+    struct net_world *w = nw_new(1);
+
+    *c = (struct caller){.w = w,
+                         .options = {.net = &w->loops[0], .to = DIAL_BROKERS, .timeout_ms = TIMEOUT_MS},
+                         .n_done_at_stop = -1};
+    w->run = handler;
+    w->node.id = SELF;
+    w->node.config = small_config(&c->settings, "");
+    w->node.handler_of = handler_of;
+    arena_init(&c->arena, c->settings.heap, SIZE_MAX);
+    proto_defaults(&MetadataRequest_type, &c->in);
+}
+
+static void call_done(struct node_call *call)
+{
+    struct caller *c = container_of(call, struct caller, call);
+
+    (void)loop_now(c->options.home); /* asserts that this is the home loop */
+    c->n_done++;
+}
+
+static void send_run(struct loop *loop, void *arg)
+{
+    struct caller *c = arg;
+
+    c->options.home = loop;
+    if (!c->channel)
+        c->channel = channel_new(&c->options, "test-%d", SELF);
+    c->n_done = 0;
+    channel_send(c->channel, &c->call);
+    CHECK(c->n_done == 0);
+}
+
+/* Sends a call, and lets a tenth of its timeout pass. */
+static void send_from(struct caller *c, enum loop_kind home, struct target to)
+{
+    c->call = (struct node_call){
+        .to = to, .api_key = API_Metadata, .in = &c->in, .arena = &c->arena, .done = call_done};
+    CHECK(sim_call(c->w->sim, c->w->io, home, send_run, c));
+    nw_run(c->w, TIMEOUT_MS / 10);
+}
+
+static void send_to(struct caller *c, struct target to)
+{
+    send_from(c, LOOP_DISK, to);
+}
+
+static bool was_allowed(const struct caller *c)
+{
+    CHECK(c->n_done == 1 && c->call.err == E_OK);
+    return ((const struct MetadataResponse *)c->call.out)->controller_id == ALLOWED;
+}
+
+static void stopped(struct msg *call)
+{
+    struct caller *c = container_of(call, struct caller, stop);
+
+    c->n_done_at_stop = c->n_done;
+}
+
+static void stop_run(struct msg *msg)
+{
+    struct caller *c = container_of(msg, struct caller, stop);
+
+    channel_stop(c->channel, call_begin(c->options.home, msg, stopped));
+}
+
+static void stop_post(struct loop *loop, void *arg)
+{
+    struct caller *c = arg;
+
+    loop_post(c->options.home, &c->stop, stop_run);
+}
+
+static void caller_stop(struct caller *c)
+{
+    CHECK(sim_call(c->w->sim, c->w->io, LOOP_NET, stop_post, c));
+    nw_run(c->w, 100);
+    CHECK(c->n_done_at_stop >= 0);
+}
+
+static void caller_drop(struct caller *c)
+{
+    if (c->n_done_at_stop < 0)
+        caller_stop(c);
+    nw_drop(c->w); /* checks that no memory is left */
+    arena_drop(&c->arena);
+    heap_drop(c->settings.heap);
+}
+
+/* The response to a call by address arrives on the caller's loop, and the connection stays open for the next call. */
+TEST(channel, calls_an_address)
+{
+    struct caller c;
+
+    caller_init(&c, respond);
+    send_to(&c, to_address(ADDRESS));
+    CHECK(was_allowed(&c));
+    send_to(&c, to_address(ADDRESS));
+    CHECK(was_allowed(&c) && net_counts(c.w->loops[0].net)->connections == 1);
+    caller_drop(&c);
+}
+
+/* A transient channel closes its connection after the call. */
+TEST(channel, a_transient_channel_keeps_no_connection)
+{
+    struct caller c;
+
+    caller_init(&c, respond);
+    c.options.transient = true;
+    send_to(&c, to_address(ADDRESS));
+    CHECK(was_allowed(&c) && net_connections(c.w->loops[0].net) == 0);
+    caller_drop(&c);
+}
+
+/* A call without a usable address fails, but not inside channel_send(), even on the NET loop. */
+TEST(channel, a_call_without_an_address_fails_later)
+{
+    struct caller c;
+
+    caller_init(&c, respond);
+    send_from(&c, LOOP_NET, to_node(UNKNOWN));
+    CHECK(c.n_done == 1 && c.call.err == E_BROKER_NOT_AVAILABLE && !c.call.out);
+    send_from(&c, LOOP_NET, to_address("no-port"));
+    CHECK(c.n_done == 1 && c.call.err == E_INVALID_REQUEST);
+    caller_drop(&c);
+}
+
+/* A broker's call to itself reaches the handler without a connection. */
+TEST(channel, a_call_to_itself_takes_no_socket)
+{
+    struct caller c;
+
+    caller_init(&c, respond);
+    send_to(&c, to_node(SELF));
+    CHECK(was_allowed(&c) && net_counts(c.w->loops[0].net)->connections == 0);
+    caller_drop(&c);
+}
+
+/* A call to itself needs no ACL. The same request on a connection does. */
+TEST(channel, only_a_call_to_itself_has_the_node_s_authority)
+{
+    const struct authorizer denies_all = {0};
+    struct caller c;
+
+    caller_init(&c, respond);
+    c.w->node.authorizer = &denies_all;
+    send_to(&c, to_node(SELF));
+    CHECK(was_allowed(&c));
+    send_to(&c, to_address(ADDRESS));
+    CHECK(!was_allowed(&c));
+    caller_drop(&c);
+}
+
+/* A broker serves its own calls only once it accepts connections, because until then its metadata may be that of a previous run. */
+TEST(channel, a_call_to_itself_fails_until_the_broker_serves)
+{
+    struct caller c;
+
+    caller_init(&c, respond);
+    c.w->shared->serves = false;
+    send_to(&c, to_node(SELF));
+    CHECK(c.n_done == 1 && c.call.err == E_BROKER_NOT_AVAILABLE);
+    caller_drop(&c);
+}
+
+/* A call to itself times out like any other, and a later response is dropped. */
+TEST(channel, a_call_to_itself_times_out)
+{
+    struct caller c;
+
+    caller_init(&c, nw_hold);
+    send_to(&c, to_node(SELF));
+    CHECK(c.n_done == 0);
+    nw_run(c.w, TIMEOUT_MS);
+    CHECK(c.n_done == 1 && c.call.err == E_TIMEOUT);
+    nw_reply(c.w, 0);
+    nw_run(c.w, 10);
+    CHECK(c.n_done == 1);
+    caller_drop(&c);
+}
+
+/* If the handler aborts a call to itself, the caller sees what it would see on a connection. */
+TEST(channel, an_aborted_call_to_itself_is_reset)
+{
+    struct caller c;
+
+    caller_init(&c, request_abort);
+    send_to(&c, to_node(SELF));
+    CHECK(c.n_done == 1 && c.call.err == E_RESET);
+    caller_drop(&c);
+}
+
+static void cancel_run(struct loop *loop, void *arg)
+{
+    struct caller *c = arg;
+
+    channel_cancel(c->channel, c->call.to.node);
+}
+
+/* channel_cancel() ends a call that waits for its response, on a connection or not. */
+TEST(channel, cancel_ends_the_calls_to_a_node)
+{
+    for (int local = 0; local < 2; local++) {
+        struct caller c;
+
+        caller_init(&c, nw_hold);
+        send_to(&c, local ? to_node(SELF) : to_node_at(UNKNOWN, ADDRESS));
+        CHECK(c.w->n_held == 1 && sim_call(c.w->sim, c.w->io, LOOP_DISK, cancel_run, &c));
+        nw_run(c.w, 100);
+        CHECK(c.n_done == 1 && c.call.err == E_CANCELED);
+        if (local)
+            nw_reply(c.w, 0);
+        caller_drop(&c);
+    }
+}
+
+/* A stop ends all calls before it returns, and doesn't wait for a handler. */
+TEST(channel, a_stop_ends_all_calls_first)
+{
+    for (int local = 0; local < 2; local++) {
+        struct caller c;
+
+        caller_init(&c, nw_hold);
+        send_to(&c, local ? to_node(SELF) : to_address(ADDRESS));
+        caller_stop(&c);
+        CHECK(c.n_done_at_stop == 1 && c.call.err == E_CANCELED);
+        if (local)
+            nw_reply(c.w, 0);
+        caller_drop(&c);
+    }
+}

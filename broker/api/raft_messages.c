@@ -43,7 +43,7 @@ static void inbound_closed(struct conn_binding *binding)
     bool old = in->old;
 
     list_remove(&in->link);
-    heap_free(p->link->node->heap, in);
+    heap_free(p->transport->node->heap, in);
     if (!old)
         transport_peer_disconnected(p);
 }
@@ -91,7 +91,7 @@ static enum err identity_check(struct request *r, const char **why)
  * nothing arrives on it. */
 static bool connected(const struct transport_peer *p)
 {
-    int64_t now = loop_now(p->link->net);
+    int64_t now = loop_now(p->transport->net);
 
     if (p->state == TRANSPORT_PEER_CONNECTED)
         return true;
@@ -160,14 +160,14 @@ static void hello_take(struct request *r, struct transport_peer *p)
         return;
     }
     if (in)
-        in->heard_ns = loop_now(p->link->net);
+        in->heard_ns = loop_now(p->transport->net);
     if (!r->conn || in)
         return;
-    in = heap_alloc(p->link->node->heap, sizeof(*in));
+    in = heap_alloc(p->transport->node->heap, sizeof(*in));
     in->binding.cut = inbound_closed;
     in->peer = p;
     in->directory_id = said->directory_id;
-    in->heard_ns = loop_now(p->link->net);
+    in->heard_ns = loop_now(p->transport->net);
     incarnation_take(p, &said->incarnation_id);
     list_add(&p->inbound, &in->link);
     request_bind_connection(r, &in->binding);
@@ -246,7 +246,7 @@ static void in_taken(struct msg *msg)
 static void in_came(struct msg *msg)
 {
     struct raft_in *in = container_of(msg, struct raft_in, msg);
-    struct raft_transport *l = in->peer->link;
+    struct raft_transport *l = in->peer->transport;
 
     in->reads = l->stopping ||
                 l->ops.came(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
@@ -265,11 +265,11 @@ void raft_message(struct request *r)
         request_reply(r);
         return;
     }
-    binding->heard_ns = loop_now(binding->peer->link->net);
+    binding->heard_ns = loop_now(binding->peer->transport->net);
     in = arena_alloc(&r->arena, sizeof(*in));
     in->r = r;
     in->peer = binding->peer;
-    loop_call(r->net->loop, binding->peer->link->control, &in->msg, in_came, in_taken);
+    loop_call(r->net->loop, binding->peer->transport->control, &in->msg, in_came, in_taken);
 }
 
 /* ---- snapshots ---- */

@@ -12,7 +12,7 @@ struct auto_join {
     struct controller_channel *channel;
     struct uuid directory_id;
     struct timer timer;
-    struct channel_call call;
+    struct controller_call call;
     struct arena arena;
     bool asking, stopped;
 };
@@ -24,7 +24,7 @@ static void check_later(struct auto_join *j)
 
 /* ---- answers of the controller ---- */
 
-static enum err read_added(struct channel_call *c)
+static enum err read_added(struct controller_call *c)
 {
     const struct AddRaftVoterResponse *out = c->out;
     enum err err = err_of_wire(out->error_code);
@@ -32,7 +32,7 @@ static enum err read_added(struct channel_call *c)
     return err == E_NOT_LEADER_OR_FOLLOWER ? E_NOT_CONTROLLER : err;
 }
 
-static enum err read_removed(struct channel_call *c)
+static enum err read_removed(struct controller_call *c)
 {
     const struct RemoveRaftVoterResponse *out = c->out;
     enum err err = err_of_wire(out->error_code);
@@ -78,7 +78,7 @@ static const struct RemoveRaftVoterRequest *remove_in(struct auto_join *j, const
     return in;
 }
 
-static void answered(struct channel_call *c)
+static void answered(struct controller_call *c)
 {
     struct auto_join *j = c->arg;
 
@@ -110,14 +110,14 @@ static void check(struct timer *timer)
     }
     arena_reset(&j->arena);
     j->asking = true;
-    j->call = (struct channel_call){.api_key = old < 0 ? API_AddRaftVoter : API_RemoveRaftVoter,
-                                    .in = old < 0 ? (const void *)add_in(j)
-                                                  : (const void *)remove_in(j, &v.progress[old].directory_id),
-                                    .arena = &j->arena,
-                                    .timeout_ms = CALL_MS,
-                                    .read = old < 0 ? read_added : read_removed,
-                                    .done = answered,
-                                    .arg = j};
+    j->call = (struct controller_call){
+        .api_key = old < 0 ? API_AddRaftVoter : API_RemoveRaftVoter,
+        .in = old < 0 ? (const void *)add_in(j) : (const void *)remove_in(j, &v.progress[old].directory_id),
+        .arena = &j->arena,
+        .timeout_ms = CALL_MS,
+        .read = old < 0 ? read_added : read_removed,
+        .done = answered,
+        .arg = j};
     TRACE(j->node->io, quorum_joins,
           old < 0 ? "asks to join the voters" : "asks to remove its old directory from the voters");
     controller_channel_send(j->channel, &j->call);

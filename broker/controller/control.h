@@ -49,7 +49,7 @@ struct control_call {
     int32_t timeout_ms; /* 0 or less: 30 s */
     struct arena *arena;
     struct ctl_request ctl;
-    struct channel_call forwarded;
+    struct controller_call forwarded;
     struct addr peer; /* the client's address; its connection may end meanwhile */
     struct principal principal;
     struct quota_client quota_client;

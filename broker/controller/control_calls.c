@@ -49,7 +49,7 @@ static bool is_of_client(const struct control_call *call)
 }
 
 /* The remaining time is counted by the active controller. */
-static void call_forwarded(struct channel_call *forwarded)
+static void call_forwarded(struct controller_call *forwarded)
 {
     struct control_call *call = container_of(forwarded, struct control_call, forwarded);
 

@@ -44,7 +44,7 @@ static enum err principal_write(const struct principal *p, struct bytes *out)
 }
 
 /* The client's request as this broker has checked it, with its header but without its length. */
-static enum err envelope_make(struct channel_call *forwarded)
+static enum err envelope_make(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;
     const struct request *r = call->request;
@@ -71,7 +71,7 @@ static enum err envelope_make(struct channel_call *forwarded)
     return err;
 }
 
-static enum err envelope_read(struct channel_call *forwarded)
+static enum err envelope_read(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;
     const struct EnvelopeResponse *out = forwarded->out;
@@ -88,7 +88,7 @@ static enum err envelope_read(struct channel_call *forwarded)
 
 /* ---- the broker's own requests ---- */
 
-static enum err own_read(struct channel_call *forwarded)
+static enum err own_read(struct controller_call *forwarded)
 {
     const struct control_call *call = forwarded->arg;
     const struct proto_api *api = proto_api(forwarded->api_key);
@@ -103,12 +103,12 @@ static enum err own_read(struct channel_call *forwarded)
 
 void forward_call(struct control_call *call)
 {
-    call->forwarded = (struct channel_call){.api_key = call->request ? API_Envelope : call->handler->key,
-                                            .in = call->sent ? call->sent : call->in,
-                                            .arena = call->arena,
-                                            .make = call->request ? envelope_make : NULL,
-                                            .read = call->request ? envelope_read : own_read,
-                                            .arg = call};
+    call->forwarded = (struct controller_call){.api_key = call->request ? API_Envelope : call->handler->key,
+                                               .in = call->sent ? call->sent : call->in,
+                                               .arena = call->arena,
+                                               .make = call->request ? envelope_make : NULL,
+                                               .read = call->request ? envelope_read : own_read,
+                                               .arg = call};
     /* Answers for clients, such as that of DeleteAcls, don't depend on the size of the request. */
     if (call->handler->traits & FORWARDED)
         call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;

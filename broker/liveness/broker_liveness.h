@@ -60,7 +60,7 @@ void broker_liveness_fence_done(struct broker_liveness *w, int32_t id);
 /* Checks all brokers. Returns when to check again if nothing else happens; INT64_MAX: never. */
 int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms);
 
-/* Adds what is known of the broker to a decision's input, and learns from the answer to a heartbeat. */
+/* Adds what is known of the broker to a decision's input, and learns from the response to a heartbeat. */
 void broker_liveness_before_registration(struct broker_liveness *w, struct broker_registration *r,
                                          int64_t now_ms);
 void broker_liveness_before_heartbeat(struct broker_liveness *w, struct broker_heartbeat *b, int64_t now_ms);

@@ -9,7 +9,7 @@
 
 enum { CALL_MS = 2000 };
 _Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
-               "control.dead has room for all voters that are reported dead");
+               "control.dead has space for all voters that are reported dead");
 
 /* A connection to one voter. It belongs to net[0]. */
 struct voter_connection {

@@ -9,13 +9,13 @@
  *                                        └── again when the connection ended, or with a new epoch
  *
  * Voters:    those of the newest configuration, the active controller included.
- * Heartbeat: its CurrentMetadataOffset is -1, so it never unfences this broker, and the answer isn't used.
+ * Heartbeat: its CurrentMetadataOffset is -1, so it never unfences this broker, and the response isn't used.
  *            The active controller may close the connection to see whether the broker is alive; the broker
  *            reconnects after LIVENESS_RECONNECT_DELAY_MS.
- * Reports:   ops.voter_dead() is told that a voter is dead when the voter's port refuses connections, and that
- *            it isn't when it answers again or is no longer a voter.
+ * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as
+ *            alive when it responds again or is no longer a voter.
  * Loop:      the control loop calls and is called. Connections live on net[0].
- * Memory:    one connection and one request for each voter. There is room for LIVENESS_VOTERS_MAX voters, and
+ * Memory:    one connection and one request for each voter. There is space for LIVENESS_VOTERS_MAX voters, and
  *            former voters keep their place until the process ends. */
 #pragma once
 #include "broker/node/node.h"

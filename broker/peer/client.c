@@ -1,13 +1,13 @@
 /* Sends each call to the right node. A new call waits until the loop's next turn, so that no call ends inside
  * client_send(). Then it goes to the connection of its target node. If the target is unknown, the client
- * requests Metadata and the call waits for the answer. An answer to an earlier Metadata request doesn't count.
+ * requests Metadata and the call waits for the response. A response to an earlier Metadata request doesn't count.
  *
  * The client remembers the addresses of brokers until it closes. It remembers the controller and the partition
  * leaders until client_forget_leaders(). */
 #include "broker/node/node.h"
 #include "broker/peer/client_connection.h"
 
-/* The leaders of a topic's partitions, from a Metadata answer. */
+/* The leaders of a topic's partitions, from a Metadata response. */
 struct topic_leaders {
     struct slice name;
     enum err err;
@@ -33,7 +33,7 @@ static void call_expire(struct client_call *call)
 
     if (call->stage == CALL_SENT) {
         peer_fail(p, E_TIMEOUT); /* ends this call too */
-    } else if (call->stage != CALL_ANSWERED) {
+    } else if (call->stage != CALL_FINISHED) {
         if (call->stage == CALL_WAITING && p->state != PEER_READY)
             peer_fail(p, E_TIMEOUT);
         call_end(call, E_TIMEOUT);
@@ -170,7 +170,7 @@ static void topic_learn(struct client *c, const struct MetadataResponse_Metadata
 
     for (int i = 0; i < t->partitions.n; i++)
         if (t->partitions.v[i].partition_index < 0 || t->partitions.v[i].partition_index >= t->partitions.n)
-            n = 0; /* partitions must be numbered without gaps: ignore this answer */
+            n = 0; /* partitions must be numbered without gaps: ignore this response */
     l = heap_alloc(c->heap, sizeof(*l) + (size_t)n * sizeof(*l->leader) + t->name.len);
     l->err = t->error_code ? err_of_wire(t->error_code) : E_OK;
     l->n = n;
@@ -276,7 +276,7 @@ static void metadata_done(struct client_call *metadata_call)
         } else if (call->metadata_request == c->metadata_requests) {
             call->metadata_came = true;
             call_route(c, call);
-        } else { /* the call is newer than the answer */
+        } else { /* the call is newer than the response */
             list_remove(&call->link);
             list_add(&c->unrouted, &call->link);
             c->metadata_wanted = true;
@@ -286,7 +286,7 @@ static void metadata_done(struct client_call *metadata_call)
         metadata_send(c);
 }
 
-static bool topic_asked(const struct MetadataRequest *in, struct slice name)
+static bool topic_is_requested(const struct MetadataRequest *in, struct slice name)
 {
     for (int i = 0; i < in->topics.n; i++)
         if (slice_eq(in->topics.v[i].name, name))
@@ -318,7 +318,7 @@ static void metadata_send(struct client *c)
     list_each (it, &c->unrouted) {
         struct client_call *call = container_of(it, struct client_call, link);
 
-        if (call->route.target == CLIENT_LEADER && !topic_asked(in, call->route.topic))
+        if (call->route.target == CLIENT_LEADER && !topic_is_requested(in, call->route.topic))
             in->topics.v[in->topics.n++].name = arena_copy(&c->metadata_arena, call->route.topic);
     }
     in->allow_auto_topic_creation = false;
@@ -377,7 +377,7 @@ static bool client_ended(struct client *c)
     while (!list_empty(&c->all)) {
         struct client_call *call = container_of(c->all.next, struct client_call, all);
 
-        if (call->stage != CALL_SENT && call->stage != CALL_ANSWERED) {
+        if (call->stage != CALL_SENT && call->stage != CALL_FINISHED) {
             call_end(call, E_CANCELED);
             continue;
         }

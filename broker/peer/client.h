@@ -15,7 +15,7 @@
  *         response exceeds its limit; it is dropped, and the connection goes on).
  *
  * A tool is a chain of steps. Each step sends its requests in parallel and names the step that runs when all
- * have been answered.
+ * have their response.
  *
  *     static void list(void *arg)
  *     {
@@ -103,7 +103,7 @@ static inline struct client_route client_leader(struct slice topic, int32_t part
     return (struct client_route){.target = CLIENT_LEADER, .topic = topic, .partition = partition};
 }
 
-enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_LOCAL, CALL_ANSWERED };
+enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_LOCAL, CALL_FINISHED };
 
 struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
@@ -116,7 +116,7 @@ struct client_call {
     size_t response_more, records_max;
     void (*done)(struct client_call *call);
     void *arg;
-    /* the answer */
+    /* the response */
     enum err err;
     void *out;
     int16_t version;
@@ -130,7 +130,7 @@ struct client_call {
     int32_t correlation;
     int metadata_request; /* number of the Metadata request that will name the target */
     enum client_stage stage;
-    bool metadata_came; /* that request has been answered */
+    bool metadata_came; /* that request has its response */
     bool sending;       /* the socket still uses the request's bytes */
     struct bytes frame;
     struct part part;

@@ -10,21 +10,21 @@ static void peer_start(struct peer *p);
 
 /* ---- Sending ---- */
 
-/* A call ends when its answer has arrived and the socket has released the request. */
+/* A call ends when its response has arrived and the socket has released the request. */
 static void call_sent(struct out *out, enum err err)
 {
     struct client_call *call = container_of(out, struct client_call, sent);
 
     (void)err; /* the connection ends with the same error */
     call->sending = false;
-    if (call->stage == CALL_ANSWERED)
+    if (call->stage == CALL_FINISHED)
         call_end(call, call->err);
 }
 
-static void call_answered(struct client_call *call, enum err err)
+static void call_finish(struct client_call *call, enum err err)
 {
     list_remove(&call->link);
-    call->stage = CALL_ANSWERED;
+    call->stage = CALL_FINISHED;
     call->err = err;
     if (!call->sending)
         call_end(call, err);
@@ -87,14 +87,14 @@ static void peer_fail_list(struct list *calls, enum err why)
     list_init(&ended);
     list_take(&ended, calls); /* calls that `done` starts aren't among them */
     while (!list_empty(&ended))
-        call_answered(container_of(ended.next, struct client_call, link), why);
+        call_finish(container_of(ended.next, struct client_call, link), why);
 }
 
 /* ---- ApiVersions ---- */
 
 static void versions_done(struct client_call *call);
 
-static void peer_ask_versions(struct peer *p, int16_t version)
+static void peer_request_versions(struct peer *p, int16_t version)
 {
     struct client_call *call = &p->versions_call;
 
@@ -110,30 +110,30 @@ static void peer_ask_versions(struct peer *p, int16_t version)
                                  .peer = p};
     list_init(&call->link);
     list_init(&call->all);
-    p->state = PEER_ASKING;
+    p->state = PEER_VERSIONS;
     peer_transmit(p, call);
 }
 
-/* A node that lacks our version of ApiVersions answers in version 0 and lists its own. It is asked once more. */
+/* A node that lacks our version of ApiVersions responds in version 0 and lists its own. It is asked once more. */
 static void versions_done(struct client_call *call)
 {
     struct peer *p = call->peer;
-    const struct ApiVersionsResponse *answer = p->versions_call.out;
-    enum err err = call->err ? call->err : answer->error_code ? err_of_wire(answer->error_code) : E_OK;
+    const struct ApiVersionsResponse *response = p->versions_call.out;
+    enum err err = call->err ? call->err : response->error_code ? err_of_wire(response->error_code) : E_OK;
 
-    if (p->state != PEER_ASKING)
+    if (p->state != PEER_VERSIONS)
         return;
-    if (err == E_UNSUPPORTED_VERSION && !call->err && call->version > 0 && answer->api_keys.n == 1) {
-        int16_t max = answer->api_keys.v[0].max_version;
+    if (err == E_UNSUPPORTED_VERSION && !call->err && call->version > 0 && response->api_keys.n == 1) {
+        int16_t max = response->api_keys.v[0].max_version;
 
-        peer_ask_versions(p, max < call->version ? max : 0);
+        peer_request_versions(p, max < call->version ? max : 0);
         return;
     }
     if (err) {
         peer_fail(p, err);
         return;
     }
-    p->versions = answer;
+    p->versions = response;
     if (client_security_login(p->client->o.security))
         peer_login(p);
     else
@@ -152,7 +152,7 @@ void peer_ready(struct peer *p)
 
 /* ---- Receiving ---- */
 
-/* ApiVersions and SASL, which a server answers before it is trusted. */
+/* ApiVersions and SASL, which a server serves before it is trusted. */
 static bool is_setup(const struct peer *p, const struct client_call *call)
 {
     return call == &p->versions_call || call == &p->login_call;
@@ -213,7 +213,7 @@ static void frame_done(struct peer *p)
         peer_fail(p, E_MALFORMED);
         return;
     }
-    call_answered(call, err);
+    call_finish(call, err);
 }
 
 /* A response that is too large ends only its own call: the calls behind it may be those of other clients. */
@@ -231,7 +231,7 @@ static void frame_begin(struct peer *p)
     } else {
         p->got = 0;
         p->skip = size;
-        call_answered(call, E_MESSAGE_TOO_LARGE);
+        call_finish(call, E_MESSAGE_TOO_LARGE);
     }
 }
 
@@ -246,10 +246,10 @@ static size_t peer_fill(uint8_t *to, size_t want, struct slice in)
 
 static bool peer_is_open(const struct peer *p)
 {
-    return p->state == PEER_ASKING || p->state == PEER_LOGIN || p->state == PEER_READY;
+    return p->state == PEER_VERSIONS || p->state == PEER_LOGIN || p->state == PEER_READY;
 }
 
-static struct slice peer_room(struct sock *s)
+static struct slice peer_buffer(struct sock *s)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
 
@@ -263,7 +263,7 @@ static struct slice peer_room(struct sock *s)
 static void peer_came(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
-    struct slice in = slice_of(peer_room(s).p, len);
+    struct slice in = slice_of(peer_buffer(s).p, len);
 
     while (in.len && peer_is_open(p)) {
         size_t n;
@@ -296,7 +296,7 @@ static void peer_open(struct sock *s)
         return;
     timer_stop(&p->setup);
     p->silent = 0;
-    peer_ask_versions(p, ApiVersionsRequest_type.versions.last);
+    peer_request_versions(p, ApiVersionsRequest_type.versions.last);
 }
 
 static void peer_silent(struct timer *timer)
@@ -310,7 +310,7 @@ static void peer_silent(struct timer *timer)
 static void peer_closed(struct sock *s, enum err why);
 
 static const struct sock_ops peer_ops = {
-    .open = peer_open, .room = peer_room, .came = peer_came, .closed = peer_closed};
+    .open = peer_open, .room = peer_buffer, .came = peer_came, .closed = peer_closed};
 
 static void peer_dial(struct peer *p)
 {

@@ -15,7 +15,7 @@ enum {
     CLIENT_RETRY_NS = 100 * 1000 * 1000, /* between two questions for a leader that isn't elected yet */
 };
 
-enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_ASKING, PEER_LOGIN, PEER_READY, PEER_CLOSING };
+enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_VERSIONS, PEER_LOGIN, PEER_READY, PEER_CLOSING };
 
 struct peer_host {
     char *name;
@@ -34,7 +34,7 @@ struct peer {
     struct addr addrs[PEER_ADDRS_MAX];
     int n_addrs, addr;   /* tried in order */
     struct timer setup;  /* for the connection setup */
-    int silent;          /* addresses in a row that didn't answer in time */
+    int silent;          /* addresses in a row that didn't respond in time */
     enum err why;        /* why this side closes the connection */
     struct list waiting; /* calls, until the connection is ready */
     struct list pending; /* calls that were sent, in order */

@@ -3,7 +3,7 @@
 #include "proto/field.h"
 #include <proto_gen.h>
 
-/* The APIs that answer each item of one array independently of the others. */
+/* The APIs that handle each item of one array independently of the others. */
 static const struct divisible {
     int16_t key;
     const char *items, *results; /* the arrays in the request and in the response */
@@ -25,7 +25,7 @@ struct portions {
     int32_t elements;
     int32_t sent; /* items */
     struct proto_array joined;
-    int32_t room; /* of `joined` */
+    int32_t capacity; /* of `joined` */
 };
 
 static struct proto_array *array_of(const void *message, const struct proto_field *f)
@@ -70,11 +70,11 @@ static void results_add(struct portions *p, const struct proto_array *more)
 
     if (more->n <= 0)
         return;
-    if (to->n + more->n > p->room) {
+    if (to->n + more->n > p->capacity) {
         const void *old = to->v;
 
-        p->room = 2 * (to->n + more->n);
-        to->v = arena_alloc(p->whole.arena, (size_t)p->room * size);
+        p->capacity = 2 * (to->n + more->n);
+        to->v = arena_alloc(p->whole.arena, (size_t)p->capacity * size);
         if (old)
             memcpy(to->v, old, (size_t)to->n * size);
     }
@@ -82,7 +82,7 @@ static void results_add(struct portions *p, const struct proto_array *more)
     to->n += more->n;
 }
 
-static void portion_answered(struct client_call *call);
+static void portion_done(struct client_call *call);
 
 static void portion_send(struct client *c, struct client_call *call, struct portions *p,
                          struct proto_array items)
@@ -92,12 +92,12 @@ static void portion_send(struct client *c, struct client_call *call, struct port
     memcpy(in, p->whole.in, call->api->request->size);
     *array_of(in, p->items) = items;
     call->in = in;
-    call->done = portion_answered;
+    call->done = portion_done;
     call->arg = p;
     client_send(c, call);
 }
 
-static void portion_answered(struct client_call *call)
+static void portion_done(struct client_call *call)
 {
     struct portions *p = call->arg;
     struct client *c = call->client;

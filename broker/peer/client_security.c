@@ -36,7 +36,7 @@ static void credentials_drop(struct credentials *c)
 }
 
 static enum err login_read(struct io *io, const struct security_settings *settings, const char *mechanism,
-                           struct credentials *c, char *why, size_t room)
+                           struct credentials *c, char *why, size_t why_size)
 {
     const char *url = security_setting(settings, "sasl.oauthbearer.token.endpoint.url");
     struct bytes token;
@@ -48,15 +48,15 @@ static enum err login_read(struct io *io, const struct security_settings *settin
     while (token.len && token.p[token.len - 1] <= ' ')
         token.len--;
     if (err)
-        (void)snprintf(why, room, "sasl.oauthbearer.token.endpoint.url: %s", err_text(err));
+        (void)snprintf(why, why_size, "sasl.oauthbearer.token.endpoint.url: %s", err_text(err));
     else
-        err = sasl_login_read(settings, mechanism, bytes_slice(&token), &c->arena, why, room, &c->login);
+        err = sasl_login_read(settings, mechanism, bytes_slice(&token), &c->arena, why, why_size, &c->login);
     bytes_drop(&token);
     return err;
 }
 
 enum err client_security_renew(struct io *io, const struct security_settings *settings,
-                               struct client_security *s, char *why, size_t room)
+                               struct client_security *s, char *why, size_t why_size)
 {
     struct credentials *c = heap_alloc(s->heap, sizeof(*c));
     uint32_t n = atomic_load(&s->n);
@@ -64,9 +64,9 @@ enum err client_security_renew(struct io *io, const struct security_settings *se
 
     arena_init(&c->arena, s->heap, SIZE_MAX);
     if (s->encrypts)
-        err = tls_context_new(io, settings, false, why, room, &c->tls);
+        err = tls_context_new(io, settings, false, why, why_size, &c->tls);
     if (!err && s->mechanism)
-        err = login_read(io, settings, s->mechanism, c, why, room);
+        err = login_read(io, settings, s->mechanism, c, why, why_size);
     if (err) {
         credentials_drop(c);
         return err;
@@ -78,7 +78,7 @@ enum err client_security_renew(struct io *io, const struct security_settings *se
 }
 
 enum err client_security_new(struct io *io, const struct security_settings *settings, const char *protocol,
-                             const char *mechanism, char *why, size_t room, struct client_security **out)
+                             const char *mechanism, char *why, size_t why_size, struct client_security **out)
 {
     struct client_security *s;
     enum err err = E_OK;
@@ -88,7 +88,7 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
         return E_OK;
     if (strcmp(protocol, "SSL") != 0 && strcmp(protocol, "SASL_PLAINTEXT") != 0 &&
         strcmp(protocol, "SASL_SSL") != 0) {
-        (void)snprintf(why, room,
+        (void)snprintf(why, why_size,
                        "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, not %s",
                        protocol);
         return E_INVALID_CONFIG;
@@ -98,7 +98,7 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
     s->refs = 1;
     s->encrypts = strstr(protocol, "SSL") != NULL;
     s->mechanism = strstr(protocol, "SASL") ? heap_str(s->heap, SLICE(mechanism)) : NULL;
-    err = client_security_renew(io, settings, s, why, room);
+    err = client_security_renew(io, settings, s, why, why_size);
     if (err)
         client_security_unref(s);
     else

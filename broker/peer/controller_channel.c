@@ -19,7 +19,7 @@ struct controller_channel {
 /* ---- on the NET loop ---- */
 
 /* At least 1: 0 means that the request has no time limit. */
-static int32_t time_left_ms(const struct channel_call *c)
+static int32_t time_left_ms(const struct controller_call *c)
 {
     int64_t ms = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS;
 
@@ -27,7 +27,7 @@ static int32_t time_left_ms(const struct channel_call *c)
 }
 
 /* The timeout of one attempt. After it the call is sent again, to the leader of that time. */
-static int64_t attempt_timeout_ms(const struct channel_call *c)
+static int64_t attempt_timeout_ms(const struct controller_call *c)
 {
     int64_t left = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS + CHANNEL_GRACE_MS;
     int64_t most = config_int(c->channel->node->config, C_controller_socket_timeout_ms);
@@ -39,7 +39,7 @@ static int64_t attempt_timeout_ms(const struct channel_call *c)
 
 static enum err attempt_prepare(struct node_call *attempt)
 {
-    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
+    struct controller_call *c = container_of(attempt, struct controller_call, attempt);
     enum err err = c->make && !c->made ? c->make(c) : E_OK;
 
     if (err)
@@ -54,7 +54,7 @@ static enum err attempt_prepare(struct node_call *attempt)
 
 static void attempt_inspect(struct node_call *attempt)
 {
-    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
+    struct controller_call *c = container_of(attempt, struct controller_call, attempt);
 
     c->out = attempt->out;
     c->version = attempt->version;
@@ -66,12 +66,12 @@ static void attempt_inspect(struct node_call *attempt)
 
 static void call_ended(struct msg *msg)
 {
-    struct channel_call *c = container_of(msg, struct channel_call, msg);
+    struct controller_call *c = container_of(msg, struct controller_call, msg);
 
     c->done(c); /* may free c */
 }
 
-static void call_end(struct channel_call *c, enum err err)
+static void call_end(struct controller_call *c, enum err err)
 {
     list_remove(&c->link);
     timer_stop(&c->timer);
@@ -79,16 +79,16 @@ static void call_end(struct channel_call *c, enum err err)
     loop_post(c->channel->control, &c->msg, call_ended);
 }
 
-static void call_try(struct channel_call *c);
+static void call_try(struct controller_call *c);
 static void attempt_done(struct node_call *attempt);
 
 static void call_due(struct timer *timer)
 {
-    call_try(container_of(timer, struct channel_call, timer));
+    call_try(container_of(timer, struct controller_call, timer));
 }
 
 /* Waits for another leader, for the retry delay, or for the call's deadline. */
-static void call_wait(struct channel_call *c, int64_t until)
+static void call_wait(struct controller_call *c, int64_t until)
 {
     int64_t due = until > 0 && until < c->deadline ? until : c->deadline;
 
@@ -97,7 +97,7 @@ static void call_wait(struct channel_call *c, int64_t until)
     timer_set(c->channel->control, &c->timer, due);
 }
 
-static void call_try(struct channel_call *c)
+static void call_try(struct controller_call *c)
 {
     struct controller_channel *u = c->channel;
     int64_t now = loop_now(u->control);
@@ -129,7 +129,7 @@ static void call_try(struct channel_call *c)
     }
 }
 
-/* True if the call must be sent again, because there was no answer or the node isn't the controller. */
+/* True if the call must be sent again, because there was no response or the node isn't the controller. */
 static bool is_retriable(enum err err)
 {
     return err == E_NOT_CONTROLLER || err == E_REFUSED || err == E_RESET || err == E_EOF ||
@@ -138,7 +138,7 @@ static bool is_retriable(enum err err)
 
 static void attempt_done(struct node_call *attempt)
 {
-    struct channel_call *c = container_of(attempt, struct channel_call, attempt);
+    struct controller_call *c = container_of(attempt, struct controller_call, attempt);
 
     if (!is_retriable(attempt->err)) {
         call_end(c, attempt->err);
@@ -149,7 +149,7 @@ static void attempt_done(struct node_call *attempt)
     call_try(c);
 }
 
-void controller_channel_send(struct controller_channel *u, struct channel_call *c)
+void controller_channel_send(struct controller_channel *u, struct controller_call *c)
 {
     ASSERT(c->done && c->arena->max == SIZE_MAX);
     c->channel = u;
@@ -166,7 +166,7 @@ void controller_channel_send(struct controller_channel *u, struct channel_call *
 
 /* ---- changes of the leader ---- */
 
-/* A former leader that doesn't answer is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. */
+/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. */
 static void on_former_leader_silent(struct timer *timer)
 {
     struct controller_channel *u = container_of(timer, struct controller_channel, former_leader_timer);
@@ -175,7 +175,7 @@ static void on_former_leader_silent(struct timer *timer)
     if (u->ending)
         return;
     list_each (it, &u->sent) {
-        const struct channel_call *c = container_of(it, struct channel_call, link);
+        const struct controller_call *c = container_of(it, struct controller_call, link);
 
         if (c->to != u->leader && c->to != last)
             channel_cancel(u->channel, c->to);
@@ -190,7 +190,7 @@ static void try_waiting(struct controller_channel *u)
     list_init(&all);
     list_take(&all, &u->waiting);
     while (!list_empty(&all)) {
-        struct channel_call *c = list_first(&all, struct channel_call, link);
+        struct controller_call *c = list_first(&all, struct controller_call, link);
 
         list_remove(&c->link);
         call_try(c);

@@ -2,13 +2,13 @@
  *
  *   caller ── controller_channel_send ──► waits for a leader ──► NET loop: make, send ──► the active controller
  *     ▲                                        ▲                                             │
- *     └── done ◄── read ◄── answer ◄───────────┴── no answer, or NOT_CONTROLLER: again ◄─────┘
+ *     └── done ◄── read ◄── response ◄─────────┴── no response, or NOT_CONTROLLER: again ◄───┘
  *
  * Loop:    called on the control loop. `done` runs there too, but never before the function that was called has
  *          returned. `make` and `read` run on a NET loop.
  * Memory:  the caller keeps a call, with all it points to, until `done`. Callers limit how many calls there are.
- * Timeout: a call without an answer ends with E_REQUEST_TIMED_OUT. A call that has been sent may take
- *          CHANNEL_GRACE_MS longer: the controller has the same time limit, and its answer says more than this
+ * Timeout: a call without a response ends with E_REQUEST_TIMED_OUT. A call that has been sent may take
+ *          CHANNEL_GRACE_MS longer: the controller has the same time limit, and its response says more than this
  *          error. One attempt takes controller.socket.timeout.ms at most.
  * Retry:   a call whose response was lost is sent again with the remaining time. A new leader gets it at once,
  *          the same leader after the back-off. The controller then decides it again. */
@@ -17,12 +17,13 @@
 
 enum {
     CHANNEL_GRACE_MS = 2000,
-    FORMER_LEADER_WAIT_MS = 500, /* how long answers of a former leader are awaited once there is a new one */
+    FORMER_LEADER_WAIT_MS =
+        500, /* how long responses of a former leader are awaited once there is a new one */
 };
 
 struct controller_channel;
 
-struct channel_call {
+struct controller_call {
     /* filled by the caller */
     int16_t api_key;
     const void *in;
@@ -30,13 +31,13 @@ struct channel_call {
     int64_t timeout_ms;
     size_t response_more; /* as in struct node_call */
     /* fills `in` before the first attempt; NULL: it is filled already */
-    enum err (*make)(struct channel_call *c);
+    enum err (*make)(struct controller_call *c);
     int32_t *left_ms; /* a field of `in` that gets the remaining time before each attempt; NULL: none */
-    /* Returns the error in the answer. E_NOT_CONTROLLER: the call is sent again. */
-    enum err (*read)(struct channel_call *c);
-    void (*done)(struct channel_call *c);
+    /* Returns the error in the response. E_NOT_CONTROLLER: the call is sent again. */
+    enum err (*read)(struct controller_call *c);
+    void (*done)(struct controller_call *c);
     void *arg;
-    /* the answer */
+    /* the response */
     enum err err; /* E_NOT_CONTROLLER: `here` is set, or this node stops */
     bool here;    /* this node is the active controller: decide it locally */
     void *out;
@@ -58,7 +59,7 @@ struct controller_channel *controller_channel_new(struct node *node, struct loop
 void controller_channel_open(struct controller_channel *u, struct net_loop *net);
 /* The leader according to the quorum; -1: unknown. Also informs node->leader_apis. */
 void controller_channel_set_leader(struct controller_channel *u, int32_t leader);
-void controller_channel_send(struct controller_channel *u, struct channel_call *c);
+void controller_channel_send(struct controller_channel *u, struct controller_call *c);
 /* Ends all calls, also later ones, with E_NOT_CONTROLLER. Returns `call` when the NET loop isn't used any more. */
 void controller_channel_stop(struct controller_channel *u, struct msg *call);
 void controller_channel_drop(struct controller_channel *u);

@@ -5,7 +5,7 @@
 #include "broker/peer/client_security.h"
 #include <stdio.h>
 
-static enum err security_read(struct node *node, const struct config_peers *to, char *why, size_t room,
+static enum err security_read(struct node *node, const struct config_peers *to, char *why, size_t why_size,
                               struct client_security **out)
 {
     const struct listener_settings own = {.config = node->config,
@@ -19,7 +19,7 @@ static enum err security_read(struct node *node, const struct config_peers *to, 
     if (strncmp(to->protocol, "SASL", 4) == 0) /* it is GSSAPI by default, which many don't expect */
         (void)snprintf(choice, sizeof(choice), " (sasl.mechanism.%s.protocol=%s)", kind, to->mechanism);
     if (err)
-        (void)snprintf(why, room, "connections to listener %s of other nodes%s: %s", own.listener, choice,
+        (void)snprintf(why, why_size, "connections to listener %s of other nodes%s: %s", own.listener, choice,
                        reason);
     return err;
 }
@@ -29,11 +29,12 @@ const struct config_peers *dial_peers(const struct node *node, enum dial_to to)
     return to == DIAL_BROKERS ? config_brokers(node->config) : config_controllers(node->config);
 }
 
-enum err dial_security(struct node *node, char *why, size_t room)
+enum err dial_security(struct node *node, char *why, size_t why_size)
 {
-    enum err err = security_read(node, dial_peers(node, DIAL_CONTROLLERS), why, room, &node->to_controllers);
+    enum err err =
+        security_read(node, dial_peers(node, DIAL_CONTROLLERS), why, why_size, &node->to_controllers);
 
-    return err ? err : security_read(node, dial_peers(node, DIAL_BROKERS), why, room, &node->to_brokers);
+    return err ? err : security_read(node, dial_peers(node, DIAL_BROKERS), why, why_size, &node->to_brokers);
 }
 
 void dial_renew(struct node *node, const struct config *c, enum dial_to to)

@@ -10,7 +10,7 @@ enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
 
 /* Reads this node's certificates and logins for connections to
  * other nodes. On a DISK loop, before the first connection. */
-enum err dial_security(struct node *node, char *why, size_t room);
+enum err dial_security(struct node *node, char *why, size_t why_size);
 /* The listener of other nodes, and how they are connected to. */
 const struct config_peers *dial_peers(const struct node *node, enum dial_to to);
 /* The files or settings of dial_security() have changed: they are read again. c: the newest settings. */

@@ -6,7 +6,7 @@
  *                                                       │
  *   every NET loop: net_loop.controller ◄── a copy ─────┘
  *
- * Source:  the ApiVersions answer at the start of each connection, so it costs no extra request.
+ * Source:  the ApiVersions response at the start of each connection, so it costs no extra request.
  * Default: this node's own versions, until those of a leader are known, and whenever this node leads. While
  *          there is no leader, or the versions of a new leader aren't known yet, those of the previous leader
  *          stay in force.

@@ -35,7 +35,7 @@ static void probe_finished(struct msg *msg)
 
 /* ---- on the NET loop ---- */
 
-static struct slice socket_room(struct sock *s)
+static struct slice socket_buffer(struct sock *s)
 {
     (void)s;
     return SLICE_NULL;
@@ -70,7 +70,7 @@ static void on_timeout(struct timer *timer)
 }
 
 static const struct sock_ops ops = {
-    .open = socket_close, .room = socket_room, .came = socket_came, .closed = socket_closed};
+    .open = socket_close, .room = socket_buffer, .came = socket_came, .closed = socket_closed};
 
 static void dial(struct lookup *l)
 {

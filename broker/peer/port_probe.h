@@ -15,7 +15,7 @@ struct port_probe {
     int64_t timeout_ms;
     void (*done)(struct port_probe *k);
     void *arg;
-    bool refused; /* the result: the machine answers, and nothing listens on the port */
+    bool refused; /* the result: the machine responds, and nothing listens on the port */
     /* private */
     struct port_prober *prober;
     struct msg msg;

@@ -1,11 +1,11 @@
 /* Fetches the metadata log for observers (nodes that don't vote), and snapshots for observers and voters.
  *
- *     control loop ─► choose a voter ─► Fetch ─┬─ answer ───────────────────────────────► control loop
- *                         ▲                    └─ no answer, or refused: skip that voter for a while
+ *     control loop ─► choose a voter ─► Fetch ─┬─ response ─────────────────────────────► control loop
+ *                         ▲                    └─ no response, or refused: skip that voter for a while
  *                         └── at once, or by timer when all voters are skipped ◄──┘
  *
  * 1. struct log_fetch belongs to one loop at a time: to net[0] during a fetch, else to the control loop.
- * 2. If the control loop requests an offset again after an answer with records, those records were damaged.
+ * 2. If the control loop requests an offset again after a response with records, those records were damaged.
  *    Then another voter is asked.
  * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once.
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
@@ -62,7 +62,7 @@ struct metadata_fetch_client {
     struct net_loop *first; /* net[0]; the array of all loops belongs to the control loop and may move */
     struct loop *control, *net;
     struct uuid directory_id;
-    struct raft_transport *link;
+    struct raft_transport *transport;
     struct metadata_fetch_ops ops;
     bool stopping; /* set and read by the control loop */
     struct log_fetch log_fetch;
@@ -73,11 +73,11 @@ struct metadata_fetch_client {
     int n;
     int at;                 /* index of the voter that was asked last */
     int logged;             /* the voter that the log last named; -1: none */
-    int32_t leader;         /* as the last answer said; -1: none */
+    int32_t leader;         /* as the last response said; -1: none */
     struct backoff backoff; /* when all voters are skipped */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
     int64_t leaderless_since;
-    int64_t useful_offset; /* the offset at which the last answer had records; -1: it had none */
+    int64_t useful_offset; /* the offset at which the last response had records; -1: it had none */
     bool ending;
     struct msg stop;
     struct msg *stopped;
@@ -136,10 +136,10 @@ static void sources_from_metadata(struct metadata_fetch_client *f)
 
     if (config_voters(f->node->config, &n) && n > 0)
         return;
-    n = f->link ? raft_transport_addresses(f->link, known) : 0;
+    n = f->transport ? raft_transport_addresses(f->transport, known) : 0;
     for (int i = 0; i < n; i++)
         source_set_address(f, known[i].node, known[i].host, known[i].port);
-    if (!image || f->link || names.n == 0)
+    if (!image || f->transport || names.n == 0)
         return;
     for (struct image_controllers it = image_controllers_all(image); (c = image_controllers_next(&it));)
         for (int i = 0; i < c->reg.n_endpoints; i++)
@@ -165,7 +165,7 @@ static void sources_from_settings(struct metadata_fetch_client *f)
         source_add(f, -2 - i, servers.v[i]);
 }
 
-/* Prefers the leader, then the voter that answered last, then the next one. -1: all are skipped. */
+/* Prefers the leader, then the voter that responded last, then the next one. -1: all are skipped. */
 static int source_choose(const struct metadata_fetch_client *f)
 {
     int64_t now = loop_now(f->net);
@@ -274,7 +274,7 @@ static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const 
     }
 }
 
-/* Reads the answer for the metadata partition. After an error another voter is asked. */
+/* Reads the response for the metadata partition. After an error another voter is asked. */
 static enum err response_read(struct metadata_fetch_client *f, const struct FetchResponse *out)
 {
     struct log_fetch *q = &f->log_fetch;
@@ -426,7 +426,7 @@ void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, stru
 
 struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, struct loop *control,
                                                           const struct uuid *directory_id,
-                                                          struct raft_transport *link,
+                                                          struct raft_transport *transport,
                                                           const struct metadata_fetch_ops *ops)
 {
     struct metadata_fetch_client *f = heap_alloc(node->heap, sizeof(*f));
@@ -440,7 +440,7 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
     f->first = node->net[0];
     f->net = f->first->loop;
     f->directory_id = *directory_id;
-    f->link = link;
+    f->transport = transport;
     f->ops = *ops;
     f->leader = f->logged = -1;
     f->useful_offset = -1;

@@ -2,14 +2,14 @@
  *
  *     control loop                    net[0]
  *     metadata_fetch_log ───────────► Fetch from the leader, or from each voter in turn ──► a voter
- *     ops.fetched ◄────────────────── its answer; without one the next voter is asked
+ *     ops.fetched ◄────────────────── its response; without one the next voter is asked
  *
  * Loop:    the control loop calls and is called. Connections live on net[0].
- * Memory:  one fetch of the log and one piece of a snapshot at a time. An answer is lent for the callback.
- * Order:   each metadata_fetch_log() gets exactly one answer, however long that takes. After
+ * Memory:  one fetch of the log and one piece of a snapshot at a time. A response is lent for the callback.
+ * Order:   each metadata_fetch_log() gets exactly one response, however long that takes. After
  *          metadata_fetch_client_stop() there are none.
  * Address: controller.quorum.voters or controller.quorum.bootstrap.servers, and what voters say about their
- *          leader. If none of those answers, the registered addresses of controllers are tried. */
+ *          leader. If none of those responds, the registered addresses of controllers are tried. */
 #pragma once
 #include "broker/node/node.h"
 #include "quorum/quorum.h"
@@ -27,13 +27,13 @@ struct metadata_fetch_ops {
     void *arg;
 };
 
-/* net[0] runs. link: the transport of a controller, which must stop later; else NULL. */
+/* net[0] runs. transport: that of a controller, which must stop later; else NULL. */
 struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, struct loop *control,
                                                           const struct uuid *directory_id,
-                                                          struct raft_transport *link,
+                                                          struct raft_transport *transport,
                                                           const struct metadata_fetch_ops *ops);
 void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t epoch);
-/* from: who has the snapshot: quorum_fetched.node of the answer that named it, or the node id of a voter. */
+/* from: who has the snapshot: quorum_fetched.node of the response that named it, or the node id of a voter. */
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id,
                              int64_t at);
 /* Makes no more callbacks. net[0] must run until `call` is returned; f is freed then. */

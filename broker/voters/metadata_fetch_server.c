@@ -4,7 +4,7 @@
 
 struct known {
     struct known_observer who;
-    int32_t sent_leader, sent_epoch; /* as in the last answer; a change is reported at once */
+    int32_t sent_leader, sent_epoch; /* as in the last response; a change is reported at once */
 };
 
 struct observers {
@@ -42,7 +42,7 @@ static struct known *known_add(struct observers *f, const struct observer_fetch 
     return k;
 }
 
-/* True if the observer was last told of another leader or epoch. */
+/* True if the observer last received another leader or epoch. */
 static bool observer_note(struct observers *f, const struct observer_fetch *x, const struct quorum_view *v)
 {
     struct known *k;
@@ -79,7 +79,7 @@ static void fetch_deliver(struct msg *msg)
     x->done(x); /* may free x */
 }
 
-static void answer(struct observers *f, struct observer_fetch *x)
+static void respond(struct observers *f, struct observer_fetch *x)
 {
     struct quorum_view v = {.leader = -1, .epoch = -1};
     struct known *k = known_find(f, x);
@@ -96,7 +96,7 @@ static void answer(struct observers *f, struct observer_fetch *x)
     loop_return(&x->msg); /* x may be freed from now on */
 }
 
-/* Answers what can be answered without reading the log. */
+/* The error, if the fetch can be refused without reading the log. */
 static enum err refusal(const struct observers *f, const struct observer_fetch *x,
                         const struct quorum_view *v)
 {
@@ -107,9 +107,9 @@ static enum err refusal(const struct observers *f, const struct observer_fetch *
     return x->leader_epoch > v->epoch ? E_UNKNOWN_LEADER_EPOCH : E_OK;
 }
 
-/* True if the result is an answer; otherwise the fetch waits. Only the leader may answer that an offset lies
+/* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset lies
  * after the log's end. On another voter the records may just not have arrived yet. */
-static bool has_answer(const struct observers *f, struct observer_fetch *x)
+static bool has_response(const struct observers *f, struct observer_fetch *x)
 {
     const struct quorum_read *r = &x->read;
     bool outside = r->err == E_OFFSET_OUT_OF_RANGE;
@@ -137,15 +137,15 @@ static void read_done(struct quorum_read *r)
     struct quorum_view v;
 
     f->n_reading--;
-    if (has_answer(f, x) || x->last_look || f->ended) {
-        answer(f, x);
+    if (has_response(f, x) || x->last_try || f->ended) {
+        respond(f, x);
         return;
     }
     v = quorum_view(f->quorum);
     if (v.committed > r->committed) { /* more has committed meanwhile */
         read_log(f, x);
     } else if (v.leader != x->leader || v.epoch != x->epoch) {
-        answer(f, x);
+        respond(f, x);
     } else {
         list_add(&f->waiting, &x->link);
     }
@@ -166,11 +166,11 @@ static void on_timeout(struct timer *timer)
 {
     struct observer_fetch *x = container_of(timer, struct observer_fetch, timer);
 
-    x->last_look = true;
+    x->last_try = true;
     if (list_empty(&x->link)) /* a read for it is in progress */
         return;
     list_remove(&x->link);
-    answer(x->node->observers, x);
+    respond(x->node->observers, x);
 }
 
 static void fetch_run(struct msg *msg)
@@ -179,27 +179,27 @@ static void fetch_run(struct msg *msg)
     struct observers *f = x->node->observers;
     struct quorum_view v = {.leader = -1, .epoch = -1};
     int64_t ms = x->wait_ms < OBSERVER_WAIT_MAX_MS ? x->wait_ms : OBSERVER_WAIT_MAX_MS;
-    bool news;
+    bool changed;
 
     list_init(&x->link);
     x->timer = (struct timer){.fire = on_timeout};
     if (f->quorum)
         v = quorum_view(f->quorum);
-    news = observer_note(f, x, &v);
+    changed = observer_note(f, x, &v);
     x->leader = v.leader;
     x->epoch = v.epoch;
     x->err = refusal(f, x, &v);
-    x->last_look = ms <= 0 || news;
+    x->last_try = ms <= 0 || changed;
     if (x->err || f->ended) {
-        answer(f, x);
+        respond(f, x);
         return;
     }
     if (ms > 0)
         timer_set(f->control, &x->timer, loop_now(f->control) + ms * NS_PER_MS);
     if (f->quorum && v.n_voters > 0) /* its files are open */
         read_log(f, x);
-    else if (x->last_look)
-        answer(f, x);
+    else if (x->last_try)
+        respond(f, x);
     else
         list_add(&f->waiting, &x->link);
 }
@@ -229,11 +229,11 @@ void observers_wake(struct observers *f)
         list_remove(it);
         if (v.failed) {
             x->err = E_NOT_LEADER_OR_FOLLOWER;
-            answer(f, x);
+            respond(f, x);
         } else if (v.committed > x->offset) {
             read_log(f, x);
         } else if (v.leader != x->leader || v.epoch != x->epoch) {
-            answer(f, x);
+            respond(f, x);
         } else {
             list_add(&f->waiting, it);
         }
@@ -262,7 +262,7 @@ void observers_stop(struct observers *f)
     f->ended = true;
     list_each_safe (it, &f->waiting) {
         list_remove(it);
-        answer(f, container_of(it, struct observer_fetch, link));
+        respond(f, container_of(it, struct observer_fetch, link));
     }
 }
 

@@ -29,7 +29,7 @@ struct observer_fetch {
     size_t max_bytes;
     void (*done)(struct observer_fetch *f);
     void *arg;
-    /* The answer. err: E_FENCED_LEADER_EPOCH, E_UNKNOWN_LEADER_EPOCH, E_NOT_LEADER_OR_FOLLOWER (this node
+    /* The response. err: E_FENCED_LEADER_EPOCH, E_UNKNOWN_LEADER_EPOCH, E_NOT_LEADER_OR_FOLLOWER (this node
      * isn't a voter, or its log has failed), E_OFFSET_OUT_OF_RANGE (this node leads and its log ends
      * earlier), E_KAFKA_STORAGE_ERROR. */
     enum err err;
@@ -40,7 +40,7 @@ struct observer_fetch {
     struct msg msg;
     struct list link;
     struct timer timer;
-    bool last_look;
+    bool last_try;
 };
 
 struct observers;

@@ -1,4 +1,4 @@
-/* Builds Fetch and FetchSnapshot requests for the metadata log, and reads their answers. On the controller
+/* Builds Fetch and FetchSnapshot requests for the metadata log, and reads their responses. On the controller
  * listeners the metadata log is a topic with a fixed id. Observers and tools send both requests. A voter that
  * fell behind sends FetchSnapshot. */
 #pragma once
@@ -20,7 +20,7 @@ struct FetchSnapshotResponse;
     } /* AAAAAAAAAAAAAAAAAAAAAQ */
 
 enum {
-    METADATA_FETCH_BYTES = 64 << 10, /* of one answer, which a follower processes in one callback */
+    METADATA_FETCH_BYTES = 64 << 10, /* of one response, which a follower processes in one callback */
     SNAPSHOT_PIECE_BYTES = 1 << 20   /* the same, of a snapshot */
 };
 
@@ -33,12 +33,12 @@ struct metadata_reader {
 /* Asks for the log from `offset` on. epoch: that of the record before `offset`. */
 struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metadata_reader *reader,
                                             int64_t offset, int32_t epoch, int32_t max_bytes);
-/* Finds the answer's only partition, and returns its error. *p is NULL after E_MALFORMED and after an error
- * of the whole answer. */
+/* Finds the response's only partition, and returns its error. *p is NULL after E_MALFORMED and after an error
+ * of the whole response. */
 enum err metadata_fetch_read(const struct FetchResponse *out, const struct FetchResponse_PartitionData **p);
 
 struct FetchSnapshotRequest *snapshot_request(struct arena *a, const struct metadata_reader *reader,
                                               struct snapshot_id id, int64_t at, int32_t max_bytes);
-/* Returns the node's error, or E_MALFORMED if the answer is about something else. */
+/* Returns the node's error, or E_MALFORMED if the response is about something else. */
 enum err snapshot_piece_read(const struct FetchSnapshotResponse *out, struct snapshot_id id, int64_t at,
                              int64_t *size, struct slice *piece);

@@ -1,6 +1,6 @@
 /* Checks the new voter of an AddRaftVoter request before the quorum adds it. The active controller connects to
- * the address in the request. The response to ApiVersions tells whether the node there supports the quorum's
- * kraft.version. The response to RaftHello, sent with VoterId -1, tells its node id and directory id. */
+ * the address in the request. The response to ApiVersions shows whether the node there supports the quorum's
+ * kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory id. */
 #include "base/call.h"
 #include "broker/voters/raft_transport_internal.h"
 #include "metadata/features.h"
@@ -57,7 +57,7 @@ static enum err refuse_address(struct voter_check *v)
 
 static enum err result_of(struct voter_check *v)
 {
-    if (v->link->ending)
+    if (v->transport->ending)
         return E_NOT_CONTROLLER;
     switch (v->call.err) {
     case E_OK:
@@ -91,14 +91,14 @@ static void check_run(struct msg *call)
         return;
     }
     dial_text(v->at, v->host, v->port);
-    raft_hello_fill(v->link, -1, &v->hello);
+    raft_hello_fill(v->transport, -1, &v->hello);
     v->call = (struct node_call){.to = to_address(v->at),
                                  .api_key = API_RaftHello,
                                  .in = &v->hello,
                                  .arena = &v->arena,
                                  .timeout_ms = v->timeout_ms,
                                  .done = hello_done};
-    channel_send(v->link->queries, &v->call);
+    channel_send(v->transport->queries, &v->call);
 }
 
 /* ---- on the control loop ---- */
@@ -114,7 +114,7 @@ static void check_done(struct msg *call)
 void voter_check(struct raft_transport *l, struct voter_check *v)
 {
     ASSERT(!l->stopping && v->timeout_ms > 0);
-    v->link = l;
+    v->transport = l;
     v->why[0] = 0;
     arena_init(&v->arena, l->node->heap, SIZE_MAX);
     loop_call(l->control, l->net, &v->msg, check_run, check_done);

@@ -37,7 +37,7 @@ struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node
     if (p || l->n == RAFT_PEERS_MAX)
         return p;
     p = heap_alloc(l->node->heap, sizeof(*p));
-    p->link = l;
+    p->transport = l;
     p->node = node;
     raft_backoff_init(l, &p->backoff, transport_peer_retry);
     list_init(&p->inbound);
@@ -65,7 +65,7 @@ void transport_peers_drop(struct raft_transport *l)
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port)
 {
     struct peer_address *at = &p->addresses[source];
-    struct heap *heap = p->link->node->heap;
+    struct heap *heap = p->transport->node->heap;
 
     if (host.len == 0 || host.len > DIAL_HOST_MAX || memchr(host.p, 0, host.len) || port == 0)
         return false;
@@ -80,7 +80,7 @@ bool peer_address_set(struct transport_peer *p, enum address_source source, stru
 /* Finds the address in the peer's registration. */
 static bool registered_address(const struct transport_peer *p, struct peer_address *out)
 {
-    const struct raft_transport *l = p->link;
+    const struct raft_transport *l = p->transport;
     const struct image *image = l->first->image;
     const struct image_controller *c = image ? image_controller(image, p->node) : NULL;
 
@@ -196,7 +196,7 @@ void known_controllers_fill(const struct raft_transport *l, struct arena *a, str
 
 void known_controllers_learn(struct raft_transport *l, const struct RaftHelloResponse *out, struct slice host)
 {
-    bool news = false;
+    bool changed = false;
 
     for (int i = 0; i < out->controllers.n; i++) {
         const struct RaftHelloResponse_Controller *c = &out->controllers.v[i];
@@ -207,10 +207,10 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
             !peer_address_set(p, itself ? ADDRESS_FROM_ITSELF : ADDRESS_FROM_OTHERS,
                               itself && c->host.len == 0 ? host : c->host, c->port))
             continue;
-        news = true;
+        changed = true;
         transport_peer_connect(p);
     }
-    if (news)
+    if (changed)
         l->search.backoff.failures = 0;
 }
 
@@ -258,7 +258,7 @@ static void search_done(struct node_call *call)
               out->error_message.len ? (const char *)out->error_message.p : "");
     else if (out && client_parse_address(SLICE(call->to.address), &host, &port))
         known_controllers_learn(l, out, host);
-    l->search.asking = false;
+    l->search.calling = false;
     controller_search_run(l);
 }
 
@@ -277,7 +277,7 @@ static void search_send(struct timer *timer)
                                  .in = &q->hello,
                                  .arena = &q->arena,
                                  .done = search_done};
-    q->asking = true;
+    q->calling = true;
     channel_send(l->queries, &q->call);
 }
 
@@ -285,7 +285,7 @@ void controller_search_run(struct raft_transport *l)
 {
     struct controller_search *q = &l->search;
 
-    if (q->asking || l->ending)
+    if (q->calling || l->ending)
         return;
     if (!voters_missing(l))
         backoff_reset(&q->backoff);

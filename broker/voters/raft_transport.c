@@ -38,7 +38,7 @@ struct peer_event {
 
 static void directory_learned(struct transport_peer *p, const struct uuid *directory_id)
 {
-    struct raft_transport *l = p->link;
+    struct raft_transport *l = p->transport;
 
     if (!p->listed)
         l->known_peers[l->n_known_peers++] = p;
@@ -51,7 +51,7 @@ static void event_run(struct msg *msg)
 {
     struct peer_event *t = container_of(msg, struct peer_event, msg);
     struct transport_peer *p = t->peer;
-    struct raft_transport *l = p->link;
+    struct raft_transport *l = p->transport;
 
     if (t->event == EVENT_HELLO)
         directory_learned(p, &t->directory_id);
@@ -66,12 +66,12 @@ static void event_run(struct msg *msg)
 
 static void event_post(struct transport_peer *p, enum peer_event_type event)
 {
-    struct peer_event *t = heap_alloc(p->link->node->heap, sizeof(*t));
+    struct peer_event *t = heap_alloc(p->transport->node->heap, sizeof(*t));
 
     t->peer = p;
     t->event = event;
     t->directory_id = p->directory_id;
-    loop_post(p->link->control, &t->msg, event_run);
+    loop_post(p->transport->control, &t->msg, event_run);
 }
 
 static void directory_set(struct transport_peer *p, const struct uuid *directory_id)
@@ -88,7 +88,7 @@ static void check_dead(struct transport_peer *p)
     if (!p->refused || p->n_inbound > 0 || p->dead)
         return;
     p->dead = true;
-    TRACE(p->link->node->io, controller_dead, p->node);
+    TRACE(p->transport->node->io, controller_dead, p->node);
     event_post(p, EVENT_DEAD);
 }
 
@@ -109,7 +109,7 @@ void transport_peer_retry(struct timer *timer)
 
 static void retry_in(struct transport_peer *p, int64_t ms)
 {
-    timer_set(p->link->net, &p->backoff.timer, loop_now(p->link->net) + ms * NS_PER_MS);
+    timer_set(p->transport->net, &p->backoff.timer, loop_now(p->transport->net) + ms * NS_PER_MS);
 }
 
 /* The hello has failed, and the caller has set the timer for the next one. */
@@ -117,7 +117,7 @@ static void hello_failed(struct transport_peer *p)
 {
     p->tries++;
     p->state = TRANSPORT_PEER_IDLE;
-    controller_search_run(p->link);
+    controller_search_run(p->transport);
 }
 
 /* True if the other end is the expected node and accepts this one. Otherwise the reason is logged. */
@@ -128,7 +128,7 @@ static bool hello_accepted(struct transport_peer *p, const struct RaftHelloRespo
 
     if (!out->error_code && !other)
         return true;
-    TRACE(p->link->node->io, controller_rejects_node, p->node, (int)why.len,
+    TRACE(p->transport->node->io, controller_rejects_node, p->node, (int)why.len,
           why.len ? (const char *)why.p : "");
     return false;
 }
@@ -136,10 +136,10 @@ static bool hello_accepted(struct transport_peer *p, const struct RaftHelloRespo
 static void hello_done(struct node_call *call)
 {
     struct transport_peer *p = container_of(call, struct transport_peer, call);
-    struct raft_transport *l = p->link;
+    struct raft_transport *l = p->transport;
     const struct RaftHelloResponse *out = call->out;
 
-    p->asking = false;
+    p->calling = false;
     if (l->ending)
         return;
     p->refused = call->err == E_REFUSED && !p->from_others;
@@ -175,22 +175,22 @@ static void probe_done(struct node_call *call)
 {
     struct transport_peer *p = container_of(call, struct transport_peer, call);
 
-    p->asking = false;
-    if (p->link->ending)
+    p->calling = false;
+    if (p->transport->ending)
         return;
     /* connection_ended() retries; or the connection was lost meanwhile */
     if (call->err || p->state != TRANSPORT_PEER_CONNECTED) {
         transport_peer_connect(p);
         return;
     }
-    known_controllers_learn(p->link, call->out, SLICE_NULL);
+    known_controllers_learn(p->transport, call->out, SLICE_NULL);
     retry_in(p, RAFT_PROBE_MS);
 }
 
 /* A peer that closes each new connection at once is dialled after a delay. */
 static void connection_lost(struct transport_peer *p)
 {
-    struct raft_transport *l = p->link;
+    struct raft_transport *l = p->transport;
     bool soon = loop_now(l->net) - p->up_at < p->backoff.first_ms * NS_PER_MS, again = soon && p->ended_soon;
 
     if (p->state != TRANSPORT_PEER_CONNECTED)
@@ -216,25 +216,25 @@ static void hello_send(struct transport_peer *p, void (*done)(struct node_call *
     struct peer_address at;
     bool from_others;
 
-    ASSERT(!p->asking);
-    p->asking = true;
+    ASSERT(!p->calling);
+    p->calling = true;
     timer_stop(&p->backoff.timer);
     arena_reset(&p->arena);
-    raft_hello_fill(p->link, p->node, &p->hello);
+    raft_hello_fill(p->transport, p->node, &p->hello);
     p->call = (struct node_call){
         .to = to_node(p->node), .api_key = API_RaftHello, .in = &p->hello, .arena = &p->arena, .done = done};
     if (peer_address_find(p, &at, &from_others))
         p->call.to = to_node_at(p->node, peer_address_text(&at, &p->arena));
-    channel_send(p->link->messages, &p->call);
+    channel_send(p->transport->messages, &p->call);
 }
 
 void transport_peer_connect(struct transport_peer *p)
 {
-    struct raft_transport *l = p->link;
+    struct raft_transport *l = p->transport;
     struct peer_address at;
 
     controller_search_run(l);
-    if (l->ending || p->asking || p->state != TRANSPORT_PEER_IDLE ||
+    if (l->ending || p->calling || p->state != TRANSPORT_PEER_IDLE ||
         !peer_address_find(p, &at, &p->from_others))
         return;
     p->state = TRANSPORT_PEER_HELLO;
@@ -243,7 +243,7 @@ void transport_peer_connect(struct transport_peer *p)
 
 void transport_peer_verify(struct transport_peer *p)
 {
-    if (p->asking || p->link->ending)
+    if (p->calling || p->transport->ending)
         return;
     if (p->state == TRANSPORT_PEER_CONNECTED)
         hello_send(p, probe_done);
@@ -263,7 +263,7 @@ void transport_peer_said_hello(struct transport_peer *p, const struct uuid *dire
 void transport_peer_disconnected(struct transport_peer *p)
 {
     ASSERT(p->n_inbound > 0);
-    if (--p->n_inbound > 0 || p->link->ending)
+    if (--p->n_inbound > 0 || p->transport->ending)
         return;
     check_dead(p);
     transport_peer_connect(p);
@@ -273,7 +273,7 @@ void transport_peer_disconnected(struct transport_peer *p)
 
 struct voters_message {
     struct msg msg;
-    struct raft_transport *link;
+    struct raft_transport *transport;
     int n;
     int32_t nodes[RAFT_PEERS_MAX];
 };
@@ -281,7 +281,7 @@ struct voters_message {
 static void voters_run(struct msg *msg)
 {
     struct voters_message *v = container_of(msg, struct voters_message, msg);
-    struct raft_transport *l = v->link;
+    struct raft_transport *l = v->transport;
 
     for (int i = 0; i < l->n && !l->ending; i++)
         l->peers[i]->wanted = l->peers[i]->addresses[ADDRESS_FROM_SETTINGS].port != 0;
@@ -303,7 +303,7 @@ void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, i
     struct voters_message *v = heap_alloc(l->node->heap, sizeof(*v));
 
     ASSERT(n <= RAFT_PEERS_MAX);
-    v->link = l;
+    v->transport = l;
     v->n = n;
     memcpy(v->nodes, nodes, (size_t)n * sizeof(*nodes));
     loop_post(l->net, &v->msg, voters_run);
@@ -311,7 +311,7 @@ void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, i
 
 struct address_message {
     struct msg msg;
-    struct raft_transport *link;
+    struct raft_transport *transport;
     int32_t node;
     uint16_t port;
     size_t len;
@@ -321,7 +321,7 @@ struct address_message {
 static void address_run(struct msg *msg)
 {
     struct address_message *at = container_of(msg, struct address_message, msg);
-    struct raft_transport *l = at->link;
+    struct raft_transport *l = at->transport;
     struct transport_peer *p =
         l->ending || at->node < 0 || at->node == l->node->id ? NULL : transport_peer_add(l, at->node);
 
@@ -334,7 +334,7 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
 {
     struct address_message *at = heap_alloc(l->node->heap, sizeof(*at) + host.len);
 
-    at->link = l;
+    at->transport = l;
     at->node = node;
     at->port = port;
     at->len = host.len;
@@ -363,10 +363,10 @@ static void send_finished(struct msg *msg)
     p->n_waiting--;
     p->bytes_waiting -= s->len;
     arena_drop(&s->arena);
-    heap_free(p->link->node->heap, s);
+    heap_free(p->transport->node->heap, s);
 }
 
-/* The peer answered a message, but doesn't know this connection: say hello again. */
+/* The peer responded to a message, but doesn't know this connection: say hello again. */
 static void send_done(struct node_call *call)
 {
     struct raft_send *s = container_of(call, struct raft_send, call);
@@ -381,7 +381,7 @@ static void send_run(struct msg *msg)
 {
     struct raft_send *s = container_of(msg, struct raft_send, msg);
 
-    if (s->peer->state != TRANSPORT_PEER_CONNECTED || s->peer->link->ending) {
+    if (s->peer->state != TRANSPORT_PEER_CONNECTED || s->peer->transport->ending) {
         loop_return(&s->msg);
         return;
     }
@@ -391,7 +391,7 @@ static void send_run(struct msg *msg)
                                  .in = &s->in,
                                  .arena = &s->arena,
                                  .done = send_done};
-    channel_send(s->peer->link->messages, &s->call);
+    channel_send(s->peer->transport->messages, &s->call);
 }
 
 static struct transport_peer *reported_peer(const struct raft_transport *l, int32_t node)

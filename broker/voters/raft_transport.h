@@ -3,7 +3,7 @@
  *     control loop             net[0]                                        net[0]              control loop
  *     raft_transport_send ──► one connection per controller (peer/channel.h) ─► api/raft_messages.c ──► ops.came
  *          ▲                  first RaftHello, then Raft messages             checks the hello          │
- *          └── the message no longer counts as waiting ◄──────────── answer ◄──────────────────────────┘
+ *          └── the message no longer counts as waiting ◄──────────response ◄──────────────────────────┘
  *
  * Peers:   any controller of this cluster may connect. Its hello names the cluster, its node id and its
  *          metadata directory. This node dials the voters, the nodes in controller.quorum.voters, and every
@@ -15,7 +15,7 @@
  * Loop:    the control loop calls and is called. The connections live on net[0]; an incoming
  *          one moves there with its hello. So one loop sees both directions of each peer.
  * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_BYTES and RAFT_TRANSPORT_MESSAGES
- *          wait for the answers of one peer. A peer answers once its control loop has taken the message.
+ *          wait for the responses of one peer. A peer responds once its control loop has taken the message.
  * Order:   messages to one peer arrive in order or not at all. Nothing is sent twice; the quorum repeats what
  *          it needs. ops.hello comes before any message of that peer.
  * Failure: a peer is reported dead when its connections have ended and its port refuses. A peer that is
@@ -60,7 +60,7 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
  * `host`, until `done`, which never runs inside the call.
  *
  *     E_OK                  that node listens there with that directory, in this cluster, and supports kraft_version
- *     E_REQUEST_TIMED_OUT   no answer within timeout_ms: refused, silent, or no such host
+ *     E_REQUEST_TIMED_OUT   no response within timeout_ms: refused, silent, or no such host
  *     E_INVALID_REQUEST     another node, directory or cluster; not a controller; another kraft.version; bad address
  *     E_NOT_CONTROLLER      the transport stops
  *
@@ -75,7 +75,7 @@ struct voter_check {
     void (*done)(struct voter_check *v, enum err err);
     char why[QUORUM_WHY_MAX];
     /* private to the transport */
-    struct raft_transport *link;
+    struct raft_transport *transport;
     struct msg msg;
     struct node_call call;
     struct RaftHelloRequest hello;

@@ -26,14 +26,14 @@ enum transport_peer_state { TRANSPORT_PEER_IDLE, TRANSPORT_PEER_HELLO, TRANSPORT
 
 /* What this node knows about another controller. */
 struct transport_peer {
-    struct raft_transport *link;
+    struct raft_transport *transport;
     int32_t node;
     /* ---- net[0] ---- */
     enum transport_peer_state state;
     struct node_call call; /* the hello */
     struct RaftHelloRequest hello;
     struct arena arena;
-    bool asking;            /* the hello is in progress */
+    bool calling;           /* the hello is in progress */
     struct backoff backoff; /* its timer also starts the probes */
     int64_t up_at;
     bool ended_soon; /* the last connection ended soon after the hello */
@@ -57,7 +57,7 @@ struct transport_peer {
 
 /* Asks a node for the addresses of the other controllers. */
 struct controller_search {
-    bool asking; /* the call is in progress */
+    bool calling; /* the call is in progress */
     struct node_call call;
     struct RaftHelloRequest hello;
     struct arena arena;
@@ -98,7 +98,7 @@ bool peer_address_set(struct transport_peer *p, enum address_source source, stru
 /* The address to dial next, lent for this callback. from_others: other controllers gave it. False: unknown. */
 bool peer_address_find(const struct transport_peer *p, struct peer_address *out, bool *from_others);
 const char *peer_address_text(const struct peer_address *at, struct arena *a); /* host:port */
-/* Learns from the answer to a hello: who answered, and where other controllers are. `host` is the dialled
+/* Learns from the response to a hello: who responded, and where other controllers are. `host` is the dialled
  * host. */
 void known_controllers_learn(struct raft_transport *l, const struct RaftHelloResponse *out,
                              struct slice host);

@@ -10,7 +10,7 @@
 
 enum { SELF = 3, LEADER = 5, OTHER = 6, DEAD = 7, SILENT = 8, LIKES = 41 };
 
-struct climber {
+struct caller {
     struct net_world *w;
     struct io *io;
     struct node node;
@@ -21,7 +21,7 @@ struct climber {
     struct free_list free_list;
     struct image *image;
     struct small_world settings;
-    struct channel_call call;
+    struct controller_call call;
     struct arena arena;
     struct MetadataRequest in;
     struct msg ended_msg;
@@ -33,14 +33,14 @@ struct climber {
 
 static void on_net(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     c->net = (struct net_loop){
         .node = &c->node, .loop = loop, .image = c->image, .names = {.io = c->io, .net = loop}};
     c->nets[0] = &c->net;
 }
 
-static void controller_add(struct climber *c, int32_t id, const char *host, uint16_t port)
+static void controller_add(struct caller *c, int32_t id, const char *host, uint16_t port)
 {
     const struct endpoint at = {.name = SLICE("CONTROLLER"), .host = SLICE(host), .port = port};
     const struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER,
@@ -51,7 +51,7 @@ static void controller_add(struct climber *c, int32_t id, const char *host, uint
 
 static void begin(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     c->control = loop;
     c->node.io = c->io;
@@ -72,17 +72,17 @@ static void begin(struct loop *loop, void *arg)
 
 static void open_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     c->node.net = c->nets;
     c->node.n_net = 1;
     controller_channel_open(c->channel, &c->net);
 }
 
-static void climber_init(struct climber *c, uint64_t seed, void (*answers)(struct request *r))
+static void caller_init(struct caller *c, uint64_t seed, void (*handler)(struct request *r))
 {
-    *c = (struct climber){.w = nw_new(seed)};
-    c->w->run = answers;
+    *c = (struct caller){.w = nw_new(seed)};
+    c->w->run = handler;
     c->io = sim_node(c->w->sim, 2);
     c->node.config = small_config(
         &c->settings, "controller.listener.names=CONTROLLER\ncontroller.socket.timeout.ms=3000\n");
@@ -93,47 +93,47 @@ static void climber_init(struct climber *c, uint64_t seed, void (*answers)(struc
 
 static void leader_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
     controller_channel_set_leader(c->channel, c->leader);
 }
 
-static void leads(struct climber *c, int32_t id)
+static void leads(struct caller *c, int32_t id)
 {
     c->leader = id;
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, leader_run, c));
 }
 
-static enum err read_answer(struct channel_call *call)
+static enum err read_response(struct controller_call *call)
 {
     const struct MetadataResponse *out = call->out;
 
     return out->controller_id == LIKES ? E_OK : E_NOT_CONTROLLER;
 }
 
-static void call_done(struct channel_call *call)
+static void call_done(struct controller_call *call)
 {
-    ((struct climber *)call->arg)->done = true;
+    ((struct caller *)call->arg)->done = true;
 }
 
 static void ask_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     proto_defaults(&MetadataRequest_type, &c->in);
     c->done = false;
-    c->call = (struct channel_call){.api_key = API_Metadata,
-                                    .in = &c->in,
-                                    .arena = &c->arena,
-                                    .timeout_ms = c->timeout_ms,
-                                    .left_ms = &c->left_ms,
-                                    .read = read_answer,
-                                    .done = call_done,
-                                    .arg = c};
+    c->call = (struct controller_call){.api_key = API_Metadata,
+                                       .in = &c->in,
+                                       .arena = &c->arena,
+                                       .timeout_ms = c->timeout_ms,
+                                       .left_ms = &c->left_ms,
+                                       .read = read_response,
+                                       .done = call_done,
+                                       .arg = c};
     controller_channel_send(c->channel, &c->call);
     CHECK(!c->done);
 }
 
-static void ask(struct climber *c, int64_t timeout_ms)
+static void ask(struct caller *c, int64_t timeout_ms)
 {
     c->timeout_ms = timeout_ms;
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, ask_run, c));
@@ -141,22 +141,22 @@ static void ask(struct climber *c, int64_t timeout_ms)
 
 static bool is_done(void *arg)
 {
-    return ((struct climber *)arg)->done;
+    return ((struct caller *)arg)->done;
 }
 
-static bool done_within(struct climber *c, int64_t ms)
+static bool done_within(struct caller *c, int64_t ms)
 {
     return sim_run(c->w->sim, is_done, c, ms * 1000000);
 }
 
 static void end_came(struct msg *msg)
 {
-    container_of(msg, struct climber, ended_msg)->ended = true;
+    container_of(msg, struct caller, ended_msg)->ended = true;
 }
 
 static void end_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     leader_apis_end(c->node.leader_apis);
     controller_channel_stop(c->channel, call_begin(loop, &c->ended_msg, end_came));
@@ -164,12 +164,12 @@ static void end_run(struct loop *loop, void *arg)
 
 static bool is_ended(void *arg)
 {
-    return ((struct climber *)arg)->ended;
+    return ((struct caller *)arg)->ended;
 }
 
 static void drop_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
 
     controller_channel_drop(c->channel);
     host_lookup_stop(&c->net.names);
@@ -179,16 +179,16 @@ static void drop_run(struct loop *loop, void *arg)
     arena_drop(&c->arena);
 }
 
-static void climber_end(struct climber *c)
+static void caller_end(struct caller *c)
 {
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, end_run, c));
     CHECK(sim_run(c->w->sim, is_ended, c, INT64_C(1000000000)));
 }
 
-static void climber_drop(struct climber *c)
+static void caller_drop(struct caller *c)
 {
     if (!c->ended)
-        climber_end(c);
+        caller_end(c);
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, drop_run, c));
     nw_drop(c->w);
     heap_drop(c->settings.heap);
@@ -209,37 +209,37 @@ static void no(struct request *r)
 /* A call without a known leader waits for one. */
 TEST(controller_channel, a_call_waits_for_a_leader)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 1, yes);
+    caller_init(&c, 1, yes);
     ask(&c, 5000);
     CHECK(!done_within(&c, 1000) && c.w->n_ran == 0);
     leads(&c, LEADER);
     CHECK(done_within(&c, 100));
     CHECK_OK(c.call.err);
     CHECK(c.w->n_ran == 1 && c.call.to == LEADER);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* Without a leader a call ends exactly when its time is over. */
 TEST(controller_channel, a_call_without_a_leader_ends_in_its_time)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 2, yes);
+    caller_init(&c, 2, yes);
     ask(&c, 300);
     CHECK(!done_within(&c, 299));
     CHECK(done_within(&c, 2));
     CHECK(c.call.err == E_REQUEST_TIMED_OUT);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* After NOT_CONTROLLER the same node is asked again with a delay, another leader at once. */
 TEST(controller_channel, not_controller_is_retried_with_a_delay)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 3, no);
+    caller_init(&c, 3, no);
     leads(&c, LEADER);
     ask(&c, 60000);
     CHECK(!done_within(&c, 5000));
@@ -249,30 +249,30 @@ TEST(controller_channel, not_controller_is_retried_with_a_delay)
     CHECK(done_within(&c, 100));
     CHECK(!c.call.err && c.call.to == OTHER);
     CHECK(c.left_ms <= 55000 && c.left_ms > 54000); /* the time that is left, not the whole again */
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* A dead leader is retried until another one leads. */
 TEST(controller_channel, a_dead_leader_is_replaced_by_the_next)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 4, yes);
+    caller_init(&c, 4, yes);
     leads(&c, DEAD);
     ask(&c, 60000);
     CHECK(!done_within(&c, 2000));
     leads(&c, LEADER);
     CHECK(done_within(&c, 100));
     CHECK_OK(c.call.err);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
-/* A former leader that doesn't answer is left after a while for the new one. */
+/* A former leader that doesn't respond is left after a while for the new one. */
 TEST(controller_channel, a_silent_former_leader_is_disconnected)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 5, nw_hold);
+    caller_init(&c, 5, nw_hold);
     leads(&c, SILENT);
     ask(&c, 60000);
     CHECK(!done_within(&c, 1000) && c.w->n_held == 1);
@@ -281,51 +281,51 @@ TEST(controller_channel, a_silent_former_leader_is_disconnected)
     CHECK(!done_within(&c, FORMER_LEADER_WAIT_MS - 10));
     CHECK(done_within(&c, 100));
     CHECK(!c.call.err && c.call.to == LEADER);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
-/* A leader that doesn't answer is asked again after controller.socket.timeout.ms. */
+/* A leader that doesn't respond is asked again after controller.socket.timeout.ms. */
 TEST(controller_channel, a_silent_leader_is_asked_again)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 8, nw_hold);
+    caller_init(&c, 8, nw_hold);
     leads(&c, SILENT);
     ask(&c, 60000);
     CHECK(!done_within(&c, 2990) && c.w->n_held == 1);
     c.w->run = yes;
     CHECK(done_within(&c, 1000));
     CHECK(!c.call.err && c.w->n_ran == 2 && c.left_ms <= 57000 && c.left_ms > 56000);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* A node that becomes the active controller decides its own calls. */
 TEST(controller_channel, the_leader_decides_its_own_calls)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 6, yes);
+    caller_init(&c, 6, yes);
     ask(&c, 60000);
     leads(&c, SELF);
     CHECK(done_within(&c, 10));
     CHECK(c.call.here && c.call.err == E_NOT_CONTROLLER && c.w->n_ran == 0);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* A stop ends waiting and sent calls. */
 TEST(controller_channel, a_stop_ends_all_calls)
 {
     for (int under_way = 0; under_way < 2; under_way++) {
-        struct climber c;
+        struct caller c;
 
-        climber_init(&c, 7, nw_hold);
+        caller_init(&c, 7, nw_hold);
         if (under_way)
             leads(&c, SILENT);
         ask(&c, 60000);
         CHECK(!done_within(&c, 100));
-        climber_end(&c);
+        caller_end(&c);
         CHECK(c.done && c.call.err == E_NOT_CONTROLLER && !c.call.here);
-        climber_drop(&c);
+        caller_drop(&c);
     }
 }
 
@@ -339,25 +339,25 @@ struct told {
 
 static void copy_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
     c->w->loops[0].controller = c->net.controller;
 }
 
 static void forget_run(struct loop *loop, void *arg)
 {
-    struct climber *c = arg;
+    struct caller *c = arg;
     c->w->loops[0].controller = (struct api_ranges){.known = false};
 }
 
 /* The API versions that a broker announces to clients. */
-static void *ask_as(struct climber *c, struct told *t, int16_t key, int16_t version, const void *in)
+static void *ask_as(struct caller *c, struct told *t, int16_t key, int16_t version, const void *in)
 {
     void (*versions)(struct request * r) = c->w->versions;
     const struct proto_api *api = proto_api(key);
     struct bytes b;
     struct raw *r;
 
-    nw_run(c->w, 1); /* what is on its way to the climber's loop arrives */
+    nw_run(c->w, 1); /* what is on its way to the caller's loop arrives */
     c->w->versions = NULL;
     CHECK(sim_call(c->w->sim, c->w->io, LOOP_NET, copy_run, c));
     t->heap = heap_new(false);
@@ -385,7 +385,7 @@ static void told_drop(struct told *t)
 }
 
 /* Is that API announced with exactly these versions? max -1: is it missing? */
-static bool tells(struct climber *c, int16_t key, int min, int max)
+static bool tells(struct caller *c, int16_t key, int min, int max)
 {
     bool is = max < 0;
     const struct ApiVersionsResponse *out;
@@ -403,7 +403,7 @@ static bool tells(struct climber *c, int16_t key, int min, int max)
     return is;
 }
 
-static bool tells_ours(struct climber *c, int16_t key)
+static bool tells_ours(struct caller *c, int16_t key)
 {
     return tells(c, key, handler_find(key)->version_min, handler_find(key)->version_max);
 }
@@ -427,7 +427,7 @@ static void announce_less(struct request *r)
     request_reply(r);
 }
 
-static void called(struct climber *c)
+static void called(struct caller *c)
 {
     ask(c, 5000);
     CHECK(done_within(c, 1000));
@@ -438,9 +438,9 @@ static void called(struct climber *c)
  * common version are hidden. APIs of the broker itself don't depend on the controller. */
 TEST(controller_channel, forwarded_apis_have_shared_versions)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 9, yes);
+    caller_init(&c, 9, yes);
     c.w->versions = announce_less;
     leads(&c, LEADER);
     CHECK(tells_ours(&c, API_CreateTopics) && tells_ours(&c, API_DescribeQuorum));
@@ -451,7 +451,7 @@ TEST(controller_channel, forwarded_apis_have_shared_versions)
     CHECK(tells(&c, API_DeleteTopics, 4, handler_find(API_DeleteTopics)->version_max));
     CHECK(tells(&c, API_AlterConfigs, 0, -1) && tells(&c, API_DescribeQuorum, 0, -1));
     CHECK(tells_ours(&c, API_Produce) && tells_ours(&c, API_Metadata));
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
 /* A request in a version that the active controller lacks gets UNSUPPORTED_VERSION in its own answer. */
@@ -462,10 +462,10 @@ TEST(controller_channel, what_the_controller_lacks_is_refused)
     struct CreateTopicsRequest_CreatableTopic topic = {.name = SLICE("t")};
     struct CreateTopicsRequest create;
     struct DescribeQuorumRequest describe;
-    struct climber c;
+    struct caller c;
     struct told t;
 
-    climber_init(&c, 11, yes);
+    caller_init(&c, 11, yes);
     c.w->versions = announce_less;
     leads(&c, LEADER);
     called(&c);
@@ -484,10 +484,10 @@ TEST(controller_channel, what_the_controller_lacks_is_refused)
     quorum = ask_as(&c, &t, API_DescribeQuorum, 2, &describe);
     CHECK_EQ(quorum->error_code, err_wire(E_UNSUPPORTED_VERSION));
     told_drop(&t);
-    climber_drop(&c);
+    caller_drop(&c);
 }
 
-static bool narrow(struct climber *c)
+static bool narrow(struct caller *c)
 {
     return tells(c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5);
 }
@@ -496,9 +496,9 @@ static bool narrow(struct climber *c)
  * leads, nothing changes; where this node leads, its own count. */
 TEST(controller_channel, the_next_leader_s_versions_replace_the_last_one_s)
 {
-    struct climber c;
+    struct caller c;
 
-    climber_init(&c, 10, yes);
+    caller_init(&c, 10, yes);
     c.w->versions = announce_less;
     leads(&c, LEADER);
     called(&c);
@@ -514,5 +514,5 @@ TEST(controller_channel, the_next_leader_s_versions_replace_the_last_one_s)
     CHECK(narrow(&c));
     leads(&c, SELF);
     CHECK(tells_ours(&c, API_CreateTopics) && tells_ours(&c, API_DescribeQuorum));
-    climber_drop(&c);
+    caller_drop(&c);
 }

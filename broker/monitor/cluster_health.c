@@ -1,4 +1,5 @@
 #include "broker/monitor/cluster_health.h"
+#include "broker/monitor/findings.h"
 
 bool partition_is_moving(const struct image_partition *p)
 {
@@ -7,7 +8,7 @@ bool partition_is_moving(const struct image_partition *p)
 
 bool partition_is_behind(const struct image_partition *p)
 {
-    return p->n_isr < p->n_replicas - p->n_adding;
+    return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
 }
 
 struct cluster_counts cluster_count(const struct image *image)

@@ -87,42 +87,51 @@ const sum = v => v.some(x => x !== null) ? v.reduce((a, b) => a + (b ?? 0), 0) :
 
 // ---- health ----
 
+const percentUsed = d => d.size ? 100 - Math.floor(100 * d.free / d.size) : 0;
+
+// The name of the finding for a disk; undefined: it has enough space.
+const diskFinding = (s, d) => ['DISK_FULL', 'DISK_ALMOST_FULL'].find(name => percentUsed(d) >= s.findings[name].limit);
+
+// Expands a template of findings.def, and makes it begin with a capital letter.
+function sentence(template, {n = 1, names = '', detail = ''}) {
+  const values = {n: whole(n), names, detail};
+  const out = template.replace(/\{([^}]*)\}/g, (_, key) => key.includes('|') ? key.split('|')[n === 1 ? 0 : 1] : values[key]);
+  return out[0].toUpperCase() + out.slice(1);
+}
+
+// Severities, limits and texts come from the node (findings.def).
 function problems(s) {
   const out = [], up = s.nodes.filter(n => !n.error);
-  const add = (bad, key, title, advice, since) => out.push({bad, key, title, advice, since});
   const down = s.brokers.filter(b => b.fenced && !b.leaving);
-  const host = b => b.host ?? 'its machine';
+  const add = (name, id, values, since) => {
+    const f = s.findings[name];
+    const advice = `${sentence(f.advice, values)}.`.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part);
+    out.push({bad: f.severity === 'CRITICAL', key: `${name} ${id}`, title: sentence(f.text, values), advice, since});
+  };
 
   if (s.quorum.leader < 0)
-    add(true, 'controller', 'There is no active controller',
-        `Topics can't be changed, and no leaders are elected. Start most of the controllers again: ${list(s.quorum.voters.map(v => `node ${v.id}`))}.`);
+    add('NO_CONTROLLER', '', {});
   for (const b of down)
-    add(true, `down ${b.id}`, `Broker ${b.id} is down`,
-        ['See why on ', el('code', {}, host(b)), ': ', el('code', {}, 'journalctl -u weir -e'), ', then ', el('code', {}, 'systemctl start weir')], b.since);
+    add('BROKER_DOWN', b.id, {names: b.host ? `${b.id} on ${b.host}` : b.id}, b.since);
   if (s.offline)
-    add(true, 'offline', `${many(s.offline, 'partition')} can't be read or written`,
-        `No replica that has all records is running${down.length ? `. Start ${list(down.map(b => `broker ${b.id}`))}` : ''}. Affected: ${names(s, t => t.offline)}.`, s.offlineSince);
-  const refuse = up.reduce((a, n) => a + n.underMinIsr, 0);
-  if (refuse)
-    add(true, 'min.isr', `${many(refuse, 'partition')} refuse${refuse === 1 ? 's' : ''} writes with acks=all`,
-        'Fewer replicas are in sync than min.insync.replicas asks for. Start the missing brokers.');
+    add('PARTITIONS_OFFLINE', '', {n: s.offline, names: names(s, t => t.offline)}, s.offlineSince);
+  const refusing = up.filter(n => n.underMinIsr);
+  if (refusing.length)
+    add('UNDER_MIN_ISR', '', {n: sum(refusing.map(n => n.underMinIsr)), names: `led by ${list(refusing.map(n => `node ${n.id}`))}`});
   if (s.behind && !s.offline)
-    add(false, 'behind', `${many(s.behind, 'partition')} ${s.behind === 1 ? 'has' : 'have'} fewer copies than wanted`,
-        down.length ? `${list(down.map(b => `Broker ${b.id}`))} had the others. They catch up by themselves when it is back.`
-                    : `Replicas are catching up: ${names(s, t => t.behind)}.`, s.behindSince);
+    add('UNDER_REPLICATED', '', {n: s.behind, names: names(s, t => t.behind)}, s.behindSince);
   for (const n of s.nodes) {
     if (n.error && !down.some(b => b.id === n.id))
-      add(false, `silent ${n.id}`, `Node ${n.id} doesn't report its status`, `${n.error[0].toUpperCase()}${n.error.slice(1)}.`);
+      add('NODE_SILENT', n.id, {names: n.id, detail: n.error});
     for (const d of n.dirs ?? []) {
-      const used = d.size ? 1 - d.free / d.size : 0;
+      const disk = `${d.path} of node ${n.id}`, full = diskFinding(s, d);
       if (d.offline)
-        add(true, `dir ${n.id} ${d.path}`, `A disk of node ${n.id} has failed`, ['Replace the disk of ', el('code', {}, d.path), ' and restart the node.']);
-      else if (used >= .9)
-        add(used >= .97, `full ${n.id} ${d.path}`, `A disk of node ${n.id} is ${Math.floor(used * 100)} % full`,
-            [el('code', {}, d.path), ` has ${text(bytes(d.free))} left. Delete topics, lower their retention, or add space.`]);
+        add('DISK_FAILED', disk, {names: disk});
+      else if (full)
+        add(full, disk, {names: `${disk}, ${percentUsed(d)} %`});
     }
     if (n.late?.length)
-      add(false, `late ${n.id}`, `Node ${n.id} is slow to answer`, `Threads that are busy or wait for a disk: ${n.late.join(', ')}.`);
+      add('THREAD_LATE', n.id, {names: n.id, detail: n.late.join(', ')});
   }
   return out;
 }
@@ -162,11 +171,10 @@ function drawTraffic(up) {
     tile('Read by consumers', 'out', n => n.out, bytes), tile('Requests', 'requests', n => n.requests, count));
 }
 
-function drawDisk(d) {
-  const used = d.size ? 1 - d.free / d.size : 0;
+function drawDisk(s, d) {
   return el('div', {className: 'disk'},
     el('div', {}, el('span', {title: d.path}, d.path), el('span', {}, d.offline ? 'failed' : `${text(bytes(d.free))} free`)),
-    el('progress', {className: used >= .9 ? 'warn' : '', max: 1, value: used}));
+    el('progress', {className: diskFinding(s, d) ? 'warn' : '', max: 100, value: percentUsed(d)}));
 }
 
 function drawBrokers(s) {
@@ -188,7 +196,7 @@ function drawBrokers(s) {
         row('Up for', n.started ? span(n.now - n.started) : '–'))
         : el('p', {className: 'why'}, b.fenced ? 'Other brokers lead its partitions.' : n?.error ?? ''),
       !b.fenced && voter?.lag > 100 && el('p', {className: 'why'}, `Its metadata is ${whole(voter.lag)} records behind.`),
-      ...(n?.dirs ?? []).map(drawDisk));
+      ...(n?.dirs ?? []).map(d => drawDisk(s, d)));
   }));
 }
 

@@ -1,8 +1,23 @@
 #include "broker/monitor/status.h"
 #include "base/version.h"
+#include "broker/monitor/findings.h"
 #include <stdlib.h>
 
 /* ---- the cluster ---- */
+
+static void findings_write(struct json *j)
+{
+    json_open(j, "findings", '{');
+    for (const struct finding_kind *k = finding_kinds; k < finding_kinds + FINDING_KINDS; k++) {
+        json_open(j, k->name, '{');
+        json_str(j, "severity", verdict_name(k->severity));
+        json_int(j, "limit", k->limit);
+        json_str(j, "text", k->text);
+        json_str(j, "advice", k->advice);
+        json_close(j, '}');
+    }
+    json_close(j, '}');
+}
 
 static void quorum_write(struct json *j, const struct numbers *n)
 {
@@ -126,6 +141,7 @@ void status_of_cluster(struct json *j, const struct numbers *n, const struct hea
     json_int(j, "node", n->node_id);
     json_str(j, "cluster", n->cluster_id);
     json_str(j, "version", WEIR_VERSION_TEXT);
+    findings_write(j);
     quorum_write(j, n);
     if (!n->image)
         return;

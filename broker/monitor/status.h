@@ -1,6 +1,7 @@
 /* Writes the data of the status page as JSON. page.js reads it.
  *
  *   {"now":MS, "node":1, "cluster":"ID", "version":"…",
+ *    "findings":{"DISK_FULL":{"severity":"CRITICAL", "limit":95, "text":"…", "advice":"…"}},      findings.def
  *    "offlineSince":MS, "behindSince":MS,    since when partitions are offline, or under-replicated; 0: there are none
  *    "quorum":{"leader":1, "epoch":5, "voters":[{"id":1, "lag":0}]},      lag -1: only the active controller knows
  *    "brokers":[{"id":1, "host":"a", "port":9092, "rack":null, "fenced":false, "since":MS}],

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { READ_BYTES = 64 * 1024 };
+
 /* ---- The request ---- */
 
 static bool port_parse(struct slice text, uint16_t *port)
@@ -51,16 +53,16 @@ bool http_url_parse(const char *text, struct http_url *out)
     return end == at + len || port_parse(slice_of(end + 1, len - (size_t)(end + 1 - at)), &out->port);
 }
 
-void http_request_add(const struct http_url *url, struct bytes *to)
+void http_request_add(const struct http_url *url, const char *accept, struct bytes *to)
 {
     const char *root = url->path.len && url->path.p[0] == '/' ? "" : "/";
 
     bytes_printf(to, "GET %s%.*s HTTP/1.1\r\nHost: %.*s\r\n", root, (int)url->path.len,
                  (const char *)url->path.p, (int)url->authority.len, (const char *)url->authority.p);
-    bytes_printf(to, "Accept: application/json\r\nConnection: close\r\n\r\n");
+    bytes_printf(to, "Accept: %s\r\nConnection: close\r\n\r\n", accept);
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 /* Takes a line off the text, without its end. False: it isn't complete. */
 static bool line_take(struct slice *rest, struct slice *line)
@@ -103,6 +105,7 @@ static bool size_parse(struct slice text, int base, size_t *out)
     return *end == 0 || *end == ';' || *end == ' ';
 }
 
+/* body NULL: only checks whether all chunks have arrived. */
 static enum http_state chunks_read(struct slice rest, struct bytes *body)
 {
     struct slice line;
@@ -115,7 +118,8 @@ static enum http_state chunks_read(struct slice rest, struct bytes *body)
             return HTTP_DONE; /* only headers may follow */
         if (rest.len < size)
             return HTTP_MORE;
-        bytes_add(body, rest.p, size);
+        if (body)
+            bytes_add(body, rest.p, size);
         rest = slice_of(rest.p + size, rest.len - size);
         if (!line_take(&rest, &line))
             return HTTP_MORE;
@@ -125,7 +129,7 @@ static enum http_state chunks_read(struct slice rest, struct bytes *body)
     return HTTP_MORE;
 }
 
-static enum http_state answer_read(struct slice in, bool ended, struct bytes *body, struct slice *status)
+static enum http_state response_read(struct slice in, bool ended, struct bytes *body, struct slice *status)
 {
     struct slice line, value;
     bool chunked = false, sized = false;
@@ -148,23 +152,27 @@ static enum http_state answer_read(struct slice in, bool ended, struct bytes *bo
                 return HTTP_BAD;
         }
     } while (line.len);
-    if (chunked)
-        return chunks_read(in, body);
+    if (chunked) {
+        enum http_state state = chunks_read(in, NULL);
+
+        return state == HTTP_DONE ? chunks_read(in, body) : state;
+    }
     if (sized ? in.len < size : !ended)
         return HTTP_MORE;
     bytes_add(body, in.p, sized ? size : in.len);
     return HTTP_DONE;
 }
 
-enum http_state http_answer_read(struct slice in, bool ended, struct bytes *body, char *why, size_t room)
+enum http_state http_response_parse(struct slice in, bool ended, struct bytes *body, char *why,
+                                    size_t why_size)
 {
     struct slice status = SLICE("");
     enum http_state state;
 
     body->len = 0;
-    state = answer_read(in, ended, body, &status);
+    state = response_read(in, ended, body, &status);
     if (state == HTTP_MORE && ended) {
-        (void)snprintf(why, room, "the answer ends too early");
+        (void)snprintf(why, why_size, "the response ends too early");
         return HTTP_BAD;
     }
     if (state == HTTP_BAD) {
@@ -173,8 +181,51 @@ enum http_state http_answer_read(struct slice in, bool ended, struct bytes *body
                 status.len = i;
         if (status.len >= 12 && memcmp(status.p + 8, " 200", 4) == 0)
             status = SLICE("bytes that don't follow HTTP/1.1");
-        (void)snprintf(why, room, "the server answered %.*s", status.len < 100 ? (int)status.len : 100,
+        (void)snprintf(why, why_size, "the server answered %.*s", status.len < 100 ? (int)status.len : 100,
                        (const char *)status.p);
     }
     return state;
+}
+
+void http_response_init(struct http_response *r, struct heap *heap, size_t max)
+{
+    *r = (struct http_response){.state = HTTP_MORE, .max = max};
+    bytes_init(&r->in, heap);
+    bytes_init(&r->body, heap);
+}
+
+void http_response_reset(struct http_response *r)
+{
+    struct heap *heap = r->in.heap;
+
+    bytes_drop(&r->in);
+    bytes_drop(&r->body);
+    http_response_init(r, heap, r->max);
+}
+
+struct slice http_response_buffer(struct http_response *r)
+{
+    size_t left = r->max - r->in.len, len = left < READ_BYTES ? left : READ_BYTES;
+    uint8_t *free_space = bytes_more(&r->in, len);
+
+    r->in.len -= len;
+    return slice_of(free_space, len);
+}
+
+void http_response_received(struct http_response *r, size_t len)
+{
+    if (r->state != HTTP_MORE)
+        return;
+    r->in.len += len;
+    r->state = http_response_parse(bytes_slice(&r->in), false, &r->body, r->why, sizeof(r->why));
+    if (r->state == HTTP_MORE && r->in.len == r->max) {
+        r->state = HTTP_BAD;
+        (void)snprintf(r->why, sizeof(r->why), "the response is larger than %zu bytes", r->max);
+    }
+}
+
+void http_response_ended(struct http_response *r)
+{
+    if (r->state == HTTP_MORE)
+        r->state = http_response_parse(bytes_slice(&r->in), true, &r->body, r->why, sizeof(r->why));
 }

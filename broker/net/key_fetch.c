@@ -17,9 +17,9 @@
 
 #define FIRST_KEYS_NS (1 * NS_PER_S)  /* between two attempts while there are no keys */
 #define LOOK_NS       (10 * NS_PER_S) /* how often the timer checks whether newer keys are needed */
-#define ANSWER_NS     (10 * NS_PER_S) /* how long one address may take to answer */
+#define RESPONSE_NS   (10 * NS_PER_S) /* how long one address may take to answer */
 /* Replaced keys are kept until KEPT newer sets have come, because another loop may be using them in a callback. */
-enum { KEPT = 16, ADDRS_MAX = 8, ANSWER_MAX = 256 * 1024 };
+enum { KEPT = 16, ADDRS_MAX = 8, RESPONSE_MAX = 256 * 1024 };
 
 struct token_keys {
     struct heap *heap;
@@ -37,7 +37,7 @@ struct key_fetch {
     struct net *net;
     struct token_keys *keys;
     const char *listener;
-    struct timer timer; /* for LOOK_NS, or for ANSWER_NS while `busy` */
+    struct timer timer; /* for LOOK_NS, or for RESPONSE_NS while `busy` */
     int64_t due;
     bool busy, stopping;
     bool failing; /* the last fetch failed, and that has been logged */
@@ -46,12 +46,10 @@ struct key_fetch {
     int tried;
     struct stream stream;
     struct stream_buffers buffers;
-    struct bytes request, body;
+    struct bytes request;
     struct part part;
     struct out out;
-    uint8_t *answer; /* ANSWER_MAX bytes */
-    size_t got;
-    enum http_state state;
+    struct http_response response;
     char why[200];
 };
 
@@ -145,8 +143,7 @@ static void fetch_free(struct key_fetch *f)
 
     timer_stop(&f->timer);
     bytes_drop(&f->request);
-    bytes_drop(&f->body);
-    heap_free(net->heap, f->answer);
+    http_response_reset(&f->response);
     stream_buffers_drop(&f->buffers);
     token_keys_unref(f->keys);
     heap_free(net->heap, f);
@@ -164,8 +161,8 @@ static void fetch_end(struct key_fetch *f)
         fetch_free(f);
         return;
     }
-    if (f->state == HTTP_DONE) {
-        newest = jwt_keys_new(f->keys->heap, bytes_slice(&f->body));
+    if (f->response.state == HTTP_DONE) {
+        newest = jwt_keys_new(f->keys->heap, bytes_slice(&f->response.body));
         (void)snprintf(f->why, sizeof(f->why), "the document has no key that can verify signatures");
     }
     if (newest) {
@@ -178,9 +175,7 @@ static void fetch_end(struct key_fetch *f)
     }
     f->failing = !newest;
     f->busy = false;
-    heap_free(f->net->heap, f->answer);
-    f->answer = NULL;
-    bytes_drop(&f->body);
+    http_response_reset(&f->response);
     stream_buffers_drop(&f->buffers);
     timer_set(f->net->loop, &f->timer, now + (token_keys_newest(f->keys) ? LOOK_NS : FIRST_KEYS_NS));
 }
@@ -189,12 +184,6 @@ static void cut(struct key_fetch *f)
 {
     stream_close(&f->stream);
     stream_close(&f->stream);
-}
-
-static void answer_check(struct key_fetch *f, bool ended)
-{
-    if (f->state == HTTP_MORE)
-        f->state = http_answer_read(slice_of(f->answer, f->got), ended, &f->body, f->why, sizeof(f->why));
 }
 
 static struct key_fetch *fetch_of(struct sock *s)
@@ -221,20 +210,15 @@ static struct slice server_room(struct sock *s)
 {
     struct key_fetch *f = fetch_of(s);
 
-    return slice_of(f->answer + f->got, ANSWER_MAX - f->got);
+    return http_response_buffer(&f->response);
 }
 
 static void server_came(struct sock *s, size_t len)
 {
     struct key_fetch *f = fetch_of(s);
 
-    f->got += len;
-    answer_check(f, false);
-    if (f->state == HTTP_MORE && f->got == ANSWER_MAX) {
-        f->state = HTTP_BAD;
-        (void)snprintf(f->why, sizeof(f->why), "the answer is larger than %d bytes", ANSWER_MAX);
-    }
-    if (f->state != HTTP_MORE)
+    http_response_received(&f->response, len);
+    if (f->response.state != HTTP_MORE)
         cut(f);
 }
 
@@ -245,9 +229,11 @@ static void server_closed(struct sock *s, enum err why)
     struct key_fetch *f = fetch_of(s);
 
     timer_stop(&f->timer);
-    if (f->state == HTTP_MORE && why == E_EOF && f->got)
-        answer_check(f, true);
-    else if (f->state == HTTP_MORE)
+    if (why == E_EOF)
+        http_response_ended(&f->response);
+    if (f->response.state == HTTP_BAD)
+        (void)snprintf(f->why, sizeof(f->why), "%s", f->response.why);
+    else if (f->response.state == HTTP_MORE)
         (void)snprintf(f->why, sizeof(f->why), "%s",
                        why == E_TLS        ? stream_why(&f->stream)
                        : why == E_CANCELED ? err_text(E_TIMEOUT)
@@ -264,13 +250,12 @@ static void address_next(struct key_fetch *f)
     const struct stream_tls tls = {
         .context = f->keys->tls, .host = f->keys->url.host, .io = f->net->io, .buffers = &f->buffers};
 
-    if (f->stopping || f->state == HTTP_DONE || f->tried == f->lookup.n) {
+    if (f->stopping || f->response.state == HTTP_DONE || f->tried == f->lookup.n) {
         fetch_end(f);
         return;
     }
-    f->state = HTTP_MORE;
-    f->got = 0;
-    timer_set(f->net->loop, &f->timer, loop_now(f->net->loop) + ANSWER_NS);
+    http_response_reset(&f->response);
+    timer_set(f->net->loop, &f->timer, loop_now(f->net->loop) + RESPONSE_NS);
     stream_dial(&f->stream, f->net->loop, &server_ops, &f->addrs[f->tried++], &tls);
 }
 
@@ -297,9 +282,7 @@ static void timer_fired(struct timer *timer)
         return;
     }
     f->busy = true;
-    f->state = HTTP_MORE;
     f->tried = 0;
-    f->answer = heap_resize(f->net->heap, NULL, ANSWER_MAX);
     f->lookup = (struct lookup){.host = f->keys->url.host,
                                 .port = f->keys->url.port,
                                 .v = f->addrs,
@@ -317,8 +300,8 @@ struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const c
     f->listener = listener;
     f->buffers.heap = net->heap;
     bytes_init(&f->request, net->heap);
-    bytes_init(&f->body, net->heap);
-    http_request_add(&k->url, &f->request);
+    http_response_init(&f->response, net->heap, RESPONSE_MAX);
+    http_request_add(&k->url, "application/json", &f->request);
     f->timer.fire = timer_fired;
     list_init(&f->timer.link);
     net->n_fetches++;

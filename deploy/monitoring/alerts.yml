@@ -4,6 +4,7 @@
 #     - job_name: weir
 #       static_configs: [{targets: ['a.example:9404', 'b.example:9404', 'c.example:9404']}]
 # Restarting the nodes one after the other fires no alert. tests/real/test_monitoring.py checks that, and that faults fire them.
+# table.py writes this file. Severities, limits and texts are those of `weir status` and of the status page.
 groups:
   - name: weir
     rules:
@@ -12,70 +13,78 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} doesn't answer"
-          action: "Look at `journalctl -u weir` on that machine. Other brokers lead its partitions, if these have more than one replica."
+          summary: "{{ $labels.instance }} doesn't respond"
+          action: "Look at `journalctl -u weir` on that machine; other brokers lead its partitions, if these have more than one replica."
 
       - alert: WeirNoController
         expr: max(weir_quorum_leader_known) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node knows an active controller"
-          action: "Topics can't be changed, and partitions get no new leaders. Start controllers until more than half of them run."
+          summary: "No controller leads: topics, settings and leaders of partitions can't change"
+          action: "Start the controllers that are down: more than half of controller.quorum.voters must run."
 
       - alert: WeirPartitionsOffline
         expr: max(weir_cluster_partitions_offline) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions are offline: clients can't read or write them"
-          action: "The status page lists them. Start the brokers that have their replicas."
+          summary: "{{ $value }} partitions have no leader: nobody can write or read them (the status page has more)"
+          action: "Start the brokers that have them, or look into the logs of these brokers; if every replica in sync is lost for good, `weir leader-election --election-type unclean` elects another one, and loses the records that it lacks."
 
       - alert: WeirWritesRefused
         expr: sum(weir_partitions_under_min_isr) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions refuse writes with acks=all"
-          action: "Fewer replicas are in sync than min.insync.replicas. Start the missing brokers."
+          summary: "{{ $value }} partitions have fewer replicas in sync than min.insync.replicas: producers with acks=all are refused (the status page has more)"
+          action: "Start the brokers that have them, or look into the logs of these brokers: they say why a replica doesn't catch up."
 
       - alert: WeirUnderReplicated
         expr: max(weir_cluster_partitions_under_replicated) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions are under-replicated"
-          action: "A broker is down or can't keep up. weir_follower_lag_records shows which one."
+          summary: "{{ $value }} partitions have a replica that isn't in sync (weir_follower_lag_records shows the broker)"
+          action: "Wait while replicas catch up; if it lasts, start the brokers that have them, or look into their logs."
 
       - alert: WeirDiskFailed
         expr: weir_log_dir_offline == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed"
-          action: "Replace the disk and restart the node. It copies its partitions from the other replicas."
+          summary: "1 directory is offline: {{ $labels.dir }} on {{ $labels.instance }}"
+          action: "Repair or replace the disk, then restart the broker: it copies the replicas from other brokers."
 
       - alert: WeirDiskAlmostFull
-        expr: weir_disk_free_bytes / weir_disk_size_bytes < 0.1
+        expr: ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= 85
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
-          action: "Lower the retention of large topics, delete some, or add space."
+          summary: "1 disk is nearly full: {{ $labels.dir }} on {{ $labels.instance }}, {{ $value }} %"
+          action: "Lower retention.ms or retention.bytes of large topics, or move replicas by `weir reassign-partitions --balance`."
+
+      - alert: WeirDiskFull
+        expr: ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= 95
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "1 disk is about to run out of space: {{ $labels.dir }} on {{ $labels.instance }}, {{ $value }} %"
+          action: "Add space, delete topics, or lower retention.ms or retention.bytes of large topics now."
 
       - alert: WeirThreadStuck
         expr: weir_loop_late == 1
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't answer"
-          action: "If the thread is a disk thread, the disk hangs: look at the kernel's log. Otherwise restart the node, and report the bug with the node's log."
+          summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't respond"
+          action: "If it is a disk thread, the disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
       - alert: WeirDataDamaged
         expr: weir_events_total{event=~"log_damaged|log_batch_wrong|log_segment_missing|log_end_missing"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found damaged or missing records since it was started"
-          action: "The node's log names the files. If the partition has other replicas in sync, stop the node, remove the partition's directory and start the node. Otherwise restore the files."
+          action: "The node's log names the files; if the partition has other replicas in sync, stop the node, remove the partition's directory and start the node; otherwise restore the files."
 
       - alert: WeirConsumersFallBehind
         expr: sum by (group) (weir_group_lag_records) > 10000 and sum by (group) (deriv(weir_group_lag_records[15m])) > 0
@@ -91,4 +100,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses connections"
-          action: "The node's log says which limit was reached. max.connections is at most half of the service's LimitNOFILE=."
+          action: "The node's log says which limit was reached; max.connections is at most half of the service's LimitNOFILE."

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Writes metrics.md from broker/monitor/metrics.def.
+"""Writes metrics.md from broker/monitor/metrics.def, and alerts.yml from broker/monitor/findings.def.
 
-    table.py [--check]        --check: write nothing, and fail if metrics.md isn't up to date"""
+    table.py [--check]        --check: write nothing, and fail if a file isn't up to date"""
+import json
 import os
 import re
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
-PAGE = os.path.join(HERE, "metrics.md")
+FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
+STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "TOPIC": "topic", "GROUP": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
@@ -19,6 +21,41 @@ adds the metrics with the label `partition`. The last column names the MBeans of
 | metric | type | labels | what it says | Kafka's MBean |
 |---|---|---|---|---|
 """
+ALERTS_HEAD = """# Alerts for Prometheus. In prometheus.yml:
+#   rule_files: [/etc/prometheus/weir-alerts.yml]
+#   scrape_configs:
+#     - job_name: weir
+#       static_configs: [{targets: ['a.example:9404', 'b.example:9404', 'c.example:9404']}]
+# Restarting the nodes one after the other fires no alert. tests/real/test_monitoring.py checks that, and that faults fire them.
+# table.py writes this file. Severities, limits and texts are those of `weir status` and of the status page.
+groups:
+  - name: weir
+    rules:
+"""
+NODE, VALUE = "{{ $labels.instance }}", "{{ $value }}"
+DISK = "{{ $labels.dir }} on " + NODE
+DISK_USED = "ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= LIMIT"
+PARTITIONS = {"n": VALUE, "names": "the status page has more"}
+# The alert, its finding, its expression, how long that must hold, and the values for the finding's templates.
+# LIMIT stands for the finding's limit.
+ALERTS = [
+    ("WeirNodeDown", "NODE_DOWN", 'up{job="weir"} == 0', "LIMITm", {"names": NODE}),
+    ("WeirNoController", "NO_CONTROLLER", "max(weir_quorum_leader_known) == 0", "1m", {}),
+    ("WeirPartitionsOffline", "PARTITIONS_OFFLINE", "max(weir_cluster_partitions_offline) > 0", "1m", PARTITIONS),
+    ("WeirWritesRefused", "UNDER_MIN_ISR", "sum(weir_partitions_under_min_isr) > 0", "3m", PARTITIONS),
+    ("WeirUnderReplicated", "UNDER_REPLICATED", "max(weir_cluster_partitions_under_replicated) > 0", "10m",
+     {"n": VALUE, "names": "weir_follower_lag_records shows the broker"}),
+    ("WeirDiskFailed", "DISK_FAILED", "weir_log_dir_offline == 1", None, {"names": DISK}),
+    ("WeirDiskAlmostFull", "DISK_ALMOST_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
+    ("WeirDiskFull", "DISK_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
+    ("WeirThreadStuck", "THREAD_STUCK", "weir_loop_late == 1", "LIMITm", {"names": NODE, "detail": "{{ $labels.loop }}"}),
+    ("WeirDataDamaged", "DATA_DAMAGED",
+     'weir_events_total{event=~"log_damaged|log_batch_wrong|log_segment_missing|log_end_missing"} > 0', None, {"names": NODE}),
+    ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
+     "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
+     {"names": "{{ $labels.group }}", "detail": VALUE}),
+    ("WeirConnectionsRefused", "CONNECTIONS_REFUSED", 'increase(weir_events_total{event="net_refused"}[5m]) > 0', "5m", {"names": NODE}),
+]
 
 
 def text(literals):
@@ -29,9 +66,8 @@ def rows():
     """name, type, scope, help, MBean of each metric."""
     with open(TABLE, encoding="utf-8") as f:
         source = f.read()
-    strings = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
     return [(m[1], m[2].lower(), m[3], text(m[4]), text(m[5]))
-            for m in re.finditer(r"^METRIC\((\w+), (\w+), (\w+),\s*" + strings + r",\s*" + strings + ",", source, re.M)]
+            for m in re.finditer(r"^METRIC\((\w+), (\w+), (\w+),\s*" + STRINGS + r",\s*" + STRINGS + ",", source, re.M)]
 
 
 def page():
@@ -42,14 +78,44 @@ def page():
     return HEAD + "".join(lines)
 
 
+def findings():
+    """name: severity, limit, text, advice."""
+    with open(FINDINGS, encoding="utf-8") as f:
+        found = re.finditer(r"^FINDING\((\w+), (\w+), (\d+),\s*" + STRINGS + r",\s*" + STRINGS + r"\)", f.read(), re.M)
+    return {m[1]: (m[2].lower(), m[3], text(m[4]), text(m[5])) for m in found}
+
+
+def sentence(template, values):
+    """Expands a template of findings.def. Without a value for n, it is about one thing."""
+    def expand(m):
+        return m[1].split("|")["n" in values] if "|" in m[1] else {"n": "1", **values}[m[1]]
+
+    out = re.sub(r"\{([^}]*)\}", expand, template)
+    return out[0].upper() + out[1:]
+
+
+def alerts():
+    rules, table = [], findings()
+    for alert, finding, expr, duration, values in ALERTS:
+        severity, limit, summary, advice = table[finding]
+        rules.append(f"      - alert: {alert}\n"
+                     f"        expr: {expr.replace('LIMIT', limit)}\n"
+                     + (f"        for: {duration.replace('LIMIT', limit)}\n" if duration else "") +
+                     f"        labels: {{severity: {severity}}}\n"
+                     f"        annotations:\n"
+                     f"          summary: {json.dumps(sentence(summary, values))}\n"
+                     f"          action: {json.dumps(sentence(advice, values) + '.')}\n")
+    return ALERTS_HEAD + "\n".join(rules)
+
+
 def main():
-    if "--check" in sys.argv[1:]:
-        with open(PAGE, encoding="utf-8") as f:
-            if f.read() != page():
-                sys.exit("deploy/monitoring/metrics.md isn't what metrics.def says: run deploy/monitoring/table.py")
-        return
-    with open(PAGE, "w", encoding="utf-8") as f:
-        f.write(page())
+    for name, content in ("metrics.md", page()), ("alerts.yml", alerts()):
+        checks = "--check" in sys.argv[1:]
+        with open(os.path.join(HERE, name), "r" if checks else "w", encoding="utf-8") as f:
+            if not checks:
+                f.write(content)
+            elif f.read() != content:
+                sys.exit(f"deploy/monitoring/{name} isn't up to date: run deploy/monitoring/table.py")
 
 
 if __name__ == "__main__":

@@ -186,10 +186,10 @@ static void http(struct slice in, struct arena *a)
     char why[200];
 
     bytes_init(&body, a->heap);
-    if (http_answer_read(in, true, &body, why, sizeof(why)) == HTTP_DONE)
+    if (http_response_parse(in, true, &body, why, sizeof(why)) == HTTP_DONE)
         ASSERT(body.len <= in.len);
     if (http_url_parse(arena_str(a, in), &url))
-        http_request_add(&url, &body);
+        http_request_add(&url, "*/*", &body);
     bytes_drop(&body);
 }
 

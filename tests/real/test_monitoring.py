@@ -64,7 +64,7 @@ class Prometheus(Process):
         until(f"{names} fire", lambda: self.fired(since) >= set(names), 2 * LIMIT, state=lambda: self.fired(since))
 
 
-def test_the_page_of_metrics_is_up_to_date():
+def test_the_list_of_metrics_and_the_alerts_are_up_to_date():
     run(FILES / "table.py", "--check")
 
 
@@ -147,7 +147,7 @@ def test_each_other_fault_fires_its_alert(tmp_path):
         crowd = Crowd(second, 1100).start()
         with stuck_thread(first, "reader"), open(f"{disk.path}/filler", "wb") as filler:
             os.posix_fallocate(filler.fileno(), 0, int(shutil.disk_usage(disk.path).free * 0.95))
-            prometheus.wait_for_alerts("WeirConnectionsRefused", "WeirThreadStuck", "WeirDiskAlmostFull")
+            prometheus.wait_for_alerts("WeirConnectionsRefused", "WeirThreadStuck", "WeirDiskAlmostFull", "WeirDiskFull")
         crowd.end()
         disk.die()
         prometheus.wait_for_alerts("WeirDiskFailed")

@@ -82,7 +82,7 @@ def test_the_page_says_what_is_wrong(tmp_path):
 
     clients.create_topic(cluster, "alone", 6)
     cluster.node(3).kill()
-    browser.wait_for_texts("Broker 3 is down", "can't be read or written", "alone")
+    browser.wait_for_texts("Broker 3 on", "is registered and not running", "nobody can write or read them", "alone")
     pictures = BUILD / "results"
     pictures.mkdir(exist_ok=True)
     for width, scheme in ((1200, "light"), (1200, "dark"), (375, "light"), (375, "dark")):

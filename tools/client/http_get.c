@@ -1,27 +1,30 @@
 #include "tools/client/http_get.h"
+#include "broker/net/http.h"
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
-enum { ANSWER_MAX = 64 << 20 };
+enum { RESPONSE_MAX = 64 << 20 };
 
-static int dial(const char *host, const char *port, int timeout_s)
+static int dial(const struct http_url *url, int timeout_s)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    const struct timeval patience = {.tv_sec = timeout_s};
+    const struct timeval timeout = {.tv_sec = timeout_s};
     struct addrinfo *found = NULL;
+    char port[8];
     int fd = -1;
 
-    if (getaddrinfo(host, port, &hints, &found) != 0)
+    snprintf(port, sizeof(port), "%u", url->port);
+    if (getaddrinfo(url->host, port, &hints, &found) != 0)
         return -1;
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
         fd = socket(at->ai_family, at->ai_socktype | SOCK_CLOEXEC, at->ai_protocol);
         if (fd < 0)
             continue;
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)); /* also limits connect() */
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)); /* also limits connect() */
         if (connect(fd, at->ai_addr, at->ai_addrlen) != 0) {
             close(fd);
             fd = -1;
@@ -31,35 +34,46 @@ static int dial(const char *host, const char *port, int timeout_s)
     return fd;
 }
 
-bool http_get(const char *host, const char *port, const char *path, int timeout_s, struct bytes *out)
+static bool request_send(int fd, const struct http_url *url, struct heap *heap)
 {
-    char ask[512];
-    int fd = dial(host, port, timeout_s);
-    size_t before = out->len;
-    ssize_t n = 1;
+    struct bytes request;
+
+    bytes_init(&request, heap);
+    http_request_add(url, "*/*", &request);
+    bool sent = send(fd, request.p, request.len, MSG_NOSIGNAL) == (ssize_t)request.len;
+    bytes_drop(&request);
+    return sent;
+}
+
+/* The state stays HTTP_MORE after a timeout or an error of the socket. */
+static void response_receive(int fd, struct http_response *r)
+{
+    for (ssize_t n = 1; n > 0 && r->state == HTTP_MORE;) {
+        struct slice buffer = http_response_buffer(r);
+
+        n = recv(fd, buffer.p, buffer.len, 0);
+        if (n > 0)
+            http_response_received(r, (size_t)n);
+        else if (n == 0)
+            http_response_ended(r);
+    }
+}
+
+bool http_get(const char *text, int timeout_s, struct bytes *out)
+{
+    struct http_response r;
+    struct http_url url;
+    int fd = http_url_parse(text, &url) && !url.tls ? dial(&url, timeout_s) : -1;
 
     if (fd < 0)
         return false;
-    int len =
-        snprintf(ask, sizeof(ask), "GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n", path, host);
-    bool ok = len < (int)sizeof(ask) && send(fd, ask, (size_t)len, MSG_NOSIGNAL) == len;
-    while (ok && n > 0 && out->len - before < ANSWER_MAX) {
-        uint8_t *to = bytes_more(out, 16384);
-
-        n = recv(fd, to, 16384, 0);
-        out->len -= 16384 - (size_t)(n > 0 ? n : 0);
-    }
+    http_response_init(&r, out->heap, RESPONSE_MAX);
+    if (request_send(fd, &url, out->heap))
+        response_receive(fd, &r);
     close(fd);
-    uint8_t *answer = out->p + before, *body = NULL;
-    if (ok && n == 0 && out->len - before > 12 && memcmp(answer + 8, " 200", 4) == 0)
-        body = memmem(answer, out->len - before, "\r\n\r\n", 4);
-    if (!body) {
-        out->len = before;
-        return false;
-    }
-    body += 4;
-    size_t left = (size_t)(out->p + out->len - body);
-    memmove(answer, body, left);
-    out->len = before + left;
-    return true;
+    bool done = r.state == HTTP_DONE;
+    if (done && r.body.len)
+        bytes_add(out, r.body.p, r.body.len);
+    http_response_reset(&r);
+    return done;
 }

@@ -1,7 +1,7 @@
-/* Fetches one page from a web server and waits for it.
+/* Fetches one page from a web server and waits for it. broker/net/http.h has the protocol; this is only a blocking socket.
  * Loop: the main thread. */
 #pragma once
 #include "base/mem.h"
 
-/* Appends the body to `out`. false: the server didn't answer, or not with status 200. */
-bool http_get(const char *host, const char *port, const char *path, int timeout_s, struct bytes *out);
+/* url: http://… Appends the body to `out`. false: the server didn't respond, or not with status 200. */
+bool http_get(const char *url, int timeout_s, struct bytes *out);

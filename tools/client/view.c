@@ -1,4 +1,7 @@
 #include "tools/client/view.h"
+#include "base/text.h"
+#include "metadata/image.h"
+#include "metadata/topic_name.h"
 #include <stdlib.h>
 
 static int broker_order(const void *a, const void *b)
@@ -21,6 +24,14 @@ const struct view_broker *view_broker(const struct view *v, int32_t id)
     const struct view_broker key = {.id = id};
 
     return v->n_brokers ? bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order) : NULL;
+}
+
+const struct view_voter *view_voter(const struct view *v, int32_t id)
+{
+    for (int i = 0; i < v->n_voters; i++)
+        if (v->voters[i].id == id)
+            return &v->voters[i];
+    return NULL;
 }
 
 struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id)
@@ -50,33 +61,45 @@ int64_t view_partition_size(const struct view_partition *p)
     return size;
 }
 
+int view_in_sync(const struct view_partition *p)
+{
+    int n = 0;
+
+    for (int i = 0; i < p->n; i++)
+        n += p->v[i].in_sync;
+    return n;
+}
+
+/* ---- brokers and partitions ---- */
+
+static struct client_call *call_wait(struct tool *t, struct client_route to, int16_t api_key, const void *in)
+{
+    struct client_call *call = session_add(t, to, api_key, in);
+
+    session_wait(t);
+    return call;
+}
+
+static const char *no_response(struct tool *t, const struct client_call *call)
+{
+    return arena_printf(session_arena(t), "no response to %s: %s", call->api->name, err_text(call->err));
+}
+
 static void brokers_take(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
 {
     v->cluster_id = out->cluster_id;
-    v->controller = out->controller_id;
     v->brokers = arena_alloc(session_arena(t), ((size_t)out->brokers.n + 1) * sizeof(*v->brokers));
     for (int i = 0; i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 
-        v->brokers[v->n_brokers++] = (struct view_broker){
-            .id = b->broker_id, .host = b->host, .port = b->port, .rack = b->rack, .fenced = b->is_fenced};
+        v->brokers[v->n_brokers++] = (struct view_broker){.id = b->broker_id,
+                                                          .host = b->host,
+                                                          .port = b->port,
+                                                          .epoch = b->broker_epoch,
+                                                          .rack = b->rack,
+                                                          .fenced = b->is_fenced};
     }
     qsort(v->brokers, (size_t)v->n_brokers, sizeof(*v->brokers), broker_order);
-}
-
-/* Tries without fenced brokers if the first request fails, because Kafka can report them only since 4.0. */
-static const struct DescribeClusterResponse *cluster_ask(struct tool *t)
-{
-    for (int fenced = 1; fenced >= 0; fenced--) {
-        struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
-
-        in->include_fenced_brokers = fenced;
-        struct client_call *call = session_add(t, client_any(), API_DescribeCluster, in);
-        session_wait(t);
-        if (call->err != E_UNSUPPORTED_VERSION || !fenced)
-            return tool_answer(t, call);
-    }
-    return NULL;
 }
 
 static bool contains(const int32_t *v, int n, int32_t id)
@@ -111,6 +134,82 @@ static void partitions_take(struct tool *t, struct view *v, const struct Metadat
                     .size = -1};
         }
     qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
+}
+
+/* Returns NULL, or the call that got no response. */
+static const struct client_call *cluster_read(struct tool *t, struct client_route from, struct view *v)
+{
+    struct DescribeClusterRequest *brokers = session_request(t, API_DescribeCluster);
+    struct MetadataRequest *topics = session_request(t, API_Metadata);
+    const struct client_call *call;
+
+    brokers->include_fenced_brokers = true;
+    call = call_wait(t, from, API_DescribeCluster, brokers);
+    if (call->err == E_UNSUPPORTED_VERSION) { /* Kafka reports fenced brokers only since 4.0 */
+        brokers->include_fenced_brokers = false;
+        call = call_wait(t, from, API_DescribeCluster, brokers);
+    }
+    if (call->err)
+        return call;
+    brokers_take(t, v, call->out);
+    topics->topics.n = -1;
+    topics->allow_auto_topic_creation = false;
+    call = call_wait(t, from, API_Metadata, topics);
+    if (call->err)
+        return call;
+    partitions_take(t, v, call->out);
+    return NULL;
+}
+
+/* Returns NULL, or why the settings of a topic can't be read. It sets min_isr of the other topics nevertheless. */
+static const char *min_isr_read(struct tool *t, struct client_route from, struct view *v)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice key = SLICE(SETTING_MIN_ISR);
+    const char *why = NULL;
+
+    if (v->n_partitions == 0)
+        return NULL;
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
+                    v->n_partitions);
+    in->resources.n = 0;
+    for (int i = 0; i < v->n_partitions; i++) {
+        if (i && slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic))
+            continue;
+        struct DescribeConfigsRequest_DescribeConfigsResource *r = &in->resources.v[in->resources.n++];
+        r->resource_type = CONFIG_TOPIC;
+        r->resource_name = v->partitions[i].topic;
+        r->configuration_keys.v = &key;
+        r->configuration_keys.n = 1;
+    }
+    const struct client_call *call = call_wait(t, from, API_DescribeConfigs, in);
+    if (call->err)
+        return no_response(t, call);
+    const struct DescribeConfigsResponse *out = call->out;
+    for (int i = 0; i < out->results.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
+        struct view_partition *p = view_partition(v, r->resource_name, 0);
+        int64_t min_isr;
+
+        if (r->error_code && r->error_code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && !why)
+            why = arena_printf(session_arena(t), "the settings of topic %.*s: %s", (int)r->resource_name.len,
+                               r->resource_name.p, err_text(err_of_wire(r->error_code)));
+        if (r->configs.n != 1 || !slice_int(r->configs.v[0].value, 0, INT32_MAX, &min_isr))
+            continue;
+        for (; p && p < v->partitions + v->n_partitions && slice_eq(p->topic, r->resource_name); p++)
+            p->min_isr = (int)min_isr;
+    }
+    return why;
+}
+
+/* ---- directories and moves ---- */
+
+static struct client_call *moves_request(struct tool *t, struct client_route to)
+{
+    struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
+
+    in->topics.n = -1;
+    return call_wait(t, to, API_ListPartitionReassignments, in);
 }
 
 static void moves_take(struct view *v, const struct ListPartitionReassignmentsResponse *out)
@@ -190,7 +289,7 @@ static void broker_add(struct view *v, int32_t id)
         return;
     for (; at > 0 && v->brokers[at - 1].id > id; at--)
         v->brokers[at] = v->brokers[at - 1];
-    v->brokers[at] = (struct view_broker){.id = id};
+    v->brokers[at] = (struct view_broker){.id = id, .epoch = -1};
     v->n_brokers++;
 }
 
@@ -203,16 +302,13 @@ static bool moves_listed(struct tool *t, const struct ListPartitionReassignments
     return out && !out->error_code;
 }
 
-/* Controllers tell only which partitions are being moved, and between which brokers. */
-static bool controllers_ask(struct tool *t, struct view *v)
+/* Controllers report only which partitions are being moved, and between which brokers. */
+static bool controllers_read(struct tool *t, struct view *v)
 {
-    struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
+    const struct ListPartitionReassignmentsResponse *out =
+        tool_answer(t, moves_request(t, session_changes(t)));
     size_t partitions = 1, replicas = 1;
 
-    *v = (struct view){.controller = -1};
-    in->topics.n = -1;
-    const struct ListPartitionReassignmentsResponse *out =
-        session_ask(t, session_changes(t), API_ListPartitionReassignments, in);
     if (!moves_listed(t, out))
         return false;
     for (int i = 0; i < out->topics.n; i++)
@@ -239,67 +335,109 @@ static bool controllers_ask(struct tool *t, struct view *v)
     return true;
 }
 
-static bool look(struct tool *t, struct view *v, bool strict)
-{
-    if (session_is_controller(t))
-        return controllers_ask(t, v);
-    struct MetadataRequest *all = session_request(t, API_Metadata);
-    struct ListPartitionReassignmentsRequest *moves = session_request(t, API_ListPartitionReassignments);
-    const struct DescribeClusterResponse *cluster = cluster_ask(t);
+/* ---- controllers ---- */
 
-    *v = (struct view){.controller = -1};
-    if (!cluster)
-        return false;
-    all->topics.n = -1;
-    all->allow_auto_topic_creation = false;
-    moves->topics.n = -1;
-    struct client_call *topics = session_add(t, client_any(), API_Metadata, all),
-                       *moving = session_add(t, client_any(), API_ListPartitionReassignments, moves);
-    session_wait(t);
-    const struct MetadataResponse *m = tool_answer(t, topics);
-    if (!m)
-        return false;
-    const struct ListPartitionReassignmentsResponse *r = strict        ? tool_answer(t, moving)
-                                                         : moving->err ? NULL
-                                                                       : moving->out;
-    if (strict && !moves_listed(t, r))
-        return false;
-    brokers_take(t, v, cluster);
-    partitions_take(t, v, m);
-    if (r)
-        moves_take(v, r);
-    dirs_read(t, v);
-    return true;
-}
-
-bool view_read(struct tool *t, struct view *v)
-{
-    return look(t, v, true);
-}
-
-bool view_look(struct tool *t, struct view *v)
-{
-    return look(t, v, false);
-}
-
-const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why)
+static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct client_route from,
+                                                        const char **why)
 {
     struct DescribeQuorumRequest *in = session_request(t, API_DescribeQuorum);
     struct arena *a = session_arena(t);
 
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_TopicData, in->topics, 1);
-    in->topics.v[0].topic_name = SLICE("__cluster_metadata");
+    in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
-    struct client_call *call = session_add(t, client_any(), API_DescribeQuorum, in);
-    session_wait(t);
+    struct client_call *call = call_wait(t, from, API_DescribeQuorum, in);
     const struct DescribeQuorumResponse *out = call->err ? NULL : call->out;
-    bool told = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
-    int16_t code = told ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
-    if (told && !code)
+    bool complete = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
+    int16_t code = complete ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
+    if (complete && !code)
         return out;
     if (why)
-        *why = out ? tool_error(t, code,
-                                told ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
-                   : err_text(call->err);
+        *why =
+            out ? tool_error(t, code,
+                             complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
+                : err_text(call->err);
     return NULL;
+}
+
+const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why)
+{
+    return quorum_read(t, client_any(), why);
+}
+
+/* Returns NULL, or why no controller has responded. */
+static const char *voters_read(struct tool *t, struct client_route from, struct view *v)
+{
+    const char *why;
+    const struct DescribeQuorumResponse *out = quorum_read(t, from, &why);
+
+    if (!out)
+        return arena_printf(session_arena(t), "the quorum can't be described: %s", why);
+    const struct DescribeQuorumResponse_PartitionData *q = &out->topics.v[0].partitions.v[0];
+    v->controller = q->leader_id;
+    v->voters = arena_alloc(session_arena(t), ((size_t)q->current_voters.n + 1) * sizeof(*v->voters));
+    for (int i = 0; i < q->current_voters.n; i++) {
+        const struct DescribeQuorumResponse_ReplicaState *state = &q->current_voters.v[i];
+        struct view_voter *voter = &v->voters[v->n_voters++];
+
+        *voter =
+            (struct view_voter){.id = state->replica_id, .caught_up_ms = state->last_caught_up_timestamp};
+        if (voter->id == q->leader_id)
+            v->now_ms = state->last_fetch_timestamp;
+        for (int k = 0; k < out->nodes.n; k++)
+            if (out->nodes.v[k].node_id == voter->id && out->nodes.v[k].listeners.n > 0)
+                voter->host = out->nodes.v[k].listeners.v[0].host;
+    }
+    return v->now_ms > 0 ? NULL : "the quorum has no leader";
+}
+
+/* ---- the three ways ---- */
+
+/* false after tool_fail(). */
+static bool cluster_require(struct tool *t, struct view *v)
+{
+    const struct client_call *failed = cluster_read(t, client_any(), v);
+
+    return !failed || tool_answer(t, failed);
+}
+
+bool view_read(struct tool *t, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    if (session_is_controller(t))
+        return controllers_read(t, v);
+    if (!cluster_require(t, v))
+        return false;
+    const struct ListPartitionReassignmentsResponse *moves = tool_answer(t, moves_request(t, client_any()));
+    if (!moves_listed(t, moves))
+        return false;
+    moves_take(v, moves);
+    dirs_read(t, v);
+    return true;
+}
+
+bool view_look(struct tool *t, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    if (!cluster_require(t, v))
+        return false;
+    const struct client_call *moves = moves_request(t, client_any());
+    if (!moves->err)
+        moves_take(v, moves->out);
+    dirs_read(t, v);
+    (void)min_isr_read(t, client_any(), v);
+    (void)voters_read(t, client_any(), v);
+    return true;
+}
+
+const char *view_poll(struct tool *t, struct client_route from, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    const char *why = voters_read(t, from, v);
+    if (why)
+        return why;
+    const struct client_call *failed = cluster_read(t, from, v);
+    if (failed)
+        return no_response(t, failed);
+    return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
 }

@@ -1,5 +1,5 @@
-/* The state of a cluster at one moment: brokers with their log directories, partitions with their replicas, and moves in
- * progress. Plans (plan.h) and diagnoses (diagnosis.h) are functions of this value.
+/* The state of a cluster at one moment: controllers, brokers with their log directories, partitions with their replicas, and moves
+ * in progress. Plans (plan.h), diagnoses (diagnosis.h) and the steps of a rolling restart (roll.h) are functions of this value.
  *
  * Loop:   the main thread reads a view; the other functions run on any.
  * Memory: from the arena of the session, until session_forget().
@@ -18,9 +18,10 @@ struct view_broker {
     int32_t id;
     struct slice host;
     int32_t port;
+    int64_t epoch;     /* of its registration; -1: unknown, because only weir reports it */
     struct slice rack; /* null: none */
     bool fenced;       /* registered, but not serving clients */
-    bool silent;       /* it didn't answer the request for its log directories */
+    bool silent;       /* it didn't respond to the request for its log directories */
     /* The settings that limit the copying of replicas, for --delete-config. NULL: there are none, or they weren't read. */
     const char *throttles;
     int32_t limits_reached; /* enum node_limit; 0 also if it wasn't asked */
@@ -45,9 +46,18 @@ struct view_partition {
     int min_isr; /* min.insync.replicas; 0: not read */
 };
 
+struct view_voter {
+    int32_t id;
+    struct slice host;    /* null: unknown */
+    int64_t caught_up_ms; /* when it last had all metadata, by the active controller's clock; -1: never */
+};
+
 struct view {
     struct slice cluster_id;
-    int32_t controller; /* the id of the active controller */
+    int32_t controller; /* the id of the active controller; -1: none, or not read */
+    int64_t now_ms;     /* the time by its clock */
+    struct view_voter *voters;
+    int n_voters;
     struct view_broker *brokers;
     int n_brokers;
     struct view_partition *partitions;
@@ -55,16 +65,27 @@ struct view {
     int moving; /* partitions that are being reassigned */
 };
 
-/* With --bootstrap-controller, the view has only the partitions that are being moved.
- * false after tool_fail(). A broker that doesn't answer isn't an error: it is marked as silent. */
+/* Three ways to read a view. They differ in the parts that they require (x) and those that they take if they can (o):
+ *
+ *                    brokers, partitions   moves   directories   voters   min_isr
+ *     view_read()             x              x          o                            to plan moves
+ *     view_look()             x              o          o           o        o       to show the cluster
+ *     view_poll()             x                                     x        x       while nodes restart
+ *
+ * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read() gets only the
+ * partitions that are being moved. The first two return false after tool_fail(). */
 bool view_read(struct tool *t, struct view *out);
-/* The same, but it also succeeds if no controller says which partitions are being moved. Use it only to show the cluster. */
 bool view_look(struct tool *t, struct view *out);
+/* Doesn't end the command: returns NULL, or the reason for the failure as a clause. */
+const char *view_poll(struct tool *t, struct client_route from, struct view *out);
+
 /* The state of all controllers, in topics.v[0].partitions.v[0]. NULL if no controller answers; then *why is the reason as a
  * clause. `why` may be NULL. */
 const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why);
 const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
+const struct view_voter *view_voter(const struct view *v, int32_t id);
 struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
 int64_t view_partition_size(
     const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
+int view_in_sync(const struct view_partition *p); /* the size of its ISR */

@@ -20,14 +20,14 @@ const struct flag flags_report[] = {
 };
 /* clang-format on */
 
-enum { PATIENCE_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3 };
+enum { TIMEOUT_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3 };
 
 struct report {
     struct tool *t;
     struct archive archive;
     struct bytes text;
-    int answered; /* requests */
-    int logs;     /* nodes whose log lines are in the archive */
+    int responses;
+    int logs; /* nodes whose log lines are in the archive */
     bool brokers, metrics;
 };
 
@@ -40,13 +40,13 @@ static void file_add(struct report *r, const char *name)
 }
 
 /* Adds the response as JSON, or the reason why there is none. */
-static void answer_add(struct report *r, const struct client_call *call, const char *name)
+static void response_add(struct report *r, const struct client_call *call, const char *name)
 {
     if (call->err)
         bytes_printf(&r->text, "%s failed: %s\n", call->api->name, err_text(call->err));
     else
         proto_json(call->api->response, call->version, call->out, &r->text);
-    r->answered += !call->err;
+    r->responses += !call->err;
     file_add(r, name);
 }
 
@@ -90,8 +90,9 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
             return;
         *colon = 0;
         if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
-            host = arena_str(a, b->host);
-        if (http_get(host, colon + 1, "/metrics", HTTP_S, &r->text)) {
+            host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", (int)b->host.len,
+                                b->host.p);
+        if (http_get(arena_printf(a, "http://%s:%s/metrics", host, colon + 1), HTTP_S, &r->text)) {
             r->metrics = true;
             file_add(r, name);
         }
@@ -150,9 +151,9 @@ static void brokers_add(struct report *r, const struct view *v)
 
         if (!calls[4 * i])
             continue;
-        answer_add(r, calls[4 * i], arena_printf(a, "report/broker-%d/versions.json", id));
+        response_add(r, calls[4 * i], arena_printf(a, "report/broker-%d/versions.json", id));
         settings_add(r, calls[4 * i + 1], arena_printf(a, "report/broker-%d/settings.properties", id));
-        answer_add(r, calls[4 * i + 2], arena_printf(a, "report/broker-%d/log-dirs.json", id));
+        response_add(r, calls[4 * i + 2], arena_printf(a, "report/broker-%d/log-dirs.json", id));
         metrics_add(r, &v->brokers[i], calls[4 * i + 1], arena_printf(a, "report/broker-%d/metrics.txt", id));
         log_add(r, calls[4 * i + 3], arena_printf(a, "report/broker-%d/log.txt", id));
     }
@@ -206,11 +207,11 @@ static void cluster_add(struct report *r)
     }
     session_wait(t);
     for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++)
-        answer_add(r, calls[i], asked[i].name);
-    if (r->answered == 0 || !view_look(t, &v))
+        response_add(r, calls[i], asked[i].name);
+    if (r->responses == 0 || !view_look(t, &v))
         return;
     const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
-    const struct diagnosis d = diagnose(session_arena(t), &v, q ? &q->topics.v[0].partitions.v[0] : NULL);
+    const struct diagnosis d = diagnose(session_arena(t), &v);
     for (int i = 0; i < d.n; i++)
         bytes_printf(&r->text, "%s: %s\n", verdict_name(d.v[i].level), d.v[i].what);
     file_add(r, "report/status.txt");
@@ -245,17 +246,6 @@ static const char *output_path(struct tool *t)
     return arena_str(&t->arena, SLICE(name));
 }
 
-static void report_json(struct tool *t, const char *path, size_t bytes)
-{
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '{');
-    json_str(&j, "file", path);
-    json_int(&j, "bytes", (int64_t)bytes);
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
-}
-
 /* What the archive contains, for the last message. */
 static const char *contents(const struct report *r)
 {
@@ -264,6 +254,20 @@ static const char *contents(const struct report *r)
     return arena_printf(&r->t->arena, "versions, settings without secrets, topics%s%s",
                         r->metrics ? ", metrics" : "",
                         r->logs ? " and log lines" : ", but no log lines, because no node sent them");
+}
+
+static void result_print(const struct report *r, const char *path, size_t bytes)
+{
+    struct tool *t = r->t;
+
+    row_begin(&t->rows, NULL);
+    row_str(&t->rows, "file", path);
+    row_int(&t->rows, "bytes", (int64_t)bytes);
+    rows_printf(&t->rows,
+                "%s (%s) contains %s. It has the names of topics, groups and hosts, so look at it before you "
+                "send it to anybody.\n",
+                path, text_of_bytes(&t->arena, (int64_t)bytes), contents(r));
+    row_end(&t->rows);
 }
 
 static void write_out(struct report *r)
@@ -281,14 +285,8 @@ static void write_out(struct report *r)
         ok = false;
     if (!ok)
         tool_fail(t, "%s can't be written: %s; --output names another place", path, strerror(error));
-    else if (t->json)
-        report_json(t, path, gzip.len);
     else
-        bytes_printf(
-            &t->out,
-            "%s (%s) contains %s. It has the names of topics, groups and hosts, so look at it before you "
-            "send it to anybody.\n",
-            path, text_of_bytes(&t->arena, (int64_t)gzip.len), contents(r));
+        result_print(r, path, gzip.len);
     bytes_drop(&gzip);
 }
 
@@ -296,7 +294,7 @@ void cmd_report(struct tool *t)
 {
     struct report r = {.t = t};
 
-    t->timeout_ms = PATIENCE_MS;
+    t->timeout_ms = TIMEOUT_MS;
     if (!session_begin(t))
         return;
     archive_init(&r.archive, t->heap, io_wall_ms(t->io) / 1000);
@@ -306,7 +304,7 @@ void cmd_report(struct tool *t)
     file_add(&r, "report/tool.txt");
     cluster_add(&r);
     local_logs_add(&r);
-    if (r.answered == 0 && r.logs == 0)
+    if (r.responses == 0 && r.logs == 0)
         tool_fail(t, "there is nothing to report: no broker answers at %s, and no node runs on this machine",
                   t->options.bootstrap);
     else

@@ -3,7 +3,6 @@
 #include "tools/cli/screen.h"
 #include "tools/health/diagnosis.h"
 #include "tools/reassign/moves.h"
-#include <stdlib.h>
 
 /* clang-format off */
 const struct flag flags_status[] = {
@@ -13,45 +12,7 @@ const struct flag flags_status[] = {
 };
 /* clang-format on */
 
-enum { WATCH_MS = 2000, PATIENCE_MS = 5000, OF_BROKER = 2 /* config_source: set for this broker alone */ };
-
-/* Sets min_isr of each partition. It stays 0 if the cluster doesn't tell its settings. */
-static void min_isr_read(struct tool *t, struct view *v)
-{
-    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
-    struct slice *key = arena_alloc(session_arena(t), sizeof(*key));
-
-    *key = SLICE("min.insync.replicas");
-    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
-                    v->n_partitions);
-    in->resources.n = 0;
-    for (int i = 0; i < v->n_partitions; i++) {
-        struct DescribeConfigsRequest_DescribeConfigsResource *r = &in->resources.v[in->resources.n];
-
-        if (i && slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic))
-            continue;
-        r->resource_type = SETTING_TOPIC;
-        r->resource_name = v->partitions[i].topic;
-        r->configuration_keys.v = key;
-        r->configuration_keys.n = 1;
-        in->resources.n++;
-    }
-    if (in->resources.n == 0)
-        return;
-    struct client_call *call = session_add(t, client_any(), API_DescribeConfigs, in);
-    session_wait(t);
-    const struct DescribeConfigsResponse *out = call->err ? NULL : call->out;
-    /* The response has the topics in the order of the request, which is also the order of the partitions. */
-    for (int i = 0, at = 0; out && i < out->results.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
-        int min = r->configs.n == 1 ? atoi(arena_str(session_arena(t), r->configs.v[0].value)) : 0;
-
-        while (at < v->n_partitions && slice_cmp(v->partitions[at].topic, r->resource_name) < 0)
-            at++;
-        for (; at < v->n_partitions && slice_eq(v->partitions[at].topic, r->resource_name); at++)
-            v->partitions[at].min_isr = min;
-    }
-}
+enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, OF_BROKER = 2 /* config_source: set for this broker alone */ };
 
 static const char *throttles_text(struct tool *t, const struct DescribeConfigsResponse *out)
 {
@@ -68,7 +29,7 @@ static const char *throttles_text(struct tool *t, const struct DescribeConfigsRe
     return text;
 }
 
-/* Sets `throttles` of each broker that tells its settings. */
+/* Sets `throttles` of each broker that reports its settings. */
 static void throttles_read(struct tool *t, struct view *v)
 {
     struct client_call **calls =
@@ -132,48 +93,40 @@ static const char *summary(struct tool *t, const struct view *v)
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
 }
 
-static void findings_json(struct tool *t, const struct view *v, const struct diagnosis *f)
-{
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '{');
-    json_str(&j, "status", verdict_name(diagnosis_worst(f)));
-    json_text(&j, "clusterId", v->cluster_id);
-    json_str(&j, "summary", summary(t, v));
-    json_open(&j, "findings", '[');
-    for (int i = 0; i < f->n; i++) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "level", verdict_name(f->v[i].level));
-        json_str(&j, "what", f->v[i].what);
-        json_str(&j, "next", f->v[i].next);
-        json_close(&j, '}');
-    }
-    json_close(&j, ']');
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
-}
-
 /* The first line is a summary, because a monitoring system shows only that. */
 static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *f)
 {
-    struct table table;
     enum verdict worst = diagnosis_worst(f);
+    struct rows *r = &t->rows;
+    struct table table; /* two lines for each finding */
 
+    row_begin(r, NULL);
+    row_str(r, "status", verdict_name(worst));
+    row_text(r, "clusterId", v->cluster_id);
+    row_str(r, "summary", summary(t, v));
     if (worst == VERDICT_OK)
         screen_text(t, arena_printf(session_arena(t), "OK: %s", summary(t, v)));
     else if (!screen_shown(t))
-        bytes_printf(&t->out, "%s: %s\n", verdict_name(worst), f->v[0].what);
+        rows_printf(r, "%s: %s\n", verdict_name(worst), f->v[0].what);
     table_init(&table, t->heap, 2);
+    rows_begin(r, "findings", NULL);
     for (int i = 0; i < f->n; i++) {
+        row_begin(r, NULL);
+        row_str(r, "level", verdict_name(f->v[i].level));
+        row_str(r, "what", f->v[i].what);
+        row_str(r, "next", f->v[i].next);
+        row_end(r);
         table_cell(&table, "%s", verdict_name(f->v[i].level));
         table_cell(&table, "%s", f->v[i].what);
         table_cell(&table, "%s", "");
         table_cell(&table, "-> %s", f->v[i].next);
     }
+    rows_end(r);
     screen_table(t, &table);
     table_drop(&table);
     if (worst != VERDICT_OK)
         screen_text(t, summary(t, v));
+    row_end(r);
 }
 
 static void look(struct tool *t)
@@ -182,23 +135,18 @@ static void look(struct tool *t)
 
     if (!view_look(t, &v))
         return;
-    min_isr_read(t, &v);
     throttles_read(t, &v);
     limits_read(t, &v);
-    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
-    struct diagnosis f = diagnose(session_arena(t), &v, q ? &q->topics.v[0].partitions.v[0] : NULL);
+    struct diagnosis f = diagnose(session_arena(t), &v);
     if (flag_given(&t->flags, "watch"))
         screen_clear(t);
-    if (t->json)
-        findings_json(t, &v, &f);
-    else
-        findings_print(t, &v, &f);
+    findings_print(t, &v, &f);
     t->exit = (int)diagnosis_worst(&f);
 }
 
 void cmd_status(struct tool *t)
 {
-    t->timeout_ms = PATIENCE_MS;
+    t->timeout_ms = TIMEOUT_MS;
     if (!session_begin(t))
         return;
     look(t);

@@ -24,52 +24,28 @@ const struct flag flags_lab_status[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 static const char *const states[] = {
     [PROCESS_GONE] = "stopped", [PROCESS_PAUSED] = "paused", [PROCESS_RUNS] = "running"};
 
-static void status_json(const struct lab *lab)
-{
-    struct json j = tool_json(lab->t);
-
-    json_open(&j, NULL, '[');
-    for (int i = 0; i < lab->n; i++) {
-        const struct lab_node *n = &lab->v[i];
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "node", n->id);
-        json_str(&j, "state", states[n->state]);
-        json_str(&j, "address", arena_printf(&lab->t->arena, "127.0.0.1:%u", n->port));
-        if (n->state != PROCESS_GONE)
-            json_int(&j, "pid", n->pid);
-        json_str(&j, "program", n->program);
-        json_close(&j, '}');
-    }
-    json_close(&j, ']');
-    bytes_printf(&lab->t->out, "\n");
-}
-
 static void status_print(const struct lab *lab)
 {
-    struct table table;
+    static const struct column columns[] = {COLUMN("NODE", "{node}"),       COLUMN("STATE", "{state}"),
+                                            COLUMN("ADDRESS", "{address}"), COLUMN("PID", "{pid}"),
+                                            COLUMN("PROGRAM", "{program}"), {0}};
+    static const struct layout layout = {.columns = columns};
+    struct rows *r = &lab->t->rows;
 
-    if (lab->t->json) {
-        status_json(lab);
-        return;
+    rows_begin(r, NULL, &layout);
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+        row_begin(r, NULL);
+        row_int(r, "node", n->id);
+        row_str(r, "state", states[n->state]);
+        row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%u", n->port));
+        if (n->state == PROCESS_GONE)
+            row_label(r, "pid", "-");
+        else
+            row_int(r, "pid", n->pid);
+        row_str(r, "program", n->program);
+        row_end(r);
     }
-    table_init(&table, lab->t->heap, 5);
-    table_cell(&table, "NODE");
-    table_cell(&table, "STATE");
-    table_cell(&table, "ADDRESS");
-    table_cell(&table, "PID");
-    table_cell(&table, "PROGRAM");
-    for (int i = 0; i < lab->n; i++) {
-        const struct lab_node *n = &lab->v[i];
-
-        table_cell(&table, "%d", n->id);
-        table_cell(&table, "%s", states[n->state]);
-        table_cell(&table, "127.0.0.1:%u", n->port);
-        table_cell(&table, n->state == PROCESS_GONE ? "-" : "%d", (int)n->pid);
-        table_cell(&table, "%s", n->program);
-    }
-    table_print(&table, &lab->t->out);
-    table_drop(&table);
+    rows_end(r);
 }
 
 /* ---- start, stop ---- */
@@ -100,13 +76,11 @@ static void guide(const struct lab *lab)
     const char *where =
         flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
 
-    if (!lab->t->json)
-        bytes_printf(
-            &lab->t->out,
-            "\nClients connect to %s\n"
-            "  weir lab kill 2%s     kills node 2, as in a crash; `weir lab start 2%s` starts it again\n"
-            "  weir lab stop%s       stops the cluster; its data stays in %s\n",
-            at, where, where, where, dir);
+    rows_printf(&lab->t->rows,
+                "\nClients connect to %s\n"
+                "  weir lab kill 2%s     kills node 2, as in a crash; `weir lab start 2%s` starts it again\n"
+                "  weir lab stop%s       stops the cluster; its data stays in %s\n",
+                at, where, where, where, dir);
 }
 
 void cmd_lab_start(struct tool *t)
@@ -176,14 +150,14 @@ struct lab_roll {
     const char *program; /* NULL: the program that the node runs already */
 };
 
-static const char *restart(void *arg, const struct roll_node *which)
+static const char *restart(void *arg, int32_t id, struct slice host)
 {
     struct lab_roll *r = arg;
 
     for (int i = 0; i < r->lab.n; i++) {
         struct lab_node *n = &r->lab.v[i];
 
-        if (n->id == which->id)
+        if (n->id == id)
             return lab_stop(&r->lab, &n, 1) &&
                            lab_node_start(&r->lab, n, r->program ? r->program : n->program)
                        ? NULL

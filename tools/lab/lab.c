@@ -305,19 +305,35 @@ static int serving(const struct lab *lab, const struct DescribeClusterResponse *
     return serve;
 }
 
+/* True if each running node lists all running nodes as brokers. A suspended node isn't asked, because it can't respond. */
+static bool all_serve(struct lab *lab, int running)
+{
+    struct tool *t = lab->t;
+    struct client_call *calls[LAB_NODES_MAX];
+    int n = 0, complete = 0;
+
+    session_forget(t);
+    for (const struct lab_node *node = lab->v; node < lab->v + lab->n; node++)
+        if (node->state == PROCESS_RUNS) {
+            session_place(t, node->id, SLICE("127.0.0.1"), node->port);
+            calls[n++] = session_add(t, client_node(node->id), API_DescribeCluster,
+                                     session_request(t, API_DescribeCluster));
+        }
+    session_wait(t);
+    for (int i = 0; i < n; i++)
+        complete += !calls[i]->err && serving(lab, calls[i]->out) == running;
+    return complete == running;
+}
+
 bool lab_await(struct lab *lab)
 {
     struct tool *t = lab->t;
-    struct DescribeClusterRequest in;
-    const void *out = NULL;
     int running, voters, voters_running;
-    struct asker *q;
 
     t->timeout_ms = 1000;
     tool_options_at(t, lab_bootstrap(lab));
-    q = asker_open(t);
-    proto_defaults(&DescribeClusterRequest_type, &in);
-    for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; q->pause(q, POLL_MS)) {
+    (void)session_open(t); /* the addresses are well-formed */
+    for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
         if (!all_run(lab, &running, &voters, &voters_running))
             return false;
         if (voters_running <= voters / 2) {
@@ -327,17 +343,7 @@ bool lab_await(struct lab *lab)
                       voters_running, voters);
             return true;
         }
-        int answered = 0;
-        for (int i = 0; i < lab->n; i++) {
-            struct lab_node *n = &lab->v[i];
-
-            if (n->state != PROCESS_RUNS) /* a suspended node doesn't answer */
-                continue;
-            q->place(q, n->id, SLICE("127.0.0.1"), n->port);
-            answered +=
-                !q->ask(q, n->id, API_DescribeCluster, &in, &t->arena, &out) && serving(lab, out) == running;
-        }
-        if (answered == running)
+        if (all_serve(lab, running))
             return true;
     }
     tool_fail(t, "not every node serves clients %d s after the start; the logs in %s/N/log say why",

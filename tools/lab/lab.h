@@ -11,7 +11,7 @@
  * Memory: from t->arena.
  * Errors: false after tool_fail() or tool_usage(). */
 #pragma once
-#include "tools/client/asker.h"
+#include "tools/client/session.h"
 #include "tools/roll/processes.h"
 
 enum { LAB_NODES_MAX = 30, LAB_VOTERS = 3 };

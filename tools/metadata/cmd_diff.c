@@ -1,6 +1,6 @@
 /* `weir metadata diff`: shows how the metadata differs between two offsets or times, or between two clusters. */
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/link.h"
+#include "tools/metadata/live.h"
 #include "tools/metadata/words.h"
 
 const struct flag flags_metadata_diff[] = {FLAGS_METADATA, {0}};
@@ -113,7 +113,7 @@ static bool parse(struct tool *t, struct side side[2])
             tool_usage(t, "\"%s\" is one argument too many: PATH A B, or PATH [A] PATH [B]",
                        word[i] ? word[i] : "--bootstrap-controller");
         } else if (!(word[i] ? meta_place_find(t, word[i], &side[paths].place)
-                             : meta_link_place(t, &side[paths].place))) {
+                             : meta_live_open(t, &side[paths].place))) {
             return false;
         } else {
             paths++;

@@ -1,7 +1,7 @@
 /* What the subcommands of `weir metadata` share: opening the metadata that the arguments name, and parsing
  * and printing a place in its log. */
 #include "tools/metadata/cmd_metadata.h"
-#include "tools/metadata/link.h"
+#include "tools/metadata/live.h"
 #include <inttypes.h>
 
 int meta_words(const struct tool *t)
@@ -25,7 +25,7 @@ bool meta_open(struct tool *t, struct meta_place *out)
     }
     t->world->interruptible(t->world->arg);
     if (live)
-        return meta_link_place(t, out);
+        return meta_live_open(t, out);
     return meta_place_find(t, t->flags.rest[0], out);
 }
 

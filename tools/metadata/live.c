@@ -3,10 +3,24 @@
 #include "broker/voters/metadata_messages.h"
 #include <inttypes.h>
 
-/* ---- one question ---- */
+/* ---- one request ---- */
+
+/* The response comes from `a`, not from the session, because several sources may be open at once. */
+static enum err controller_call(const struct meta_live *l, int16_t api_key, const void *in, struct arena *a,
+                                const void **out)
+{
+    struct client_call call;
+
+    client_call_init(&call, api_key, l->node < 0 ? client_any() : client_node(l->node), in, a);
+    if (api_key == API_Fetch)
+        call.version_min = 13; /* older versions don't name topics by id */
+    session_call(l->t, &call);
+    *out = call.out;
+    return call.err;
+}
 
 /* Explains why a request got no response. */
-static const char *lost(const struct meta_live *l, enum err err)
+static const char *no_response(const struct meta_live *l, enum err err)
 {
     struct arena *a = &l->t->arena;
 
@@ -68,7 +82,7 @@ static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, con
 
         if (e->node_id != leader || leader < 0 || leader == l->node || e->port <= 0 || e->port > UINT16_MAX)
             continue;
-        l->asker->place(l->asker, leader, e->host, (uint16_t)e->port);
+        session_place(l->t, leader, e->host, (uint16_t)e->port);
         l->node = leader;
         news = true;
     }
@@ -86,7 +100,7 @@ static const struct FetchRequest *fetch_request(const struct meta_live *l, int64
     return in;
 }
 
-static bool comes_again(enum err err)
+static bool is_temporary(enum err err)
 {
     return err == E_NOT_LEADER_OR_FOLLOWER || err == E_FENCED_LEADER_EPOCH || err == E_UNKNOWN_LEADER_EPOCH ||
            err == E_REFUSED || err == E_RESET || err == E_EOF;
@@ -98,35 +112,35 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
                                                        int32_t max, struct arena *a)
 {
     const struct FetchResponse_PartitionData *p = NULL;
-    enum err err = E_OK, told = E_OK;
+    enum err err = E_OK, refusal = E_OK;
 
     for (int i = 0; i < LIVE_TRIES; i++) {
         const void *out = NULL;
         bool news = false;
 
         arena_reset(a);
-        err = l->asker->ask(l->asker, l->node, API_Fetch, fetch_request(l, offset, epoch, max, a), a, &out);
-        if (err && (l->node < 0 || !comes_again(err))) {
-            l->why = lost(l, err);
+        err = controller_call(l, API_Fetch, fetch_request(l, offset, epoch, max, a), a, &out);
+        if (err && (l->node < 0 || !is_temporary(err))) {
+            l->why = no_response(l, err);
             return NULL;
         }
         p = NULL;
         if (err)
             l->node = -1;
         else
-            told = err = metadata_fetch_read(out, &p);
+            refusal = err = metadata_fetch_read(out, &p);
         if (p)
             news = leader_learn(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
         if (!err && (l->end >= 0 || (p->current_leader.leader_id >= 0 && p->high_watermark >= 0)))
             return p;
-        if (err && !comes_again(err))
+        if (err && !is_temporary(err))
             break;
         if (!err)
-            told = E_NOT_LEADER_OR_FOLLOWER;
+            refusal = E_NOT_LEADER_OR_FOLLOWER;
         if (!news || i > 3)
-            l->asker->pause(l->asker, LIVE_PAUSE_MS);
+            session_pause(l->t, LIVE_PAUSE_MS);
     }
-    l->why = told ? refused(l, told) : lost(l, err);
+    l->why = refusal ? refused(l, refusal) : no_response(l, err);
     return NULL;
 }
 
@@ -154,14 +168,13 @@ static bool start_find(struct meta_live *l, int64_t log_start, struct arena *a)
     return true;
 }
 
-bool meta_live_begin(struct meta_live *l, struct tool *t, struct asker *asker, const char *at,
-                     struct meta_place *out)
+bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_place *out)
 {
     const struct FetchResponse_PartitionData *p;
     struct meta_file *f = arena_alloc(&t->arena, 2 * sizeof(*f));
     struct arena a;
 
-    *l = (struct meta_live){.t = t, .asker = asker, .at = at, .node = -1, .end = -1};
+    *l = (struct meta_live){.t = t, .at = at, .node = -1, .end = -1};
     *out = (struct meta_place){.path = at, .logs = &f[0], .n_logs = 1};
     arena_init(&a, t->heap, SIZE_MAX);
     p = fetch(l, 0, 0, LIVE_FETCH_BYTES, &a);
@@ -186,16 +199,30 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, struct asker *asker, c
     return p != NULL;
 }
 
+bool meta_live_open(struct tool *t, struct meta_place *out)
+{
+    struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
+
+    if (!tool_options(t, "bootstrap-controller"))
+        return false;
+    if (!session_open(t))
+        tool_usage(t, "--bootstrap-controller takes host:port, or several separated by commas, not \"%s\"",
+                   t->options.bootstrap);
+    else if (!meta_live_begin(l, t, t->options.bootstrap, out))
+        tool_fail(t, "%s", l->why);
+    return !t->ended;
+}
+
 /* ---- the log ---- */
 
 struct live {
     struct meta_source source;
     struct meta_live *l;
     const struct meta_file *file;
-    struct arena arena; /* the answer */
+    struct arena arena; /* the response */
     int64_t position;   /* bytes that were passed on */
     /* of the log */
-    struct slice rest; /* of the answer */
+    struct slice rest; /* of the response */
     int64_t from, next;
     int32_t epoch;
     int32_t max;
@@ -247,7 +274,7 @@ static enum err log_batch(struct live *s, struct batch_view *v)
         if (tries > 0 && err == E_TRUNCATED)
             s->max *= 2;
         else if (tries > 0)
-            l->asker->pause(l->asker, LIVE_PAUSE_MS);
+            session_pause(l->t, LIVE_PAUSE_MS);
         err = log_more(s);
         if (err)
             return err;
@@ -322,13 +349,13 @@ static enum err piece_more(struct live *s)
         const void *out;
 
         arena_reset(&s->arena);
-        err = l->asker->ask(l->asker, l->node, API_FetchSnapshot, piece_request(s, id, at), &s->arena, &out);
+        err = controller_call(l, API_FetchSnapshot, piece_request(s, id, at), &s->arena, &out);
         if (err)
-            return live_fail(s, lost(l, err));
+            return live_fail(s, no_response(l, err));
         err = piece_take(s, out, id, at);
-        if (!comes_again(err))
+        if (!is_temporary(err))
             break;
-        l->asker->pause(l->asker, LIVE_PAUSE_MS);
+        session_pause(l->t, LIVE_PAUSE_MS);
     }
     if (!err)
         return E_OK;

@@ -9,23 +9,22 @@
  * Any voter of weir answers. Of Apache Kafka's controllers only the leader answers. The others name the leader,
  * and it is asked next.
  *
- * Loop:   the main thread; each request waits for its answer.
- * Memory: one answer, and the incomplete batch at the end of a snapshot's piece.
+ * Loop:   the main thread, with a session.
+ * Memory: one response, and the incomplete batch at the end of a snapshot's piece.
  * Always: nothing after the first high watermark is shown, because it may never commit.
  * Errors: as a sentence in meta_source.why. */
 #pragma once
-#include "tools/client/asker.h"
+#include "tools/client/session.h"
 #include "tools/metadata/source.h"
 
 enum {
-    LIVE_FETCH_BYTES = 1 << 20, /* asked for in one answer; a node may give less */
+    LIVE_FETCH_BYTES = 1 << 20, /* asked for in one response; a node may give less */
     LIVE_TRIES = 50,            /* with a pause before each, until somebody leads */
     LIVE_PAUSE_MS = 100,
 };
 
 struct meta_live {
     struct tool *t;
-    struct asker *asker;
     const char *at;       /* the value of --bootstrap-controller */
     int32_t node;         /* the controller to ask; -1: any */
     int32_t leader_epoch; /* from the latest response */
@@ -35,10 +34,13 @@ struct meta_live {
     const char *why;
 };
 
+/* Starts a session with --bootstrap-controller, and calls meta_live_begin(). false after tool_fail() or tool_usage().
+ * Memory: from t->arena. */
+bool meta_live_open(struct tool *t, struct meta_place *out);
+
 /* Finds the leader, its high watermark, and where the log begins. false: l->why is a sentence.
- * Memory: `out` borrows l and asker. */
-bool meta_live_begin(struct meta_live *l, struct tool *t, struct asker *asker, const char *at,
-                     struct meta_place *out);
+ * Memory: `out` borrows l. */
+bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_place *out);
 
 /* Opens one of the files that meta_live_begin() has listed. */
 struct meta_source *meta_live_source(const struct meta_file *f, int64_t from);

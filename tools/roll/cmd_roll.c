@@ -19,7 +19,7 @@ static bool is_harmless(struct slice host)
     return host.len > 0 && host.p[0] != '-';
 }
 
-static const char *command_for(struct tool *t, const char *text, const struct roll_node *n)
+static const char *command_for(struct tool *t, const char *text, int32_t id, struct slice host)
 {
     struct bytes out;
     char *command;
@@ -27,10 +27,10 @@ static const char *command_for(struct tool *t, const char *text, const struct ro
     bytes_init(&out, t->heap);
     while (*text) {
         if (strncmp(text, "{host}", 6) == 0) {
-            bytes_add(&out, n->host.p, n->host.len);
+            bytes_add(&out, host.p, host.len);
             text += 6;
         } else if (strncmp(text, "{id}", 4) == 0) {
-            bytes_printf(&out, "%d", n->id);
+            bytes_printf(&out, "%d", id);
             text += 4;
         } else {
             bytes_add(&out, text++, 1);
@@ -41,13 +41,13 @@ static const char *command_for(struct tool *t, const char *text, const struct ro
     return command;
 }
 
-static const char *restart(void *arg, const struct roll_node *n)
+static const char *restart(void *arg, int32_t id, struct slice host)
 {
     struct tool *t = arg;
-    const char *command = command_for(t, flag_text(&t->flags, "exec"), n);
+    const char *command = command_for(t, flag_text(&t->flags, "exec"), id, host);
     int code;
 
-    if (!is_harmless(n->host))
+    if (!is_harmless(host))
         return "its host name has characters that have a special meaning in a shell";
     code = process_shell(command);
     return code ? arena_printf(&t->arena, "`%s` ended with %d", command, code) : NULL;

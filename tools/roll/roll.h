@@ -13,40 +13,12 @@
  * The caller passes a new view again and again, and gives up if the roll makes no progress for too long. step.why says what
  * the roll is waiting for. */
 #pragma once
-#include "metadata/image.h"
+#include "tools/client/view.h"
 
 enum {
     ROLL_NODES_MAX = 256,
     ROLL_SILENCE_MS = 5000, /* a voter that has lagged for longer doesn't count towards the majority */
     ROLL_WHY_MAX = 300
-};
-
-struct roll_node {
-    int32_t id;
-    struct slice host; /* its advertised address */
-    uint16_t port;
-    bool votes;
-    int64_t broker_epoch; /* -1: it is no broker, or not registered */
-    bool fenced;
-    /* When a voter last had all metadata, by the active controller's clock; -1: never. */
-    int64_t caught_up_ms;
-};
-
-struct roll_partition {
-    struct slice topic;
-    int32_t index;
-    struct ids replicas, isr;
-    int32_t min_isr; /* min.insync.replicas */
-};
-
-/* The cluster at one moment. */
-struct roll_view {
-    int32_t controller; /* the id of the active controller */
-    int64_t now_ms;     /* the time by its clock */
-    const struct roll_node *nodes;
-    int n_nodes;
-    const struct roll_partition *partitions;
-    int n_partitions;
 };
 
 struct roll {
@@ -65,12 +37,10 @@ struct roll_step {
 };
 
 /* After ROLL_RESTART, the caller restarts the node before the next call. */
-void roll_next(struct roll *r, const struct roll_view *v, struct roll_step *out);
+void roll_next(struct roll *r, const struct view *v, struct roll_step *out);
 
 /* The order in which the remaining nodes will restart if the active controller stays the same. */
-int roll_order(const struct roll *r, const struct roll_view *v, int32_t order[ROLL_NODES_MAX]);
+int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NODES_MAX]);
 
 /* True if the partition can't be read or written while this node restarts, even if all its other replicas are in sync. */
-bool roll_unavailable(const struct roll_partition *p, int32_t node);
-const struct roll_node *roll_node(const struct roll_view *v,
-                                  int32_t id); /* NULL: the view has no such node */
+bool roll_unavailable(const struct view_partition *p, int32_t node);

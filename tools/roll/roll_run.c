@@ -1,13 +1,23 @@
 #include "tools/roll/roll_run.h"
-#include "tools/roll/roll_view.h"
+#include "base/time.h"
 #include <stdlib.h>
 
 enum { POLL_MS = 200, ASK_MS = 5000 };
 
+/* A broker that can be asked for a view. */
+struct source {
+    int32_t id;
+    struct slice host;
+    uint16_t port;
+};
+
 struct run {
     struct tool *t;
     const struct roll_options *o;
-    struct roll_eyes eyes;
+    struct view view;
+    const char *why; /* why the last view couldn't be read; NULL: it could */
+    VECTOR(struct source) sources;
+    int source; /* the index of the one to ask; -1: any of the bootstrap servers */
     struct roll roll;
 };
 
@@ -22,15 +32,68 @@ bool roll_flags(struct tool *t, struct roll_options *out)
     return !t->ended;
 }
 
+/* ---- reading the view ---- */
+
+/* Remembers the addresses of all brokers, because the one that responds now may be the next to restart. */
+static void sources_update(struct run *r)
+{
+    for (const struct view_broker *b = r->view.brokers; b < r->view.brokers + r->view.n_brokers; b++) {
+        int i = 0;
+
+        while (i < r->sources.n && r->sources.v[i].id != b->id)
+            i++;
+        if (i == r->sources.n && i < ROLL_NODES_MAX)
+            *vector_add(&r->t->arena, &r->sources) =
+                (struct source){b->id, arena_copy(&r->t->arena, b->host), (uint16_t)b->port};
+    }
+}
+
+/* false: r->why has the reason, and the next call asks another broker. */
+static bool view_update(struct run *r)
+{
+    session_forget(r->t);
+    r->why =
+        view_poll(r->t, r->source < 0 ? client_any() : client_node(r->sources.v[r->source].id), &r->view);
+    sources_update(r);
+    if (r->why && r->sources.n) {
+        r->source = (r->source + 1) % r->sources.n;
+        const struct source *next = &r->sources.v[r->source];
+        session_place(r->t, next->id, next->host, next->port);
+    }
+    return !r->why;
+}
+
 /* ---- which nodes ---- */
+
+static bool has_node(const struct view *v, int32_t id)
+{
+    return view_broker(v, id) || view_voter(v, id);
+}
+
+/* The advertised host of a node that the view has. */
+static struct slice host_of(const struct view *v, int32_t id)
+{
+    const struct view_broker *b = view_broker(v, id);
+
+    return b ? b->host : view_voter(v, id)->host;
+}
+
+static void node_add(struct roll *roll, int32_t id)
+{
+    if (id >= 0 && roll->n_left < ROLL_NODES_MAX)
+        roll->left[roll->n_left++] = id;
+}
 
 static bool nodes_choose(struct run *r)
 {
-    const struct roll_view *v = &r->eyes.view;
+    const struct view *v = &r->view;
     const char *text = r->o->nodes;
 
-    for (int i = 0; !text && i < v->n_nodes; i++)
-        r->roll.left[r->roll.n_left++] = v->nodes[i].id;
+    for (int i = 0; !text && i < v->n_voters; i++)
+        node_add(&r->roll, v->voters[i].id);
+    for (int i = 0; !text && i < v->n_brokers; i++)
+        if (!view_voter(v, v->brokers[i].id))
+            node_add(&r->roll, v->brokers[i].id);
     while (text && *text) {
         char *end;
         long id = strtol(text, &end, 10);
@@ -39,12 +102,11 @@ static bool nodes_choose(struct run *r)
             tool_usage(r->t, "--nodes must be ids of nodes, separated by commas, not \"%s\"", r->o->nodes);
             return false;
         }
-        if (!roll_node(v, (int32_t)id)) {
+        if (!has_node(v, (int32_t)id)) {
             tool_fail(r->t, "the cluster has no node %ld", id);
             return false;
         }
-        if (r->roll.n_left < ROLL_NODES_MAX)
-            r->roll.left[r->roll.n_left++] = (int32_t)id;
+        node_add(&r->roll, (int32_t)id);
         text = *end ? end + 1 : end;
     }
     return true;
@@ -52,7 +114,7 @@ static bool nodes_choose(struct run *r)
 
 /* ---- what would be unavailable ---- */
 
-static bool is_unavailable(const struct run *r, const struct roll_partition *p)
+static bool is_unavailable(const struct run *r, const struct view_partition *p)
 {
     for (int i = 0; i < r->roll.n_left; i++)
         if (roll_unavailable(p, r->roll.left[i]))
@@ -60,72 +122,60 @@ static bool is_unavailable(const struct run *r, const struct roll_partition *p)
     return false;
 }
 
-/* Prints each topic once. All partitions of a topic are next to each other in the view. */
-static int print_unavailable(struct run *r, struct json *j)
+static bool any_unavailable(const struct run *r)
 {
-    const struct roll_view *v = &r->eyes.view;
-    struct tool *t = r->t;
-    struct slice last = SLICE_NULL;
-    int n = 0;
-
-    for (int i = 0; i < v->n_partitions; i++) {
-        const struct roll_partition *p = &v->partitions[i];
-
-        if ((n > 0 && slice_eq(p->topic, last)) || !is_unavailable(r, p))
-            continue;
-        last = p->topic;
-        if (t->json) {
-            json_open(j, NULL, '{');
-            json_text(j, "topic", p->topic);
-            json_int(j, "replicas", p->replicas.n);
-            json_int(j, "minInsyncReplicas", p->min_isr);
-            json_close(j, '}');
-        } else {
-            if (n == 0)
-                bytes_printf(&t->out, "These topics are unavailable while one of their replicas restarts:\n");
-            bytes_printf(&t->out,
-                         p->replicas.n == 1 ? "  %.*s: it has one replica\n"
-                                            : "  %.*s: it has %d replicas, and min.insync.replicas=%d\n",
-                         (int)p->topic.len, p->topic.p, p->replicas.n, p->min_isr);
-        }
-        n++;
-    }
-    return n;
+    for (int i = 0; i < r->view.n_partitions; i++)
+        if (is_unavailable(r, &r->view.partitions[i]))
+            return true;
+    return false;
 }
 
-/* Prints the order of the nodes and the topics that would be unavailable. Returns the number of these topics. */
-static int plan_print(struct run *r)
+/* Prints each topic once. All partitions of a topic are next to each other in the view. */
+static void unavailable_print(struct run *r)
 {
-    const struct roll_view *v = &r->eyes.view;
-    struct tool *t = r->t;
-    struct json j = tool_json(t);
+    const struct view_partition *last = NULL;
+    struct rows *rows = &r->t->rows;
+
+    rows_begin(rows, "unavailable", NULL);
+    for (int i = 0; i < r->view.n_partitions; i++) {
+        const struct view_partition *p = &r->view.partitions[i];
+
+        if ((last && slice_eq(p->topic, last->topic)) || !is_unavailable(r, p))
+            continue;
+        if (!last)
+            rows_printf(rows, "These topics are unavailable while one of their replicas restarts:\n");
+        last = p;
+        row_begin(rows, NULL);
+        row_text(rows, "topic", p->topic);
+        row_int(rows, "replicas", p->n);
+        row_int(rows, "minInsyncReplicas", p->min_isr);
+        row_print(
+            rows,
+            p->n == 1
+                ? "  {topic}: it has one replica\n"
+                : "  {topic}: it has {replicas} replicas, and min.insync.replicas={minInsyncReplicas}\n");
+        row_end(rows);
+    }
+    rows_end(rows);
+}
+
+/* Prints the order of the nodes and the topics that would be unavailable. */
+static void plan_print(struct run *r)
+{
+    struct rows *rows = &r->t->rows;
     int32_t order[ROLL_NODES_MAX];
-    int n = roll_order(&r->roll, v, order);
+    int n = roll_order(&r->roll, &r->view, order);
 
-    if (t->json) {
-        json_open(&j, NULL, '{');
-        json_open(&j, "order", '[');
-    }
+    row_begin(rows, NULL);
+    row_ids(rows, "order", order, n);
     for (int i = 0; i < n; i++) {
-        const struct roll_node *node = roll_node(v, order[i]);
+        struct slice host = host_of(&r->view, order[i]);
 
-        if (t->json)
-            json_int(&j, NULL, order[i]);
-        else
-            bytes_printf(&t->out, "%d. node %d, %.*s%s\n", i + 1, order[i], (int)node->host.len, node->host.p,
-                         order[i] == v->controller ? ", the active controller" : "");
+        rows_printf(rows, "%d. node %d, %.*s%s\n", i + 1, order[i], (int)host.len, host.p,
+                    order[i] == r->view.controller ? ", the active controller" : "");
     }
-    if (t->json) {
-        json_close(&j, ']');
-        json_open(&j, "unavailable", '[');
-    }
-    n = print_unavailable(r, &j);
-    if (t->json) {
-        json_close(&j, ']');
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    }
-    return n;
+    unavailable_print(r);
+    row_end(rows);
 }
 
 /* ---- the roll ---- */
@@ -140,36 +190,28 @@ static void stopped(struct run *r, const char *what, const char *why)
               r->o->again, left);
 }
 
-static void say_back(struct run *r, int32_t id, int64_t ms)
+static void back_print(struct tool *t, int32_t id, int64_t ms)
 {
-    struct tool *t = r->t;
-    struct json j = tool_json(t);
-
-    if (t->json) {
-        json_open(&j, NULL, '{');
-        json_int(&j, "node", id);
-        json_number(&j, "seconds", (double)ms / 1000, 1);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-    } else {
-        bytes_printf(&t->out, "Node %d is back after %.1f s.\n", id, (double)ms / 1000);
-    }
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "node", id);
+    row_number(&t->rows, "seconds", (double)ms / 1000, 1);
+    row_print(&t->rows, "Node {node} is back after {seconds} s.\n");
+    row_end(&t->rows);
     tool_flush(t);
 }
 
 static bool restart(struct run *r, int32_t id)
 {
-    const struct roll_node *n = roll_node(&r->eyes.view, id);
     const char *why;
 
-    if (!n) {
+    if (!has_node(&r->view, id)) {
         stopped(r, arena_printf(&r->t->arena, "node %d ", id), "is no longer in the cluster");
         return false;
     }
-    if (!r->t->json)
-        bytes_printf(&r->t->out, "Restarting node %d, %.*s.\n", id, (int)n->host.len, n->host.p);
+    struct slice host = host_of(&r->view, id);
+    rows_printf(&r->t->rows, "Restarting node %d, %.*s.\n", id, (int)host.len, host.p);
     tool_flush(r->t);
-    why = r->o->restart(r->o->arg, n);
+    why = r->o->restart(r->o->arg, id, host);
     if (why)
         stopped(r, arena_printf(&r->t->arena, "node %d wasn't restarted: ", id), why);
     return !why;
@@ -183,12 +225,12 @@ static void roll_all(struct run *r)
     int32_t away = -1;
 
     for (;;) {
-        bool seen = roll_look(&r->eyes, t);
+        bool seen = view_update(r);
 
         if (seen)
-            roll_next(&r->roll, &r->eyes.view, &step);
+            roll_next(&r->roll, &r->view, &step);
         if (away >= 0 && r->roll.away != away)
-            say_back(r, away, io_wall_ms(t->io) - began);
+            back_print(t, away, io_wall_ms(t->io) - began);
         if (seen && step.action == ROLL_FINISHED)
             return;
         if (seen && step.action == ROLL_RESTART) {
@@ -204,24 +246,24 @@ static void roll_all(struct run *r)
         }
         if (io_wall_ms(t->io) - began > r->o->timeout_ms) {
             stopped(r, arena_printf(&t->arena, "for %d s, ", (int)(r->o->timeout_ms / 1000)),
-                    seen ? step.why : r->eyes.why);
+                    seen ? step.why : r->why);
             return;
         }
-        r->eyes.q->pause(r->eyes.q, POLL_MS);
+        session_pause(r->t, POLL_MS);
     }
 }
 
-static bool first_look(struct run *r)
+static bool first_view(struct run *r)
 {
-    for (int64_t end = io_wall_ms(r->t->io) + ASK_MS; !roll_look(&r->eyes, r->t);) {
+    for (int64_t end = io_wall_ms(r->t->io) + ASK_MS; !view_update(r);) {
         if (io_wall_ms(r->t->io) > end) {
-            tool_fail(r->t, "%s at %s", r->eyes.why, r->t->options.bootstrap);
+            tool_fail(r->t, "%s at %s", r->why, r->t->options.bootstrap);
             return false;
         }
-        r->eyes.q->pause(r->eyes.q, POLL_MS);
+        session_pause(r->t, POLL_MS);
     }
-    for (int i = 0; i < r->eyes.view.n_nodes; i++)
-        if (r->eyes.view.nodes[i].broker_epoch >= 0)
+    for (int i = 0; i < r->view.n_brokers; i++)
+        if (r->view.brokers[i].epoch >= 0)
             return true;
     tool_fail(r->t, "`weir roll` works only with weir: these brokers don't report their registrations, so it "
                     "couldn't see "
@@ -231,29 +273,25 @@ static bool first_look(struct run *r)
 
 void roll_run(struct tool *t, const struct roll_options *o)
 {
-    struct run r = {.t = t, .o = o, .roll = {.away = -1, .since_ms = -1}};
-    struct asker *q;
+    struct run r = {.t = t, .o = o, .source = -1, .roll = {.away = -1, .since_ms = -1}};
 
-    t->options.timeout_ns = ASK_MS * 1000000ll;
-    q = asker_open(t);
-    if (!q) {
+    t->options.timeout_ns = ASK_MS * NS_PER_MS;
+    if (!session_open(t)) {
         tool_usage(t,
                    "--bootstrap-server takes host:port, or several of them separated by commas, not \"%s\"",
                    t->options.bootstrap);
         return;
     }
-    roll_eyes_init(&r.eyes, t, q);
-    if (first_look(&r) && nodes_choose(&r)) {
-        size_t printed = t->out.len;
-        int unavailable = plan_print(&r);
-
-        if (!o->dry_run && (unavailable == 0 || o->allow_unavailable))
-            t->out.len = printed;
-        if (!o->dry_run && unavailable > 0 && !o->allow_unavailable)
-            tool_fail(t, "nothing was restarted, because topics would be unavailable; --allow-unavailable "
-                         "accepts that");
-        else if (!o->dry_run)
-            roll_all(&r);
+    if (!first_view(&r) || !nodes_choose(&r))
+        return;
+    if (o->dry_run) {
+        plan_print(&r);
+    } else if (any_unavailable(&r) && !o->allow_unavailable) {
+        plan_print(&r);
+        tool_fail(
+            t,
+            "nothing was restarted, because topics would be unavailable; --allow-unavailable accepts that");
+    } else {
+        roll_all(&r);
     }
-    roll_eyes_drop(&r.eyes);
 }

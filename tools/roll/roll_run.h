@@ -4,7 +4,6 @@
  * Loop:   the main thread.
  * Errors: tool_fail(). */
 #pragma once
-#include "tools/client/asker.h"
 #include "tools/roll/roll.h"
 
 struct roll_options {
@@ -14,30 +13,18 @@ struct roll_options {
     int64_t timeout_ms; /* for each step */
     const char *again;  /* the command that continues, without --nodes */
     /* Restarts a node and waits until that is done. Returns NULL, or why it failed. */
-    const char *(*restart)(void *arg, const struct roll_node *node);
+    const char *(*restart)(void *arg, int32_t id, struct slice host);
     void *arg;
 };
 
 void roll_run(struct tool *t, const struct roll_options *o);
 
-#define FLAGS_ROLL                                                                                           \
-    {"nodes", 0, FLAG_TEXT, "ID,...", NULL, NULL, "restart only these nodes"},                               \
-        {"dry-run",                                                                                          \
-         0,                                                                                                  \
-         FLAG_BOOL,                                                                                          \
-         NULL,                                                                                               \
-         NULL,                                                                                               \
-         NULL,                                                                                               \
-         "print the order, and the topics that would be unavailable"},                                       \
-        {"allow-unavailable",                                                                                \
-         0,                                                                                                  \
-         FLAG_BOOL,                                                                                          \
-         NULL,                                                                                               \
-         NULL,                                                                                               \
-         NULL,                                                                                               \
-         "restart nodes even if topics become unavailable meanwhile"},                                       \
-    {                                                                                                        \
-        "timeout", 0, FLAG_NUMBER, "SECONDS", "300", NULL, "stop if a node isn't back in time"               \
-    }
+/* clang-format off */
+#define FLAGS_ROLL                                                                                                       \
+    {"nodes", 0, FLAG_TEXT, "ID,...", NULL, NULL, "restart only these nodes"},                                           \
+    {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "print the order, and the topics that would be unavailable"},            \
+    {"allow-unavailable", 0, FLAG_BOOL, NULL, NULL, NULL, "restart nodes even if topics become unavailable meanwhile"},  \
+    {"timeout", 0, FLAG_NUMBER, "SECONDS", "300", NULL, "stop if a node isn't back in time"}
+/* clang-format on */
 /* Reads these flags. false after tool_usage(). */
 bool roll_flags(struct tool *t, struct roll_options *out);

@@ -197,20 +197,29 @@ static void versions_announce(struct ApiVersionsResponse *out, struct arena *a)
             proto_apis[i].key, proto_apis[i].version_min, proto_apis[i].version_max};
 }
 
-static void response_add(struct hostile_broker *b, struct slice frame, struct bytes *to)
+static enum err response_add(struct hostile_broker *b, struct slice frame, struct bytes *to)
 {
     struct proto_request r;
     struct arena a;
+    enum err err = E_OK;
     void *out;
 
     if (b->claimed_len) {
         put_be32(bytes_more(to, 4), b->claimed_len);
-        return;
+        return E_OK;
     }
     CHECK_OK(proto_request_header(frame, &r));
     arena_init(&a, b->heap, SIZE_MAX);
     out = arena_alloc(&a, r.api->response->size);
-    fill_struct(&(struct fill){b, &a, r.version}, r.api->response, out, 0);
+    if (b->respond && r.key != API_ApiVersions) {
+        void *in = arena_alloc(&a, r.api->request->size);
+
+        CHECK_OK(proto_request_body(&r, &a, in));
+        proto_defaults(r.api->response, out);
+        err = b->respond(b, r.key, in, out, &a);
+    } else {
+        fill_struct(&(struct fill){b, &a, r.version}, r.api->response, out, 0);
+    }
     if (r.key == API_ApiVersions)
         versions_announce(out, &a);
     if (b->edit)
@@ -218,6 +227,7 @@ static void response_add(struct hostile_broker *b, struct slice frame, struct by
     CHECK_OK(proto_response_frame(r.api, r.version, r.correlation_id, out, to, NULL));
     arena_drop(&a);
     b->answers++;
+    return err;
 }
 
 /* ---- connections ---- */
@@ -264,10 +274,15 @@ static void on_came(struct sock *s, size_t len)
         struct response *r = heap_alloc(c->broker->heap, sizeof(*r));
 
         bytes_init(&r->bytes, c->broker->heap);
-        response_add(c->broker, slice_of(c->in.p + 4, len - 4), &r->bytes);
+        enum err err = response_add(c->broker, slice_of(c->in.p + 4, len - 4), &r->bytes);
         r->part = (struct part){.mem = bytes_slice(&r->bytes), .len = r->bytes.len};
         r->out = (struct out){.v = &r->part, .n = 1, .done = response_sent};
-        sock_send(s, &r->out);
+        if (err)
+            response_sent(&r->out, err);
+        else
+            sock_send(s, &r->out);
+        if (err == E_EOF)
+            sock_close(s);
         c->in.len -= len;
         memmove(c->in.p, c->in.p + len, c->in.len);
     }
@@ -296,7 +311,7 @@ static void on_arrived(struct listener *l, int ticket, const struct addr *peer)
 static void listen_run(struct loop *loop, void *arg)
 {
     struct hostile_broker *b = arg;
-    struct addr at = sim_addr(NODE, PORT);
+    struct addr at = sim_addr(NODE, b->port ? b->port : PORT);
 
     b->loop = loop;
     b->listener = (struct listener){.arrived = on_arrived};

@@ -14,6 +14,11 @@ struct hostile_broker {
     uint32_t one_in; /* one value in so many is hostile; 0: none */
     /* Changes a response before it is sent. May be NULL. */
     void (*edit)(int16_t key, void *response, struct arena *a);
+    /* Makes the responses to all requests but ApiVersions, in place of the random ones. May be NULL. It returns E_OK to send
+     * `response`, E_EOF to close the connection, or E_TIMEOUT to send nothing. */
+    enum err (*respond)(struct hostile_broker *b, int16_t key, const void *request, void *response,
+                        struct arena *a);
+    uint16_t port;        /* 0: that of HOSTILE_ADDRESS */
     uint32_t claimed_len; /* not 0: each response is only this length, and no bytes follow */
     int answers;          /* so far */
     /* private */

@@ -11,8 +11,7 @@ struct world {
     struct view_dir dirs[3];
     struct view_partition partition;
     struct view_replica replicas[3];
-    struct DescribeQuorumResponse_PartitionData quorum;
-    struct DescribeQuorumResponse_ReplicaState voters[3];
+    struct view_voter voters[3];
 };
 
 static struct world *world_new(void)
@@ -27,16 +26,16 @@ static struct world *world_new(void)
         w->brokers[i] =
             (struct view_broker){.id = i + 1, .host = SLICE("h"), .dirs = &w->dirs[i], .n_dirs = 1};
         w->replicas[i] = (struct view_replica){.broker = i + 1, .in_sync = true};
-        w->voters[i].replica_id = i + 1;
-        w->voters[i].last_caught_up_timestamp = 100000;
+        w->voters[i].id = i + 1;
+        w->voters[i].caught_up_ms = 100000;
     }
     w->partition =
         (struct view_partition){.topic = SLICE("t"), .leader = 1, .v = w->replicas, .n = 3, .min_isr = 2};
     w->view =
         (struct view){.brokers = w->brokers, .n_brokers = 3, .partitions = &w->partition, .n_partitions = 1};
-    w->quorum.leader_id = 1;
-    w->quorum.current_voters.v = w->voters;
-    w->quorum.current_voters.n = 3;
+    w->view.controller = 1;
+    w->view.voters = w->voters;
+    w->view.n_voters = 3;
     return w;
 }
 
@@ -80,11 +79,11 @@ static void disk_very_full(struct world *w)
 }
 static void nobody_controls(struct world *w)
 {
-    w->quorum.leader_id = -1;
+    w->view.controller = -1;
 }
 static void voter_down(struct world *w)
 {
-    w->voters[2].last_caught_up_timestamp = 1;
+    w->voters[2].caught_up_ms = 1;
 }
 static void unreachable(struct world *w)
 {
@@ -134,7 +133,7 @@ TEST_EACH(diagnosis, names_the_trouble_and_the_next_step, CASES)
     struct world *w = world_new();
 
     row->what(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view, &w->quorum);
+    struct diagnosis d = diagnose(&w->arena, &w->view);
     CHECK_EQ(diagnosis_worst(&d), row->level);
     CHECK_EQ(d.n > 0, row->first != NULL);
     CHECK(!row->first || strstr(d.v[0].what, row->first));
@@ -150,7 +149,7 @@ TEST(diagnosis, begins_with_the_worst)
     one_behind(w);
     unreachable(w);
     disk_failed(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view, &w->quorum);
+    struct diagnosis d = diagnose(&w->arena, &w->view);
     CHECK_EQ(d.n, 3);
     CHECK(strstr(d.v[0].what, "offline"));
     heap_drop(w->heap);
@@ -163,8 +162,24 @@ TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
 
     nobody_controls(w);
     unreachable(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view, &w->quorum);
+    struct diagnosis d = diagnose(&w->arena, &w->view);
     CHECK_EQ(d.n, 2);
     CHECK(!strstr(d.v[1].what, "the cluster can reach it") && strstr(d.v[1].next, "start it"));
+    heap_drop(w->heap);
+}
+
+/* A disk's severity changes exactly at the limits of findings.def. */
+TEST(diagnosis, disk_limits_are_those_of_the_table)
+{
+    struct world *w = world_new();
+
+    for (int used = 0; used <= 100; used++) {
+        w->dirs[1].usable = 100 - used;
+        struct diagnosis d = diagnose(&w->arena, &w->view);
+        CHECK_EQ(diagnosis_worst(&d), used >= finding_kinds[FINDING_DISK_FULL].limit ? VERDICT_CRITICAL
+                                      : used >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit
+                                          ? VERDICT_WARNING
+                                          : VERDICT_OK);
+    }
     heap_drop(w->heap);
 }

@@ -1,18 +1,29 @@
-/* weir metadata on a cluster that answers as it likes: who leads, in what pieces bytes come, what is refused. */
+/* `weir metadata` reads from simulated controllers. The tests choose the leader, the size of the responses, and the errors. */
 #include "broker/voters/metadata_messages.h"
 #include "metadata/batches.h"
 #include "metadata/snapshot.h"
 #include "proto_gen.h"
-#include "tests/check.h"
+#include "tests/sim/io/sim_impl.h"
+#include "tests/unit/tools/hostile_broker.h"
 #include "tools/metadata/live.h"
 #include "tools/metadata/state.h"
 #include "tools/metadata/walk.h"
 
 enum { BATCHES = 20, RECORDS = 10, SNAPSHOT_AT = 100 };
 
-/* Two nodes: 1, whose address was typed, and 2, which has to be named first. */
+enum { CONTROLLERS = 3, FIRST_PORT = 9092, TOOL_NODE = 2, TIMEOUT_MS = 1000 };
+
+struct controller {
+    struct hostile_broker server;
+    struct cluster *cluster;
+    int32_t id;
+};
+
+/* The tool knows the address of controller 1. It has to learn those of 2 and 3 from a response. */
 struct cluster {
-    struct asker asker;
+    struct sim *sim;
+    struct controller controllers[CONTROLLERS];
+    struct tool_world tool_world;
     struct tool t;
     struct bytes log, snapshot;
     size_t at[BATCHES + 1]; /* where each batch begins */
@@ -20,10 +31,14 @@ struct cluster {
     bool strict;           /* as Apache Kafka's: the epoch before the log's start has to be right */
     int32_t leader, epoch; /* leader -1: none */
     bool has_snapshot;
-    size_t most;   /* bytes in an answer */
-    int32_t share; /* an answer takes one in so many of the bytes that it may have */
-    enum err world, refuses;
-    int placed, paused, asked, unasked; /* unasked: at a node that doesn't lead */
+    size_t most;               /* bytes in a response */
+    int32_t share;             /* a response takes one in so many of the bytes that it may have */
+    enum err drops, refuses;   /* drops: E_EOF or E_TIMEOUT in place of a response */
+    int requests, misdirected; /* misdirected: to a controller that doesn't lead */
+    int switches,
+        pauses; /* requests that went to another controller than the one before, or came LIVE_PAUSE_MS later */
+    int32_t last_id;
+    int64_t last_ns;
 };
 
 static void fill(struct cluster *c)
@@ -56,8 +71,8 @@ static void fill(struct cluster *c)
     free_list_drain(&g);
 }
 
-static void answer_log(struct cluster *c, const struct FetchRequest *in,
-                       struct FetchResponse_PartitionData *p, struct arena *a)
+static void log_respond(struct cluster *c, const struct FetchRequest *in,
+                        struct FetchResponse_PartitionData *p, struct arena *a)
 {
     const struct FetchRequest_FetchPartition *asked = &in->topics.v[0].partitions.v[0];
     int64_t offset = asked->fetch_offset;
@@ -83,8 +98,8 @@ static void answer_log(struct cluster *c, const struct FetchRequest *in,
 
 static enum err leads(struct cluster *c, int32_t node, int32_t epoch)
 {
-    if (node != c->leader && !(node < 0 && c->leader == 1)) {
-        c->unasked++;
+    if (node != c->leader) {
+        c->misdirected++;
         return E_NOT_LEADER_OR_FOLLOWER;
     }
     if (c->refuses)
@@ -92,8 +107,8 @@ static enum err leads(struct cluster *c, int32_t node, int32_t epoch)
     return epoch < c->epoch ? E_FENCED_LEADER_EPOCH : E_OK;
 }
 
-static void fetch_answer(struct cluster *c, int32_t node, const struct FetchRequest *in,
-                         struct FetchResponse *out, struct arena *a)
+static void fetch_respond(struct cluster *c, int32_t node, const struct FetchRequest *in,
+                          struct FetchResponse *out, struct arena *a)
 {
     const struct uuid id = METADATA_TOPIC_ID;
     struct FetchResponse_PartitionData *p;
@@ -110,16 +125,16 @@ static void fetch_answer(struct cluster *c, int32_t node, const struct FetchRequ
     if (err && c->leader >= 0) {
         PROTO_ARRAY_NEW(a, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
         out->node_endpoints.v[0].node_id = c->leader;
-        out->node_endpoints.v[0].host = SLICE("there");
-        out->node_endpoints.v[0].port = 9093;
+        out->node_endpoints.v[0].host = SLICE("10.0.0.1");
+        out->node_endpoints.v[0].port = FIRST_PORT + c->leader - 1;
     }
     if (!err)
-        answer_log(c, in, p, a);
+        log_respond(c, in, p, a);
     c->committed += RECORDS; /* a cluster doesn't stand still */
 }
 
-static void piece_answer(struct cluster *c, int32_t node, const struct FetchSnapshotRequest *in,
-                         struct FetchSnapshotResponse *out, struct arena *a)
+static void piece_respond(struct cluster *c, int32_t node, const struct FetchSnapshotRequest *in,
+                          struct FetchSnapshotResponse *out, struct arena *a)
 {
     const struct FetchSnapshotRequest_PartitionSnapshot *asked = &in->topics.v[0].partitions.v[0];
     struct FetchSnapshotResponse_PartitionSnapshot *p;
@@ -139,61 +154,73 @@ static void piece_answer(struct cluster *c, int32_t node, const struct FetchSnap
         arena_copy(a, slice_of(c->snapshot.p + asked->position, left < c->most ? left : c->most));
 }
 
-static enum err ask(struct asker *q, int32_t node, int16_t key, const void *in, struct arena *a,
-                    const void **out)
+static enum err respond(struct hostile_broker *b, int16_t key, const void *in, void *out, struct arena *a)
 {
-    struct cluster *c = container_of(q, struct cluster, asker);
-    void *answer = proto_new(key == API_Fetch ? &FetchResponse_type : &FetchSnapshotResponse_type, a, 1);
+    const struct controller *self = container_of(b, struct controller, server);
+    struct cluster *c = self->cluster;
 
-    c->asked++;
-    *out = answer;
-    if (c->world)
-        return c->world;
+    c->pauses += c->requests++ > 0 && sim_now(c->sim) - c->last_ns >= LIVE_PAUSE_MS * NS_PER_MS;
+    c->switches += self->id != c->last_id;
+    c->last_ns = sim_now(c->sim);
+    c->last_id = self->id;
     if (key == API_Fetch)
-        fetch_answer(c, node, in, answer, a);
+        fetch_respond(c, self->id, in, out, a);
     else
-        piece_answer(c, node, in, answer, a);
-    return E_OK;
+        piece_respond(c, self->id, in, out, a);
+    return c->drops;
 }
 
-static void place(struct asker *q, int32_t node, struct slice host, uint16_t port)
+static void interruptible(void *arg)
 {
-    struct cluster *c = container_of(q, struct cluster, asker);
-
-    CHECK(node == c->leader && slice_eq(host, SLICE("there")) && port == 9093);
-    c->placed++;
 }
 
-static void pause_count(struct asker *q, int ms)
+/* The test is the tool's main thread. The simulation runs while it waits. */
+static void yield(void *arg)
 {
-    struct cluster *c = container_of(q, struct cluster, asker);
+    struct cluster *c = arg;
 
-    CHECK(ms > 0);
-    c->paused++;
+    CHECK(sim_now(c->sim) < 600 * NS_PER_S);
+    sim_run(c->sim, NULL, NULL, NS_PER_MS);
 }
 
-static void cluster_start(struct cluster *c)
+static void cluster_start_at(struct cluster *c, const char *bootstrap)
 {
-    *c = (struct cluster){.asker = {.ask = ask, .place = place, .pause = pause_count},
-                          .t = {.heap = heap_new(false)},
+    *c = (struct cluster){.sim = sim_new(1),
+                          .tool_world = {.interruptible = interruptible, .yield = yield, .arg = c},
                           .committed = RECORDS * (BATCHES - 5),
                           .leader = 1,
                           .epoch = 3,
                           .most = SIZE_MAX,
-                          .share = 1};
-    arena_init(&c->t.arena, c->t.heap, SIZE_MAX);
+                          .share = 1,
+                          .last_id = 1};
+    for (int i = 0; i < CONTROLLERS; i++) {
+        c->controllers[i] =
+            (struct controller){{.respond = respond, .port = (uint16_t)(FIRST_PORT + i)}, c, i + 1};
+        hostile_broker_start(&c->controllers[i].server, c->sim);
+    }
+    tool_init(&c->t, sim_node(c->sim, TOOL_NODE), &c->tool_world);
+    c->t.timeout_ms = TIMEOUT_MS;
+    tool_options_at(&c->t, bootstrap);
+    CHECK(session_open(&c->t));
     bytes_init(&c->log, c->t.heap);
     bytes_init(&c->snapshot, c->t.heap);
     fill(c);
+}
+
+static void cluster_start(struct cluster *c)
+{
+    cluster_start_at(c, HOSTILE_ADDRESS);
 }
 
 static void cluster_end(struct cluster *c)
 {
     bytes_drop(&c->log);
     bytes_drop(&c->snapshot);
-    arena_drop(&c->t.arena);
-    CHECK_EQ(heap_used(c->t.heap), 0);
-    heap_drop(c->t.heap);
+    c->t.behind(&c->t, c->t.behind_arg);
+    sim_run(c->sim, NULL, NULL, NS_PER_S);
+    tool_end(&c->t);
+    sim_exit(c->sim, TOOL_NODE); /* checks that the heap is empty */
+    sim_drop(c->sim);
 }
 
 /* Reads all of the log; where it has to begin and what comes after its last record. */
@@ -219,7 +246,7 @@ static const struct {
     int32_t share;
 } PIECES[] = {{SIZE_MAX, 1}, {200, 1}, {400, 1}, {SIZE_MAX, LIVE_FETCH_BYTES / 60}};
 
-/* Each batch comes once, however answers are cut, and none that wasn't committed when the first question was asked. */
+/* Each batch is read once, however the responses are cut. Reading ends at the first high watermark. */
 TEST_EACH(meta_live, the_log_comes_whole_and_ends_where_it_ended, PIECES)
 {
     struct cluster c;
@@ -230,15 +257,15 @@ TEST_EACH(meta_live, the_log_comes_whole_and_ends_where_it_ended, PIECES)
     cluster_start(&c);
     c.most = row->most;
     c.share = row->share;
-    end = c.committed + RECORDS; /* the first question is answered with the epoch, the second with the end */
-    CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+    end = c.committed + RECORDS; /* the first response has the epoch, the second the end */
+    CHECK(meta_live_begin(&l, &c.t, "here", &p));
     CHECK(p.n_logs == 1 && p.n_checkpoints == 0 && p.logs[0].offset == 0);
     read_log(&c, &p, 0, end);
-    CHECK_EQ(c.paused, 0);
+    CHECK_EQ(c.pauses, 0);
     cluster_end(&c);
 }
 
-/* From an offset on: the batch that holds it comes first. */
+/* Reading from an offset begins with the batch that contains it. */
 TEST(meta_live, reading_may_begin_inside_the_log)
 {
     struct cluster c;
@@ -248,7 +275,7 @@ TEST(meta_live, reading_may_begin_inside_the_log)
     struct meta_batch b;
 
     cluster_start(&c);
-    CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+    CHECK(meta_live_begin(&l, &c.t, "here", &p));
     s = meta_files(&c.t, p.logs, 1, 55);
     CHECK_OK(s->next(s, &b));
     CHECK_EQ(b.view.base_offset, 50);
@@ -270,7 +297,7 @@ TEST_EACH(meta_live, a_snapshot_leads_to_a_log_that_was_cut, PIECES)
         c.has_snapshot = true;
         c.strict = strict;
         c.log_start = 50;
-        CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+        CHECK(meta_live_begin(&l, &c.t, "here", &p));
         CHECK(p.n_checkpoints == 1 && p.checkpoints[0].offset == SNAPSHOT_AT);
         CHECK_EQ(p.logs[0].offset, strict ? SNAPSHOT_AT : 50);
         c.most = row->most < SIZE_MAX ? row->most / 50 : SIZE_MAX;
@@ -284,7 +311,7 @@ TEST_EACH(meta_live, a_snapshot_leads_to_a_log_that_was_cut, PIECES)
     }
 }
 
-/* Who doesn't lead names the leader, which is asked from then on; the new one too when that changes. */
+/* A follower names the leader, and the next requests go there. The same happens when the leader changes. */
 TEST(meta_live, the_leader_is_followed)
 {
     struct cluster c;
@@ -293,18 +320,19 @@ TEST(meta_live, the_leader_is_followed)
 
     cluster_start(&c);
     c.leader = 2;
-    CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
-    CHECK_EQ(c.placed, 1);
+    CHECK(meta_live_begin(&l, &c.t, "here", &p));
+    CHECK_EQ(c.switches, 1);
     c.leader = 3;
     c.epoch++;
     read_log(&c, &p, 0, l.end);
-    CHECK_EQ(c.placed, 2);
-    CHECK_EQ(c.unasked, 2);
+    CHECK_EQ(c.switches, 2);
+    CHECK_EQ(c.misdirected, 2);
     cluster_end(&c);
 }
 
 static const struct {
-    enum err world, refuses;
+    enum err drops, refuses;
+    const char *bootstrap; /* NULL: controller 1 */
     int32_t leader;
     const char *words;
 } REFUSALS[] = {
@@ -315,26 +343,28 @@ static const struct {
     {.leader = 1, .refuses = E_UNKNOWN_TOPIC_OR_PARTITION, .words = "here is no controller's listener"},
     {.leader = 1, .refuses = E_CLUSTER_AUTHORIZATION_FAILED, .words = "refuses to show its metadata"},
     {.leader = 1, .refuses = E_INVALID_REQUEST, .words = "here refuses: "},
-    {.leader = 1, .world = E_REFUSED, .words = "no controller listens at here"},
-    {.leader = 1, .world = E_NOENT, .words = "there is no host with this name: here"},
-    {.leader = 1, .world = E_EOF, .words = "here closed the connection"},
-    {.leader = 1, .world = E_TIMEOUT, .words = "here didn't answer in time"},
+    {.leader = 1, .bootstrap = "10.0.0.1:1", .words = "no controller listens at here"},
+    {.leader = 1, .bootstrap = "nowhere:9092", .words = "there is no host with this name: here"},
+    {.leader = 1, .drops = E_EOF, .words = "here closed the connection"},
+    {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't answer in time"},
 };
 
-/* What doesn't work is said in words, at once unless it may pass. */
+/* Each error is reported as a sentence. Only temporary errors are retried. */
 TEST_EACH(meta_live, refusals_are_sentences, REFUSALS)
 {
     struct cluster c;
     struct meta_live l;
     struct meta_place p;
 
-    cluster_start(&c);
-    c.world = row->world;
+    cluster_start_at(&c, row->bootstrap ? row->bootstrap : HOSTILE_ADDRESS);
+    int64_t start = sim_now(c.sim);
+    c.drops = row->drops;
     c.refuses = row->refuses;
     c.leader = row->leader;
-    CHECK(!meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+    CHECK(!meta_live_begin(&l, &c.t, "here", &p));
     CHECK(strstr(l.why, row->words));
-    CHECK_EQ(c.asked, row->leader < 0 ? LIVE_TRIES : 1);
+    CHECK_EQ(c.requests, row->leader < 0 ? LIVE_TRIES : !row->bootstrap);
+    CHECK(!row->bootstrap || sim_now(c.sim) - start < LIVE_PAUSE_MS * NS_PER_MS);
     cluster_end(&c);
 }
 
@@ -351,24 +381,24 @@ static void read_fails(struct cluster *c, const struct meta_file *f, const char 
 }
 
 /* A batch that never comes whole is a failure, not a log that is being written. */
-TEST(meta_live, a_batch_that_never_comes_is_told)
+TEST(meta_live, a_batch_that_never_comes_is_reported)
 {
     struct cluster c;
     struct meta_live l;
     struct meta_place p;
 
     cluster_start(&c);
-    CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+    CHECK(meta_live_begin(&l, &c.t, "here", &p));
     c.most = 100;
     read_fails(&c, &p.logs[0], "here sent no complete batch from offset 0 on");
     c.most = 0;
     read_fails(&c, &p.logs[0], "here sent no complete batch from offset 0 on");
-    CHECK(c.paused > 0);
+    CHECK(c.pauses > 0);
     cluster_end(&c);
 }
 
-/* What goes away between two questions is told, never stepped over. */
-TEST(meta_live, what_went_meanwhile_is_told)
+/* A snapshot or records that disappear between two requests are reported, not skipped. */
+TEST(meta_live, deleted_data_is_reported)
 {
     struct cluster c;
     struct meta_live l;
@@ -377,7 +407,7 @@ TEST(meta_live, what_went_meanwhile_is_told)
     cluster_start(&c);
     c.log_start = 50;
     c.has_snapshot = true;
-    CHECK(meta_live_begin(&l, &c.t, &c.asker, "here", &p));
+    CHECK(meta_live_begin(&l, &c.t, "here", &p));
     c.has_snapshot = false;
     read_fails(&c, &p.checkpoints[0], "a newer snapshot has replaced this one");
     c.log_start = 150;

@@ -2,34 +2,46 @@
 #include "tests/check.h"
 #include "tools/roll/roll.h"
 
-enum { NODES = 4, COPIES = 3 };
+enum { NODES = 4, VOTERS = 3, COPIES = 3 };
 
 /* Three nodes that are brokers and controllers, and a fourth that is only a broker. Partition 0 has replicas on nodes 1 to 3. */
 struct cluster {
-    struct roll_node nodes[NODES];
-    int32_t replicas[COPIES], isr[COPIES];
-    struct roll_partition partition;
-    struct roll_view view;
+    struct view_voter voters[VOTERS];
+    struct view_broker brokers[NODES];
+    struct view_replica replicas[COPIES];
+    struct view_partition partition;
+    struct view view;
     struct roll roll;
     struct roll_step step;
 };
 
+/* The first n replicas are in sync. */
+static void isr_set(struct cluster *c, int n)
+{
+    for (int i = 0; i < COPIES; i++)
+        c->replicas[i] = (struct view_replica){.broker = i + 1, .in_sync = i < n};
+}
+
 static void cluster_init(struct cluster *c)
 {
-    *c = (struct cluster){.replicas = {1, 2, 3}, .isr = {1, 2, 3}, .roll = {.away = -1, .since_ms = -1}};
+    *c = (struct cluster){.roll = {.away = -1, .since_ms = -1}};
     for (int i = 0; i < NODES; i++) {
-        c->nodes[i] = (struct roll_node){
-            .id = i + 1, .votes = i < 3, .broker_epoch = 10 + i, .caught_up_ms = i < 3 ? 100000 : -1};
+        c->brokers[i] = (struct view_broker){.id = i + 1, .epoch = 10 + i};
         c->roll.left[c->roll.n_left++] = i + 1;
     }
-    c->partition = (struct roll_partition){
-        .topic = SLICE("orders"), .replicas = {c->replicas, COPIES}, .isr = {c->isr, COPIES}, .min_isr = 2};
-    c->view = (struct roll_view){.controller = 1,
-                                 .now_ms = 100000,
-                                 .nodes = c->nodes,
-                                 .n_nodes = NODES,
-                                 .partitions = &c->partition,
-                                 .n_partitions = 1};
+    for (int i = 0; i < VOTERS; i++)
+        c->voters[i] = (struct view_voter){.id = i + 1, .caught_up_ms = 100000};
+    isr_set(c, COPIES);
+    c->partition =
+        (struct view_partition){.topic = SLICE("orders"), .v = c->replicas, .n = COPIES, .min_isr = 2};
+    c->view = (struct view){.controller = 1,
+                            .now_ms = 100000,
+                            .voters = c->voters,
+                            .n_voters = VOTERS,
+                            .brokers = c->brokers,
+                            .n_brokers = NODES,
+                            .partitions = &c->partition,
+                            .n_partitions = 1};
 }
 
 static enum roll_action next(struct cluster *c)
@@ -44,8 +56,8 @@ static void come_back(struct cluster *c, int32_t id)
     next(c); /* the cluster is seen for the first time after the restart */
     c->view.now_ms += 1000;
     for (int i = 0; i < 3; i++)
-        c->nodes[i].caught_up_ms = c->view.now_ms;
-    c->nodes[id - 1].broker_epoch += 100;
+        c->voters[i].caught_up_ms = c->view.now_ms;
+    c->brokers[id - 1].epoch += 100;
 }
 
 /* Nodes restart one at a time, the active controller last. */
@@ -85,16 +97,16 @@ TEST(tools_roll, waits_until_the_node_is_back_entirely)
     cluster_init(&c);
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "hasn't registered again"));
-    c.nodes[1].broker_epoch = 50;
-    c.nodes[1].fenced = true;
-    c.nodes[1].caught_up_ms = c.view.now_ms - 1;
-    c.partition.isr.n = 1; /* node 1 alone */
+    c.brokers[1].epoch = 50;
+    c.brokers[1].fenced = true;
+    c.voters[1].caught_up_ms = c.view.now_ms - 1;
+    isr_set(&c, 1); /* node 1 alone */
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "hasn't caught up"));
-    c.nodes[1].caught_up_ms = c.view.now_ms;
+    c.voters[1].caught_up_ms = c.view.now_ms;
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "fenced"));
-    c.nodes[1].fenced = false;
+    c.brokers[1].fenced = false;
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "orders-0 on node 2 isn't in the ISR"));
-    c.partition.isr.n = COPIES;
+    isr_set(&c, COPIES);
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
 }
 
@@ -104,10 +116,10 @@ TEST(tools_roll, keeps_a_node_that_a_partition_needs)
     struct cluster c;
 
     cluster_init(&c);
-    c.partition.isr.n = 2; /* nodes 1 and 2 */
+    isr_set(&c, 2); /* nodes 1 and 2 */
     CHECK(next(&c) == ROLL_WAIT &&
           strstr(c.step.why, "orders-0 has 1 in-sync replicas without node 2, and needs 2"));
-    c.partition.isr.n = COPIES;
+    isr_set(&c, COPIES);
     CHECK(next(&c) == ROLL_RESTART);
 }
 
@@ -122,7 +134,7 @@ TEST(tools_roll, passes_partitions_that_need_every_replica)
     CHECK(roll_unavailable(&c.partition, 2) && !roll_unavailable(&c.partition, 4));
     CHECK(next(&c) == ROLL_RESTART);
     c.partition.min_isr = 1;
-    c.partition.replicas.n = 1;
+    c.partition.n = 1;
     CHECK(roll_unavailable(&c.partition, 1) && !roll_unavailable(&c.partition, 2));
 }
 
@@ -132,7 +144,7 @@ TEST(tools_roll, keeps_a_controller_that_the_quorum_needs)
     struct cluster c;
 
     cluster_init(&c);
-    c.nodes[2].caught_up_ms = c.view.now_ms - ROLL_SILENCE_MS - 1;
+    c.voters[2].caught_up_ms = c.view.now_ms - ROLL_SILENCE_MS - 1;
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "only 1 of the 2 other controllers"));
     c.roll.left[0] = 4;
     c.roll.n_left = 1;

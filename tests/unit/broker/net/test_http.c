@@ -70,13 +70,35 @@ TEST_EACH(http, answers_are_read_in_pieces, answers)
         uint8_t *copy = heap_alloc(h, ++at); /* so that the sanitizer sees a read past the end */
 
         memcpy(copy, row->text, at);
-        state = http_answer_read(slice_of(copy, at), false, &body, why, sizeof(why));
+        state = http_response_parse(slice_of(copy, at), false, &body, why, sizeof(why));
         heap_free(h, copy);
     }
     CHECK_EQ(state == HTTP_MORE, row->until_end);
     if (state == HTTP_MORE)
-        state = http_answer_read(slice_of(row->text, len), true, &body, why, sizeof(why));
+        state = http_response_parse(slice_of(row->text, len), true, &body, why, sizeof(why));
     CHECK_EQ(state, row->body ? HTTP_DONE : HTTP_BAD);
     CHECK(!row->body || slice_eq(bytes_slice(&body), SLICE(row->body)));
     heap_drop(h);
+}
+
+/* A response may have exactly the limit's size. One byte more fails, without more memory. */
+TEST(http, response_has_a_limit)
+{
+    const struct slice text = SLICE("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab");
+    struct heap *heap = heap_new(true);
+
+    for (size_t max = text.len - 1; max <= text.len; max++) {
+        struct http_response r;
+
+        http_response_init(&r, heap, max);
+        struct slice buffer = http_response_buffer(&r);
+        CHECK_EQ(buffer.len, max);
+        memcpy(buffer.p, text.p, max);
+        http_response_received(&r, max);
+        CHECK_EQ(r.state, max == text.len ? HTTP_DONE : HTTP_BAD);
+        CHECK(max == text.len ? slice_eq(bytes_slice(&r.body), SLICE("ab")) : !!strstr(r.why, "larger than"));
+        http_response_reset(&r);
+    }
+    CHECK_EQ(heap_used(heap), 0);
+    heap_drop(heap);
 }

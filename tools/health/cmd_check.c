@@ -33,7 +33,7 @@ enum {
     RECORD_MAX = 1 << 20
 };
 
-struct lane {
+struct check_partition {
     struct record_judge judge;
     int64_t acked;  /* the number of acknowledged records, and the number of the next batch's first record */
     int64_t stored; /* the offset behind the last acknowledged record */
@@ -48,7 +48,7 @@ struct check {
     struct tool *t;
     struct slice topic;
     const char *run; /* a random id in each value, which tells our records from all others */
-    struct lane *lanes;
+    struct check_partition *partitions;
     int n;
     int64_t each; /* records for each partition */
     int64_t producer_id;
@@ -143,8 +143,8 @@ static void batch_write(struct check *k, int partition, int64_t first, int n)
     spec.base_sequence = (int32_t)(first & INT32_MAX);
     spec.v = v;
     spec.n = n;
-    k->lanes[partition].batch.len = 0;
-    batch_build(NULL, &spec, &k->lanes[partition].batch);
+    k->partitions[partition].batch.len = 0;
+    batch_build(NULL, &spec, &k->partitions[partition].batch);
 }
 
 /* The number of a record. -1: we haven't written it to this partition. */
@@ -166,7 +166,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
 
 static void lane_ask(struct check *k, int i, bool writing)
 {
-    struct lane *l = &k->lanes[i];
+    struct check_partition *l = &k->partitions[i];
     int64_t left = k->each - l->acked;
     int n = left < BATCH_RECORDS ? (int)left : BATCH_RECORDS;
 
@@ -184,7 +184,7 @@ static void lane_ask(struct check *k, int i, bool writing)
 
 static void produced(struct check *k, int i)
 {
-    struct lane *l = &k->lanes[i];
+    struct check_partition *l = &k->partitions[i];
     int64_t offset = -1, now = session_now(k->t);
     enum err err = record_log_produced(l->produce, &offset);
     int64_t n = l->judge.n - l->acked;
@@ -208,7 +208,7 @@ static void produced(struct check *k, int i)
 
 static void fetched(struct check *k, int i)
 {
-    struct lane *l = &k->lanes[i];
+    struct check_partition *l = &k->partitions[i];
     struct slice rest;
     struct batch_view view;
     enum err err = record_log_fetched(l->fetch, &rest, &l->end);
@@ -249,11 +249,11 @@ static bool round_run(struct check *k, bool writing)
     session_wait(k->t);
     k->refused = E_OK;
     for (int i = 0; i < k->n; i++) {
-        if (k->lanes[i].fetch)
+        if (k->partitions[i].fetch)
             fetched(k, i);
-        if (k->lanes[i].produce)
+        if (k->partitions[i].produce)
             produced(k, i);
-        if (k->lanes[i].refused_since && session_now(k->t) - k->lanes[i].refused_since > patience) {
+        if (k->partitions[i].refused_since && session_now(k->t) - k->partitions[i].refused_since > patience) {
             tool_fail(k->t, "partition %d has accepted no record for %lld s: %s", i,
                       (long long)(patience / 1000000000), err_text(k->refused));
             return false;
@@ -274,7 +274,7 @@ static void writing(struct check *k)
             return;
         acked = 0;
         for (int i = 0; i < k->n; i++)
-            acked += k->lanes[i].acked;
+            acked += k->partitions[i].acked;
         screen_progress(k->t, "%" PRId64 " of %" PRId64 " records are written%s%s", acked, all,
                         k->refused ? "; the cluster refuses some at the moment: " : "",
                         k->refused ? err_text(k->refused) : "");
@@ -283,7 +283,7 @@ static void writing(struct check *k)
 
 /* patient: also wait for all acknowledged records. A new leader may learn the high watermark late, and would look as if it had
  * lost records. */
-static bool is_read(const struct lane *l, bool patient)
+static bool is_read(const struct check_partition *l, bool patient)
 {
     return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !patient);
 }
@@ -296,7 +296,7 @@ static void reading(struct check *k, const char *which)
     bool all = false;
 
     for (int i = 0; i < k->n; i++)
-        k->lanes[i].end = -1;
+        k->partitions[i].end = -1;
     while (!all && !k->t->ended) {
         int64_t after = 0, now;
 
@@ -305,8 +305,8 @@ static void reading(struct check *k, const char *which)
         now = session_now(k->t);
         all = true;
         for (int i = 0; i < k->n; i++) {
-            all = all && is_read(&k->lanes[i], now - news < MISSING_MS * 1000000ll);
-            after += k->lanes[i].offset;
+            all = all && is_read(&k->partitions[i], now - news < MISSING_MS * 1000000ll);
+            after += k->partitions[i].offset;
         }
         if (after > before)
             news = now;
@@ -316,57 +316,42 @@ static void reading(struct check *k, const char *which)
         screen_progress(k->t, "%s: %" PRId64 " records", which, after);
     }
     for (int i = 0; i < k->n && !k->t->ended; i++) {
-        judge_end(&k->lanes[i].judge, k->lanes[i].end);
-        k->lanes[i].offset = 0;
+        judge_end(&k->partitions[i].judge, k->partitions[i].end);
+        k->partitions[i].offset = 0;
     }
 }
 
 /* ---- the verdict ---- */
 
-static void verdict_json(struct check *k, const int64_t *counts, int64_t acked)
-{
-    static const char *const names[] = {"lost", "duplicate", "reordered", "altered"};
-    struct json j = tool_json(k->t);
-
-    json_open(&j, NULL, '{');
-    json_int(&j, "acknowledged", acked);
-    for (int f = 0; f < RECORD_FAULTS; f++)
-        json_int(&j, names[f], counts[f]);
-    json_open(&j, "faults", '[');
-    for (int i = 0; i < k->n; i++)
-        for (int f = 0; f < RECORD_FAULTS; f++)
-            for (int n = 0; n < k->lanes[i].judge.counts[f] && n < JUDGE_FAULTS_MAX; n++)
-                json_str(&j, NULL, fault_text(&k->t->arena, &k->lanes[i].judge.faults[f][n]));
-    json_close(&j, ']');
-    json_close(&j, '}');
-    bytes_printf(&k->t->out, "\n");
-}
-
 static void verdict(struct check *k)
 {
-    int64_t counts[RECORD_FAULTS] = {0}, acked = 0, faults = 0;
+    static const char *const names[] = {"lost", "duplicate", "reordered", "altered"};
+    static const struct layout faults = {.line = "{}\n"};
+    struct rows *r = &k->t->rows;
+    int64_t acked = 0;
 
-    for (int i = 0; i < k->n; i++) {
-        acked += k->lanes[i].acked;
-        for (int f = 0; f < RECORD_FAULTS; f++) {
-            const struct record_judge *j = &k->lanes[i].judge;
+    row_begin(r, NULL);
+    for (int i = 0; i < k->n; i++)
+        acked += k->partitions[i].acked;
+    row_int(r, "acknowledged", acked);
+    for (int f = 0; f < RECORD_FAULTS; f++) {
+        int64_t count = 0;
 
-            counts[f] += j->counts[f];
-            faults += j->counts[f];
-            for (int n = 0; n < j->counts[f] && n < JUDGE_FAULTS_MAX && !k->t->json; n++)
-                bytes_printf(&k->t->out, "%s\n", fault_text(&k->t->arena, &j->faults[f][n]));
-        }
+        for (int i = 0; i < k->n; i++)
+            count += k->partitions[i].judge.counts[f];
+        row_int(r, names[f], count);
+        if (count)
+            k->t->exit = EXIT_FAILED;
     }
-    if (k->t->json)
-        verdict_json(k, counts, acked);
-    else
-        bytes_printf(&k->t->out,
-                     "%" PRId64 " records were acknowledged and read twice: %" PRId64 " lost, %" PRId64
-                     " duplicate, %" PRId64 " reordered, %" PRId64 " altered.\n",
-                     acked, counts[RECORD_LOST], counts[RECORD_DUPLICATE], counts[RECORD_REORDERED],
-                     counts[RECORD_FOREIGN]);
-    if (faults)
-        k->t->exit = EXIT_FAILED;
+    rows_begin(r, "faults", &faults);
+    for (int i = 0; i < k->n; i++)
+        for (int f = 0; f < RECORD_FAULTS; f++)
+            for (int n = 0; n < k->partitions[i].judge.counts[f] && n < JUDGE_FAULTS_MAX; n++)
+                row_str(r, NULL, fault_text(&k->t->arena, &k->partitions[i].judge.faults[f][n]));
+    rows_end(r);
+    row_print(r, "{acknowledged} records were acknowledged and read twice: {lost} lost, {duplicate} "
+                 "duplicate, {reordered} reordered, {altered} altered.\n");
+    row_end(r);
 }
 
 static sigset_t stop_signals(void)
@@ -408,15 +393,15 @@ void cmd_check(struct tool *t)
     k.run = arena_printf(&t->arena, "%08x", chance);
     k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
     k.each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
-    k.lanes = arena_alloc(&t->arena, (size_t)k.n * sizeof(*k.lanes));
+    k.partitions = arena_alloc(&t->arena, (size_t)k.n * sizeof(*k.partitions));
     if (!session_begin(t))
         return;
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
     if (!topic_create(&k))
         return;
     for (int i = 0; i < k.n; i++) {
-        judge_init(&k.lanes[i].judge, t->heap, i);
-        bytes_init(&k.lanes[i].batch, t->heap);
+        judge_init(&k.partitions[i].judge, t->heap, i);
+        bytes_init(&k.partitions[i].batch, t->heap);
     }
     k.codecs = codec_cache_new(t->heap);
     if (producer_begin(&k))
@@ -432,7 +417,7 @@ void cmd_check(struct tool *t)
     signals_take();
     codec_cache_drop(k.codecs);
     for (int i = 0; i < k.n; i++) {
-        judge_drop(&k.lanes[i].judge);
-        bytes_drop(&k.lanes[i].batch);
+        judge_drop(&k.partitions[i].judge);
+        bytes_drop(&k.partitions[i].batch);
     }
 }

@@ -1,4 +1,5 @@
 /* `weir e2e-latency`: measures how long a record takes from a producer to a consumer, one record at a time. */
+#include "base/time.h"
 #include "tools/cli/commands.h"
 #include "tools/client/record_log.h"
 #include <stdlib.h>
@@ -78,8 +79,8 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
 
-    bytes_printf(
-        &t->out,
+    rows_printf(
+        &t->rows,
         "Topic \"%.*s\" does not exist. Will create topic with 1 partition(s) and replication factor = 1\n",
         (int)s->topic.len, s->topic.p);
     PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics, 1);
@@ -210,25 +211,22 @@ static void result_print(struct tool *t, int64_t *ns, int64_t n)
         double share;
     } points[] = {{"50th", 0.5}, {"99th", 0.99}, {"99.9th", 0.999}};
     double sum = 0;
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
 
     for (int64_t i = 0; i < n; i++)
         sum += (double)ns[i];
     qsort(ns, (size_t)n, sizeof(*ns), number_order);
-    if (t->json) {
-        json_open(&j, NULL, '{');
-        json_number(&j, "averageMs", sum / (double)n / 1e6, 4);
-        for (int i = 0; i < 3; i++)
-            json_number(&j, points[i].name, (double)ns[(int64_t)((double)n * points[i].share)] / 1e6, 3);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-        return;
+    row_begin(r, NULL);
+    row_number(r, "averageMs", sum / (double)n / NS_PER_MS, 4);
+    row_print(r, "Avg latency: {averageMs} ms\nPercentiles: ");
+    for (int i = 0; i < 3; i++) {
+        int64_t latency = ns[(int64_t)((double)n * points[i].share)];
+
+        row_number(r, points[i].name, (double)latency / NS_PER_MS, 3);
+        rows_printf(r, "%s%s = %lld", i ? ", " : "", points[i].name, (long long)(latency / NS_PER_MS));
     }
-    bytes_printf(&t->out, "Avg latency: %.4f ms\nPercentiles: ", sum / (double)n / 1e6);
-    for (int i = 0; i < 3; i++)
-        bytes_printf(&t->out, "%s%s = %lld", i ? ", " : "", points[i].name,
-                     (long long)(ns[(int64_t)((double)n * points[i].share)] / 1000000));
-    bytes_printf(&t->out, "\n");
+    rows_printf(r, "\n");
+    row_end(r);
 }
 
 void cmd_e2e_latency(struct tool *t)
@@ -249,8 +247,8 @@ void cmd_e2e_latency(struct tool *t)
         if (offset < 0 || !record_receive(t, &s, partition, offset))
             break;
         ns[i] = session_now(t) - began;
-        if (i % PROGRESS_EVERY == 0 && !t->json) {
-            bytes_printf(&t->out, "%lld\t%.6g\n", (long long)i, (double)ns[i] / 1e6);
+        if (i % PROGRESS_EVERY == 0) {
+            rows_printf(&t->rows, "%lld\t%.6g\n", (long long)i, (double)ns[i] / NS_PER_MS);
             tool_flush(t);
         }
     }

@@ -170,7 +170,7 @@ void cmd_metadata_at(struct tool *t)
     if (i) {
         if (topic && !image_topic_by_name(i, SLICE(topic)))
             tool_fail(t, "there was no topic %s (%s)", topic, meta_image_place(i, &t->arena));
-        else if (t->json)
+        else if (!rows_are_text(&t->rows)) /* the two documents differ in their contents and order */
             json_image(t, i, topic);
         else
             text_image(t, i, topic);

@@ -2,7 +2,6 @@
 #include "tools/metadata/blame.h"
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/words.h"
-#include <inttypes.h>
 
 const struct flag flags_metadata_blame[] = {FLAGS_METADATA, {0}};
 
@@ -11,13 +10,13 @@ struct blame {
     struct meta_target target;
     const struct meta_item *item; /* the record whose changes are printed; NULL: those of a snapshot */
     const struct image *image;
-    int told;
+    int printed;
 };
 
 static void print(void *arg, const struct meta_change *c)
 {
     struct blame *b = arg;
-    struct tool *t = b->t;
+    struct rows *r = &b->t->rows;
     int64_t offset = b->item ? b->item->offset : b->image->offset;
     int64_t ms = b->item ? b->item->time_ms : b->image->append_ms;
     int32_t epoch = b->item ? b->item->epoch : b->image->epoch;
@@ -25,27 +24,18 @@ static void print(void *arg, const struct meta_change *c)
 
     if (strcmp(c->kind, "partition") == 0 && !meta_names_partition(&b->target, c->subject))
         return; /* the record has also changed something else */
-    b->told++;
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "offset", offset);
-        json_int(&j, "epoch", epoch);
-        json_int(&j, "timestamp", ms);
-        json_bool(&j, "snapshot", !b->item);
-        json_str(&j, "kind", c->kind);
-        json_str(&j, "subject", c->subject);
-        json_str(&j, "what", c->what);
-        json_str(&j, "before", c->before);
-        json_str(&j, "after", c->after);
-        json_close(&j, '}');
-        bytes_add(&t->out, "\n", 1);
-    } else {
-        bytes_printf(&t->out, "%s%" PRId64 "  epoch %d  %s  %s\n", b->item ? "" : "by ", offset, epoch,
-                     meta_time(ms, time), c->words);
-    }
-    meta_flush(t);
+    b->printed++;
+    row_begin(r, NULL);
+    row_int(r, "offset", offset);
+    row_int(r, "epoch", epoch);
+    row_int(r, "timestamp", ms);
+    row_bool(r, "snapshot", !b->item);
+    meta_change_fields(r, c);
+    row_label(r, "timestamp", "%s", meta_time(ms, time));
+    row_label(r, "snapshot", "%s", b->item ? "" : "by ");
+    row_print(r, "{snapshot}{offset}  epoch {epoch}  {timestamp}  {words}\n");
+    row_end(r);
+    meta_flush(b->t);
 }
 
 static bool concerns(struct blame *b, struct meta_walk *w, const struct meta_item *i)
@@ -56,25 +46,25 @@ static bool concerns(struct blame *b, struct meta_walk *w, const struct meta_ite
 }
 
 /* Applies one record, and prints what has changed. */
-static bool tell(struct blame *b, struct meta_walk *w)
+static bool apply_and_print(struct blame *b, struct meta_walk *w)
 {
     struct meta_state *s = &w->state;
     struct meta_item item = *b->item;
     struct image *before = s->draft;
-    bool well;
+    bool ok;
 
     image_seal(before);
     s->draft = image_draft(before, &s->free_list);
-    well = meta_walk_apply(w);
+    ok = meta_walk_apply(w);
     b->item = &item;
-    if (well)
+    if (ok)
         meta_changes(before, s->draft, b->t->heap, print, b);
     image_unref(before, &s->free_list);
-    return well;
+    return ok;
 }
 
 /* Prints what the oldest snapshot has of the target. The log before that snapshot doesn't exist any more. */
-static void tell_base(struct blame *b, const struct image *i)
+static void snapshot_print(struct blame *b, const struct image *i)
 {
     struct image_records all = image_records(i);
     struct free_list g;
@@ -117,11 +107,11 @@ void cmd_metadata_blame(struct tool *t)
     if (!meta_walk_open(&w, t, &p, META_END, p.n_logs > 0))
         return;
     if (w.state.header)
-        tell_base(&b, w.state.draft);
+        snapshot_print(&b, w.state.draft);
     while ((b.item = meta_walk_peek(&w, META_END)))
-        if (!(concerns(&b, &w, b.item) ? tell(&b, &w) : meta_walk_apply(&w)))
+        if (!(concerns(&b, &w, b.item) ? apply_and_print(&b, &w) : meta_walk_apply(&w)))
             break;
-    if (!t->ended && b.told == 0)
+    if (!t->ended && b.printed == 0)
         tool_fail(t, "nothing here concerns %s: no topic, partition, broker or setting of that name",
                   t->flags.rest[words]);
     meta_walk_close(&w);

@@ -9,28 +9,17 @@ static void print(void *arg, const struct meta_change *c)
 {
     struct tool *t = arg;
 
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_str(&j, "kind", c->kind);
-        json_str(&j, "subject", c->subject);
-        json_str(&j, "what", c->what);
-        json_str(&j, "before", c->before);
-        json_str(&j, "after", c->after);
-        json_close(&j, '}');
-        bytes_add(&t->out, "\n", 1);
-    } else {
-        bytes_printf(&t->out, "%s\n", c->words);
-    }
+    row_begin(&t->rows, NULL);
+    meta_change_fields(&t->rows, c);
+    row_print(&t->rows, "{words}\n");
+    row_end(&t->rows);
     meta_flush(t);
 }
 
 static void compare(struct tool *t, const struct image *before, const struct image *after)
 {
-    if (!t->json)
-        bytes_printf(&t->out, "from %s\nto   %s\n", meta_image_place(before, &t->arena),
-                     meta_image_place(after, &t->arena));
+    rows_printf(&t->rows, "from %s\nto   %s\n", meta_image_place(before, &t->arena),
+                meta_image_place(after, &t->arena));
     meta_changes(before, after, t->heap, print, t);
 }
 

@@ -22,47 +22,49 @@ static bool is_type(const char *wanted, const char *name)
            (strncasecmp(wanted, name, len) == 0 && (!name[len] || strcmp(name + len, "_RECORD") == 0));
 }
 
-static void print_text(struct tool *t, const struct meta_item *i, const char *name, struct arena *a)
+/* data: a buffer for the record's fields. */
+static void print_record(struct rows *r, const struct meta_item *i, const char *name, struct arena *a,
+                         struct bytes *data)
 {
     char time[META_TIME_LEN + 1];
 
-    bytes_printf(&t->out, "%" PRId64 "  epoch %d  %s  %s ", i->offset, i->epoch, meta_time(i->time_ms, time),
-                 name);
-    meta_item_json(i, a, &t->out);
-    bytes_add(&t->out, "\n", 1);
-}
-
-static void print_json(struct tool *t, const struct meta_item *i, const char *name, struct arena *a)
-{
-    bytes_printf(&t->out, "{\"offset\":%" PRId64 ",\"epoch\":%d,\"timestamp\":%" PRId64 ",\"type\":\"%s\"",
-                 i->offset, i->epoch, i->time_ms, name);
+    data->len = 0;
+    meta_item_json(i, a, data);
+    row_begin(r, NULL);
+    row_int(r, "offset", i->offset);
+    row_int(r, "epoch", i->epoch);
+    row_int(r, "timestamp", i->time_ms);
+    row_str(r, "type", name);
     if (!i->is_control)
-        bytes_printf(&t->out, ",\"version\":%d", i->message.version);
-    bytes_printf(&t->out, ",\"data\":");
-    meta_item_json(i, a, &t->out);
-    bytes_add(&t->out, "}\n", 2);
+        row_int(r, "version", i->message.version);
+    row_json(r, "data", bytes_slice(data));
+    row_label(r, "timestamp", "%s", meta_time(i->time_ms, time));
+    row_print(r, "{offset}  epoch {epoch}  {timestamp}  {type} {data}\n");
+    row_end(r);
 }
 
 static void print_batch(struct tool *t, const struct meta_item *i)
 {
     const struct batch_view *v = &i->batch.view;
 
-    bytes_printf(&t->out,
-                 "batch %" PRId64 "-%" PRId64 "  epoch %d  %d records, %zu bytes%s%s%s, position %" PRId64
-                 " of %s\n",
-                 v->base_offset, v->last_offset, v->leader_epoch, v->count, v->len,
-                 v->attributes & BATCH_CONTROL ? ", control" : "", batch_codec(v) ? ", " : "",
-                 batch_codec(v) ? codec_name(batch_codec(v)) : "", i->batch.position, i->batch.where);
+    rows_printf(&t->rows,
+                "batch %" PRId64 "-%" PRId64 "  epoch %d  %d records, %zu bytes%s%s%s, position %" PRId64
+                " of %s\n",
+                v->base_offset, v->last_offset, v->leader_epoch, v->count, v->len,
+                v->attributes & BATCH_CONTROL ? ", control" : "", batch_codec(v) ? ", " : "",
+                batch_codec(v) ? codec_name(batch_codec(v)) : "", i->batch.position, i->batch.where);
 }
 
 static void dump(struct tool *t, const struct meta_file *v, int n)
 {
     int64_t from = flag_number(&t->flags, "from"), to = flag_number(&t->flags, "to");
     const char *type = flag_text(&t->flags, "type");
-    bool batches = flag_given(&t->flags, "batches") && !t->json;
+    bool batches = flag_given(&t->flags, "batches");
     struct meta_reader r;
     struct meta_item i;
+    struct bytes data;
 
+    bytes_init(&data, t->heap);
     meta_reader_open(&r, t, meta_files(t, v, n, from));
     while (meta_reader_next(&r, &i) && i.offset <= to) {
         const char *name = meta_item_name(&i, &r.arena);
@@ -71,15 +73,13 @@ static void dump(struct tool *t, const struct meta_file *v, int n)
             print_batch(t, &i);
         if (i.offset < from || !is_type(type ? type : "", name))
             continue;
-        if (t->json)
-            print_json(t, &i, name, &r.arena);
-        else
-            print_text(t, &i, name, &r.arena);
+        print_record(&t->rows, &i, name, &r.arena, &data);
         meta_flush(t);
     }
     if (r.why)
         tool_fail(t, "%s", r.why);
     meta_reader_close(&r);
+    bytes_drop(&data);
 }
 
 void cmd_metadata_dump(struct tool *t)

@@ -40,6 +40,16 @@ bool meta_point(struct tool *t, const char *text, struct meta_point *out)
     return false;
 }
 
+void meta_change_fields(struct rows *r, const struct meta_change *c)
+{
+    row_str(r, "kind", c->kind);
+    row_str(r, "subject", c->subject);
+    row_str(r, "what", c->what);
+    row_str(r, "before", c->before);
+    row_str(r, "after", c->after);
+    row_label(r, "words", "%s", c->words);
+}
+
 void meta_flush(struct tool *t)
 {
     if (t->out.len > META_FLUSH_BYTES)

@@ -2,6 +2,7 @@
 #pragma once
 #include "tools/cli/commands.h"
 #include "tools/metadata/walk.h"
+#include "tools/metadata/words.h"
 
 enum { META_FLUSH_BYTES = 1 << 18 };
 
@@ -21,6 +22,8 @@ bool meta_open(struct tool *t, struct meta_place *out);
 int meta_words(const struct tool *t);
 /* Parses an offset or a time from the command line. false after tool_usage(). */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
+/* Adds the fields of a change to the open row. Its text is {words}. */
+void meta_change_fields(struct rows *r, const struct meta_change *c);
 void meta_flush(struct tool *t); /* writes the output so far, if it is long */
 /* The image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z". "nothing yet" if it has none. */
 const char *meta_image_place(const struct image *i, struct arena *a);

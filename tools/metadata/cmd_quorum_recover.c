@@ -43,51 +43,48 @@ static const char *voters_text(struct tool *t, const struct voters *v)
     return out;
 }
 
-static void tell_json(struct tool *t, const struct recovery *r, bool done)
+static void print_result(struct tool *t, const struct recovery *r, bool done)
 {
-    struct json j = tool_json(t);
-
-    json_open(&j, NULL, '{');
-    json_int(&j, "logStart", r->log_start);
-    json_int(&j, "logEnd", r->end);
-    json_int(&j, "committedAtLeast", r->committed);
-    json_int(&j, "epoch", r->epoch);
-    json_bool(&j, "votes", r->votes);
-    json_open(&j, "votersBefore", '[');
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "logStart", r->log_start);
+    row_int(&t->rows, "logEnd", r->end);
+    row_int(&t->rows, "committedAtLeast", r->committed);
+    row_int(&t->rows, "epoch", r->epoch);
+    row_bool(&t->rows, "votes", r->votes);
+    rows_begin(&t->rows, "votersBefore", NULL);
     for (int i = 0; i < r->voters.n; i++)
-        json_int(&j, NULL, r->voters.v[i].node);
-    json_close(&j, ']');
-    json_bool(&j, "recovered", done);
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
+        row_int(&t->rows, NULL, r->voters.v[i].node);
+    rows_end(&t->rows);
+    row_bool(&t->rows, "recovered", done);
+    row_end(&t->rows);
 }
 
-static void tell(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
+static void print_log(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
 {
-    bytes_printf(&t->out, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and is intact.\n",
-                 dir, r->log_start, r->end - 1);
-    bytes_printf(&t->out, "Voters: %s.\n", voters_text(t, &r->voters));
+    rows_printf(&t->rows, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and is intact.\n",
+                dir, r->log_start, r->end - 1);
+    rows_printf(&t->rows, "Voters: %s.\n", voters_text(t, &r->voters));
     if (!r->votes)
-        bytes_printf(&t->out,
-                     "Node %d isn't one of them. It was an observer, so its log may end earlier than that of "
-                     "a voter.\n",
-                     node);
+        rows_printf(&t->rows,
+                    "Node %d isn't one of them. It was an observer, so its log may end earlier than that of "
+                    "a voter.\n",
+                    node);
     if (r->committed > 0)
-        bytes_printf(&t->out,
-                     "Certainly committed: everything before offset %" PRId64
-                     ", where the newest snapshot ends.\n",
-                     r->committed);
-    bytes_printf(&t->out,
-                 "Perhaps not committed: offsets %" PRId64 " to %" PRId64
-                 ". After the recovery they count as committed.\nLost: what the other voters have committed "
-                 "from offset %" PRId64 " on, if there is anything. This disk can't tell.\n",
-                 r->committed, r->end - 1, r->end);
+        rows_printf(&t->rows,
+                    "Certainly committed: everything before offset %" PRId64
+                    ", where the newest snapshot ends.\n",
+                    r->committed);
+    rows_printf(&t->rows,
+                "Perhaps not committed: offsets %" PRId64 " to %" PRId64
+                ". After the recovery they count as committed.\nLost: what the other voters have committed "
+                "from offset %" PRId64 " on, if there is anything. This disk can't tell.\n",
+                r->committed, r->end - 1, r->end);
 }
 
-static void tell_next(struct tool *t, const struct recovery *r, int32_t node)
+static void print_next_steps(struct tool *t, const struct recovery *r, int32_t node)
 {
-    bytes_printf(
-        &t->out,
+    rows_printf(
+        &t->rows,
         "Recovered: node %d is the only voter now, as offset %" PRId64
         ", epoch %d says; kraft.version is 1.\nNext:\n  1. Never start another former voter with its old "
         "disk: two of them would continue the old metadata.\n  2. In the settings of all nodes, set "
@@ -127,35 +124,29 @@ static void partition_seen(void *arg, const char *name, enum log_dir_kind kind, 
 static void print_short(struct tool *t, const struct config *c, const struct recovery *r,
                         const struct unknown *u)
 {
-    struct json j = tool_json(t);
-
-    if (t->json) {
-        json_open(&j, NULL, '{');
-        json_int(&j, "logEnd", u->image->offset + 1);
-        json_int(&j, "logEndBefore", r->reached);
-        json_int(&j, "partitionsUnknown", u->n);
-        json_bool(&j, "recovered", false);
-        json_close(&j, '}');
-        bytes_printf(&t->out, "\n");
-        return;
-    }
-    bytes_printf(&t->out,
-                 "%s/__cluster_metadata-0 has lost its end: it had reached offset %" PRId64
-                 ", and now ends at %s.\nLost: all later changes of topics, settings and brokers.\n",
-                 config_metadata_dir(c), r->reached - 1, meta_image_place(u->image, &t->arena));
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "logEnd", u->image->offset + 1);
+    row_int(&t->rows, "logEndBefore", r->reached);
+    row_int(&t->rows, "partitionsUnknown", u->n);
+    row_bool(&t->rows, "recovered", false);
+    row_end(&t->rows);
+    rows_printf(&t->rows,
+                "%s/__cluster_metadata-0 has lost its end: it had reached offset %" PRId64
+                ", and now ends at %s.\nLost: all later changes of topics, settings and brokers.\n",
+                config_metadata_dir(c), r->reached - 1, meta_image_place(u->image, &t->arena));
     if (u->n > 0)
-        bytes_printf(&t->out,
-                     "%d partitions on this node would not be served any more; their files stay: %.*s\n",
-                     u->n, (int)u->names.len, (char *)u->names.p);
-    bytes_printf(&t->out,
-                 "Nothing was written. If another voter works, set metadata.log.dir to a new directory, run\n"
-                 "`weir format --ignore-formatted`, and start this node: it copies the metadata. Without "
-                 "other voters:\n"
-                 "--" CONFIRM_END "\n");
+        rows_printf(&t->rows,
+                    "%d partitions on this node would not be served any more; their files stay: %.*s\n", u->n,
+                    (int)u->names.len, (char *)u->names.p);
+    rows_printf(&t->rows,
+                "Nothing was written. If another voter works, set metadata.log.dir to a new directory, run\n"
+                "`weir format --ignore-formatted`, and start this node: it copies the metadata. Without "
+                "other voters:\n"
+                "--" CONFIRM_END "\n");
 }
 
 /* Prints what would be lost. It only reads the log, and truncates nothing. */
-static void tell_short(struct tool *t, const struct config *c, const struct recovery *r)
+static void report_short(struct tool *t, const struct config *c, const struct recovery *r)
 {
     struct config_list dirs = config_log_dirs(c);
     struct unknown u = {0};
@@ -201,7 +192,7 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
     enum err err = recover(t->io, &settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
 
     if (err == E_OFFSET_OUT_OF_RANGE && !ends) {
-        tell_short(t, c, &r);
+        report_short(t, c, &r);
         t->exit = write ? EXIT_FAILED : t->exit;
         return;
     }
@@ -220,13 +211,10 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
     if (err)
         return;
     write |= r.lacked;
-    if (t->json) {
-        tell_json(t, &r, write);
-        return;
-    }
+    print_result(t, &r, write);
     if (r.alone) {
-        bytes_printf(
-            &t->out,
+        rows_printf(
+            &t->rows,
             "Recovered: the metadata continues at offset %" PRId64
             ". Start this node, and check the cluster: weir metadata stats, weir topics --describe.\nIf a "
             "broker says that its copy of the metadata belongs to another history, it has changes that this "
@@ -234,12 +222,12 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
             r.end);
         return;
     }
-    tell(t, &r, settings.dir, meta->node_id);
+    print_log(t, &r, settings.dir, meta->node_id);
     if (write)
-        tell_next(t, &r, meta->node_id);
+        print_next_steps(t, &r, meta->node_id);
     else
-        bytes_printf(
-            &t->out,
+        rows_printf(
+            &t->rows,
             "Nothing was written. If the majority of the voters is lost for good, confirm it: --" CONFIRM
             "\n");
 }

@@ -1,7 +1,6 @@
 /* `weir metadata stats`: counts and sizes of records, topics, partitions and brokers. */
 #include "metadata/states.h"
 #include "tools/metadata/cmd_metadata.h"
-#include <inttypes.h>
 
 const struct flag flags_metadata_stats[] = {FLAGS_METADATA, {0}};
 
@@ -98,91 +97,65 @@ static void count_image(struct stats *s, const struct image *i)
     s->configs = i->configs.count;
 }
 
-static void print_json(struct stats *s, const struct image *i)
+static void print_image(struct rows *r, const struct stats *s, const struct image *i)
 {
-    struct json j = tool_json(s->t);
+    struct arena *a = &s->t->arena;
 
-    json_open(&j, NULL, '{');
-    json_int(&j, "batches", s->batches);
-    json_int(&j, "records", s->records);
-    json_int(&j, "bytes", s->bytes);
-    json_int(&j, "largestBatch", s->largest);
-    json_int(&j, "firstOffset", s->first);
-    json_int(&j, "lastOffset", s->last);
-    json_int(&j, "firstTimestamp", s->first_ms);
-    json_int(&j, "lastTimestamp", s->last_ms);
-    json_int(&j, "epoch", s->epoch);
-    json_int(&j, "leaderChanges", s->leaders);
-    json_open(&j, "types", '[');
-    for (int k = 0; k < s->n_types; k++) {
-        json_open(&j, NULL, '{');
-        json_str(&j, "type", s->types[k].name);
-        json_int(&j, "records", s->types[k].n);
-        json_int(&j, "bytes", s->types[k].bytes);
-        json_close(&j, '}');
-    }
-    json_close(&j, ']');
-    if (i) {
-        json_open(&j, "image", '{');
-        json_int(&j, "topics", i->topics.count);
-        json_int(&j, "partitions", i->n_partitions);
-        for (int k = PARTITION_NEW; k <= PARTITION_OFFLINE; k++)
-            json_int(&j, arena_printf(&s->t->arena, "partitions%s", partition_state_name(k)),
-                     s->partitions[k]);
-        for (int k = REPLICA_NEW; k <= REPLICA_OFFLINE; k++)
-            json_int(&j, arena_printf(&s->t->arena, "replicas%s", replica_state_name(k)), s->replicas[k]);
-        json_int(&j, "brokers", s->brokers);
-        json_int(&j, "fencedBrokers", s->fenced);
-        json_int(&j, "configs", s->configs);
-        json_close(&j, '}');
-    }
-    json_close(&j, '}');
-    bytes_add(&s->t->out, "\n", 1);
+    row_begin(r, "image");
+    row_int(r, "topics", i->topics.count);
+    row_int(r, "partitions", i->n_partitions);
+    for (int k = PARTITION_NEW; k <= PARTITION_OFFLINE; k++)
+        row_int(r, arena_printf(a, "partitions%s", partition_state_name(k)), s->partitions[k]);
+    for (int k = REPLICA_NEW; k <= REPLICA_OFFLINE; k++)
+        row_int(r, arena_printf(a, "replicas%s", replica_state_name(k)), s->replicas[k]);
+    row_int(r, "brokers", s->brokers);
+    row_int(r, "fencedBrokers", s->fenced);
+    row_int(r, "configs", s->configs);
+    row_print(
+        r, "image: {topics} topics, {partitions} partitions ({partitionsOnline} Online, {partitionsOffline} "
+           "Offline, {partitionsNew} New), replicas {replicasOnline} Online, {replicasOffline} Offline, "
+           "{replicasNew} New; {brokers} brokers ({fencedBrokers} fenced), {configs} settings\n");
+    row_end(r);
 }
 
-static void print_text(struct stats *s, const struct image *i)
+/* i: NULL if the records don't make an image. */
+static void print(const struct stats *s, const struct image *i)
 {
-    struct bytes *out = &s->t->out;
-    char from[META_TIME_LEN + 1], to[META_TIME_LEN + 1];
-    struct table table;
+    static const struct column columns[] = {
+        COLUMN("TYPE", "{type}"), COLUMN("RECORDS", "{records}"), COLUMN("BYTES", "{bytes}"), {0}};
+    static const struct layout types = {.columns = columns};
+    struct rows *r = &s->t->rows;
+    char time[META_TIME_LEN + 1];
 
-    bytes_printf(out,
-                 "%" PRId64 " records in %" PRId64 " batches, %" PRId64 " bytes (the largest %" PRId64 ")\n",
-                 s->records, s->batches, s->bytes, s->largest);
+    row_begin(r, NULL);
+    row_int(r, "batches", s->batches);
+    row_int(r, "records", s->records);
+    row_int(r, "bytes", s->bytes);
+    row_int(r, "largestBatch", s->largest);
+    row_int(r, "firstOffset", s->first);
+    row_int(r, "lastOffset", s->last);
+    row_int(r, "firstTimestamp", s->first_ms);
+    row_int(r, "lastTimestamp", s->last_ms);
+    row_int(r, "epoch", s->epoch);
+    row_int(r, "leaderChanges", s->leaders);
+    row_label(r, "firstTimestamp", "%s", meta_time(s->first_ms, time));
+    row_label(r, "lastTimestamp", "%s", meta_time(s->last_ms, time));
+    row_print(r, "{records} records in {batches} batches, {bytes} bytes (the largest {largestBatch})\n");
     if (s->records)
-        bytes_printf(
-            out,
-            "offsets %" PRId64 " to %" PRId64 ", %s to %s, epoch %d, %" PRId64 " changes of the leader\n",
-            s->first, s->last, meta_time(s->first_ms, from), meta_time(s->last_ms, to), s->epoch, s->leaders);
-    if (i) {
-        bytes_printf(out, "image: %u topics, %u partitions", i->topics.count, i->n_partitions);
-        bytes_printf(out, " (%" PRId64 " Online, %" PRId64 " Offline, %" PRId64 " New)",
-                     s->partitions[PARTITION_ONLINE], s->partitions[PARTITION_OFFLINE],
-                     s->partitions[PARTITION_NEW]);
-        bytes_printf(out, ", replicas %" PRId64 " Online, %" PRId64 " Offline, %" PRId64 " New; ",
-                     s->replicas[REPLICA_ONLINE], s->replicas[REPLICA_OFFLINE], s->replicas[REPLICA_NEW]);
-        bytes_printf(out, "%" PRId64 " brokers (%" PRId64 " fenced), %" PRId64 " settings\n", s->brokers,
-                     s->fenced, s->configs);
-    }
-    table_init(&table, s->t->heap, 3);
-    table_cell(&table, "TYPE");
-    table_cell(&table, "RECORDS");
-    table_cell(&table, "BYTES");
+        row_print(r, "offsets {firstOffset} to {lastOffset}, {firstTimestamp} to {lastTimestamp}, epoch "
+                     "{epoch}, {leaderChanges} changes of the leader\n");
+    if (i)
+        print_image(r, s, i);
+    rows_begin(r, "types", &types);
     for (int k = 0; k < s->n_types; k++) {
-        table_cell(&table, "%s", s->types[k].name);
-        table_cell(&table, "%" PRId64, s->types[k].n);
-        table_cell(&table, "%" PRId64, s->types[k].bytes);
+        row_begin(r, NULL);
+        row_str(r, "type", s->types[k].name);
+        row_int(r, "records", s->types[k].n);
+        row_int(r, "bytes", s->types[k].bytes);
+        row_end(r);
     }
-    table_print(&table, out);
-    table_drop(&table);
-}
-
-static void print(struct stats *s, const struct image *i)
-{
-    if (s->t->json)
-        print_json(s, i);
-    else
-        print_text(s, i);
+    rows_end(r);
+    row_end(r);
 }
 
 void cmd_metadata_stats(struct tool *t)
@@ -191,12 +164,12 @@ void cmd_metadata_stats(struct tool *t)
     struct image *i = NULL;
     struct meta_place p;
     struct meta_walk w;
-    bool well;
+    bool ok;
 
     if (!meta_open(t, &p))
         return;
-    well = p.n_logs ? count_log(&s, p.logs, p.n_logs) : count_log(&s, &p.checkpoints[p.n_checkpoints - 1], 1);
-    if (well && (p.n_checkpoints || p.logs[0].offset == 0) && meta_walk_open(&w, t, &p, META_END, false)) {
+    ok = p.n_logs ? count_log(&s, p.logs, p.n_logs) : count_log(&s, &p.checkpoints[p.n_checkpoints - 1], 1);
+    if (ok && (p.n_checkpoints || p.logs[0].offset == 0) && meta_walk_open(&w, t, &p, META_END, false)) {
         i = meta_walk_to(&w, META_END);
         if (i) {
             count_image(&s, i);
@@ -207,6 +180,6 @@ void cmd_metadata_stats(struct tool *t)
     }
     if (!i)
         print(&s, NULL);
-    if (!well)
+    if (!ok)
         t->exit = EXIT_FAILED;
 }

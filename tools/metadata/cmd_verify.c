@@ -33,23 +33,19 @@ struct verify {
 
 static void fault(struct verify *v, const char *where, const char *what, bool note)
 {
+    struct rows *r = &v->t->rows;
+
     if (note)
         v->notes++;
     else
         v->faults++;
     if (v->faults + v->notes > FAULTS_MAX)
         return;
-    if (v->t->json) {
-        struct json j = tool_json(v->t);
-
-        json_open(&j, NULL, '{');
-        json_str(&j, note ? "note" : "fault", what);
-        json_str(&j, "where", where);
-        json_close(&j, '}');
-        bytes_add(&v->t->out, "\n", 1);
-    } else {
-        bytes_printf(&v->t->out, "%s: %s%s\n", where, note ? "note: " : "", what);
-    }
+    row_begin(r, NULL);
+    row_str(r, note ? "note" : "fault", what);
+    row_str(r, "where", where);
+    row_print(r, note ? "{where}: note: {note}\n" : "{where}: {fault}\n");
+    row_end(r);
 }
 
 static void image_fault(void *arg, const char *sentence, bool note)
@@ -189,31 +185,21 @@ static int snapshots(const struct verify *v)
 
 static void summary(struct verify *v)
 {
-    struct tool *t = v->t;
-    const char *end = meta_image_place(v->state.draft, &t->arena);
+    struct rows *r = &v->t->rows;
 
-    if (t->json) {
-        struct json j = tool_json(t);
-
-        json_open(&j, NULL, '{');
-        json_int(&j, "batches", v->batches);
-        json_int(&j, "records", v->records);
-        json_int(&j, "checkpoints", snapshots(v));
-        json_int(&j, "offset", v->state.draft->offset);
-        json_int(&j, "faults", v->faults);
-        json_int(&j, "notes", v->notes);
-        json_close(&j, '}');
-        bytes_add(&t->out, "\n", 1);
-        return;
-    }
     if (v->faults + v->notes > FAULTS_MAX)
-        bytes_printf(&t->out, "… and %" PRId64 " more\n", v->faults + v->notes - FAULTS_MAX);
-    bytes_printf(&t->out, "%" PRId64 " batches, %" PRId64 " records, %d snapshots; up to %s: ", v->batches,
-                 v->records, snapshots(v), end);
-    if (v->faults)
-        bytes_printf(&t->out, "%" PRId64 " faults\n", v->faults);
-    else
-        bytes_printf(&t->out, "well\n");
+        rows_printf(r, "… and %" PRId64 " more\n", v->faults + v->notes - FAULTS_MAX);
+    row_begin(r, NULL);
+    row_int(r, "batches", v->batches);
+    row_int(r, "records", v->records);
+    row_int(r, "checkpoints", snapshots(v));
+    row_int(r, "offset", v->state.draft->offset);
+    row_int(r, "faults", v->faults);
+    row_int(r, "notes", v->notes);
+    row_label(r, "end", "%s", meta_image_place(v->state.draft, &v->t->arena));
+    row_print(r, "{batches} batches, {records} records, {checkpoints} snapshots; up to {end}: ");
+    row_print(r, v->faults ? "{faults} faults\n" : "well\n");
+    row_end(r);
 }
 
 void cmd_metadata_verify(struct tool *t)

@@ -118,71 +118,49 @@ static bool settings_read(struct tool *t, struct apply *s)
 
 /* ---- show the changes ---- */
 
-static void one_json(struct json *j, const struct difference *d)
+static void difference_print(struct rows *r, const struct difference *d)
 {
-    static const char *const kinds[] = {"create", "grow", "set", "unset", "delete"};
+    static const struct {
+        const char *name, *text;
+    } kinds[] = {[TOPIC_CREATE] = {"create", "+ {topic}"},
+                 [TOPIC_GROW] = {"grow", "~ {topic}  partitions: {from} -> {to}"},
+                 [SETTING_SET] = {"set", "~ {topic}  {setting}: {from|(none)} -> {to}"},
+                 [SETTING_UNSET] = {"unset", "~ {topic}  {setting}: {from|(none)} -> {to|(the default)}"},
+                 [TOPIC_DELETE] = {"delete", "- {topic}"}};
 
-    json_open(j, NULL, '{');
-    json_str(j, "change", kinds[d->kind]);
-    json_str(j, "topic", d->topic);
+    row_begin(r, NULL);
+    row_str(r, "change", kinds[d->kind].name);
+    row_str(r, "topic", d->topic);
     if (d->name)
-        json_str(j, "setting", d->name);
+        row_str(r, "setting", d->name);
     if (d->kind == TOPIC_GROW || d->name) {
-        json_str(j, "from", d->from);
-        json_str(j, "to", d->to);
+        row_str(r, "from", d->from);
+        row_str(r, "to", d->to);
     }
-    json_close(j, '}');
-}
-
-static void one_print(struct tool *t, const struct difference *d)
-{
-    struct bytes *out = &t->out;
-
-    switch (d->kind) {
-    case TOPIC_CREATE:
-        bytes_printf(out, "+ %s", d->topic);
+    row_print(r, kinds[d->kind].text);
+    if (d->kind == TOPIC_CREATE) {
         if (d->declared->partitions)
-            bytes_printf(out, "  %d partitions", d->declared->partitions);
+            rows_printf(r, "  %d partitions", d->declared->partitions);
         if (d->declared->replicas)
-            bytes_printf(out, "  %d replicas", d->declared->replicas);
+            rows_printf(r, "  %d replicas", d->declared->replicas);
         for (int i = 0; i < d->declared->settings.n; i++)
-            bytes_printf(out, "  %s=%s", d->declared->settings.v[i].name, d->declared->settings.v[i].value);
-        bytes_printf(out, "\n");
-        break;
-    case TOPIC_GROW:
-        bytes_printf(out, "~ %s  partitions: %s -> %s\n", d->topic, d->from, d->to);
-        break;
-    case SETTING_SET:
-    case SETTING_UNSET:
-        bytes_printf(out, "~ %s  %s: %s -> %s\n", d->topic, d->name, d->from ? d->from : "(none)",
-                     d->to ? d->to : "(the default)");
-        break;
-    case TOPIC_DELETE:
-        bytes_printf(out, "- %s\n", d->topic);
-        break;
+            rows_printf(r, "  %s=%s", d->declared->settings.v[i].name, d->declared->settings.v[i].value);
     }
+    row_end(r);
 }
 
+/* Returns the number of topics to delete. */
 static int differences_print(struct tool *t, const struct differences *d)
 {
-    struct json j = tool_json(t);
+    static const struct layout layout = {.line = "\n", .empty = "The cluster is already as the file says.\n"};
     int deleted = 0;
 
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(&t->rows, NULL, &layout);
     for (int i = 0; i < d->n; i++) {
-        if (t->json)
-            one_json(&j, &d->v[i]);
-        else
-            one_print(t, &d->v[i]);
+        difference_print(&t->rows, &d->v[i]);
         deleted += d->v[i].kind == TOPIC_DELETE;
     }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else if (d->n == 0) {
-        bytes_printf(&t->out, "The cluster is already as the file says.\n");
-    }
+    rows_end(&t->rows);
     return deleted;
 }
 
@@ -305,8 +283,8 @@ static void differences_apply(struct tool *t, const struct differences *d, bool 
         set(t, d, false);
     if (!t->ended)
         delete (t, d);
-    if (!t->ended && !t->json && d->n)
-        bytes_printf(&t->out, "Done.\n");
+    if (!t->ended && d->n)
+        rows_printf(&t->rows, "Done.\n");
 }
 
 void cmd_apply(struct tool *t)

@@ -62,11 +62,11 @@ static void cancel(struct tool *t, const struct view *v, const struct view_broke
         tool_fail(t, "%s", why);
         return;
     }
-    if (t->json)
-        bytes_printf(&t->out, "{\"broker\":%d,\"cancelled\":%d}\n", b->id, moves.n);
-    else
-        bytes_printf(&t->out, "Broker %d may have new replicas again. %d moves were cancelled.\n", b->id,
-                     moves.n);
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "broker", b->id);
+    row_int(&t->rows, "cancelled", moves.n);
+    row_print(&t->rows, "Broker {broker} may have new replicas again. {cancelled} moves were cancelled.\n");
+    row_end(&t->rows);
 }
 
 /* ---- what the operator does next ---- */
@@ -85,16 +85,16 @@ static void next_steps_print(struct tool *t, const struct view_broker *b,
 {
     char directory[UUID_TEXT_LEN + 1];
 
-    if (t->json) {
-        bytes_printf(&t->out, "{\"broker\":%d,\"replicas\":0,\"voter\":%s}\n", b->id,
-                     voter ? "true" : "false");
-        return;
-    }
-    bytes_printf(&t->out, "Broker %d has no replicas any more.\n\n", b->id);
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "broker", b->id);
+    row_int(&t->rows, "replicas", 0);
+    row_bool(&t->rows, "voter", voter != NULL);
+    row_end(&t->rows);
+    rows_printf(&t->rows, "Broker %d has no replicas any more.\n\n", b->id);
     if (voter) {
         uuid_text(voter->replica_directory_id, directory);
-        bytes_printf(
-            &t->out,
+        rows_printf(
+            &t->rows,
             "This node is also a controller that votes. Replace it by another controller first:\n"
             "  weir metadata-quorum add-controller --command-config server.properties      on the new "
             "controller\n"
@@ -103,22 +103,14 @@ static void next_steps_print(struct tool *t, const struct view_broker *b,
             "restart them one by one.\n\n",
             b->id, directory);
     }
-    bytes_printf(&t->out, "To remove the broker from the cluster:\n");
+    rows_printf(&t->rows, "To remove the broker from the cluster:\n");
     if (!b->fenced)
-        bytes_printf(&t->out, "  weir server-stop --node-id %d      on %.*s\n", b->id, (int)b->host.len,
-                     b->host.p);
-    bytes_printf(&t->out, "  weir cluster unregister --id %d\n", b->id);
+        rows_printf(&t->rows, "  weir server-stop --node-id %d      on %.*s\n", b->id, (int)b->host.len,
+                    b->host.p);
+    rows_printf(&t->rows, "  weir cluster unregister --id %d\n", b->id);
 }
 
 /* ---- the drain ---- */
-
-static void plan_show(struct tool *t, const struct view_broker *b, const struct plan *plan)
-{
-    if (!t->json)
-        bytes_printf(&t->out,
-                     "%d partitions have a replica on broker %d. %s will be copied to other brokers.\n",
-                     plan->moves.n, b->id, text_of_bytes(&t->arena, plan->bytes));
-}
 
 /* A copy that outlives the view. */
 static struct view_broker broker_copy(struct tool *t, const struct view_broker *b)
@@ -144,7 +136,9 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
     struct plan plan = plan_drain(&t->arena, v, b.id);
 
     if (!plan.why)
-        plan_show(t, &b, &plan);
+        rows_printf(&t->rows,
+                    "%d partitions have a replica on broker %d. %s will be copied to other brokers.\n",
+                    plan.moves.n, b.id, text_of_bytes(&t->arena, plan.bytes));
     if (!plan.why && flag_given(&t->flags, "dry-run"))
         return;
     if (plan.moves.n &&
@@ -155,8 +149,8 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
         tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
                   b.id, why);
     if (plan.moves.n && screen_shown(t))
-        bytes_printf(&t->out,
-                     "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
+        rows_printf(&t->rows,
+                    "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
     /* Topics that were created before the broker was cordoned may have replicas on it, too. */
     while (!plan.why) {
         if ((plan.moves.n && !moves_finish(t, v, &plan.moves)) || !view_read(t, v))

@@ -7,59 +7,34 @@
 
 enum { GUESSED_RATE = 100000000 }; /* bytes per second, to estimate the time without a throttle */
 
-static void loads_print(struct tool *t, const struct view *v, const struct plan *plan)
+/* The list has text only with `before`: a table that compares both loads. */
+static void loads_print(struct tool *t, const char *key, const struct load *v, const struct load *before,
+                        int n)
 {
-    int n;
-    const struct load *now = plan_loads(&t->arena, v, NULL, &n),
-                      *then = plan_loads(&t->arena, v, &plan->moves, &n);
-    struct table table;
+    static const struct column columns[] = {COLUMN("BROKER", "{broker}"),
+                                            COLUMN("BYTES", "{bytes}"),
+                                            COLUMN("REPLICAS", "{replicas}"),
+                                            COLUMN("LEADERS", "{leaders}"),
+                                            {0}};
+    static const struct layout layout = {.columns = columns};
+    struct rows *r = &t->rows;
 
-    table_init(&table, t->heap, 4);
-    table_cell(&table, "BROKER");
-    table_cell(&table, "BYTES");
-    table_cell(&table, "REPLICAS");
-    table_cell(&table, "LEADERS");
+    rows_begin(r, key, before ? &layout : NULL);
     for (int i = 0; i < n; i++) {
-        table_cell(&table, "%d", now[i].broker);
-        table_cell(&table, "%s -> %s", text_of_bytes(&t->arena, now[i].bytes),
-                   text_of_bytes(&t->arena, then[i].bytes));
-        table_cell(&table, "%d -> %d", now[i].replicas, then[i].replicas);
-        table_cell(&table, "%d -> %d", now[i].leaders, then[i].leaders);
+        row_begin(r, NULL);
+        row_int(r, "broker", v[i].broker);
+        row_int(r, "bytes", v[i].bytes);
+        row_int(r, "replicas", v[i].replicas);
+        row_int(r, "leaders", v[i].leaders);
+        if (before) {
+            row_label(r, "bytes", "%s -> %s", text_of_bytes(&t->arena, before[i].bytes),
+                      text_of_bytes(&t->arena, v[i].bytes));
+            row_label(r, "replicas", "%d -> %d", before[i].replicas, v[i].replicas);
+            row_label(r, "leaders", "%d -> %d", before[i].leaders, v[i].leaders);
+        }
+        row_end(r);
     }
-    screen_table(t, &table);
-    table_drop(&table);
-}
-
-static void loads_json(struct json *j, const char *name, const struct load *v, int n)
-{
-    json_open(j, name, '[');
-    for (int i = 0; i < n; i++) {
-        json_open(j, NULL, '{');
-        json_int(j, "broker", v[i].broker);
-        json_int(j, "bytes", v[i].bytes);
-        json_int(j, "replicas", v[i].replicas);
-        json_int(j, "leaders", v[i].leaders);
-        json_close(j, '}');
-    }
-    json_close(j, ']');
-}
-
-static void plan_json(struct tool *t, const struct view *v, const struct plan *plan)
-{
-    struct json j = tool_json(t);
-    int n;
-    const struct load *now = plan_loads(&t->arena, v, NULL, &n),
-                      *then = plan_loads(&t->arena, v, &plan->moves, &n);
-
-    json_open(&j, NULL, '{');
-    json_int(&j, "partitions", plan->moves.n);
-    json_int(&j, "bytes", plan->bytes);
-    loads_json(&j, "before", now, n);
-    loads_json(&j, "after", then, n);
-    bytes_printf(&t->out, ",\"reassignment\":");
-    assignments_json(&plan->moves, &t->out);
-    json_close(&j, '}');
-    bytes_printf(&t->out, "\n");
+    rows_end(r);
 }
 
 /* The bytes that the busiest broker receives. All brokers copy at the same time, so this determines how long it takes. */
@@ -80,24 +55,41 @@ static int64_t most_received(struct tool *t, const struct view *v, const struct 
     return most;
 }
 
-static void plan_print(struct tool *t, const struct view *v, const struct plan *plan)
+static void cost_print(struct tool *t, const struct view *v, const struct plan *plan)
 {
     int64_t rate = flag_number(&t->flags, "throttle");
 
-    if (t->json) {
-        plan_json(t, v, plan);
-        return;
-    }
-    loads_print(t, v, plan);
-    bytes_printf(&t->out, "\n%d partition%s change%s. %d replica%s copied, %s in all", plan->moves.n,
-                 plan->moves.n == 1 ? "" : "s", plan->moves.n == 1 ? "s" : "", plan->copies,
-                 plan->copies == 1 ? " is" : "s are", text_of_bytes(&t->arena, plan->bytes));
+    rows_printf(&t->rows, "\n%d partition%s change%s. %d replica%s copied, %s in all", plan->moves.n,
+                plan->moves.n == 1 ? "" : "s", plan->moves.n == 1 ? "s" : "", plan->copies,
+                plan->copies == 1 ? " is" : "s are", text_of_bytes(&t->arena, plan->bytes));
     if (plan->bytes)
-        bytes_printf(
-            &t->out, ": about %s at %s a second for each broker",
+        rows_printf(
+            &t->rows, ": about %s at %s a second for each broker",
             text_of_duration(&t->arena, most_received(t, v, plan) / (rate > 0 ? rate : GUESSED_RATE) + 1),
             text_of_bytes(&t->arena, rate > 0 ? rate : GUESSED_RATE));
-    bytes_printf(&t->out, ".\n");
+    rows_printf(&t->rows, ".\n");
+}
+
+static void plan_print(struct tool *t, const struct view *v, const struct plan *plan)
+{
+    struct rows *r = &t->rows;
+    int n;
+    const struct load *now = plan_loads(&t->arena, v, NULL, &n),
+                      *then = plan_loads(&t->arena, v, &plan->moves, &n);
+
+    row_begin(r, NULL);
+    row_int(r, "partitions", plan->moves.n);
+    row_int(r, "bytes", plan->bytes);
+    loads_print(t, "before", now, NULL, n);
+    loads_print(t, "after", then, plan->moves.n ? now : NULL, n);
+    row_json(r, "reassignment", SLICE(assignments_text(t, &plan->moves)));
+    row_end(r);
+    if (plan->moves.n)
+        cost_print(t, v, plan);
+    else if (flag_given(&t->flags, "balance"))
+        rows_printf(r, "The brokers are in balance: nothing has to move.\n");
+    else
+        rows_printf(r, "All partitions have that many replicas: nothing has to change.\n");
 }
 
 /* Writes the present assignment to --rollback-file. Never overwrites a file, because an earlier move may need it. */
@@ -141,18 +133,17 @@ static void start(struct tool *t, const struct view *v, const struct plan *plan)
     if (!path || (rate >= 0 && !moves_throttle(t, v, &plan->moves, rate)) ||
         !moves_start(t, &plan->moves, flag_given(&t->flags, "balance")))
         return;
-    if (!t->json)
-        bytes_printf(&t->out,
-                     "The moves have begun. The first command stops them, the second reverts them after they "
-                     "have ended:\n"
-                     "  weir reassign-partitions --cancel --reassignment-json-file %s\n"
-                     "  weir reassign-partitions --execute --reassignment-json-file %s\n",
-                     path, path);
+    rows_printf(&t->rows,
+                "The moves have begun. The first command stops them, the second reverts them after they "
+                "have ended:\n"
+                "  weir reassign-partitions --cancel --reassignment-json-file %s\n"
+                "  weir reassign-partitions --execute --reassignment-json-file %s\n",
+                path, path);
     if (!screen_shown(t))
         return;
-    bytes_printf(&t->out, "Ctrl-C ends this display, not the moves.\n");
+    rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
     if (moves_follow(t, &plan->moves))
-        bytes_printf(&t->out, "All replicas are in place.\n");
+        rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
 static struct plan plan_asked_for(struct tool *t, const struct view *v)
@@ -187,17 +178,9 @@ void reassign_planned(struct tool *t)
         tool_fail(t, "%s", plan.why);
         return;
     }
-    if (plan.moves.n == 0) {
-        if (t->json)
-            plan_json(t, &v, &plan);
-        else
-            bytes_printf(&t->out, flag_given(&t->flags, "balance")
-                                      ? "The brokers are in balance: nothing has to move.\n"
-                                      : "All partitions have that many replicas: nothing has to change.\n");
-        return;
-    }
     plan_print(t, &v, &plan);
-    if (flag_given(&t->flags, "dry-run") || !screen_confirm(t, "\nThe cluster will copy these replicas now."))
+    if (plan.moves.n == 0 || flag_given(&t->flags, "dry-run") ||
+        !screen_confirm(t, "\nThe cluster will copy these replicas now."))
         return;
     start(t, &v, &plan);
 }

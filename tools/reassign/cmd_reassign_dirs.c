@@ -1,4 +1,5 @@
 /* The part of `weir reassign-partitions` that moves replicas between the log directories of a broker. */
+#include "base/time.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
 #include <stdlib.h>
@@ -25,11 +26,11 @@ static int move_order(const void *a, const void *b)
 
 static struct dir_move *moves_of(struct tool *t, const struct assignments *target, int *n)
 {
-    size_t room = 1;
+    size_t capacity = 1;
 
     for (int i = 0; i < target->n; i++)
-        room += (size_t)target->v[i].n;
-    struct dir_move *v = arena_alloc(&t->arena, room * sizeof(*v));
+        capacity += (size_t)target->v[i].n;
+    struct dir_move *v = arena_alloc(&t->arena, capacity * sizeof(*v));
     *n = 0;
     for (int i = 0; i < target->n; i++)
         for (int k = 0; k < target->v[i].n; k++)
@@ -93,9 +94,9 @@ static int moves_try(struct tool *t, struct dir_move *v, int n)
             tool_fail(t, "%.*s-%d on broker %d can't be moved to %.*s: %s", (int)v[i].topic.len, v[i].topic.p,
                       v[i].partition, v[i].broker, (int)v[i].dir.len, v[i].dir.p,
                       tool_error(t, code, SLICE_NULL));
-        if (v[i].started && !t->json)
-            bytes_printf(
-                &t->out,
+        if (v[i].started)
+            rows_printf(
+                &t->rows,
                 "Successfully started moving log directory to %.*s for replica %.*s-%d with broker %d \n",
                 (int)v[i].dir.len, v[i].dir.p, (int)v[i].topic.len, v[i].topic.p, v[i].partition,
                 v[i].broker);
@@ -105,7 +106,7 @@ static int moves_try(struct tool *t, struct dir_move *v, int n)
 
 static bool moves_start_all(struct tool *t, struct dir_move *v, int n)
 {
-    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * 1000000;
+    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * NS_PER_MS;
     int left = n ? moves_try(t, v, n) : 0;
 
     while (left && !t->ended) {
@@ -153,9 +154,8 @@ bool dirs_cancel(struct tool *t, const struct view *view, const struct assignmen
     }
     if (active)
         return moves_start_all(t, v, active);
-    if (!t->json) /* Kafka's tool prints no newline here */
-        bytes_printf(&t->out, "None of the specified partition moves are active.%s",
-                     t->as_script ? "" : "\n");
+    /* Kafka's tool prints no newline here */
+    rows_printf(&t->rows, "None of the specified partition moves are active.%s", t->as_script ? "" : "\n");
     return true;
 }
 
@@ -172,30 +172,28 @@ bool dirs_verify(struct tool *t, const struct view *view, const struct assignmen
         const char *to = arena_str(&t->arena, v[i].dir);
 
         moving = moving || (r && r->next.p);
-        if (t->json)
-            continue;
         if (!r)
-            bytes_printf(&t->out, "Partition %s cannot be found in any live log directory on broker %d.\n",
-                         name, v[i].broker);
+            rows_printf(&t->rows, "Partition %s cannot be found in any live log directory on broker %d.\n",
+                        name, v[i].broker);
         else if (!r->dir.p)
-            bytes_printf(
-                &t->out,
+            rows_printf(
+                &t->rows,
                 "Partition %s is not found in any live log dir on broker %d. There is likely an offline log "
                 "directory on the broker.\n",
                 name, v[i].broker);
         else if (r->next.p && slice_eq(r->next, v[i].dir))
-            bytes_printf(&t->out, "Reassignment of replica %s-%d is still in progress.\n", name, v[i].broker);
+            rows_printf(&t->rows, "Reassignment of replica %s-%d is still in progress.\n", name, v[i].broker);
         else if (r->next.p)
-            bytes_printf(&t->out, "Partition %s on broker %d is being moved to log dir %.*s instead of %s.\n",
-                         name, v[i].broker, (int)r->next.len, r->next.p, to);
+            rows_printf(&t->rows, "Partition %s on broker %d is being moved to log dir %.*s instead of %s.\n",
+                        name, v[i].broker, (int)r->next.len, r->next.p, to);
         else if (slice_eq(r->dir, v[i].dir))
-            bytes_printf(&t->out, "Reassignment of replica %s-%d completed successfully.\n", name,
-                         v[i].broker);
+            rows_printf(&t->rows, "Reassignment of replica %s-%d completed successfully.\n", name,
+                        v[i].broker);
         else
-            bytes_printf(&t->out, "Partition %s on broker %d is not being moved from log dir %.*s to %s.\n",
-                         name, v[i].broker, (int)r->dir.len, r->dir.p, to);
+            rows_printf(&t->rows, "Partition %s on broker %d is not being moved from log dir %.*s to %s.\n",
+                        name, v[i].broker, (int)r->dir.len, r->dir.p, to);
     }
-    if (n == 0 && !t->json && !screen_shown(t))
-        bytes_printf(&t->out, "\n");
+    if (n == 0 && !screen_shown(t))
+        rows_printf(&t->rows, "\n");
     return moving;
 }

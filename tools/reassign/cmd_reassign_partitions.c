@@ -112,16 +112,33 @@ static struct assignments *assignments_now(struct tool *t, const struct view *v,
     return now;
 }
 
-static void assignments_print(struct tool *t, const struct assignments *s)
+const char *assignments_text(struct tool *t, const struct assignments *s)
 {
-    assignments_json(s, &t->out);
-    bytes_printf(&t->out, "\n");
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    assignments_json(s, &text);
+    char *out = arena_str(&t->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    return out;
+}
+
+/* The JSON of an action whose text is Kafka's sentences. */
+static void count_print(struct tool *t, const char *key, int64_t n)
+{
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, key, n);
+    row_end(&t->rows);
 }
 
 /* ---- --list ---- */
 
 static void list(struct tool *t)
 {
+    static const struct layout layout = {.line =
+                                             "{topic}-{partition}: replicas: {replicas}.{adding}{removing}\n",
+                                         .empty = "No partition reassignments found.\n"};
+    struct rows *r = &t->rows;
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
     struct arena *a = session_arena(t);
 
@@ -134,10 +151,8 @@ static void list(struct tool *t)
         tool_fail(t, "moves can't be listed: %s", tool_error(t, out->error_code, out->error_message));
         return;
     }
-    struct json j = tool_json(t);
     int n = 0;
-    if (t->json)
-        json_open(&j, NULL, '[');
+    rows_begin(r, NULL, &layout);
     for (int i = 0; i < out->topics.n; i++)
         for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
             const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *p =
@@ -146,28 +161,21 @@ static void list(struct tool *t)
                        *adding = ids_text(a, p->adding_replicas.v, p->adding_replicas.n),
                        *removing = ids_text(a, p->removing_replicas.v, p->removing_replicas.n);
 
-            if (t->json) {
-                json_open(&j, NULL, '{');
-                json_text(&j, "topic", out->topics.v[i].name);
-                json_int(&j, "partition", p->partition_index);
-                json_str(&j, "replicas", replicas);
-                json_str(&j, "adding", adding);
-                json_str(&j, "removing", removing);
-                json_close(&j, '}');
-                continue;
-            }
-            bytes_printf(&t->out, "%s%.*s-%d: replicas: %s.", n++ ? "" : "Current partition reassignments:\n",
-                         (int)out->topics.v[i].name.len, out->topics.v[i].name.p, p->partition_index,
-                         replicas);
-            bytes_printf(&t->out, *adding ? " adding: %s." : "%s", adding);
-            bytes_printf(&t->out, *removing ? " removing: %s.\n" : "%s\n", removing);
+            if (n++ == 0)
+                rows_printf(r, "Current partition reassignments:\n");
+            row_begin(r, NULL);
+            row_text(r, "topic", out->topics.v[i].name);
+            row_int(r, "partition", p->partition_index);
+            row_str(r, "replicas", replicas);
+            row_str(r, "adding", adding);
+            row_str(r, "removing", removing);
+            if (*adding)
+                row_label(r, "adding", " adding: %s.", adding);
+            if (*removing)
+                row_label(r, "removing", " removing: %s.", removing);
+            row_end(r);
         }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    } else if (n == 0) {
-        bytes_printf(&t->out, "No partition reassignments found.\n");
-    }
+    rows_end(r);
 }
 
 /* ---- --generate ---- */
@@ -195,7 +203,7 @@ static void generate(struct tool *t)
     bool racks = !flag_given(&t->flags, "disable-rack-aware");
     struct view v;
     int32_t *ids, n_ids, n;
-    uint32_t chance;
+    uint32_t random;
 
     if (!ids_parse(&t->arena, flag_text(&t->flags, "broker-list"), ',', &ids, &n_ids)) {
         tool_usage(t, "--broker-list must be ids of brokers, separated by commas");
@@ -232,14 +240,17 @@ static void generate(struct tool *t)
         tool_fail(t, "%d replicas need %d brokers, and --broker-list names %d", replicas, replicas, n_ids);
         return;
     }
-    io_random(t->io, &chance, sizeof(chance));
-    struct assignments proposed = plan_generate(&t->arena, &v, topics, n, ids, n_ids, racks, chance % 1000);
-    if (!t->json) {
-        bytes_printf(&t->out, "Current partition replica assignment\n");
-        assignments_print(t, assignments_now(t, &v, &of));
-        bytes_printf(&t->out, "\nProposed partition reassignment configuration\n");
-    }
-    assignments_print(t, &proposed);
+    io_random(t->io, &random, sizeof(random));
+    struct assignments proposed = plan_generate(&t->arena, &v, topics, n, ids, n_ids, racks, random % 1000);
+    const struct assignments *now = assignments_now(t, &v, &of);
+    if (!now)
+        return;
+    const char *proposal = assignments_text(t, &proposed);
+    rows_printf(
+        &t->rows,
+        "Current partition replica assignment\n%s\n\nProposed partition reassignment configuration\n%s\n",
+        assignments_text(t, now), proposal);
+    row_json(&t->rows, NULL, SLICE(proposal));
 }
 
 /* ---- --execute ---- */
@@ -266,23 +277,18 @@ static bool throttles_set(struct tool *t, const struct view *v, const struct ass
 
     if (rate < 0 && dir_rate < 0)
         return true;
-    if (!t->json)
-        bytes_printf(
-            &t->out,
-            "Warning: You must run --verify periodically, until the reassignment completes, to ensure "
-            "the throttle is removed.\n");
+    rows_printf(&t->rows,
+                "Warning: You must run --verify periodically, until the reassignment completes, to ensure "
+                "the throttle is removed.\n");
     if (rate >= 0) {
         if (!moves_throttle(t, v, target, rate))
             return false;
-        if (!t->json)
-            bytes_printf(&t->out, "The inter-broker throttle limit was set to %" PRId64 " B/s\n", rate);
+        rows_printf(&t->rows, "The inter-broker throttle limit was set to %" PRId64 " B/s\n", rate);
     }
     if (dir_rate >= 0) {
         if (!dirs_throttle(t, target, dir_rate))
             return false;
-        if (!t->json)
-            bytes_printf(&t->out, "The replica-alter-dir throttle limit was set to %" PRId64 " B/s\n",
-                         dir_rate);
+        rows_printf(&t->rows, "The replica-alter-dir throttle limit was set to %" PRId64 " B/s\n", dir_rate);
     }
     return true;
 }
@@ -303,28 +309,28 @@ static void execute(struct tool *t)
     }
     if (!brokers_exist(t, &v, &target) || !(now = assignments_now(t, &v, &target)))
         return;
-    if (!t->json) {
-        bytes_printf(&t->out, "Current partition replica assignment\n\n");
-        assignments_print(t, now);
-        bytes_printf(&t->out, "\nSave this to use as the --reassignment-json-file option during rollback\n");
-    }
+    rows_printf(&t->rows,
+                "Current partition replica assignment\n\n%s\n\nSave this to use as the "
+                "--reassignment-json-file option during rollback\n",
+                assignments_text(t, now));
     if (flag_given(&t->flags, "dry-run")) {
-        bytes_printf(&t->out, "%s would be copied.\n", text_of_bytes(&t->arena, moves_bytes(&v, &target)));
+        int64_t bytes = moves_bytes(&v, &target);
+
+        count_print(t, "bytes", bytes);
+        rows_printf(&t->rows, "%s would be copied.\n", text_of_bytes(&t->arena, bytes));
         return;
     }
     if (!throttles_set(t, &v, &target) ||
         !moves_start(t, &target, flag_given(&t->flags, "disallow-replication-factor-change")))
         return;
-    if (t->json)
-        bytes_printf(&t->out, "{\"started\":%d}\n", target.n);
-    else
-        bytes_printf(&t->out, "Successfully started partition reassignment%s for %s\n",
-                     target.n == 1 ? "" : "s", partitions_text(t, &target));
+    count_print(t, "started", target.n);
+    rows_printf(&t->rows, "Successfully started partition reassignment%s for %s\n", target.n == 1 ? "" : "s",
+                partitions_text(t, &target));
     if (!dirs_start(t, &target) || !screen_shown(t))
         return;
-    bytes_printf(&t->out, "Ctrl-C ends this display, not the moves.\n");
+    rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
     if (moves_follow(t, &target))
-        bytes_printf(&t->out, "All replicas are in place.\n");
+        rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
 /* ---- --verify and --cancel ---- */
@@ -345,12 +351,11 @@ static bool throttles_clear(struct tool *t, const struct view *v, const struct a
         if (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic))
             bytes_printf(&topics, "%s%.*s", n_topics++ ? "," : "", (int)target->v[i].topic.len,
                          target->v[i].topic.p);
-    if (!t->json)
-        bytes_printf(&t->out,
-                     "Clearing broker-level throttles on broker%s %.*s\nClearing topic-level throttles on "
-                     "topic%s %.*s\n",
-                     n_brokers == 1 ? "" : "s", (int)brokers.len, (char *)brokers.p, n_topics == 1 ? "" : "s",
-                     (int)topics.len, (char *)topics.p);
+    rows_printf(&t->rows,
+                "Clearing broker-level throttles on broker%s %.*s\nClearing topic-level throttles on "
+                "topic%s %.*s\n",
+                n_brokers == 1 ? "" : "s", (int)brokers.len, (char *)brokers.p, n_topics == 1 ? "" : "s",
+                (int)topics.len, (char *)topics.p);
     bytes_drop(&brokers);
     bytes_drop(&topics);
     return moves_unthrottle(t, v, target);
@@ -364,56 +369,46 @@ static bool is_moving(const struct view_partition *p)
     return false;
 }
 
-static void state_print(struct tool *t, const struct view *v, const struct assignment *to)
+/* p: NULL if there is no such partition. */
+static void state_print(struct tool *t, const struct view_partition *p, const struct assignment *to)
 {
-    const struct view_partition *p = view_partition(v, to->topic, to->partition);
-    const char *name = arena_printf(&t->arena, "%.*s-%d", (int)to->topic.len, to->topic.p, to->partition);
     int32_t *now = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*now));
+    bool completed = p && moves_are_done(p, to);
+    struct rows *r = &t->rows;
 
     for (int i = 0; p && i < p->n; i++)
         now[i] = p->v[i].broker;
+    row_begin(r, NULL);
+    row_text(r, "topic", to->topic);
+    row_int(r, "partition", to->partition);
+    row_bool(r, "moving", is_moving(p));
+    row_bool(r, "completed", completed);
+    row_label(r, "now", "%s", ids_text(&t->arena, now, p ? p->n : 0));
+    row_label(r, "target", "%s", ids_text(&t->arena, to->replicas, to->n));
     if (is_moving(p))
-        bytes_printf(&t->out, "Reassignment of partition %s is still in progress.\n", name);
-    else if (p && moves_are_done(p, to))
-        bytes_printf(&t->out, "Reassignment of partition %s is completed.\n", name);
+        row_print(r, "Reassignment of partition {topic}-{partition} is still in progress.\n");
+    else if (completed)
+        row_print(r, "Reassignment of partition {topic}-{partition} is completed.\n");
     else
-        bytes_printf(
-            &t->out,
-            "There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", name,
-            ids_text(&t->arena, now, p ? p->n : 0), ids_text(&t->arena, to->replicas, to->n));
+        row_print(r, "There is no active reassignment of partition {topic}-{partition}, but replica set is "
+                     "{now} rather than {target}.\n");
+    row_end(r);
 }
 
 static void verify(struct tool *t)
 {
     struct assignments target;
     struct view v;
-    struct json j = tool_json(t);
+    struct rows *r = &t->rows;
     bool dirs_moving;
 
     if (!target_read(t, &target) || !view_read(t, &v))
         return;
-    if (t->json)
-        json_open(&j, NULL, '[');
-    else
-        bytes_printf(&t->out, "Status of partition reassignment:\n");
-    for (int i = 0; i < target.n; i++) {
-        const struct view_partition *p = view_partition(&v, target.v[i].topic, target.v[i].partition);
-
-        if (!t->json) {
-            state_print(t, &v, &target.v[i]);
-            continue;
-        }
-        json_open(&j, NULL, '{');
-        json_text(&j, "topic", target.v[i].topic);
-        json_int(&j, "partition", target.v[i].partition);
-        json_bool(&j, "moving", is_moving(p));
-        json_bool(&j, "completed", p && moves_are_done(p, &target.v[i]));
-        json_close(&j, '}');
-    }
-    if (t->json) {
-        json_close(&j, ']');
-        bytes_printf(&t->out, "\n");
-    }
+    rows_printf(r, "Status of partition reassignment:\n");
+    rows_begin(r, NULL, NULL);
+    for (const struct assignment *to = target.v; to < target.v + target.n; to++)
+        state_print(t, view_partition(&v, to->topic, to->partition), to);
+    rows_end(r);
     dirs_moving = dirs_verify(t, &v, &target);
     if (!v.moving && !dirs_moving)
         throttles_clear(t, &v, &target);
@@ -432,13 +427,12 @@ static void cancel(struct tool *t)
             active.v[active.n++] = target.v[i];
     if (active.n && !moves_cancel(t, &active))
         return;
-    if (t->json)
-        bytes_printf(&t->out, "{\"cancelled\":%d}\n", active.n);
-    else if (active.n)
-        bytes_printf(&t->out, "Successfully cancelled partition reassignment%s for: %s\n",
-                     active.n == 1 ? "" : "s", partitions_text(t, &active));
+    count_print(t, "cancelled", active.n);
+    if (active.n)
+        rows_printf(&t->rows, "Successfully cancelled partition reassignment%s for: %s\n",
+                    active.n == 1 ? "" : "s", partitions_text(t, &active));
     else
-        bytes_printf(&t->out, "None of the specified partition reassignments are active.\n");
+        rows_printf(&t->rows, "None of the specified partition reassignments are active.\n");
     if (dirs_cancel(t, &v, &target))
         throttles_clear(t, &v, &target);
 }

@@ -318,10 +318,19 @@ static void listen_run(struct loop *loop, void *arg)
     CHECK_OK(sock_listen(loop, &b->listener, &at));
 }
 
-void hostile_broker_start(struct hostile_broker *b, struct sim *sim)
+static void server_start(struct hostile_broker *b, struct sim *sim, struct io *io)
 {
-    struct io *io = sim_node(sim, NODE);
-
+    b->io = io;
     b->heap = io_heap(io);
     CHECK(sim_call(sim, io, LOOP_NET, listen_run, b));
+}
+
+void hostile_broker_start(struct hostile_broker *b, struct sim *sim)
+{
+    server_start(b, sim, sim_node(sim, NODE));
+}
+
+void hostile_broker_add(struct hostile_broker *b, struct sim *sim, const struct hostile_broker *first)
+{
+    server_start(b, sim, first->io);
 }

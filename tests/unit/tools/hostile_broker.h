@@ -24,8 +24,11 @@ struct hostile_broker {
     /* private */
     struct listener listener;
     struct loop *loop;
+    struct io *io;
     struct heap *heap;
 };
 
 /* Starts node 1 with this server on it. */
 void hostile_broker_start(struct hostile_broker *b, struct sim *sim);
+/* Starts one more server on the node of `first`. It needs a port of its own. */
+void hostile_broker_add(struct hostile_broker *b, struct sim *sim, const struct hostile_broker *first);

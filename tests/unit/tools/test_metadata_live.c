@@ -196,7 +196,10 @@ static void cluster_start_at(struct cluster *c, const char *bootstrap)
     for (int i = 0; i < CONTROLLERS; i++) {
         c->controllers[i] =
             (struct controller){{.respond = respond, .port = (uint16_t)(FIRST_PORT + i)}, c, i + 1};
-        hostile_broker_start(&c->controllers[i].server, c->sim);
+        if (i == 0)
+            hostile_broker_start(&c->controllers[i].server, c->sim);
+        else
+            hostile_broker_add(&c->controllers[i].server, c->sim, &c->controllers[0].server);
     }
     tool_init(&c->t, sim_node(c->sim, TOOL_NODE), &c->tool_world);
     c->t.timeout_ms = TIMEOUT_MS;
@@ -339,14 +342,14 @@ static const struct {
     {.leader = -1, .words = "no leader yet: the controllers at here have elected none"},
     {.leader = 1,
      .refuses = E_UNKNOWN_TOPIC_ID,
-     .words = "here is no controller's listener: a broker answered"},
+     .words = "here is no controller's listener: a broker responded"},
     {.leader = 1, .refuses = E_UNKNOWN_TOPIC_OR_PARTITION, .words = "here is no controller's listener"},
     {.leader = 1, .refuses = E_CLUSTER_AUTHORIZATION_FAILED, .words = "refuses to show its metadata"},
     {.leader = 1, .refuses = E_INVALID_REQUEST, .words = "here refuses: "},
     {.leader = 1, .bootstrap = "10.0.0.1:1", .words = "no controller listens at here"},
     {.leader = 1, .bootstrap = "nowhere:9092", .words = "there is no host with this name: here"},
     {.leader = 1, .drops = E_EOF, .words = "here closed the connection"},
-    {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't answer in time"},
+    {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't respond in time"},
 };
 
 /* Each error is reported as a sentence. Only temporary errors are retried. */

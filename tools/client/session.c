@@ -21,7 +21,7 @@ struct session {
     struct msg msg;
     struct timer timer;
     struct client_call *call;
-    int unanswered;
+    int pending;
     int pause_ms;
     int64_t now;
     int32_t node;
@@ -38,11 +38,11 @@ static void done(struct session *s)
     ASSERT(sem_post(&s->back) == 0); /* after this, `s` belongs to the main thread */
 }
 
-static void answered(struct client_call *call)
+static void call_done(struct client_call *call)
 {
     struct session *s = call->arg;
 
-    if (--s->unanswered == 0)
+    if (--s->pending == 0)
         done(s);
 }
 
@@ -74,7 +74,7 @@ static void run_calls(struct msg *msg)
     struct added *next;
 
     for (struct added *a = s->first; a; a = a->next)
-        s->unanswered++;
+        s->pending++;
     for (struct added *a = s->first; a; a = next) {
         next = a->next;
         client_send_portions(s->t->client, &a->call);
@@ -85,7 +85,7 @@ static void run_call(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    s->unanswered = 1;
+    s->pending = 1;
     client_send(s->t->client, s->call);
 }
 
@@ -247,7 +247,7 @@ struct client_route session_changes(struct tool *t)
             return client_node(b->broker_id);
         }
     }
-    return client_any(); /* its answer says what is wrong */
+    return client_any(); /* its response says what is wrong */
 }
 
 struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in)
@@ -256,7 +256,7 @@ struct client_call *session_add(struct tool *t, struct client_route route, int16
     struct added *a = arena_alloc(&s->arena, sizeof(*a));
 
     client_call_init(&a->call, api_key, route, in, &s->arena);
-    a->call.done = answered;
+    a->call.done = call_done;
     a->call.arg = s;
     *s->end = a;
     s->end = &a->next;
@@ -285,7 +285,7 @@ void session_call(struct tool *t, struct client_call *call)
 {
     struct session *s = t->session;
 
-    call->done = answered;
+    call->done = call_done;
     call->arg = s;
     s->call = call;
     wait(s, run_call);

@@ -11,7 +11,7 @@
  *
  * Loop:   the main thread calls. The client lives on a NET loop, which session_begin() starts and the end of the
  *         command stops.
- * Memory: requests and answers come from session_arena(), until session_forget() or the end of the command. */
+ * Memory: requests and responses come from session_arena(), until session_forget() or the end of the command. */
 #pragma once
 #include "tools/cli/tool.h"
 

@@ -79,7 +79,7 @@ bool view_look(struct tool *t, struct view *out);
 /* Doesn't end the command: returns NULL, or the reason for the failure as a clause. */
 const char *view_poll(struct tool *t, struct client_route from, struct view *out);
 
-/* The state of all controllers, in topics.v[0].partitions.v[0]. NULL if no controller answers; then *why is the reason as a
+/* The state of all controllers, in topics.v[0].partitions.v[0]. NULL if no controller responds; then *why is the reason as a
  * clause. `why` may be NULL. */
 const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why);
 const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */

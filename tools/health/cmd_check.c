@@ -5,6 +5,7 @@
  * duplicate is the cluster's fault. Ctrl-C ends the writing. The records written so far are still checked, and the topic is
  * deleted. */
 #include "base/check.h"
+#include "base/time.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/record_log.h"
@@ -47,7 +48,7 @@ struct check_partition {
 struct check {
     struct tool *t;
     struct slice topic;
-    const char *run; /* a random id in each value, which tells our records from all others */
+    const char *run; /* a random id in each value, which distinguishes our records from all others */
     struct check_partition *partitions;
     int n;
     int64_t each; /* records for each partition */
@@ -98,7 +99,7 @@ static void topic_delete(struct check *k)
 static bool producer_begin(struct check *k)
 {
     struct tool *t = k->t;
-    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * 1000000000;
+    int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * NS_PER_S;
 
     while (!t->ended) {
         struct InitProducerIdRequest *in = session_request(t, API_InitProducerId);
@@ -164,7 +165,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
 
 /* ---- one round: writes a batch to each partition, and reads on ---- */
 
-static void lane_ask(struct check *k, int i, bool writing)
+static void partition_request(struct check *k, int i, bool writing)
 {
     struct check_partition *l = &k->partitions[i];
     int64_t left = k->each - l->acked;
@@ -240,12 +241,12 @@ static bool interrupted(void)
 
 static bool round_run(struct check *k, bool writing)
 {
-    int64_t patience = flag_number(&k->t->flags, "timeout") * 1000000000;
+    int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
     bool refused = false;
 
     session_forget(k->t);
     for (int i = 0; i < k->n; i++)
-        lane_ask(k, i, writing);
+        partition_request(k, i, writing);
     session_wait(k->t);
     k->refused = E_OK;
     for (int i = 0; i < k->n; i++) {
@@ -253,9 +254,9 @@ static bool round_run(struct check *k, bool writing)
             fetched(k, i);
         if (k->partitions[i].produce)
             produced(k, i);
-        if (k->partitions[i].refused_since && session_now(k->t) - k->partitions[i].refused_since > patience) {
+        if (k->partitions[i].refused_since && session_now(k->t) - k->partitions[i].refused_since > timeout) {
             tool_fail(k->t, "partition %d has accepted no record for %lld s: %s", i,
-                      (long long)(patience / 1000000000), err_text(k->refused));
+                      (long long)(timeout / NS_PER_S), err_text(k->refused));
             return false;
         }
     }
@@ -291,7 +292,7 @@ static bool is_read(const struct check_partition *l, bool patient)
 /* Reads every partition to its end, and checks the records. */
 static void reading(struct check *k, const char *which)
 {
-    int64_t patience = flag_number(&k->t->flags, "timeout") * 1000000000, news = session_now(k->t),
+    int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S, progress_at = session_now(k->t),
             before = 0;
     bool all = false;
 
@@ -305,12 +306,12 @@ static void reading(struct check *k, const char *which)
         now = session_now(k->t);
         all = true;
         for (int i = 0; i < k->n; i++) {
-            all = all && is_read(&k->partitions[i], now - news < MISSING_MS * 1000000ll);
+            all = all && is_read(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
             after += k->partitions[i].offset;
         }
         if (after > before)
-            news = now;
-        else if (!all && now - news > patience)
+            progress_at = now;
+        else if (!all && now - progress_at > timeout)
             tool_fail(k->t, "the records can't be read: %s", err_text(k->refused ? k->refused : E_TIMEOUT));
         before = after;
         screen_progress(k->t, "%s: %" PRId64 " records", which, after);
@@ -378,7 +379,7 @@ void cmd_check(struct tool *t)
 {
     struct check k = {.t = t, .n = (int)flag_number(&t->flags, "partitions")};
     const sigset_t stop = stop_signals();
-    uint32_t chance;
+    uint32_t seed;
 
     if (k.n < 1 || k.n > 1000 || flag_number(&t->flags, "record-size") < 1 ||
         flag_number(&t->flags, "record-size") > RECORD_MAX / BATCH_RECORDS ||
@@ -389,8 +390,8 @@ void cmd_check(struct tool *t)
             RECORD_MAX / BATCH_RECORDS);
         return;
     }
-    io_random(t->io, &chance, sizeof(chance));
-    k.run = arena_printf(&t->arena, "%08x", chance);
+    io_random(t->io, &seed, sizeof(seed));
+    k.run = arena_printf(&t->arena, "%08x", seed);
     k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
     k.each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
     k.partitions = arena_alloc(&t->arena, (size_t)k.n * sizeof(*k.partitions));

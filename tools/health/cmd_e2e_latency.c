@@ -117,11 +117,11 @@ static bool topic_find(struct tool *t, struct latency_test *s)
 
 /* ---- one record there and back ---- */
 
-static struct slice letters(struct arena *a, int64_t size, uint32_t chance)
+static struct slice letters(struct arena *a, int64_t size, uint32_t seed)
 {
     uint8_t *p = arena_alloc(a, (size_t)size + 1);
 
-    memset(p, (int)('A' + chance % 26), (size_t)size);
+    memset(p, (int)('A' + seed % 26), (size_t)size);
     return slice_of(p, (size_t)size);
 }
 
@@ -130,16 +130,16 @@ static void record_build(struct tool *t, const struct latency_test *s, struct by
     struct arena *a = session_arena(t);
     struct batch_header *headers = arena_alloc(a, ((size_t)s->headers + 1) * sizeof(*headers));
     struct batch_spec spec;
-    uint32_t chance;
+    uint32_t seed;
 
-    io_random(t->io, &chance, sizeof(chance));
+    io_random(t->io, &seed, sizeof(seed));
     for (int64_t i = 0; i < s->headers; i++)
         headers[i] =
-            (struct batch_header){letters(a, s->header_key_size, chance),
-                                  s->header_size < 0 ? SLICE_NULL : letters(a, s->header_size, chance)};
+            (struct batch_header){letters(a, s->header_key_size, seed),
+                                  s->header_size < 0 ? SLICE_NULL : letters(a, s->header_size, seed)};
     struct batch_record r = {.timestamp = io_wall_ms(t->io),
-                             .key = s->key_size ? letters(a, s->key_size, chance) : SLICE_NULL,
-                             .value = letters(a, s->value_size, chance),
+                             .key = s->key_size ? letters(a, s->key_size, seed) : SLICE_NULL,
+                             .value = letters(a, s->value_size, seed),
                              .headers = headers,
                              .headers_n = (int32_t)s->headers};
     batch_spec_init(&spec);

@@ -1,6 +1,6 @@
 /* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
- * answers. A node sends those since its start. For nodes on this machine, the archive also has what their log file or the journal
- * holds, so it works for a node that doesn't answer and has the lines before a restart. */
+ * responds. A node sends those since its start. For nodes on this machine, the archive also has what their log file or the journal
+ * holds, so it works for a node that doesn't respond and has the lines before a restart. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -250,7 +250,7 @@ static const char *output_path(struct tool *t)
 static const char *contents(const struct report *r)
 {
     if (!r->brokers)
-        return "only log lines, and the reasons why no broker answered";
+        return "only log lines, and the reasons why no broker responded";
     return arena_printf(&r->t->arena, "versions, settings without secrets, topics%s%s",
                         r->metrics ? ", metrics" : "",
                         r->logs ? " and log lines" : ", but no log lines, because no node sent them");
@@ -305,7 +305,7 @@ void cmd_report(struct tool *t)
     cluster_add(&r);
     local_logs_add(&r);
     if (r.responses == 0 && r.logs == 0)
-        tool_fail(t, "there is nothing to report: no broker answers at %s, and no node runs on this machine",
+        tool_fail(t, "there is nothing to report: no broker responds at %s, and no node runs on this machine",
                   t->options.bootstrap);
     else
         write_out(&r);

@@ -15,10 +15,10 @@ void judge_drop(struct record_judge *j)
 
 void judge_written(struct record_judge *j, int64_t n)
 {
-    if (j->n + n > j->room) {
-        j->room = (j->n + n) * 2;
-        j->acked = heap_resize(j->heap, j->acked, (size_t)j->room * sizeof(*j->acked));
-        j->seen = heap_resize(j->heap, j->seen, (size_t)j->room * sizeof(*j->seen));
+    if (j->n + n > j->capacity) {
+        j->capacity = (j->n + n) * 2;
+        j->acked = heap_resize(j->heap, j->acked, (size_t)j->capacity * sizeof(*j->acked));
+        j->seen = heap_resize(j->heap, j->seen, (size_t)j->capacity * sizeof(*j->seen));
     }
     for (; n > 0; n--, j->n++)
         j->acked[j->n] = j->seen[j->n] = -1;

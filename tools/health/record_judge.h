@@ -23,7 +23,7 @@ struct record_judge {
     int32_t partition;
     int64_t *acked; /* of each record: the acknowledged offset; -1: none */
     int64_t *seen;  /* of each record: the offset where this pass has read it; -1: not yet */
-    int64_t n, room;
+    int64_t n, capacity;
     int64_t last; /* the record that was read last; -1: none */
     int64_t counts[RECORD_FAULTS];
     struct fault faults[RECORD_FAULTS][JUDGE_FAULTS_MAX];

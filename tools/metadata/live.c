@@ -30,7 +30,8 @@ static const char *no_response(const struct meta_live *l, enum err err)
     case E_NOENT:
         return arena_printf(a, "there is no host with this name: %s", l->at);
     case E_TIMEOUT:
-        return arena_printf(a, "%s didn't answer in time; is it up, and is that a controller's port?", l->at);
+        return arena_printf(a, "%s didn't respond in time; is it up, and is that a controller's port?",
+                            l->at);
     case E_RESET:
     case E_EOF:
         return arena_printf(a, "%s closed the connection; is that a controller's port?", l->at);
@@ -52,15 +53,15 @@ static const char *refused(const struct meta_live *l, enum err err)
     case E_UNKNOWN_TOPIC_OR_PARTITION:
         return arena_printf(
             a,
-            "%s is no controller's listener: a broker answered, which doesn't serve "
+            "%s is no controller's listener: a broker responded, which doesn't serve "
             "__cluster_metadata; controller.quorum.bootstrap.servers (or .voters) has the port",
             l->at);
     case E_NOT_LEADER_OR_FOLLOWER:
     case E_FENCED_LEADER_EPOCH:
     case E_UNKNOWN_LEADER_EPOCH:
-        return arena_printf(a,
-                            "no leader yet: the controllers at %s have elected none that answers within %d s",
-                            l->at, LIVE_TRIES * LIVE_PAUSE_MS / 1000);
+        return arena_printf(
+            a, "no leader yet: the controllers at %s have elected none that responds within %d s", l->at,
+            LIVE_TRIES * LIVE_PAUSE_MS / 1000);
     case E_CLUSTER_AUTHORIZATION_FAILED:
         return arena_printf(
             a, "%s refuses to show its metadata: that needs the permission CLUSTER_ACTION on the cluster",
@@ -73,7 +74,7 @@ static const char *refused(const struct meta_live *l, enum err err)
 /* Reads the leader from a response. true: it has changed. */
 static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, const struct FetchResponse *out)
 {
-    bool news = epoch >= 0 && epoch != l->leader_epoch;
+    bool changed = epoch >= 0 && epoch != l->leader_epoch;
 
     if (epoch >= 0)
         l->leader_epoch = epoch;
@@ -84,9 +85,9 @@ static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, con
             continue;
         session_place(l->t, leader, e->host, (uint16_t)e->port);
         l->node = leader;
-        news = true;
+        changed = true;
     }
-    return news;
+    return changed;
 }
 
 static const struct metadata_reader reader = {.node = -1};
@@ -116,7 +117,7 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
 
     for (int i = 0; i < LIVE_TRIES; i++) {
         const void *out = NULL;
-        bool news = false;
+        bool changed = false;
 
         arena_reset(a);
         err = controller_call(l, API_Fetch, fetch_request(l, offset, epoch, max, a), a, &out);
@@ -130,14 +131,14 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
         else
             refusal = err = metadata_fetch_read(out, &p);
         if (p)
-            news = leader_learn(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
+            changed = leader_learn(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
         if (!err && (l->end >= 0 || (p->current_leader.leader_id >= 0 && p->high_watermark >= 0)))
             return p;
         if (err && !is_temporary(err))
             break;
         if (!err)
             refusal = E_NOT_LEADER_OR_FOLLOWER;
-        if (!news || i > 3)
+        if (!changed || i > 3)
             session_pause(l->t, LIVE_PAUSE_MS);
     }
     l->why = refusal ? refused(l, refusal) : no_response(l, err);
@@ -260,7 +261,7 @@ static enum err log_more(struct live *s)
 }
 
 /* Returns the next batch. If the response has no complete one, sends a larger request. If it has no records, waits a moment,
- * because a new leader may be behind the controller that answered first. */
+ * because a new leader may be behind the controller that responded first. */
 static enum err log_batch(struct live *s, struct batch_view *v)
 {
     struct meta_live *l = s->l;

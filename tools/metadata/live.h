@@ -6,7 +6,7 @@
  *     log      ─► Fetch from there up to that high watermark; each request has the epoch of the batch before
  *     snapshot ─► FetchSnapshot, piece by piece
  *
- * Any voter of weir answers. Of Apache Kafka's controllers only the leader answers. The others name the leader,
+ * Any voter of weir responds. Of Apache Kafka's controllers only the leader responds. The others name the leader,
  * and it is asked next.
  *
  * Loop:   the main thread, with a session.

@@ -31,13 +31,13 @@ struct listing {
     bool nested;
 };
 
-static void add(struct tool *t, struct meta_file **v, int *n, int *room, struct meta_file f)
+static void add(struct tool *t, struct meta_file **v, int *n, int *capacity, struct meta_file f)
 {
-    if (*n == *room) {
+    if (*n == *capacity) {
         struct meta_file *more;
 
-        *room = *room ? *room * 2 : 16;
-        more = arena_alloc(&t->arena, (size_t)*room * sizeof(*more));
+        *capacity = *capacity ? *capacity * 2 : 16;
+        more = arena_alloc(&t->arena, (size_t)*capacity * sizeof(*more));
         if (*n)
             memcpy(more, *v, (size_t)*n * sizeof(*more));
         *v = more;
@@ -114,7 +114,7 @@ bool meta_place_find(struct tool *t, const char *path, struct meta_place *out)
 {
     struct meta_file f = {.path = path};
     struct snapshot_id id;
-    int room = 0;
+    int capacity = 0;
 
     *out = (struct meta_place){.path = path};
     if (ends_with(path, ".checkpoint")) {
@@ -122,7 +122,7 @@ bool meta_place_find(struct tool *t, const char *path, struct meta_place *out)
             f.offset = id.offset;
             f.epoch = id.epoch;
         }
-        add(t, &out->checkpoints, &out->n_checkpoints, &room, f);
+        add(t, &out->checkpoints, &out->n_checkpoints, &capacity, f);
     } else if (ends_with(path, ".log")) {
         place_segment(t, path, out);
     } else {

@@ -122,12 +122,12 @@ struct listing {
     void *arg;
 };
 
-static bool tell(struct listing *l, struct slice name, struct tree_node n)
+static bool emit(struct listing *l, struct slice name, struct tree_node n)
 {
     return l->each(l->arg, encode(name, &l->name), &n);
 }
 
-static bool tell_number(struct listing *l, int32_t number, struct tree_node n)
+static bool emit_number(struct listing *l, int32_t number, struct tree_node n)
 {
     char text[16];
 
@@ -143,7 +143,7 @@ static void list_topics(struct listing *l, enum kind kind)
 
     while ((n.topic = image_topics_next(&w))) {
         uuid_text(n.topic->id, id);
-        if (!tell(l, kind == TOPIC_BY_ID ? SLICE(id) : n.topic->name, n))
+        if (!emit(l, kind == TOPIC_BY_ID ? SLICE(id) : n.topic->name, n))
             return;
     }
 }
@@ -155,7 +155,7 @@ static void list_partitions(struct listing *l, const struct image_topic *t)
 
     n.topic = t;
     while ((n.partition = image_partitions_next(&w)))
-        if (!tell_number(l, partition_index(n.partition), n))
+        if (!emit_number(l, partition_index(n.partition), n))
             return;
 }
 
@@ -165,7 +165,7 @@ static void list_brokers(struct listing *l)
     struct tree_node n = node(BROKER);
 
     while ((n.broker = image_brokers_next(&w)))
-        if (!tell_number(l, n.broker->reg.id, n))
+        if (!emit_number(l, n.broker->reg.id, n))
             return;
 }
 
@@ -175,7 +175,7 @@ static void list_controllers(struct listing *l)
     struct tree_node n = node(CONTROLLER);
 
     while ((n.controller = image_controllers_next(&w)))
-        if (!tell_number(l, n.controller->reg.id, n))
+        if (!emit_number(l, n.controller->reg.id, n))
             return;
 }
 
@@ -185,7 +185,7 @@ static void list_features(struct listing *l)
     struct tree_node n = node(FEATURE);
 
     while ((n.feature = image_features_next(&w)))
-        if (!tell(l, n.feature->name, n))
+        if (!emit(l, n.feature->name, n))
             return;
 }
 
@@ -215,7 +215,7 @@ static void list_configs(struct listing *l, const struct image_config *of)
     struct tree_node n = node(CONFIG);
 
     while ((n.config = image_configs_next(&w)))
-        if (!tell(l, n.config->name, n))
+        if (!emit(l, n.config->name, n))
             return;
 }
 
@@ -227,7 +227,7 @@ static void list_acls(struct listing *l)
 
     while ((n.acl = image_acls_next(&w))) {
         uuid_text(n.acl->acl.id, id);
-        if (!tell(l, SLICE(id), n))
+        if (!emit(l, SLICE(id), n))
             return;
     }
 }
@@ -244,9 +244,9 @@ static void list_quotas(struct listing *l, const struct image_quota *of)
     arena_init(&a, l->name.heap, SIZE_MAX);
     while (go && (n.quota = image_quotas_next(&w))) {
         if (of && image_quota_same(of, n.quota))
-            go = tell(l, n.quota->quota.name, n);
+            go = emit(l, n.quota->quota.name, n);
         else if (!of && !(last && image_quota_same(last, n.quota)))
-            go = tell(l, SLICE(meta_quota_entity(&n.quota->quota, &a)), n);
+            go = emit(l, SLICE(meta_quota_entity(&n.quota->quota, &a)), n);
         last = n.quota;
     }
     arena_drop(&a);

@@ -70,7 +70,7 @@ static const char *text_or(struct slice s, const char *none, struct arena *a)
     return s.p ? arena_str(a, s) : none;
 }
 
-static void tell(struct words *w, const char *kind, const char *subject, const char *what, const char *before,
+static void emit(struct words *w, const char *kind, const char *subject, const char *what, const char *before,
                  const char *after, const char *words)
 {
     const char *head = strcmp(kind, "config") == 0 ? "config of" : kind;
@@ -81,10 +81,10 @@ static void tell(struct words *w, const char *kind, const char *subject, const c
 }
 
 /* "leader 1 -> 2" */
-static void tell_change(struct words *w, const char *kind, const char *subject, const char *what,
+static void emit_change(struct words *w, const char *kind, const char *subject, const char *what,
                         const char *before, const char *after)
 {
-    tell(w, kind, subject, what, before, after, arena_printf(&w->arena, "%s %s -> %s", what, before, after));
+    emit(w, kind, subject, what, before, after, arena_printf(&w->arena, "%s %s -> %s", what, before, after));
 }
 
 /* ---- features ---- */
@@ -99,7 +99,7 @@ static void feature(void *arg, const struct image_feature *before, const struct 
 
     if (before && after && before->level == after->level)
         return;
-    tell(w, "feature", name, "level", was, is,
+    emit(w, "feature", name, "level", was, is,
          was && is ? arena_printf(a, "level %s -> %s", was, is)
          : is      ? arena_printf(a, "finalized at level %s", is)
                    : arena_printf(a, "not finalized any more (was level %s)", was));
@@ -117,7 +117,7 @@ static void scram(void *arg, const struct image_scram *before, const struct imag
     if (before && after && slice_eq(r->salt, after->scram.salt) &&
         slice_eq(r->stored_key, after->scram.stored_key))
         return;
-    tell(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
+    emit(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
          after ? "a password" : NULL,
          arena_printf(&w->arena, "%s: %s", what,
                       !before  ? "got a password"
@@ -137,10 +137,10 @@ static void broker_flags(struct words *w, const char *id, const struct record_re
                          const struct record_register_broker *is)
 {
     if (was->fenced != is->fenced)
-        tell(w, "broker", id, "fenced", was->fenced ? "true" : "false", is->fenced ? "true" : "false",
+        emit(w, "broker", id, "fenced", was->fenced ? "true" : "false", is->fenced ? "true" : "false",
              is->fenced ? "fenced" : "unfenced");
     if (was->in_controlled_shutdown != is->in_controlled_shutdown)
-        tell(w, "broker", id, "controlled-shutdown", was->in_controlled_shutdown ? "true" : "false",
+        emit(w, "broker", id, "controlled-shutdown", was->in_controlled_shutdown ? "true" : "false",
              is->in_controlled_shutdown ? "true" : "false",
              is->in_controlled_shutdown ? "about to shut down" : "no longer about to shut down");
 }
@@ -170,7 +170,7 @@ static void broker_changed(struct words *w, const char *id, const struct record_
     const char *from, *to;
 
     if (was->epoch != is->epoch)
-        tell(w, "broker", id, "epoch", arena_printf(a, "%" PRId64, was->epoch),
+        emit(w, "broker", id, "epoch", arena_printf(a, "%" PRId64, was->epoch),
              arena_printf(a, "%" PRId64, is->epoch),
              arena_printf(a, "registered again, epoch %" PRId64 " -> %" PRId64 "%s", was->epoch, is->epoch,
                           uuid_eq(was->incarnation, is->incarnation) ? "" : " (a new process)"));
@@ -178,13 +178,13 @@ static void broker_changed(struct words *w, const char *id, const struct record_
     from = endpoints_of(was, a);
     to = endpoints_of(is, a);
     if (strcmp(from, to) != 0)
-        tell_change(w, "broker", id, "endpoints", from, to);
+        emit_change(w, "broker", id, "endpoints", from, to);
     if (!slice_eq(was->rack, is->rack))
-        tell_change(w, "broker", id, "rack", text_or(was->rack, "none", a), text_or(is->rack, "none", a));
+        emit_change(w, "broker", id, "rack", text_or(was->rack, "none", a), text_or(is->rack, "none", a));
     if (!uuids_eq(was->dirs, is->dirs))
-        tell_change(w, "broker", id, "directories", uuids_text(was->dirs, a), uuids_text(is->dirs, a));
+        emit_change(w, "broker", id, "directories", uuids_text(was->dirs, a), uuids_text(is->dirs, a));
     if (!uuids_eq(was->cordoned, is->cordoned))
-        tell_change(w, "broker", id, "cordoned", uuids_text(was->cordoned, a), uuids_text(is->cordoned, a));
+        emit_change(w, "broker", id, "cordoned", uuids_text(was->cordoned, a), uuids_text(is->cordoned, a));
 }
 
 static void broker(void *arg, const struct image_broker *before, const struct image_broker *after)
@@ -196,12 +196,12 @@ static void broker(void *arg, const struct image_broker *before, const struct im
     if (before && after)
         broker_changed(w, id, &before->reg, &after->reg);
     else if (after)
-        tell(w, "broker", id, "created", NULL, endpoints_of(&after->reg, a),
+        emit(w, "broker", id, "created", NULL, endpoints_of(&after->reg, a),
              arena_printf(a, "registered at %s, rack %s, epoch %" PRId64 "%s", endpoints_of(&after->reg, a),
                           text_or(after->reg.rack, "none", a), after->reg.epoch,
                           after->reg.fenced ? ", fenced" : ""));
     else
-        tell(w, "broker", id, "deleted", endpoints_of(&before->reg, a), NULL,
+        emit(w, "broker", id, "deleted", endpoints_of(&before->reg, a), NULL,
              arena_printf(a, "unregistered (epoch %" PRId64 ")", before->reg.epoch));
     arena_reset(a);
 }
@@ -215,13 +215,13 @@ static void controller(void *arg, const struct image_controller *before, const s
     const char *is = after ? meta_endpoints(after->reg.endpoints, after->reg.n_endpoints, a) : NULL;
 
     if (!was)
-        tell(w, "controller", id, "created", NULL, is, arena_printf(a, "registered at %s", is));
+        emit(w, "controller", id, "created", NULL, is, arena_printf(a, "registered at %s", is));
     else if (!is)
-        tell(w, "controller", id, "deleted", was, NULL, "unregistered");
+        emit(w, "controller", id, "deleted", was, NULL, "unregistered");
     else if (strcmp(was, is) != 0)
-        tell_change(w, "controller", id, "endpoints", was, is);
+        emit_change(w, "controller", id, "endpoints", was, is);
     else if (!uuid_eq(before->reg.incarnation, after->reg.incarnation))
-        tell(w, "controller", id, "incarnation", id_text(before->reg.incarnation, a),
+        emit(w, "controller", id, "incarnation", id_text(before->reg.incarnation, a),
              id_text(after->reg.incarnation, a), "registered again (a new process)");
     arena_reset(a);
 }
@@ -236,17 +236,17 @@ static void topic(void *arg, const struct image_topic *before, const struct imag
     const char *name = arena_str(a, t->name), *id = id_text(t->id, a);
 
     if (!before && after->partitions.count == 0)
-        tell(w, "topic", name, "created", NULL, id, arena_printf(a, "created, id %s", id));
+        emit(w, "topic", name, "created", NULL, id, arena_printf(a, "created, id %s", id));
     else if (!before)
-        tell(w, "topic", name, "created", NULL, id,
+        emit(w, "topic", name, "created", NULL, id,
              arena_printf(a, "created with %u partition%s, id %s", t->partitions.count,
                           t->partitions.count == 1 ? "" : "s", id));
     else if (!after)
-        tell(w, "topic", name, "deleted", id, NULL,
+        emit(w, "topic", name, "deleted", id, NULL,
              arena_printf(a, "deleted, with %u partition%s, id %s", t->partitions.count,
                           t->partitions.count == 1 ? "" : "s", id));
     else if (before->partitions.count != after->partitions.count)
-        tell_change(w, "topic", name, "partitions", arena_printf(a, "%u", before->partitions.count),
+        emit_change(w, "topic", name, "partitions", arena_printf(a, "%u", before->partitions.count),
                     arena_printf(a, "%u", after->partitions.count));
     arena_reset(a);
 }
@@ -264,7 +264,7 @@ static void partition_leader(struct words *w, const char *name, const struct rec
 
     if (was->leader == is->leader && was->leader_epoch == is->leader_epoch)
         return;
-    tell(w, "partition", name, "leader", from, to,
+    emit(w, "partition", name, "leader", from, to,
          arena_printf(a, "leader %s -> %s (leader epoch %d -> %d)%s", from, to, was->leader_epoch,
                       is->leader_epoch, is->recovering && !was->recovering ? ", elected uncleanly" : ""));
 }
@@ -284,7 +284,7 @@ static void partition_lists(struct words *w, const char *name, const struct reco
 
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         if (!ids_eq(lists[i].was, lists[i].is))
-            tell_change(w, "partition", name, lists[i].what, meta_ids(lists[i].was, &w->arena),
+            emit_change(w, "partition", name, lists[i].what, meta_ids(lists[i].was, &w->arena),
                         meta_ids(lists[i].is, &w->arena));
 }
 
@@ -300,13 +300,13 @@ static void partition_changed(struct words *w, const struct image_topic *t, cons
     partition_leader(w, name, &was.partition, &is.partition);
     partition_lists(w, name, &was.partition, &is.partition);
     if (was.partition.recovering && !is.partition.recovering)
-        tell(w, "partition", name, "recovery", "recovering", "recovered",
+        emit(w, "partition", name, "recovery", "recovering", "recovered",
              "recovered from an unclean election");
     if (!uuids_eq(was.partition.dirs, is.partition.dirs))
-        tell_change(w, "partition", name, "directories", uuids_text(was.partition.dirs, &w->arena),
+        emit_change(w, "partition", name, "directories", uuids_text(was.partition.dirs, &w->arena),
                     uuids_text(is.partition.dirs, &w->arena));
     if (from != to)
-        tell_change(w, "partition", name, "state", partition_state_name(from), partition_state_name(to));
+        emit_change(w, "partition", name, "state", partition_state_name(from), partition_state_name(to));
 }
 
 /* The partitions of a deleted topic aren't reported one by one. */
@@ -324,7 +324,7 @@ static void partition(void *arg, const struct image_topic *t, const struct image
         const char *state = partition_state_name(partition_state(w->after, after));
 
         partition_record(t, after, &is);
-        tell(w, "partition", name, "created", NULL, state,
+        emit(w, "partition", name, "created", NULL, state,
              arena_printf(a, "created %s: leader %s, replicas %s, ISR %s", state,
                           leader_text(is.partition.leader, a), meta_ids(is.partition.replicas, a),
                           meta_ids(is.partition.isr, a)));
@@ -345,7 +345,7 @@ static void config(void *arg, const struct image_config *before, const struct im
 
     if (was && is && slice_eq(before->value, after->value))
         return;
-    tell(w, "config", of, name, was, is,
+    emit(w, "config", of, name, was, is,
          !is    ? arena_printf(a, "%s back to its default (was %s)", name, was)
          : !was ? arena_printf(a, "%s = %s (was not set)", name, is)
                 : arena_printf(a, "%s = %s (was %s)", name, is, was));
@@ -373,7 +373,7 @@ static void acl(void *arg, const struct image_acl *before, const struct image_ac
     const char *text = meta_acl(before ? &before->acl : &after->acl, &w->arena);
 
     if (!before || !after)
-        tell(w, "acl", id_text(before ? before->acl.id : after->acl.id, &w->arena),
+        emit(w, "acl", id_text(before ? before->acl.id : after->acl.id, &w->arena),
              before ? "deleted" : "created", before ? text : NULL, after ? text : NULL,
              arena_printf(&w->arena, "%s %s", before ? "deleted" : "created", text));
     arena_reset(&w->arena);
@@ -403,7 +403,7 @@ static void quota(void *arg, const struct image_quota *before, const struct imag
     const char *is = after ? arena_printf(a, "%g", after->quota.value) : NULL;
     const char *name = arena_str(a, q->name);
 
-    tell(w, "quota", meta_quota_entity(q, a), name, was, is,
+    emit(w, "quota", meta_quota_entity(q, a), name, was, is,
          !is    ? arena_printf(a, "%s has no limit any more (was %s)", name, was)
          : !was ? arena_printf(a, "%s = %s (had no limit)", name, is)
                 : arena_printf(a, "%s = %s (was %s)", name, is, was));
@@ -416,7 +416,7 @@ static void alone(struct words *w)
     int64_t from = w->before ? w->before->next_producer_id : 0, to = w->after->next_producer_id;
 
     if (from != to)
-        tell_change(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),
+        emit_change(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),
                     arena_printf(a, "%" PRId64, to));
     arena_reset(a);
 }

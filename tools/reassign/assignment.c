@@ -177,11 +177,11 @@ static int text_order(const void *a, const void *b)
 const char *throttled_replicas(struct arena *a, const struct copy *v, int n, struct slice topic,
                                bool followers)
 {
-    size_t room = 1, n_words = 0, len = 1;
+    size_t capacity = 1, n_words = 0, len = 1;
 
     for (int i = 0; i < n; i++)
-        room += (size_t)(followers ? v[i].n_targets : v[i].n_sources);
-    const char **words = arena_alloc(a, room * sizeof(*words));
+        capacity += (size_t)(followers ? v[i].n_targets : v[i].n_sources);
+    const char **words = arena_alloc(a, capacity * sizeof(*words));
     for (int i = 0; i < n; i++) {
         const int32_t *brokers = followers ? v[i].targets : v[i].sources;
 

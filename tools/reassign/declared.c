@@ -165,13 +165,13 @@ struct differences differences_find(struct arena *a, const struct declared *want
                                     const struct present_topic *have, int n, bool prune)
 {
     struct differences d = {0};
-    size_t room = (size_t)want->n + (size_t)n + 1;
+    size_t capacity = (size_t)want->n + (size_t)n + 1;
 
     for (int i = 0; i < want->n; i++)
-        room += (size_t)want->v[i].settings.n + 1;
+        capacity += (size_t)want->v[i].settings.n + 1;
     for (int i = 0; i < n; i++)
-        room += (size_t)have[i].n_settings + 1;
-    d.v = arena_alloc(a, room * sizeof(*d.v));
+        capacity += (size_t)have[i].n_settings + 1;
+    d.v = arena_alloc(a, capacity * sizeof(*d.v));
     for (int i = 0; i < want->n; i++)
         if (!present_find(have, n, want->v[i].name))
             add(&d,

@@ -1,4 +1,5 @@
 #include "tools/reassign/moves.h"
+#include "base/time.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -46,7 +47,7 @@ const char *settings_refused(struct tool *t, const struct setting_change *v, int
         const struct IncrementalAlterConfigsResponse *out = calls[i]->err ? NULL : calls[i]->out;
 
         if (!out)
-            why = arena_printf(&t->arena, "the cluster doesn't answer: %s", err_text(calls[i]->err));
+            why = arena_printf(&t->arena, "the cluster doesn't respond: %s", err_text(calls[i]->err));
         for (int k = 0; out && k < out->responses.n; k++)
             if (out->responses.v[k].error_code)
                 why = arena_printf(
@@ -304,7 +305,7 @@ bool moves_follow(struct tool *t, const struct assignments *target)
             return false;
         }
         rested = rests != NULL;
-        int64_t bytes = moves_bytes(&v, target), seconds = (session_now(t) - began) / 1000000000;
+        int64_t bytes = moves_bytes(&v, target), seconds = (session_now(t) - began) / NS_PER_S;
         if (first < 0)
             first = bytes;
         const char *rest =

@@ -17,7 +17,7 @@ struct planned {
 struct place {
     const struct view_broker *broker;
     bool usable; /* the broker may get replicas */
-    int64_t bytes, room;
+    int64_t bytes, free_bytes;
     int replicas, leaders;
     int rack; /* a broker without broker.rack counts as a rack of its own */
 };
@@ -40,16 +40,17 @@ static struct place *place_of(const struct draft *d, int32_t broker)
     return b ? &d->places[b - d->view->brokers] : NULL;
 }
 
-static bool is_open(const struct view_broker *b, int64_t *room)
+static bool is_open(const struct view_broker *b, int64_t *free_bytes)
 {
     bool open = false;
 
-    *room = 0;
+    *free_bytes = 0;
     for (int i = 0; i < b->n_dirs; i++) {
         if (b->dirs[i].error || b->dirs[i].cordoned)
             continue;
         open = true;
-        *room = b->dirs[i].usable < 0 || *room == INT64_MAX ? INT64_MAX : *room + b->dirs[i].usable;
+        *free_bytes =
+            b->dirs[i].usable < 0 || *free_bytes == INT64_MAX ? INT64_MAX : *free_bytes + b->dirs[i].usable;
     }
     return open && !b->fenced && !b->silent;
 }
@@ -64,7 +65,7 @@ static void places_begin(struct draft *d)
         struct place *p = &d->places[i];
 
         p->broker = &v->brokers[i];
-        p->usable = is_open(p->broker, &p->room);
+        p->usable = is_open(p->broker, &p->free_bytes);
         p->rack = -1;
         for (int k = 0; k < i && p->rack < 0 && p->broker->rack.len; k++)
             if (slice_eq(v->brokers[k].rack, p->broker->rack))
@@ -139,7 +140,7 @@ static int racks_now(const struct draft *d, const struct planned *p)
 
 static bool may_take(const struct draft *d, const struct planned *p, int at, const struct place *to)
 {
-    return to->usable && !replicas_contain(p->replicas, p->n, to->broker->id) && to->room >= p->size &&
+    return to->usable && !replicas_contain(p->replicas, p->n, to->broker->id) && to->free_bytes >= p->size &&
            racks_with(d, p, at, to) >= racks_now(d, p);
 }
 
@@ -151,8 +152,8 @@ static void load_add(struct place *place, const struct planned *p, int at, int s
     place->bytes += sign * p->size;
     place->replicas += sign;
     place->leaders += at == 0 ? sign : 0;
-    if (place->room != INT64_MAX)
-        place->room -= sign * p->size;
+    if (place->free_bytes != INT64_MAX)
+        place->free_bytes -= sign * p->size;
 }
 
 static void replica_put(struct draft *d, struct planned *p, int at, struct place *to)
@@ -378,7 +379,7 @@ static struct place *new_home(const struct draft *d, const struct planned *p, in
         int racks = racks_with(d, p, at, to);
 
         if (!to->usable || to->broker->id == leaving || replicas_contain(p->replicas, p->n, to->broker->id) ||
-            to->room < p->size)
+            to->free_bytes < p->size)
             continue;
         if (!best || racks > best_racks ||
             (racks == best_racks &&
@@ -393,7 +394,7 @@ static struct place *new_home(const struct draft *d, const struct planned *p, in
 static const char *no_home(struct arena *a, const struct draft *d, const struct planned *p, int32_t leaving)
 {
     int others = 0;
-    int64_t room = 0;
+    int64_t free_bytes = 0;
 
     for (int i = 0; i < d->n_places; i++) {
         const struct place *to = &d->places[i];
@@ -401,8 +402,8 @@ static const char *no_home(struct arena *a, const struct draft *d, const struct 
         if (!to->usable || to->broker->id == leaving)
             continue;
         others++;
-        if (!replicas_contain(p->replicas, p->n, to->broker->id) && to->room > room)
-            room = to->room;
+        if (!replicas_contain(p->replicas, p->n, to->broker->id) && to->free_bytes > free_bytes)
+            free_bytes = to->free_bytes;
     }
     if (others < p->n)
         return arena_printf(
@@ -417,7 +418,7 @@ static const char *no_home(struct arena *a, const struct draft *d, const struct 
                         "broker or a disk, or "
                         "delete records first",
                         (int)p->seen->topic.len, p->seen->topic.p, p->seen->id, text_of_bytes(a, p->size),
-                        text_of_bytes(a, room));
+                        text_of_bytes(a, free_bytes));
 }
 
 /* True if the records can't be copied, because the broker is down and no other replica is in sync. */
@@ -541,7 +542,7 @@ static int brokers_weave(const struct draft *d, const int32_t *brokers, int n, b
 
 struct assignments plan_generate(struct arena *a, const struct view *v, const struct slice *topics,
                                  int n_topics, const int32_t *brokers, int n_brokers, bool racks,
-                                 uint32_t chance)
+                                 uint32_t seed)
 {
     struct draft d = draft_begin(a, v);
     struct place **order = arena_alloc(a, ((size_t)n_brokers + 1) * sizeof(struct place *));
@@ -557,7 +558,7 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
         if (!wanted)
             continue;
         int have = p->n < n ? p->n : n;
-        uint32_t first = chance + (uint32_t)nth, shift = (uint32_t)(nth / (n ? n : 1));
+        uint32_t first = seed + (uint32_t)nth, shift = (uint32_t)(nth / (n ? n : 1));
         p->n = 0;
         for (int k = 0; k < have; k++) {
             struct place *best = NULL;

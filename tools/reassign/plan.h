@@ -25,10 +25,10 @@ struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker);
 /* Gives every partition of these topics this number of replicas; n_topics = 0: of all topics. Fails like plan_drain(). */
 struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, const char *const *topics,
                           int n_topics);
-/* For --generate: assigns the partitions of these topics to these brokers. `chance` is random and selects the first broker. */
+/* For --generate: assigns the partitions of these topics to these brokers. `seed` is random and selects the first broker. */
 struct assignments plan_generate(struct arena *a, const struct view *v, const struct slice *topics,
                                  int n_topics, const int32_t *brokers, int n_brokers, bool racks,
-                                 uint32_t chance);
+                                 uint32_t seed);
 
 /* The load of each broker; `moved`: as it would be after these moves. */
 struct load {

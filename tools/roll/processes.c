@@ -1,5 +1,6 @@
 #include "tools/roll/processes.h"
 #include "base/io.h"
+#include "base/time.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -72,7 +73,7 @@ int process_shell(const char *command)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-static size_t file_of(pid_t pid, const char *name, char *to, size_t room)
+static size_t file_of(pid_t pid, const char *name, char *to, size_t size)
 {
     char path[64];
     size_t len;
@@ -82,7 +83,7 @@ static size_t file_of(pid_t pid, const char *name, char *to, size_t room)
     f = fopen(path, "re");
     if (!f)
         return 0;
-    len = fread(to, 1, room - 1, f);
+    len = fread(to, 1, size - 1, f);
     fclose(f);
     to[len] = 0;
     return len;
@@ -114,7 +115,7 @@ bool process_signal(pid_t pid, int signal)
 
 void process_pause(int ms)
 {
-    const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l};
+    const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * NS_PER_MS};
 
     nanosleep(&time, NULL);
 }

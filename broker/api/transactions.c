@@ -10,7 +10,7 @@
 #include "broker/api/init_producer_id.h"
 #include "broker/api/partition_call.h"
 #include "broker/coordinator/calls.h"
-#include "broker/group/group.h"
+#include "broker/step/java_hash.h"
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
 
@@ -208,7 +208,7 @@ void add_offsets_to_txn(struct request *r)
     topic->name = SLICE(group_coordinator.topic);
     topic->partitions.v = arena_alloc(&r->arena, sizeof(*topic->partitions.v));
     topic->partitions.n = 1;
-    topic->partitions.v[0] = group_partition(
+    topic->partitions.v[0] = key_partition(
         in->group_id, offsets ? (int32_t)offsets->partitions.count
                               : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);

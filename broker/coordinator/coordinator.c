@@ -4,7 +4,7 @@
 #include "base/time.h"
 #include "base/trace.h"
 #include "broker/coordinator/calls.h"
-#include "broker/group/group.h"
+#include "broker/step/java_hash.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* records that one step of loading replays */
@@ -61,7 +61,7 @@ const struct image_partition *coordinator_partition(const struct image *image,
 {
     const struct image_topic *topic = image_topic_by_name(image, SLICE(kind->topic));
 
-    return topic ? image_partition(topic, group_partition(key, (int32_t)topic->partitions.count)) : NULL;
+    return topic ? image_partition(topic, key_partition(key, (int32_t)topic->partitions.count)) : NULL;
 }
 
 static struct coordinator_set *set_of(struct disk_loop *disk, const struct coordinator_kind *kind)

@@ -1,5 +1,5 @@
 #include "broker/coordinator/transaction_check.h"
-#include "broker/group/group.h"
+#include "broker/coordinator/coordinator.h"
 #include "broker/node/node.h"
 #include "proto_gen.h"
 
@@ -131,10 +131,8 @@ static const void *request_make(struct transaction_check *first)
 /* NULL: the transactional id's partition has no live leader. */
 static const struct image_broker *coordinator_of(const struct image *image, struct slice transactional_id)
 {
-    const struct image_topic *topic = image ? image_topic_by_name(image, SLICE("__transaction_state")) : NULL;
     const struct image_partition *p =
-        topic ? image_partition(topic, group_partition(transactional_id, (int32_t)topic->partitions.count))
-              : NULL;
+        image ? coordinator_partition(image, &transaction_coordinator, transactional_id) : NULL;
     const struct image_broker *b = p && p->leader >= 0 ? image_broker(image, p->leader) : NULL;
 
     return b && !b->reg.fenced ? b : NULL;

@@ -142,9 +142,3 @@ struct walked_offsets {
 /* Returns the next offsets, perhaps none, of one group for one topic. The oldest group comes first. Negative offsets, and
  * those of deleted topics, are left out. false: the walk has ended. */
 bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, struct walked_offsets *out);
-
-/* ---- Which partition ---- */
-
-/* The partition of __consumer_offsets that has a group, or that of __transaction_state that has a transactional id: as Kafka's
- * Utils.abs(id.hashCode()) % partitions. 0 if the topic has no partitions. */
-int32_t group_partition(struct slice id, int32_t partitions);

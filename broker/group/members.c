@@ -1,6 +1,6 @@
 #include "base/check.h"
 #include "broker/group/group_internal.h"
-#include "broker/group/java_hash.h"
+#include "broker/step/java_hash.h"
 
 /* The members of a classic group, and the protocol that they choose. */
 

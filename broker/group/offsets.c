@@ -1,6 +1,6 @@
 #include "base/check.h"
 #include "broker/group/group_internal.h"
-#include "broker/group/java_hash.h"
+#include "broker/step/java_hash.h"
 
 /* Decides OffsetCommit, OffsetFetch, OffsetDelete and DeleteGroups. Deletes offsets that have expired or whose
  * topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */

@@ -1,5 +1,4 @@
-#include "broker/group/java_hash.h"
-#include "broker/group/group.h"
+#include "broker/step/java_hash.h"
 
 /* Where bytes are no UTF-8, Java puts one U+FFFD in the place of as many as could have begun one, and in
  * the place of a whole surrogate. */
@@ -62,7 +61,7 @@ int32_t java_bucket(struct slice utf8)
     return (int32_t)((h ^ h >> 16) & 15);
 }
 
-int32_t group_partition(struct slice id, int32_t partitions)
+int32_t key_partition(struct slice id, int32_t partitions)
 {
     int32_t h = java_hash(id);
 

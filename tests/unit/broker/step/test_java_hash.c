@@ -1,4 +1,4 @@
-#include "broker/group/group.h"
+#include "broker/step/java_hash.h"
 #include "tests/check.h"
 
 /* Found with String.hashCode() of Java 21, Utils.abs and 50 partitions. */
@@ -29,5 +29,5 @@ static const struct {
 /* A group is looked for where Kafka put it, whatever its id. */
 TEST_EACH(group, partition_is_kafkas, places)
 {
-    CHECK_EQ(group_partition(SLICE(row->id), 50), row->partition);
+    CHECK_EQ(key_partition(SLICE(row->id), 50), row->partition);
 }

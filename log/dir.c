@@ -1,4 +1,6 @@
 #include "log/dir.h"
+#include "base/properties.h"
+#include "base/text.h"
 #include "log/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,51 +25,49 @@ static enum err small_read(struct io *io, const char *dir, const char *name, str
     return err;
 }
 
-/* Finds a line that begins with `key`; *out is the rest of the line. */
-static bool line_find(const char *text, const char *key, struct slice *out)
+/* E_MALFORMED: the file isn't in the format of properties, or doesn't have that version. */
+static enum err properties_read(struct io *io, const char *dir, const char *name, const char *version,
+                                struct arena *a, struct properties *out)
 {
-    size_t n = strlen(key);
+    struct bytes text;
+    enum err err = small_read(io, dir, name, &text);
 
-    for (const char *line = text; line && *line; line = strchr(line, '\n')) {
-        line += *line == '\n';
-        if (strncmp(line, key, n) == 0) {
-            *out = slice_of(line + n, strcspn(line + n, "\r\n"));
-            return true;
-        }
-    }
-    return false;
+    if (!err && properties_parse(a, SLICE((char *)text.p), out))
+        err = E_MALFORMED;
+    bytes_drop(&text);
+    if (err)
+        return err;
+    const char *found = properties_get(out, "version");
+    return found && strcmp(found, version) == 0 ? E_OK : E_MALFORMED;
 }
 
 /* ---- meta.properties ---- */
 
-static bool meta_parse(const char *text, struct log_meta *out)
+static bool meta_parse(const struct properties *p, struct log_meta *out)
 {
-    struct slice version, cluster, node, id;
-    char *end;
-    long n;
+    const char *cluster = properties_get(p, "cluster.id"), *node = properties_get(p, "node.id");
+    const char *directory = properties_get(p, "directory.id");
+    int64_t n;
 
-    if (!line_find(text, "version=", &version) || !slice_eq(version, SLICE("1")) ||
-        !line_find(text, "cluster.id=", &cluster) || cluster.len >= sizeof out->cluster_id ||
-        cluster.len == 0 || !line_find(text, "node.id=", &node) || !line_find(text, "directory.id=", &id) ||
-        !uuid_parse(id, &out->directory_id))
-        return false;
-    n = strtol((char *)node.p, &end, 10);
-    if (end != (char *)node.p + node.len || node.len == 0 || n < 0 || n > INT32_MAX)
+    if (!cluster || !*cluster || strlen(cluster) >= sizeof out->cluster_id || !node ||
+        !slice_int(SLICE(node), 0, INT32_MAX, &n) || !directory ||
+        !uuid_parse(SLICE(directory), &out->directory_id))
         return false;
     out->node_id = (int32_t)n;
-    memcpy(out->cluster_id, cluster.p, cluster.len);
-    out->cluster_id[cluster.len] = 0;
+    memcpy(out->cluster_id, cluster, strlen(cluster) + 1);
     return true;
 }
 
 enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out)
 {
-    struct bytes text;
-    enum err err = small_read(io, dir, META_FILE, &text);
+    struct properties p;
+    struct arena arena;
 
-    if (!err && !meta_parse((char *)text.p, out))
+    arena_init(&arena, io_heap(io), SIZE_MAX);
+    enum err err = properties_read(io, dir, META_FILE, "1", &arena, &p);
+    if (!err && !meta_parse(&p, out))
         err = E_MALFORMED;
-    bytes_drop(&text);
+    arena_drop(&arena);
     return err;
 }
 
@@ -83,6 +83,25 @@ enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *m
                  meta->node_id, id);
     err = whole_file_replace(io, dir, META_FILE, bytes_slice(&text));
     bytes_drop(&text);
+    return err;
+}
+
+enum err log_dir_make(struct io *io, const char *dir)
+{
+    char *prefix = heap_str(io_heap(io), SLICE(dir));
+    enum err err = E_OK;
+
+    for (char *slash = prefix; !err && *slash;) {
+        slash++;
+        slash += strcspn(slash, "/");
+        char was = *slash;
+        *slash = 0;
+        err = dir_make(io, prefix);
+        if (err == E_EXISTS)
+            err = E_OK;
+        *slash = was;
+    }
+    heap_free(io_heap(io), prefix);
     return err;
 }
 
@@ -271,14 +290,15 @@ enum err log_dir_stray(struct io *io, const char *dir, const char *name)
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, struct uuid *out)
 {
     char *path = path_join(io_heap(io), dir, name);
-    struct slice id;
-    struct bytes text;
-    enum err err = small_read(io, path, "partition.metadata", &text);
+    struct properties p;
+    struct arena arena;
 
-    if (!err && (!line_find((char *)text.p, "version: 0", &id) ||
-                 !line_find((char *)text.p, "topic_id: ", &id) || !uuid_parse(id, out)))
+    arena_init(&arena, io_heap(io), SIZE_MAX);
+    enum err err = properties_read(io, path, "partition.metadata", "0", &arena, &p);
+    const char *id = err ? NULL : properties_get(&p, "topic_id");
+    if (!err && (!id || !uuid_parse(SLICE(id), out)))
         err = E_MALFORMED;
-    bytes_drop(&text);
+    arena_drop(&arena);
     heap_free(io_heap(io), path);
     return err;
 }

@@ -45,6 +45,9 @@ struct log_meta {
 enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out);
 enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *meta);
 
+/* Creates the directory and those above it, unless they exist. */
+enum err log_dir_make(struct io *io, const char *dir);
+
 enum err log_dir_lock(struct io *io, const char *dir, struct file **out); /* E_BUSY: another process has it */
 
 /* How the last process left this directory. Read once at the start, before anything is written. */

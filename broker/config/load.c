@@ -1,4 +1,5 @@
 /* Turns server.properties and --set into a config, or lists their errors. */
+#include "base/properties.h"
 #include "broker/config/rows.h"
 #include <stdio.h>
 
@@ -55,12 +56,12 @@ static void meet_unknown(struct loading *l, const char *where, const char *name,
         warn_unknown(l, where, name);
 }
 
-static void meet(void *arg, int line, struct slice name, struct slice value)
+static void meet(struct loading *l, const struct property *p)
 {
-    struct loading *l = arg;
+    struct slice name = SLICE(p->name), value = SLICE(p->value);
     struct arena *a = &l->c->arena;
-    const char *where = l->path ? arena_printf(a, "%s:%d", l->path, line) : "--set";
-    const char *text = arena_str(a, name);
+    const char *where = l->path ? arena_printf(a, "%s:%d", l->path, p->line) : "--set";
+    const char *text = p->name;
     enum config_id id = config_find(CONFIG_BROKER, name);
     struct slice expanded;
     char why[512];
@@ -80,18 +81,19 @@ static enum err read_file(struct loading *l)
 {
     const struct config_world *w = l->from->world;
     struct bytes text;
-    char why[256];
+    struct properties file = {0};
+    const char *wrong;
     enum err err;
 
     bytes_init(&text, l->c->heap);
     l->path = l->from->path;
     err = w->read(w->arg, l->path, &text);
-    if (err) {
-        bytes_printf(l->why, "%s: %s\n", l->path, err_text(err));
-    } else if (!config_properties(bytes_slice(&text), &l->c->arena, meet, l, why, sizeof(why))) {
-        bytes_printf(l->why, "%s: %s\n", l->path, why);
-        l->faults++;
-    }
+    wrong = err ? err_text(err) : properties_parse(&l->c->arena, bytes_slice(&text), &file);
+    for (int i = 0; i < file.n; i++)
+        meet(l, &file.v[i]);
+    if (wrong)
+        bytes_printf(l->why, "%s: %s\n", l->path, wrong);
+    l->faults += wrong && !err;
     l->path = NULL;
     bytes_drop(&text);
     return err;
@@ -100,13 +102,13 @@ static enum err read_file(struct loading *l)
 static void read_sets(struct loading *l, const char *const *sets, int n)
 {
     for (int i = 0; i < n; i++) {
-        struct slice value = SLICE(sets[i]), name;
-        (void)slice_cut(&value, '=', &name);
-        if (!value.p || slice_trim(name).len == 0) {
+        struct property p;
+
+        if (!property_split(&l->c->arena, sets[i], &p) || !*p.name) {
             bytes_printf(l->why, "--set %s: it must be name=value\n", sets[i]);
             l->faults++;
         } else {
-            meet(l, 0, slice_trim(name), value);
+            meet(l, &p);
         }
     }
 }

@@ -117,11 +117,6 @@ bool config_host_port(struct slice text, struct slice *host, uint16_t *port);
 /* Checks only the resource's name. Callers with an image look up topics. */
 enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t room);
 
-/* Parses the format of java.util.Properties and calls `each` for every pair, in order. False: `why` has the
- * reason (a bad \u). */
-typedef void (*config_pair_cb)(void *arg, int line, struct slice name, struct slice value);
-bool config_properties(struct slice text, struct arena *a, config_pair_cb each, void *arg, char *why,
-                       size_t room);
 /* Replaces ${env:NAME} and ${file:path:key}. False: `why` is a clause. */
 bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
                    char *why, size_t room);

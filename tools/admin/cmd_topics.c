@@ -122,14 +122,14 @@ static bool config_add(struct tool *t, struct CreateTopicsRequest_CreatableTopic
 
     PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableTopicConfig, topic->configs, list->n);
     for (int i = 0; i < list->n; i++) {
-        const char *equals = strchr(list->list[i], '=');
+        struct property p;
 
-        if (!equals) {
+        if (!property_split(&t->arena, list->list[i], &p)) {
             tool_usage(t, "--config takes name=value, not \"%s\"", list->list[i]);
             return false;
         }
-        topic->configs.v[i].name = slice_of(list->list[i], (size_t)(equals - list->list[i]));
-        topic->configs.v[i].value = SLICE(equals + 1);
+        topic->configs.v[i].name = SLICE(p.name);
+        topic->configs.v[i].value = SLICE(p.value);
     }
     return true;
 }

@@ -138,28 +138,22 @@ bool tool_properties(struct tool *t, const char *path, struct properties *out)
     enum err err = config_read_file(t->io, path, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    else if ((fault = properties_file(&t->arena, bytes_slice(&text), out)))
+    else if ((fault = properties_parse(&t->arena, bytes_slice(&text), out)))
         tool_fail(t, "%s: %s", path, fault);
     bytes_drop(&text);
     return !err && !fault;
 }
 
-static const char *property_find(const void *arg, const char *name)
+static const char *property_find(const void *properties, const char *name)
 {
-    const struct properties *p = arg;
-    const char *value = NULL;
-
-    for (int i = 0; i < p->n; i++) /* the last value wins */
-        if (strcmp(p->v[i].name, name) == 0)
-            value = p->v[i].value;
-    return value;
+    return properties_get(properties, name);
 }
 
 static bool security_apply(struct tool *t, const struct properties *p)
 {
     const struct security_settings settings = {.get = property_find, .arg = p};
-    const char *protocol = property_find(p, "security.protocol"),
-               *mechanism = property_find(p, "sasl.mechanism");
+    const char *protocol = properties_get(p, "security.protocol"),
+               *mechanism = properties_get(p, "sasl.mechanism");
     char why[512];
 
     if (client_security_new(t->io, &settings, protocol ? protocol : "PLAINTEXT",

@@ -10,7 +10,7 @@
 #include "broker/peer/client.h"
 #include "proto_gen.h"
 #include "tools/cli/flags.h"
-#include "tools/cli/properties.h"
+#include "tools/cli/lists.h"
 #include "tools/cli/rows.h"
 #include <stdio.h>
 

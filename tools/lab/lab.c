@@ -142,7 +142,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     struct config *c;
     enum err err;
 
-    properties_file(&t->arena, SLICE(plan->settings), &p);
+    properties_parse(&t->arena, SLICE(plan->settings), &p);
     sets = arena_alloc(&t->arena, (size_t)p.n * sizeof(*sets));
     for (int i = 0; i < p.n; i++)
         sets[i] = arena_printf(&t->arena, "%s=%s", p.v[i].name, p.v[i].value);

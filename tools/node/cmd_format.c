@@ -29,24 +29,6 @@ const struct flag flags_random_uuid[] = {FLAGS_TOOL, {0}};
 
 /* ---- Directories ---- */
 
-enum err storage_dir_make(struct tool *t, const char *path)
-{
-    char *prefix = arena_str(&t->arena, SLICE(path));
-    enum err err = E_OK;
-
-    for (char *slash = prefix; !err && *slash;) {
-        slash++;
-        slash += strcspn(slash, "/");
-        char was = *slash;
-        *slash = 0;
-        err = dir_make(t->io, prefix);
-        if (err == E_EXISTS)
-            err = E_OK;
-        *slash = was;
-    }
-    return err;
-}
-
 void storage_alone(struct tool *t, const struct config *c, struct formatted *out)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
@@ -98,7 +80,7 @@ static bool one_format(struct tool *t, const struct config *c, const char *dir, 
     struct config_list names = config_list(c, C_controller_listener_names);
     const struct initial_features usual = initial_features_of(METADATA_VERSION);
     struct log_meta meta = *like;
-    enum err err = storage_dir_make(t, dir);
+    enum err err = log_dir_make(t->io, dir);
     bool votes;
 
     meta.directory_id = directory_id(t, first, like->node_id, &votes);

@@ -9,16 +9,37 @@
 
 /* ---- Settings ---- */
 
+static enum err world_read(void *arg, const char *path, struct bytes *to)
+{
+    return config_read_file(((struct tool *)arg)->io, path, to);
+}
+
+static const char *world_env(void *arg, const char *name)
+{
+    struct tool *t = arg;
+
+    return t->world->env(t->world->arg, name);
+}
+
+static void world_warn(void *arg, const char *line)
+{
+    tool_warn(arg, "%s", line);
+}
+
 struct config *storage_node(struct tool *t, const struct node_source *node, struct node_presets *presets)
 {
-    struct config_world world = node_settings_world(t);
+    struct config_world world = {.env = world_env, .read = world_read, .warn = world_warn, .arg = t};
     struct config_load from = {
         .world = &world, .path = node->path, .sets = node->sets, .n_sets = node->n_sets};
     struct config *c = NULL;
     struct bytes why;
 
-    if (!node_presets_find(t, node, presets))
+    if (!node_presets_find(t->io, &world, &t->arena, node, presets)) {
+        tool_fail(t, "%s", presets->error.text);
+        if (presets->error.temporary)
+            t->exit = EXIT_AGAIN;
         return NULL;
+    }
     from.presets = presets->v;
     from.n_presets = presets->n;
     bytes_init(&why, t->heap);

@@ -51,14 +51,13 @@ static void file_settings_read(struct tool *t, struct local_node *p, const char 
 
     bytes_init(&text, t->heap);
     if (!config_read_file(t->io, path, &text))
-        properties_file(&t->arena, bytes_slice(&text), &of_file);
+        properties_parse(&t->arena, bytes_slice(&text), &of_file);
     bytes_drop(&text);
-    for (int i = 0; i < of_file.n; i++) {
-        if (strcmp(of_file.v[i].name, "node.id") == 0)
-            p->id = arena_str(&t->arena, slice_trim(SLICE(of_file.v[i].value)));
-        if (strcmp(of_file.v[i].name, "process.roles") == 0)
-            p->roles = of_file.v[i].value;
-    }
+    const char *id = properties_get(&of_file, "node.id"), *roles = properties_get(&of_file, "process.roles");
+    if (id)
+        p->id = arena_str(&t->arena, slice_trim(SLICE(id)));
+    if (roles)
+        p->roles = roles;
 }
 
 /* Finds node.id and process.roles in the arguments and the file. The arguments override the file. */

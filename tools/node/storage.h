@@ -2,9 +2,10 @@
  * Loop:   the main thread, before any loop. */
 #pragma once
 #include "broker/config/config.h"
+#include "broker/server/node_presets.h"
 #include "broker/voters/formatted.h"
 #include "metadata/controller.h"
-#include "tools/node/node_presets.h"
+#include "tools/cli/tool.h"
 
 /* The settings of a node, completed by its presets (node_presets.h), which are also written to `presets`. NULL after
  * tool_fail(). */
@@ -29,8 +30,7 @@ void storage_alone(struct tool *t, const struct config *c, struct formatted *out
 bool storage_format(struct tool *t, const struct config *c, const struct storage_plan *plan);
 /* False if a directory has to be formatted. One that can't be read doesn't count: the server reports that. */
 bool storage_ready(struct tool *t, const struct config *c);
-enum err storage_dir_make(struct tool *t, const char *path); /* and those above it, if they don't exist */
-void storage_random_uuid(struct tool *t, char text[]);       /* never begins with '-' */
+void storage_random_uuid(struct tool *t, char text[]); /* never begins with '-' */
 /* Print the feature levels of --release-version, and the features that each --feature depends on. `weir storage` and
  * `weir features` share these. */
 void storage_version_mapping(struct tool *t);

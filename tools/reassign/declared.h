@@ -7,7 +7,7 @@
  * Loop:   any: functions of their arguments.
  * Memory: from the arena that is given. */
 #pragma once
-#include "tools/cli/properties.h"
+#include "tools/cli/lists.h"
 
 struct declared_topic {
     const char *name;

@@ -1,7 +1,7 @@
 /* Tables, JSON, properties, lines of the console clients, features, latencies. */
 #include "tests/check.h"
+#include "tools/cli/lists.h"
 #include "tools/cli/moment.h"
-#include "tools/cli/properties.h"
 #include "tools/cli/table.h"
 #include "tools/console/latency.h"
 #include "tools/console/lines.h"
@@ -132,7 +132,7 @@ TEST(properties, files_as_java_reads_them)
     static const char text[] = "# no\n! no\n\n  a = 1 \r\nb:two\nc three\nd=x\\\n   y\ne=t\\tt\\\\\nf";
     struct props w = props_new();
 
-    properties_file(&w.arena, SLICE(text), &w.p);
+    properties_parse(&w.arena, SLICE(text), &w.p);
     CHECK_EQ(w.p.n, 6);
     CHECK_STR(w.p.v[0].name, "a");
     CHECK_STR(w.p.v[0].value, "1 "); /* as Java: what follows a value belongs to it */

@@ -113,7 +113,7 @@ static bool properties_read(struct console *c, const char *path, struct properti
 
     if (!console_file(c, path, &text))
         return false;
-    fault = properties_file(&c->arena, text, out);
+    fault = properties_parse(&c->arena, text, out);
     if (fault)
         console_usage(c, "%s: %s", path, fault);
     return !fault;
@@ -122,21 +122,13 @@ static bool properties_read(struct console *c, const char *path, struct properti
 static bool properties_add(struct console *c, const char *flag, struct properties *out)
 {
     const struct flag_value *list = flag_list(&c->flags, flag);
-    struct property *v = arena_alloc(&c->arena, ((size_t)out->n + (size_t)list->n + 1) * sizeof(*v));
 
-    if (out->n)
-        memcpy(v, out->v, (size_t)out->n * sizeof(*v));
-    out->v = v;
-    for (int i = 0; i < list->n; i++) {
-        const char *equals = strchr(list->list[i], '=');
-
-        if (!equals) {
+    for (int i = 0; i < list->n; i++)
+        if (!property_split(&c->arena, list->list[i],
+                            vector_add(&c->arena, out))) { /* blanks count: key.separator=' ' */
             console_usage(c, "--%s takes name=value, not \"%s\"", flag, list->list[i]);
             return false;
         }
-        v[out->n].name = arena_str(&c->arena, slice_of(list->list[i], (size_t)(equals - list->list[i])));
-        v[out->n++].value = equals + 1; /* blanks count: key.separator=' ' */
-    }
     return true;
 }
 

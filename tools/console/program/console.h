@@ -4,7 +4,7 @@
  * Ends:   a command returns its exit code: 0, 1 or 2, as in tool.h. */
 #pragma once
 #include "tools/cli/flags.h"
-#include "tools/cli/properties.h"
+#include "tools/cli/lists.h"
 #include "tools/cli/rows.h"
 #include <librdkafka/rdkafka.h>
 

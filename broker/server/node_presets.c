@@ -1,6 +1,7 @@
-#include "tools/node/node_presets.h"
+#include "broker/server/node_presets.h"
 #include "base/check.h"
 #include "base/ip.h"
+#include "base/properties.h"
 #include "broker/config/rows.h"
 #include "broker/peer/dial.h"
 #include "log/dir.h"
@@ -16,7 +17,9 @@ struct entry {
     uint16_t port;
 };
 struct finding {
-    struct tool *t;
+    struct io *io;
+    const struct config_world *world;
+    struct arena *arena;
     const struct node_source *from;
     struct properties file;
     struct node_presets *out;
@@ -25,28 +28,33 @@ struct finding {
     const char *protocol; /* for clients: PLAINTEXT or SASL_SSL */
 };
 
+static void fail(struct finding *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void fail(struct finding *f, const char *fmt, ...)
+{
+    char text[4096];
+    va_list args;
+
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    f->out->error.text = arena_str(f->arena, SLICE(text));
+}
+
 /* ---- the operator's settings ---- */
 
-static enum err world_read(void *arg, const char *path, struct bytes *to)
+static bool settings_file_read(struct finding *f, const char *path)
 {
-    return config_read_file(((struct tool *)arg)->io, path, to);
-}
+    const char *wrong;
+    struct bytes text;
 
-static const char *world_env(void *arg, const char *name)
-{
-    struct tool *t = arg;
-
-    return t->world->env(t->world->arg, name);
-}
-
-static void world_warn(void *arg, const char *line)
-{
-    tool_warn(arg, "%s", line);
-}
-
-struct config_world node_settings_world(struct tool *t)
-{
-    return (struct config_world){.env = world_env, .read = world_read, .warn = world_warn, .arg = t};
+    bytes_init(&text, io_heap(f->io));
+    enum err err = config_read_file(f->io, path, &text);
+    if (err)
+        fail(f, "%s can't be read: %s", path, err_text(err));
+    else if ((wrong = properties_parse(f->arena, bytes_slice(&text), &f->file)))
+        fail(f, "%s: %s", path, wrong);
+    bytes_drop(&text);
+    return !f->out->error.text;
 }
 
 static const char *given_text(const struct finding *f, enum config_id id)
@@ -55,26 +63,22 @@ static const char *given_text(const struct finding *f, enum config_id id)
     struct property p;
 
     for (int i = f->from->n_sets - 1; i >= 0; i--)
-        if (property_parse(&f->t->arena, f->from->sets[i], &p) && strcmp(p.name, name) == 0)
+        if (property_split(f->arena, f->from->sets[i], &p) && strcmp(p.name, name) == 0)
             return p.value;
-    for (int i = f->file.n - 1; i >= 0; i--)
-        if (strcmp(f->file.v[i].name, name) == 0)
-            return f->file.v[i].value;
-    return NULL;
+    return properties_get(&f->file, name);
 }
 
 /* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
  * which config_load() reports. */
 static const char *given(const struct finding *f, enum config_id id)
 {
-    const struct config_world world = node_settings_world(f->t);
     const char *text = given_text(f, id);
     struct slice value;
     char why[512];
 
-    if (!text || !config_expand(&world, SLICE(text), &f->t->arena, &value, why, sizeof(why)))
+    if (!text || !config_expand(f->world, SLICE(text), f->arena, &value, why, sizeof(why)))
         return NULL;
-    return config_normalize(config_row(id), value, &f->t->arena, why, sizeof(why));
+    return config_normalize(config_row(id), value, f->arena, why, sizeof(why));
 }
 
 static bool is_given(const struct finding *f, enum config_id id)
@@ -94,7 +98,7 @@ static void add(struct finding *f, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    f->out->v[f->out->n++] = arena_str(&f->t->arena, SLICE(text));
+    f->out->v[f->out->n++] = arena_str(f->arena, SLICE(text));
 }
 
 /* Reads a list of host, host:port or [v6]:port, separated by commas. */
@@ -112,19 +116,18 @@ static bool entries_read(struct finding *f, enum config_id id)
         if (host.len > 2 && host.p[0] == '[' && host.p[host.len - 1] == ']')
             host = slice_of(host.p + 1, host.len - 2);
         if (host.len == 0 || host.len > DIAL_HOST_MAX || e->port == 0 || memchr(host.p, '/', host.len)) {
-            tool_fail(
-                f->t,
-                "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
-                "there doesn't listen on %d; \"%.*s\" is neither",
-                config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
+            fail(f,
+                 "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
+                 "there doesn't listen on %d; \"%.*s\" is neither",
+                 config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
             return false;
         }
         if (++f->n == MACHINES_MAX) {
-            tool_fail(f->t, "%s can have at most %d machines; others join the cluster with cluster.join",
-                      config_row(id)->name, MACHINES_MAX - 1);
+            fail(f, "%s can have at most %d machines; others join the cluster with cluster.join",
+                 config_row(id)->name, MACHINES_MAX - 1);
             return false;
         }
-        e->host = arena_str(&f->t->arena, host);
+        e->host = arena_str(f->arena, host);
     }
     return true;
 }
@@ -156,7 +159,7 @@ static int place_by_name(const struct finding *f)
     char own[256];
     int place = 0, found = 0;
 
-    host_name(f->t->io, own, sizeof(own));
+    host_name(f->io, own, sizeof(own));
     for (int i = 0; i < f->n; i++)
         if (names_agree(own, f->v[i].host)) {
             place = i + 1;
@@ -175,10 +178,10 @@ static int place_by_address(const struct finding *f, const char **unknown)
         bool own = false;
         int n;
 
-        if (addr_find(f->t->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
+        if (addr_find(f->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
             *unknown = f->v[i].host;
         for (int j = 0; j < n; j++)
-            own |= is_own(f->t->io, &v[j]);
+            own |= is_own(f->io, &v[j]);
         if (own) {
             place = i + 1;
             found++;
@@ -195,7 +198,7 @@ static const char *metadata_directory(const struct finding *f)
     if (!dirs)
         dirs = given(f, C_log_dir);
     if (!dir && dirs)
-        dir = arena_str(&f->t->arena, slice_of(dirs, strcspn(dirs, ",")));
+        dir = arena_str(f->arena, slice_of(dirs, strcspn(dirs, ",")));
     return dir ? dir : f->from->data;
 }
 
@@ -205,10 +208,10 @@ static int32_t id_of_directory(const struct finding *f)
     const char *dir = metadata_directory(f);
     struct log_meta meta;
 
-    return dir && log_meta_read(f->t->io, dir, &meta) == E_OK ? meta.node_id : 0;
+    return dir && log_meta_read(f->io, dir, &meta) == E_OK ? meta.node_id : 0;
 }
 
-/* This node's id, which is its place in the list; 0 after tool_fail(). */
+/* This node's id, which is its place in the list; 0 after fail(). */
 static int32_t id_find(struct finding *f)
 {
     const char *text = given(f, C_node_id), *unknown = NULL, *list = given(f, C_cluster_nodes);
@@ -219,11 +222,10 @@ static int32_t id_find(struct finding *f)
     if (text) {
         id = atoi(text);
         if (id < 1 || id > f->n)
-            tool_fail(
-                f->t,
-                "node.id is the place of this machine in cluster.nodes: it must be from 1 to %d, not %s. "
-                "Machines that aren't in the list join with --join",
-                f->n, text);
+            fail(f,
+                 "node.id is the place of this machine in cluster.nodes: it must be from 1 to %d, not %s. "
+                 "Machines that aren't in the list join with --join",
+                 f->n, text);
         return id < 1 || id > f->n ? 0 : id;
     }
     id = f->n == 1 ? 1 : place_by_name(f);
@@ -234,27 +236,27 @@ static int32_t id_find(struct finding *f)
     if (id >= 1 && id <= f->n)
         return id;
     if (unknown)
-        tool_fail(
-            f->t,
-            "this machine isn't found in the list %s, and %s can't be resolved; --node-id N gives its place",
-            list, unknown);
+        fail(f,
+             "this machine isn't found in the list %s, and %s can't be resolved; --node-id N gives its place",
+             list, unknown);
     else
-        tool_fail(f->t,
-                  "this machine's name and addresses don't tell its place in the list %s; --node-id N does",
-                  list);
+        fail(f,
+             "this machine's name and addresses don't identify one entry of the list %s; --node-id N gives "
+             "its place",
+             list);
     if (unknown)
-        f->t->exit = EXIT_AGAIN;
+        f->out->error.temporary = true;
     return 0;
 }
 
 /* ---- presets ---- */
 
-static const char *at(struct tool *t, const char *host, unsigned port)
+static const char *host_port(struct finding *f, const char *host, unsigned port)
 {
-    return arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+    return arena_printf(f->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }
 
-static void add_copies(struct finding *f, int n)
+static void replication_add(struct finding *f, int n)
 {
     const int copies = n < 3 ? n : 3, needed = n < 2 ? n : 2;
 
@@ -265,9 +267,9 @@ static void add_copies(struct finding *f, int n)
     add(f, "share.coordinator.state.topic.min.isr=%d", needed);
 }
 
-static const char *at_ip(struct tool *t, const struct addr *a)
+static const char *ip_string(struct finding *f, const struct addr *a)
 {
-    char *text = arena_alloc(&t->arena, IP_TEXT_MAX);
+    char *text = arena_alloc(f->arena, IP_TEXT_MAX);
 
     ip_text(a->ip, text);
     return text;
@@ -282,8 +284,8 @@ static const char *public_address(struct finding *f)
     for (int i = 0; i < 2; i++) {
         struct addr to = {.port = CONTROLLER_PORT}, from;
 
-        if (ip_parse(SLICE(outside[i]), to.ip) && addr_from(f->t->io, &to, &from) == E_OK)
-            return at_ip(f->t, &from);
+        if (ip_parse(SLICE(outside[i]), to.ip) && addr_from(f->io, &to, &from) == E_OK)
+            return ip_string(f, &from);
     }
     return "localhost";
 }
@@ -302,9 +304,10 @@ static void alone(struct finding *f)
         (unsigned)f->from->port, controller);
     f->out->host = secure ? public_address(f) : "127.0.0.1";
     if (secure && !is_given(f, C_listeners))
-        add(f, "advertised.listeners=%s://%s", f->protocol, at(f->t, f->out->host, (unsigned)f->from->port));
+        add(f, "advertised.listeners=%s://%s", f->protocol,
+            host_port(f, f->out->host, (unsigned)f->from->port));
     add(f, "group.initial.rebalance.delay.ms=0"); /* as in the server.properties that comes with Kafka */
-    add_copies(f, 1);
+    replication_add(f, 1);
 }
 
 static bool cluster(struct finding *f)
@@ -318,14 +321,13 @@ static bool cluster(struct finding *f)
     self = &f->v[id - 1];
     f->out->place = id;
     if (f->from->port == self->port) {
-        tool_fail(f->t,
-                  "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
-                  self->port);
+        fail(f, "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
+             self->port);
         return false;
     }
     for (int i = 0; i < f->n; i++)
-        voters = arena_printf(&f->t->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
-                              at(f->t, f->v[i].host, f->v[i].port));
+        voters = arena_printf(f->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
+                              host_port(f, f->v[i].host, f->v[i].port));
     add(f, "process.roles=broker,controller");
     add(f, "node.id=%d", id);
     add(f, "controller.quorum.voters=%s", voters);
@@ -334,9 +336,9 @@ static bool cluster(struct finding *f)
     f->out->host = self->host;
     if (!is_given(f, C_listeners))
         add(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
-            at(f->t, self->host, (unsigned)f->from->port), at(f->t, self->host, self->port));
+            host_port(f, self->host, (unsigned)f->from->port), host_port(f, self->host, self->port));
     add(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
-    add_copies(f, f->n);
+    replication_add(f, f->n);
     return true;
 }
 
@@ -347,12 +349,12 @@ static const char *own_address(struct finding *f)
         struct addr to, from;
         int n;
 
-        if (addr_find(f->t->io, f->v[i].host, f->v[i].port, &to, 1, &n) == E_OK &&
-            addr_from(f->t->io, &to, &from) == E_OK)
-            return at_ip(f->t, &from);
+        if (addr_find(f->io, f->v[i].host, f->v[i].port, &to, 1, &n) == E_OK &&
+            addr_from(f->io, &to, &from) == E_OK)
+            return ip_string(f, &from);
     }
-    tool_fail(f->t, "cluster.join: %s can't be resolved", f->v[0].host);
-    f->t->exit = EXIT_AGAIN;
+    fail(f, "cluster.join: %s can't be resolved", f->v[0].host);
+    f->out->error.temporary = true;
     return NULL;
 }
 
@@ -363,12 +365,12 @@ static bool joins(struct finding *f)
     if (!entries_read(f, C_cluster_join))
         return false;
     if (!is_given(f, C_node_id) && !is_given(f, C_broker_id)) {
-        tool_fail(f->t, "a node that joins a cluster needs an id that no other node has: --node-id N");
+        fail(f, "a node that joins a cluster needs an id that no other node has: --node-id N");
         return false;
     }
     for (int i = 0; i < f->n; i++)
         servers =
-            arena_printf(&f->t->arena, "%s%s%s", servers, i ? "," : "", at(f->t, f->v[i].host, f->v[i].port));
+            arena_printf(f->arena, "%s%s%s", servers, i ? "," : "", host_port(f, f->v[i].host, f->v[i].port));
     add(f, "process.roles=broker");
     add(f, "controller.quorum.bootstrap.servers=%s", servers);
     add(f, "listeners=%s://:%u", f->protocol, (unsigned)f->from->port);
@@ -378,7 +380,7 @@ static bool joins(struct finding *f)
     own = own_address(f);
     f->out->host = own;
     if (own)
-        add(f, "advertised.listeners=%s://%s", f->protocol, at(f->t, own, (unsigned)f->from->port));
+        add(f, "advertised.listeners=%s://%s", f->protocol, host_port(f, own, (unsigned)f->from->port));
     return own != NULL;
 }
 
@@ -389,8 +391,8 @@ static void host_add(struct finding *f, const char **list, struct slice host)
     uint8_t ip[IP_BYTES];
 
     if (host.len)
-        *list = arena_printf(&f->t->arena, "%s,%s:%.*s", *list, ip_parse(host, ip) ? "IP" : "DNS",
-                             (int)host.len, (const char *)host.p);
+        *list = arena_printf(f->arena, "%s,%s:%.*s", *list, ip_parse(host, ip) ? "IP" : "DNS", (int)host.len,
+                             (const char *)host.p);
 }
 
 /* All names by which a client or another node may connect. */
@@ -400,7 +402,7 @@ static const char *own_hosts(struct finding *f)
     const char *list = "DNS:localhost,IP:127.0.0.1,IP:::1";
     char own[256];
 
-    host_name(f->t->io, own, sizeof(own));
+    host_name(f->io, own, sizeof(own));
     host_add(f, &list, SLICE(own));
     if (f->out->host)
         host_add(f, &list, SLICE(f->out->host));
@@ -416,15 +418,15 @@ static const char *own_hosts(struct finding *f)
     return list;
 }
 
-/* Settings that the operator writes count more than presets, and these would lock the nodes out. */
+/* Settings that the operator writes override presets, and these would lock the nodes out. */
 static bool super_users_fit(struct finding *f)
 {
     const char *users = given(f, C_super_users);
 
     if (!users || strstr(users, "User:" SECURED_NODE))
         return true;
-    tool_fail(f->t, "super.users: with secure=true it must also name User:" SECURED_NODE
-                    ", as whom the nodes log in to each other");
+    fail(f, "super.users: with secure=true it must also name User:" SECURED_NODE
+            ", the user that the nodes use to log in to each other");
     return false;
 }
 
@@ -432,13 +434,16 @@ static bool secure(struct finding *f)
 {
     const char *dir = metadata_directory(f);
     const bool creates = f->out->kind == NODE_ALONE || (f->out->kind == NODE_CLUSTER && f->out->place == 1);
-    const struct secured_node node = {.dir = dir ? dir : config_row(C_log_dir)->preset,
+    const struct secured_node node = {.io = f->io,
+                                      .arena = f->arena,
+                                      .error = &f->out->error,
+                                      .dir = dir ? dir : config_row(C_log_dir)->preset,
                                       .creator = creates ? NULL : f->v[0].host,
                                       .hosts = own_hosts(f),
                                       .writes = f->from->starts};
     struct secured *s = &f->out->secured;
 
-    if (!super_users_fit(f) || !secured_find(f->t, &node, s))
+    if (!super_users_fit(f) || !secured_find(&node, s))
         return false;
     for (int i = 0; i < s->n; i++)
         f->out->v[f->out->n++] = s->v[i];
@@ -467,12 +472,13 @@ static bool presets_add(struct finding *f)
     }
 }
 
-bool node_presets_find(struct tool *t, const struct node_source *from, struct node_presets *out)
+bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
+                       const struct node_source *from, struct node_presets *out)
 {
-    struct finding f = {.t = t, .from = from, .out = out};
+    struct finding f = {.io = io, .world = world, .arena = arena, .from = from, .out = out};
 
     *out = (struct node_presets){.kind = NODE_GIVEN};
-    if (from->path && !tool_properties(t, from->path, &f.file))
+    if (from->path && !settings_file_read(&f, from->path))
         return false;
     if (is_given(&f, C_cluster_nodes))
         out->kind = NODE_CLUSTER;
@@ -481,12 +487,10 @@ bool node_presets_find(struct tool *t, const struct node_source *from, struct no
     else if (from->data || (from->path && !is_given(&f, C_process_roles)))
         out->kind = NODE_ALONE;
     if (out->kind == NODE_GIVEN && wants_security(&f))
-        tool_fail(
-            t,
-            "secure=true belongs to a node whose listeners follow from it: leave out process.roles, or set "
-            "listeners, ssl.* and sasl.* instead");
+        fail(&f, "secure=true chooses the listeners itself: leave out process.roles, or set "
+                 "listeners, ssl.* and sasl.* instead");
     if (out->kind == NODE_GIVEN)
-        return !t->ended;
+        return !out->error.text;
     f.protocol = wants_security(&f) ? "SASL_SSL" : "PLAINTEXT";
     add(&f, "controller.listener.names=CONTROLLER");
     if (from->data)

@@ -1,20 +1,12 @@
-#include "tools/cli/properties.h"
-#include "broker/config/rows.h"
+#include "tools/cli/lists.h"
+#include "base/text.h"
 #include <stdlib.h>
-
-static struct slice trimmed(const char *p, size_t len)
-{
-    return slice_trim(slice_of(p, len));
-}
 
 bool property_parse(struct arena *a, const char *text, struct property *out)
 {
-    const char *equals = strchr(text, '=');
-
-    if (!equals)
+    if (!property_split(a, text, out))
         return false;
-    out->name = arena_str(a, trimmed(text, (size_t)(equals - text)));
-    out->value = arena_str(a, trimmed(equals + 1, strlen(equals + 1)));
+    out->value = arena_str(a, slice_trim(SLICE(out->value)));
     return true;
 }
 
@@ -39,18 +31,20 @@ static void brackets_off(struct arena *a, struct property *p)
 
 bool properties_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why)
 {
-    *out = (struct properties){.v = arena_alloc(a, (strlen(text) / 2 + 1) * sizeof(*out->v))};
+    *out = (struct properties){0};
     while (*text) {
         size_t len = element_len(text);
         char *one = arena_str(a, slice_of(text, len));
+        struct property p;
 
-        if (!property_parse(a, one, &out->v[out->n])) {
+        if (!property_parse(a, one, &p)) {
             bytes_printf(why, "--add-config takes name=value, not \"%s\"", one);
             if (out->n)
-                bytes_printf(why, " (a value with commas stands in brackets: name=[a,b])");
+                bytes_printf(why, " (put a value with commas in brackets: name=[a,b])");
             return false;
         }
-        brackets_off(a, &out->v[out->n++]);
+        brackets_off(a, &p);
+        *vector_add(a, out) = p;
         text += len + (text[len] == ',');
     }
     return true;
@@ -58,13 +52,13 @@ bool properties_inline(struct arena *a, const char *text, struct properties *out
 
 void properties_names(struct arena *a, const char *text, struct properties *out)
 {
-    *out = (struct properties){.v = arena_alloc(a, (strlen(text) + 1) * sizeof(*out->v))};
+    *out = (struct properties){0};
     while (*text) {
         size_t len = strcspn(text, ",");
-        struct slice name = trimmed(text, len);
+        struct slice name = slice_trim(slice_of(text, len));
 
         if (name.len)
-            out->v[out->n++].name = arena_str(a, name);
+            vector_add(a, out)->name = arena_str(a, name);
         text += len + (text[len] == ',');
     }
 }
@@ -86,29 +80,4 @@ bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out,
             return false;
         text = end + 1;
     }
-}
-
-struct reading {
-    struct arena *arena;
-    struct properties *out;
-};
-
-static void property_add(void *arg, int line, struct slice name, struct slice value)
-{
-    const struct reading *r = arg;
-
-    r->out->v[r->out->n++] =
-        (struct property){.name = arena_str(r->arena, name), .value = arena_str(r->arena, value)};
-}
-
-const char *properties_file(struct arena *a, struct slice text, struct properties *out)
-{
-    struct reading r = {.arena = a, .out = out};
-    size_t lines = 1;
-    char why[128];
-
-    for (size_t i = 0; i < text.len; i++)
-        lines += text.p[i] == '\n' || text.p[i] == '\r';
-    *out = (struct properties){.v = arena_alloc(a, lines * sizeof(*out->v))};
-    return config_properties(text, a, property_add, &r, why, sizeof(why)) ? NULL : arena_str(a, SLICE(why));
 }

@@ -1,10 +1,10 @@
 /* Settings that a node gets if its operator hasn't set them. They follow from cluster.nodes or cluster.join. Without these and
  * without process.roles, the node is a single node on 127.0.0.1.
  * Loop:   the main thread, before any loop; it may ask a name server.
- * Memory: from t->arena. */
+ * Memory: from the arena. */
 #pragma once
 #include "broker/config/config.h"
-#include "tools/node/secured.h"
+#include "broker/server/secured.h"
 
 enum { NODE_PORT = 9092 }; /* for clients */
 
@@ -29,8 +29,8 @@ struct node_presets {
     int place;              /* in cluster.nodes, from 1 on */
     const char *host;       /* the advertised host, if the presets set it */
     struct secured secured; /* with secure=true; else empty */
+    struct presets_error error;
 };
-/* false after tool_fail(). */
-bool node_presets_find(struct tool *t, const struct node_source *from, struct node_presets *out);
-/* Where the settings of a node find ${env:…} and ${file:…}, and where their warnings go. */
-struct config_world node_settings_world(struct tool *t);
+/* `world` resolves ${env:…} and ${file:…}. false: out->error says why. */
+bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
+                       const struct node_source *from, struct node_presets *out);

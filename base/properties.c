@@ -1,14 +1,7 @@
-/* Parses files in the format of java.util.Properties, and replaces ${env:NAME} and ${file:PATH:KEY} in values.
- *
- *   line       a comment if it begins with # or !; continues in the next line if it ends with an odd number
- *              of \; the next line's indentation is dropped
- *   name       up to the first =, : or white space without a \ before it
- *   value      after white space and one = or : ; white space at its end is kept
- *   escapes    \t \n \r \f \uXXXX; \ before any other character is dropped */
+#include "base/properties.h"
+#include "base/text.h"
 #include "base/utf8.h"
-#include "broker/config/rows.h"
 #include <ctype.h>
-#include <stdio.h>
 
 static bool is_blank(uint8_t c)
 {
@@ -32,7 +25,7 @@ static bool next_line(struct slice *rest, struct slice *line)
     return true;
 }
 
-static bool goes_on(struct slice line)
+static bool is_continued(struct slice line)
 {
     size_t n = 0;
 
@@ -106,14 +99,14 @@ static void split(struct slice line, struct slice *name, struct slice *value)
     *value = slice_of(line.p + from, line.len - from);
 }
 
-bool config_properties(struct slice text, struct arena *a, config_pair_cb each, void *arg, char *why,
-                       size_t room)
+const char *properties_parse(struct arena *a, struct slice text, struct properties *out)
 {
     static const char mark[] = "\xef\xbb\xbf"; /* a byte order mark, which some editors write */
     bool marked = text.len >= 3 && memcmp(text.p, mark, 3) == 0;
     struct slice rest = marked ? slice_of(text.p + 3, text.len - 3) : text, line, name, value;
     int number = 0;
 
+    *out = (struct properties){0};
     while (next_line(&rest, &line)) {
         int first = ++number;
         struct bytes whole;
@@ -123,7 +116,7 @@ bool config_properties(struct slice text, struct arena *a, config_pair_cb each, 
         if (line.len == 0 || line.p[0] == '#' || line.p[0] == '!')
             continue;
         bytes_init(&whole, a->heap);
-        while (goes_on(line)) {
+        while (is_continued(line)) {
             bytes_add(&whole, line.p, line.len - 1);
             if (!next_line(&rest, &line)) {
                 line = SLICE("");
@@ -137,97 +130,27 @@ bool config_properties(struct slice text, struct arena *a, config_pair_cb each, 
         line = arena_copy(a, bytes_slice(&whole));
         bytes_drop(&whole);
         split(line, &name, &value);
-        if (!unescape(&name) || !unescape(&value)) {
-            snprintf(why, room, "line %d: \\u must be followed by four hexadecimal digits", first);
-            return false;
-        }
-        each(arg, first, name, value);
+        if (!unescape(&name) || !unescape(&value))
+            return arena_printf(a, "line %d: \\u must be followed by four hexadecimal digits", first);
+        *vector_add(a, out) = (struct property){arena_str(a, name), arena_str(a, value), first};
     }
-    return true;
+    return NULL;
 }
 
-struct wanted {
-    struct slice key;
-    struct slice found;
-};
-
-static void look_for(void *arg, int line, struct slice name, struct slice value)
+const char *properties_get(const struct properties *p, const char *name)
 {
-    struct wanted *w = arg;
-
-    if (slice_eq(name, w->key))
-        w->found = value;
+    for (int i = p->n - 1; i >= 0; i--)
+        if (strcmp(p->v[i].name, name) == 0)
+            return p->v[i].value;
+    return NULL;
 }
 
-static bool from_file(const struct config_world *w, struct slice what, struct arena *a, struct slice *out,
-                      char *why, size_t room)
+bool property_split(struct arena *a, const char *text, struct property *out)
 {
-    size_t at = what.len;
-    struct wanted wanted;
-    struct bytes text;
-    char *path;
-    enum err err;
+    const char *equals = strchr(text, '=');
 
-    while (at > 0 && what.p[at - 1] != ':')
-        at--;
-    if (at < 2) {
-        snprintf(why, room, "${file:…} needs a path and a key");
-        return false;
-    }
-    wanted = (struct wanted){.key = slice_of(what.p + at, what.len - at)};
-    path = arena_str(a, slice_of(what.p, at - 1));
-    bytes_init(&text, a->heap);
-    err = w->read(w->arg, path, &text);
-    if (err)
-        snprintf(why, room, "%s: %s", path, err_text(err));
-    else if (config_properties(bytes_slice(&text), a, look_for, &wanted, why, room) && !wanted.found.p)
-        snprintf(why, room, "%s has no key %.*s", path, (int)wanted.key.len, (char *)wanted.key.p);
-    bytes_drop(&text);
-    *out = wanted.found;
-    return wanted.found.p != NULL;
-}
-
-static bool from_env(const struct config_world *w, struct slice name, struct arena *a, struct slice *out,
-                     char *why, size_t room)
-{
-    const char *text = arena_str(a, name), *value = w->env(w->arg, text);
-
-    if (!value) {
-        snprintf(why, room, "the environment has no %s", text);
-        return false;
-    }
-    *out = SLICE(value);
-    return true;
-}
-
-bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
-                   char *why, size_t room)
-{
-    struct bytes all;
-    bool ok = true;
-    size_t i = 0;
-
-    bytes_init(&all, a->heap);
-    while (ok && i < in.len) {
-        struct slice rest = slice_of(in.p + i, in.len - i), value = SLICE("");
-        uint8_t *end = memchr(rest.p, '}', rest.len);
-        bool env = end && rest.len > 6 && memcmp(rest.p, "${env:", 6) == 0;
-        bool file = end && rest.len > 7 && memcmp(rest.p, "${file:", 7) == 0;
-
-        if (!env && !file) {
-            bytes_add(&all, rest.p, 1);
-            i++;
-            continue;
-        }
-        rest.len = (size_t)(end - rest.p);
-        i += rest.len + 1;
-        ok = env ? from_env(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, room)
-                 : from_file(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, room);
-        bytes_add(&all, value.p, value.len);
-    }
-    *out = ok ? arena_copy(a, bytes_slice(&all)) : SLICE_NULL;
-    if (ok && !out->p)
-        *out = SLICE("");
-    bytes_drop(&all);
-    return ok;
+    if (equals)
+        *out = (struct property){.name = arena_str(a, slice_trim(slice_of(text, (size_t)(equals - text)))),
+                                 .value = arena_str(a, SLICE(equals + 1))};
+    return equals != NULL;
 }

@@ -1,15 +1,8 @@
 /* Settings that follow from cluster.nodes or cluster.join. The tests run on node 1 of the simulator, which has the name node1 and the
  * address 10.0.0.1. */
+#include "broker/server/node_presets.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
-#include "tools/node/node_presets.h"
-#include <stdio.h>
-
-static void swallow(void *arg, int fd, struct slice bytes)
-{
-    (void)fd;
-    snprintf(arg, 400, "%.*s", (int)bytes.len, (const char *)bytes.p);
-}
 
 static const char *true_and_a_blank(void *arg, const char *name)
 {
@@ -21,31 +14,31 @@ struct trial {
     const char *sets[3];
     const char *wanted; /* one of the expected presets; NULL: an error is expected */
     const char *said;   /* a part of the expected error message */
-    int exit;
+    bool temporary;
 };
 
 static void run(struct loop *loop, void *arg)
 {
     const struct trial *x = arg;
-    char said[400] = "";
-    const struct tool_world world = {.write = swallow, .env = true_and_a_blank, .arg = said};
+    const struct config_world world = {.env = true_and_a_blank};
     struct node_source from = {.sets = x->sets, .data = "data", .port = NODE_PORT};
     struct node_presets out;
-    struct tool t;
+    struct arena arena;
     bool found, has = false;
 
     (void)loop;
-    tool_init(&t, x->io, &world);
+    arena_init(&arena, io_heap(x->io), SIZE_MAX);
     while (from.n_sets < 3 && x->sets[from.n_sets])
         from.n_sets++;
-    found = node_presets_find(&t, &from, &out);
+    found = node_presets_find(x->io, &world, &arena, &from, &out);
+    const char *said = found ? "" : out.error.text;
     for (int i = 0; found && i < out.n; i++)
         has |= x->wanted && strcmp(out.v[i], x->wanted) == 0;
     if (found != (x->wanted != NULL) || (found && !has) || (x->said && !strstr(said, x->said)))
         test_fail(__FILE__, __LINE__, "%s: wanted %s, it said: %s", x->sets[0],
                   x->wanted ? x->wanted : "none", said);
-    CHECK_EQ(t.exit, x->exit);
-    tool_end(&t);
+    CHECK_EQ(out.error.temporary, x->temporary);
+    arena_drop(&arena);
 }
 
 static void all(struct trial *v, int n)
@@ -77,18 +70,16 @@ TEST(node_presets, machine_finds_its_place)
     all(v, sizeof(v) / sizeof(*v));
 }
 
-/* If a machine can't find itself in the list, the error message names --node-id. If a host name can't be resolved, the exit code tells a
- * service manager to try again later. */
+/* If a machine can't find itself in the list, the error message names --node-id. If a host name can't be resolved, the error is
+ * temporary, so that a service manager tries again later. */
 TEST(node_presets, unknown_place_needs_an_id)
 {
     struct trial v[] = {
-        {.sets = {"cluster.nodes=127.0.0.1:1,127.0.0.1:2"}, .said = "--node-id N does", .exit = EXIT_FAILED},
-        {.sets = {"cluster.nodes=10.0.0.2,nowhere"}, .said = "nowhere can't be resolved", .exit = EXIT_AGAIN},
-        {.sets = {"cluster.nodes=node1,node2", "node.id=3"}, .said = "from 1 to 2", .exit = EXIT_FAILED},
-        {.sets = {"cluster.nodes=node1:9092,node2"},
-         .said = "a port is the controller's",
-         .exit = EXIT_FAILED},
-        {.sets = {"cluster.join=node2"}, .said = "--node-id N", .exit = EXIT_FAILED},
+        {.sets = {"cluster.nodes=127.0.0.1:1,127.0.0.1:2"}, .said = "--node-id N gives its place"},
+        {.sets = {"cluster.nodes=10.0.0.2,nowhere"}, .said = "nowhere can't be resolved", .temporary = true},
+        {.sets = {"cluster.nodes=node1,node2", "node.id=3"}, .said = "from 1 to 2"},
+        {.sets = {"cluster.nodes=node1:9092,node2"}, .said = "a port is the controller's"},
+        {.sets = {"cluster.join=node2"}, .said = "--node-id N"},
     };
 
     all(v, sizeof(v) / sizeof(*v));
@@ -131,8 +122,8 @@ TEST(node_presets, secure_node_asks_for_a_login)
          .wanted = "advertised.listeners=SASL_SSL://node1:9092,CONTROLLER://node1:9093"},
         {.sets = {"secure=true", "cluster.nodes=node2,node1"},
          .said = "node2 creates the file",
-         .exit = EXIT_AGAIN},
-        {.sets = {"secure=true", "super.users=User:alice"}, .said = "User:weir-node", .exit = EXIT_FAILED},
+         .temporary = true},
+        {.sets = {"secure=true", "super.users=User:alice"}, .said = "User:weir-node"},
         {.sets = {"secure=false"}, .wanted = "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:0"},
     };
 

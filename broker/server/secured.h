@@ -7,14 +7,23 @@
  * The rest follows from the authority at each start: a certificate for the names that the machine has then, and the password by
  * which nodes know each other. So a machine may change its address, and there is nothing to renew.
  * Loop:   the main thread, before any loop.
- * Memory: from t->arena. */
+ * Memory: from the arena. */
 #pragma once
-#include "tools/cli/tool.h"
+#include "base/io.h"
 
 #define SECURED_ADMIN "admin"
-#define SECURED_NODE  "weir-node" /* as whom nodes log in to each other */
+#define SECURED_NODE  "weir-node" /* the user that nodes use to log in to each other */
+
+/* Why a node's presets can't be found. */
+struct presets_error {
+    const char *text; /* a sentence for the operator; NULL: no error */
+    bool temporary;   /* a later start may succeed with the same settings */
+};
 
 struct secured_node {
+    struct io *io;
+    struct arena *arena;
+    struct presets_error *error;
     const char *dir;     /* of the metadata */
     const char *creator; /* the machine that creates the cluster's authority; NULL: this one */
     const char *hosts;   /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
@@ -26,5 +35,5 @@ struct secured {
     const char *client;   /* the path of client.properties */
     const char *password; /* of the user admin */
 };
-/* false after tool_fail(). */
-bool secured_find(struct tool *t, const struct secured_node *node, struct secured *out);
+/* false: node->error says why. */
+bool secured_find(const struct secured_node *node, struct secured *out);

@@ -1,0 +1,80 @@
+/* Replaces ${env:NAME} and ${file:PATH:KEY} in the values of settings. */
+#include "base/properties.h"
+#include "broker/config/rows.h"
+#include <stdio.h>
+
+static bool from_file(const struct config_world *w, struct slice what, struct arena *a, struct slice *out,
+                      char *why, size_t room)
+{
+    size_t at = what.len;
+    const char *key, *fault, *value = NULL;
+    struct properties file;
+    struct bytes text;
+    char *path;
+    enum err err;
+
+    while (at > 0 && what.p[at - 1] != ':')
+        at--;
+    if (at < 2) {
+        snprintf(why, room, "${file:…} needs a path and a key");
+        return false;
+    }
+    key = arena_str(a, slice_of(what.p + at, what.len - at));
+    path = arena_str(a, slice_of(what.p, at - 1));
+    bytes_init(&text, a->heap);
+    err = w->read(w->arg, path, &text);
+    if (err)
+        snprintf(why, room, "%s: %s", path, err_text(err));
+    else if ((fault = properties_parse(a, bytes_slice(&text), &file)))
+        snprintf(why, room, "%s", fault);
+    else if (!(value = properties_get(&file, key)))
+        snprintf(why, room, "%s has no key %s", path, key);
+    bytes_drop(&text);
+    *out = value ? SLICE(value) : SLICE_NULL;
+    return value != NULL;
+}
+
+static bool from_env(const struct config_world *w, struct slice name, struct arena *a, struct slice *out,
+                     char *why, size_t room)
+{
+    const char *text = arena_str(a, name), *value = w->env(w->arg, text);
+
+    if (!value) {
+        snprintf(why, room, "the environment has no %s", text);
+        return false;
+    }
+    *out = SLICE(value);
+    return true;
+}
+
+bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
+                   char *why, size_t room)
+{
+    struct bytes all;
+    bool ok = true;
+    size_t i = 0;
+
+    bytes_init(&all, a->heap);
+    while (ok && i < in.len) {
+        struct slice rest = slice_of(in.p + i, in.len - i), value = SLICE("");
+        uint8_t *end = memchr(rest.p, '}', rest.len);
+        bool env = end && rest.len > 6 && memcmp(rest.p, "${env:", 6) == 0;
+        bool file = end && rest.len > 7 && memcmp(rest.p, "${file:", 7) == 0;
+
+        if (!env && !file) {
+            bytes_add(&all, rest.p, 1);
+            i++;
+            continue;
+        }
+        rest.len = (size_t)(end - rest.p);
+        i += rest.len + 1;
+        ok = env ? from_env(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, room)
+                 : from_file(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, room);
+        bytes_add(&all, value.p, value.len);
+    }
+    *out = ok ? arena_copy(a, bytes_slice(&all)) : SLICE_NULL;
+    if (ok && !out->p)
+        *out = SLICE("");
+    bytes_drop(&all);
+    return ok;
+}

@@ -1,0 +1,193 @@
+#include "broker/server/secured.h"
+#include "base/crypto.h"
+#include "broker/config/rows.h"
+#include "log/dir.h"
+#include "log/whole_file.h"
+#include <stdio.h>
+
+enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
+
+#define AUTHORITY      "authority.pem"
+#define CLIENT         "client.properties"
+#define ADMIN_IS_PLAIN "The user " SECURED_ADMIN " logs in by PLAIN"
+#define PLAIN          "org.apache.kafka.common.security.plain.PlainLoginModule"
+#define SCRAM          "org.apache.kafka.common.security.scram.ScramLoginModule"
+
+static bool file_error(const struct secured_node *node, const char *name, enum err err)
+{
+    node->error->text =
+        arena_printf(node->arena, "%s/%s can't be read or written: %s%s", node->dir, name, err_text(err),
+                     err == E_ACCESS ? ". It must belong to the user that runs this node" : "");
+    return false;
+}
+
+static bool write_private(const struct secured_node *node, const char *name, struct slice text)
+{
+    enum err err = log_dir_make(node->io, node->dir);
+
+    if (!err)
+        err = whole_file_replace_private(node->io, node->dir, name, text);
+    return !err || file_error(node, name, err);
+}
+
+/* A new cluster begins with the user admin in its metadata. One that has data already can't get a user before it runs, so there the
+ * settings of its nodes name the user, for the mechanism PLAIN. The authority's file says so, because all nodes have it. */
+static void authority_make(const struct secured_node *node, struct bytes *to)
+{
+    struct log_meta meta;
+
+    bytes_printf(
+        to,
+        "The certificate authority of a cluster of weir. All its nodes have this file. Whoever has it may do "
+        "everything.\n");
+    if (log_meta_read(node->io, node->dir, &meta) != E_NOENT)
+        bytes_printf(to, ADMIN_IS_PLAIN ", because there was data before this file.\n");
+    authority_create("weir authority", io_wall_ms(node->io) / 1000, to);
+}
+
+static bool authority_read(const struct secured_node *node, struct bytes *to)
+{
+    const char *path = arena_printf(node->arena, "%s/" AUTHORITY, node->dir);
+    enum err err = whole_file_read(node->io, path, FILE_MAX, to);
+
+    if (err && err != E_NOENT)
+        return file_error(node, AUTHORITY, err);
+    if (!err)
+        return true;
+    if (node->creator) {
+        node->error->text = arena_printf(
+            node->arena,
+            "the nodes of a secure cluster share one certificate authority, and this machine has no %s yet. "
+            "%s creates the file when it starts: copy it from there to the same place here, readable for "
+            "this node's user alone",
+            path, node->creator);
+        node->error->temporary = true;
+        return false;
+    }
+    authority_make(node, to);
+    return !node->writes || write_private(node, AUTHORITY, bytes_slice(to));
+}
+
+/* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
+static const char *password_of(struct arena *a, struct slice authority, const char *user)
+{
+    uint8_t secret[DIGEST_MAX];
+    char *text = arena_alloc(a, 2 * PASSWORD_BYTES + 1);
+
+    if (!authority_secret(authority, user, secret))
+        return NULL;
+    for (int i = 0; i < PASSWORD_BYTES; i++)
+        (void)snprintf(text + 2 * i, 3, "%02x", secret[i]);
+    return text;
+}
+
+/* Text of several lines as one value of a properties file. */
+static void value_add(struct bytes *to, struct slice text)
+{
+    struct slice line;
+
+    while (slice_cut(&text, '\n', &line) && line.len) {
+        bytes_add(to, line.p, line.len);
+        if (text.p && text.len)
+            bytes_printf(to, "\\n\\\n");
+    }
+    bytes_printf(to, "\n");
+}
+
+/* Writes client.properties if it is missing. An existing file isn't changed, because somebody may have edited it. */
+static bool client_write(const struct secured_node *node, const struct secured *s, bool scram,
+                         struct slice certificate)
+{
+    struct bytes text;
+    struct file *had;
+    enum err err = file_open(node->io, s->client, 0, &had);
+    bool ok;
+
+    if (!err)
+        file_unref(had);
+    if (err != E_NOENT || !node->writes)
+        return !err || err == E_NOENT || file_error(node, CLIENT, err);
+    bytes_init(&text, io_heap(node->io));
+    bytes_printf(&text,
+                 "# How the user " SECURED_ADMIN
+                 " connects, for --command-config. Whoever has this file may do "
+                 "everything.\n"
+                 "security.protocol=SASL_SSL\n"
+                 "sasl.mechanism=%s\n"
+                 "sasl.jaas.config=%s required username=\"" SECURED_ADMIN "\" password=\"%s\";\n"
+                 "ssl.truststore.type=PEM\n"
+                 "ssl.truststore.certificates=",
+                 scram ? "SCRAM-SHA-512" : "PLAIN", scram ? SCRAM : PLAIN, s->password);
+    value_add(&text, certificate);
+    ok = write_private(node, CLIENT, bytes_slice(&text));
+    bytes_drop(&text);
+    return ok;
+}
+
+static void add(struct arena *a, struct secured *out, const char *name, const char *value)
+{
+    out->v[out->n++] = arena_printf(a, "%s=%s", name, value);
+}
+
+static const char *text_of(struct arena *a, const struct bytes *b)
+{
+    return arena_str(a, bytes_slice(b));
+}
+
+static void settings_add(struct arena *a, struct secured *out, const char *node_password, bool scram)
+{
+    const char *admin = scram ? "" : arena_printf(a, " user_" SECURED_ADMIN "=\"%s\"", out->password);
+
+    add(a, out, "listener.security.protocol.map",
+        "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL");
+    add(a, out, "sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN");
+    add(a, out, "sasl.mechanism.inter.broker.protocol", "PLAIN");
+    add(a, out, "sasl.mechanism.controller.protocol", "PLAIN");
+    add(a, out, "sasl.jaas.config",
+        arena_printf(a,
+                     PLAIN " required username=\"" SECURED_NODE "\" password=\"%s\" user_" SECURED_NODE
+                           "=\"%s\"%s;",
+                     node_password, node_password, admin));
+    add(a, out, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    add(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
+}
+
+bool secured_find(const struct secured_node *node, struct secured *out)
+{
+    struct bytes authority, key, certificate, trusted;
+    const char *node_password;
+    bool ok, scram;
+
+    *out = (struct secured){.client = arena_printf(node->arena, "%s/" CLIENT, node->dir)};
+    bytes_init(&authority, io_heap(node->io));
+    bytes_init(&key, io_heap(node->io));
+    bytes_init(&certificate, io_heap(node->io));
+    bytes_init(&trusted, io_heap(node->io));
+    ok = authority_read(node, &authority);
+    if (ok && !(authority_certificate(bytes_slice(&authority), &trusted) &&
+                authority_issue(bytes_slice(&authority), SECURED_NODE, node->hosts,
+                                io_wall_ms(node->io) / 1000, &key, &certificate))) {
+        node->error->text = arena_printf(
+            node->arena,
+            "%s/" AUTHORITY " can't issue a certificate for %s: the file is damaged, or a name is invalid",
+            node->dir, node->hosts);
+        ok = false;
+    }
+    if (ok) {
+        out->password = password_of(node->arena, bytes_slice(&authority), SECURED_ADMIN);
+        node_password = password_of(node->arena, bytes_slice(&authority), SECURED_NODE);
+        scram = !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
+        ok = client_write(node, out, scram, bytes_slice(&trusted));
+    }
+    if (ok) {
+        add(node->arena, out, "ssl.keystore.key", text_of(node->arena, &key));
+        add(node->arena, out, "ssl.keystore.certificate.chain", text_of(node->arena, &certificate));
+        add(node->arena, out, "ssl.truststore.certificates", text_of(node->arena, &trusted));
+        settings_add(node->arena, out, node_password, scram);
+    }
+    bytes_drop(&authority);
+    bytes_drop(&key);
+    bytes_drop(&certificate);
+    bytes_drop(&trusted);
+    return ok;
+}

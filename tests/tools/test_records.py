@@ -37,7 +37,7 @@ def test_lines_become_records_and_keys_go_to_the_partitions_that_java_chooses(no
         partitions[key] = int(partition.removeprefix("Partition:"))
     assert partitions == {key: murmur2(key.encode()) % 5 for key in keys}
     assert node.weir(f"consume --topic p --partition {partitions['key0']} --offset 0 --max-messages 1").stdout == "vkey0\n"
-    assert "--group or --partition" in node.weir("consume --topic p --group g --partition 0", code=2).stderr
+    assert "--group can't be combined with --partition" in node.weir("consume --topic p --group g --partition 0", code=2).stderr
     assert "no key.separator" in node.weir("produce --topic p --property parse.key=true", input="bad\n", code=1).stderr
 
 

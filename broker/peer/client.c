@@ -404,7 +404,6 @@ static void client_free(struct client *c)
     client_forget_leaders(c);
     map_drop(&c->topics);
     arena_drop(&c->metadata_arena);
-    arena_drop(&c->arena);
     timer_stop(&c->timer);
     stream_buffers_drop(&c->tls_buffers);
     client_security_unref(c->o.security);
@@ -432,12 +431,6 @@ static void client_work(struct msg *msg)
         call_route(c, container_of(fresh.next, struct client_call, link));
     if (c->metadata_wanted)
         metadata_send(c);
-    if (c->n_asked == 0 && c->next && !c->closing) {
-        void (*next)(void *arg) = c->next;
-
-        c->next = NULL;
-        next(c->next_arg);
-    }
 }
 
 void client_peer_idle(struct client *c)
@@ -455,57 +448,16 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg)
     work_post(c);
 }
 
-/* ---- Tools ---- */
-
-struct arena *client_arena(struct client *c)
-{
-    return &c->arena;
-}
+/* ---- For error messages ---- */
 
 const char *client_bootstrap(const struct client *c)
 {
     return c->bootstrap_text;
 }
 
-void *client_in(struct client *c, int16_t api_key)
-{
-    const struct proto_api *api = proto_api(api_key);
-
-    ASSERT(api);
-    return proto_new(api->request, &c->arena, 1);
-}
-
 const char *client_why(const struct client *c)
 {
     return c->why;
-}
-
-static void asked_done(struct client_call *call)
-{
-    struct client *c = call->client;
-
-    ASSERT(c->n_asked > 0);
-    c->n_asked--;
-    work_post(c);
-}
-
-struct client_call *client_ask(struct client *c, struct client_route to, int16_t api_key, const void *in)
-{
-    struct client_call *call = arena_alloc(&c->arena, sizeof(*call));
-
-    client_call_init(call, api_key, to, in, &c->arena);
-    call->done = asked_done;
-    c->n_asked++;
-    client_send_portions(c, call);
-    return call;
-}
-
-void client_then(struct client *c, void (*next)(void *arg), void *arg)
-{
-    ASSERT(!c->next);
-    c->next = next;
-    c->next_arg = arg;
-    work_post(c);
 }
 
 /* ---- Start ---- */
@@ -581,7 +533,6 @@ enum err client_new(const struct client_options *options, struct client **out)
     c->controller = -1;
     c->closed = closed_unseen;
     arena_init(&c->metadata_arena, h, SIZE_MAX);
-    arena_init(&c->arena, h, SIZE_MAX);
     map_init(&c->topics, h, seed);
     if (!bootstrap_parse(peer_new(c, -1), c->bootstrap_text) && options->bootstrap) {
         client_free(c);

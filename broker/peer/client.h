@@ -12,27 +12,7 @@
  *         E_TLS, or an error of SASL (client_why() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
  *         common version, or none that can express the request); E_UNKNOWN_TOPIC_OR_PARTITION or
  *         E_BROKER_NOT_AVAILABLE (no such target); E_CANCELED (client_close()); E_MESSAGE_TOO_LARGE (the
- *         response exceeds its limit; it is dropped, and the connection goes on).
- *
- * A tool is a chain of steps. Each step sends its requests in parallel and names the step that runs when all
- * have their response.
- *
- *     static void list(void *arg)
- *     {
- *         struct topics_tool *t = arg;
- *         struct MetadataRequest *in = client_in(t->client, API_Metadata);
- *
- *         in->topics.n = -1;
- *         t->metadata = client_ask(t->client, client_any(), API_Metadata, in);
- *         client_then(t->client, print, t);
- *     }
- *
- *     static void print(void *arg)
- *     {
- *         struct topics_tool *t = arg;
- *         const struct MetadataResponse *m = t->metadata->out; // NULL when t->metadata->err
- *         …
- *     } */
+ *         response exceeds its limit; it is dropped, and the connection goes on). */
 #pragma once
 #include "base/io.h"
 #include "broker/node/host_lookup.h"
@@ -169,13 +149,6 @@ const struct ApiVersionsResponse *client_call_versions(const struct client_call 
  * Metadata again. */
 void client_forget_leaders(struct client *c);
 
-/* For tools: memory from the client's own arena, valid until it is closed. */
-struct arena *client_arena(struct client *c);
-void *client_in(struct client *c, int16_t api_key); /* a request with defaults */
-/* Sends with client_send_portions(). */
-struct client_call *client_ask(struct client *c, struct client_route route, int16_t api_key, const void *in);
-/* Runs `next` when all calls of client_ask() have ended. */
-void client_then(struct client *c, void (*next)(void *arg), void *arg);
 const char *client_bootstrap(const struct client *c); /* for messages */
 /* After E_TLS or an error of SASL: the reason why the last connection failed, for an error message. */
 const char *client_why(const struct client *c);

@@ -79,10 +79,6 @@ struct client {
     struct arena metadata_arena;
     struct map topics;  /* name -> topic_leaders */
     int32_t controller; /* -1: unknown */
-    struct arena arena; /* for tools */
-    int n_asked;
-    void (*next)(void *arg);
-    void *next_arg;
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;

@@ -101,15 +101,11 @@ static void portion_done(struct client_call *call)
 {
     struct portions *p = call->arg;
     struct client *c = call->client;
-    struct client_call next = p->whole;
 
     if (!call->err)
         results_add(p, array_of(call->out, p->results));
     if (!call->err && p->sent < array_of(p->whole.in, p->items)->n) {
-        next.version_min = call->version_min; /* callers of client_ask() set these three after it */
-        next.version_max = call->version_max;
-        next.response_more = call->response_more;
-        *call = next;
+        *call = p->whole;
         portion_send(c, call, p, portion_take(p));
         return;
     }

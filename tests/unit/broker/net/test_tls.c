@@ -19,6 +19,7 @@ struct secure {
     struct host_lookups names;
     struct client_security *security; /* NULL: client_run() makes one from `own` */
     struct client *client_;
+    struct arena arena; /* of its calls */
     struct client_call *calls[CALLS];
     char name[100];
     int n_topics, n_calls, done;
@@ -100,10 +101,11 @@ static void client_run(struct loop *loop, void *arg)
         CHECK_OK(
             client_security_new(s->io, &own, s->protocol, s->mechanism, s->why, sizeof(s->why), &o.security));
     CHECK_OK(client_new(&o, &s->client_));
+    arena_init(&s->arena, io_heap(s->io), SIZE_MAX);
     client_security_unref(o.security);
     for (int i = 0; i < s->n_calls; i++) {
-        struct MetadataRequest *in = client_in(s->client_, API_Metadata);
-        struct arena *a = client_arena(s->client_);
+        struct MetadataRequest *in = proto_new(proto_api(API_Metadata)->request, &s->arena, 1);
+        struct arena *a = &s->arena;
 
         PROTO_ARRAY_NEW(a, MetadataRequest_MetadataRequestTopic, in->topics, s->n_topics);
         for (int n = 0; n < s->n_topics; n++) {
@@ -130,7 +132,10 @@ static void secure_run(struct secure *s, int64_t ms)
 
 static void closed(void *arg)
 {
-    ((struct secure *)arg)->client_ = NULL;
+    struct secure *s = arg;
+
+    arena_drop(&s->arena);
+    s->client_ = NULL;
 }
 
 static void client_end(struct loop *loop, void *arg)

@@ -10,7 +10,9 @@ struct tool {
     const char *bootstrap;
     int64_t timeout_ns, setup_ns;
     struct client_call *calls[4];
-    int step;
+    struct arena arena;
+    int pending;   /* calls */
+    int completed; /* how often the last pending call has ended */
     bool closed;
     void (*first)(struct tool *t);
     enum err new_err;
@@ -30,6 +32,7 @@ static void tool_begin(struct loop *loop, void *arg)
                                .setup_max_ns = 2 * t->setup_ns};
 
     t->names = (struct host_lookups){.io = t->io, .net = loop};
+    arena_init(&t->arena, io_heap(t->io), SIZE_MAX);
     t->new_err = client_new(&o, &t->client);
     if (!t->new_err)
         t->first(t);
@@ -49,7 +52,10 @@ static void tool_start(struct tool *t, struct net_world *w, const char *bootstra
 
 static void tool_closed(void *arg)
 {
-    ((struct tool *)arg)->closed = true;
+    struct tool *t = arg;
+
+    arena_drop(&t->arena);
+    t->closed = true;
 }
 
 static void tool_end(struct loop *loop, void *arg)
@@ -67,20 +73,38 @@ static void tool_stop(struct tool *t)
     CHECK(t->closed);
 }
 
-static void next_step(void *arg)
+static void call_done(struct client_call *call)
 {
-    ((struct tool *)arg)->step++;
+    struct tool *t = call->arg;
+
+    t->completed += --t->pending == 0;
+}
+
+static void *default_request(struct tool *t, int16_t api_key)
+{
+    return proto_new(proto_api(api_key)->request, &t->arena, 1);
+}
+
+static struct client_call *ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+{
+    struct client_call *call = arena_alloc(&t->arena, sizeof(*call));
+
+    client_call_init(call, api_key, route, in, &t->arena);
+    call->done = call_done;
+    call->arg = t;
+    t->pending++;
+    client_send(t->client, call);
+    return call;
 }
 
 static void ask_versions_thrice(struct tool *t)
 {
-    struct ApiVersionsRequest *in = client_in(t->client, API_ApiVersions);
+    struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = SLICE("tool");
     in->client_software_version = SLICE("1");
     for (int i = 0; i < 3; i++)
-        t->calls[i] = client_ask(t->client, client_any(), API_ApiVersions, in);
-    client_then(t->client, next_step, t);
+        t->calls[i] = ask(t, client_any(), API_ApiVersions, in);
 }
 
 static bool announces(const struct ApiVersionsResponse *out, int16_t key)
@@ -91,15 +115,15 @@ static bool announces(const struct ApiVersionsResponse *out, int16_t key)
     return false;
 }
 
-/* A tool asks, in parallel, and its next step runs once when all is back. */
-TEST(client, asks_and_goes_on)
+/* Several calls may be under way at once, and each gets its response in the highest common version. */
+TEST(client, parallel_calls_get_their_responses)
 {
     struct net_world *w = nw_new(1);
     struct tool t;
 
     tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
     nw_run(w, 100);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     for (int i = 0; i < 3; i++) {
         const struct ApiVersionsResponse *out = t.calls[i]->out;
 
@@ -120,7 +144,7 @@ TEST(client, tries_every_bootstrap_address)
 
     tool_start(&t, w, "10.0.0.1:1, 10.0.0.1:9092", ask_versions_thrice);
     nw_run(w, 500);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
     tool_stop(&t);
     nw_drop(w);
@@ -136,9 +160,9 @@ TEST(client, a_silent_address_is_left_for_the_next)
     sim_partition(w->sim, 2, 3, true);
     tool_start(&t, w, "10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:3, 10.0.0.1:9092", ask_versions_thrice);
     nw_run(w, 450);
-    CHECK_EQ(t.step, 0);
+    CHECK_EQ(t.completed, 0);
     nw_run(w, 150);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
     tool_stop(&t);
     nw_drop(w);
@@ -152,7 +176,7 @@ TEST(client, refusal_ends_the_calls)
 
     tool_start(&t, w, "10.0.0.1:1,10.0.0.1:2", ask_versions_thrice);
     nw_run(w, 500);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_REFUSED);
     CHECK(t.calls[0]->out == NULL);
     tool_stop(&t);
@@ -176,8 +200,7 @@ TEST_EACH(client, bad_bootstrap_lists, bad_lists)
 
 static void ask_vote(struct tool *t)
 {
-    t->calls[0] = client_ask(t->client, client_any(), API_Vote, client_in(t->client, API_Vote));
-    client_then(t->client, next_step, t);
+    t->calls[0] = ask(t, client_any(), API_Vote, default_request(t, API_Vote));
 }
 
 /* A call that the node has no version for says so. */
@@ -188,7 +211,7 @@ TEST(client, no_version_in_common)
 
     tool_start(&t, w, "10.0.0.1:9092", ask_vote);
     nw_run(w, 100);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_UNSUPPORTED_VERSION);
     tool_stop(&t);
     nw_drop(w);
@@ -242,14 +265,13 @@ static void answer_metadata(struct request *r)
 
 static void ask_leaders(struct tool *t)
 {
-    struct ApiVersionsRequest *in = client_in(t->client, API_ApiVersions);
+    struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = in->client_software_version = SLICE("1");
-    t->calls[0] = client_ask(t->client, client_leader(SLICE("here"), 0), API_ApiVersions, in);
-    t->calls[1] = client_ask(t->client, client_leader(SLICE("gone"), 0), API_ApiVersions, in);
-    t->calls[2] = client_ask(t->client, client_leader(SLICE("here"), 1), API_ApiVersions, in);
-    t->calls[3] = client_ask(t->client, client_controller(), API_ApiVersions, in);
-    client_then(t->client, next_step, t);
+    t->calls[0] = ask(t, client_leader(SLICE("here"), 0), API_ApiVersions, in);
+    t->calls[1] = ask(t, client_leader(SLICE("gone"), 0), API_ApiVersions, in);
+    t->calls[2] = ask(t, client_leader(SLICE("here"), 1), API_ApiVersions, in);
+    t->calls[3] = ask(t, client_controller(), API_ApiVersions, in);
 }
 
 /* A call for a leader or the controller finds it, waits while there is none, and fails for a topic that isn't there. */
@@ -263,12 +285,12 @@ TEST(client, finds_leaders_and_the_controller)
     tool_start(&t, w, "10.0.0.1:9092", ask_leaders);
     nw_run(w, 100);
     CHECK_EQ(w->n_ran, 1); /* one question for all */
-    CHECK_EQ(t.step, 0);
+    CHECK_EQ(t.completed, 0);
     CHECK_OK(t.calls[0]->err);
     CHECK(t.calls[0]->out && t.calls[3]->out);
     CHECK_EQ(t.calls[1]->err, E_UNKNOWN_TOPIC_OR_PARTITION);
     nw_run(w, 1000);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK(t.calls[2]->out != NULL);
     CHECK_EQ(w->n_ran, 4);
     tool_stop(&t);
@@ -277,11 +299,10 @@ TEST(client, finds_leaders_and_the_controller)
 
 static void ask_damaged(struct tool *t)
 {
-    struct ApiVersionsRequest *in = client_in(t->client, API_ApiVersions);
+    struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = in->client_software_version = SLICE("1");
-    t->calls[0] = client_ask(t->client, client_leader(SLICE("damaged"), 0), API_ApiVersions, in);
-    client_then(t->client, next_step, t);
+    t->calls[0] = ask(t, client_leader(SLICE("damaged"), 0), API_ApiVersions, in);
 }
 
 /* A server whose partitions have impossible numbers has no leader to offer. */
@@ -294,7 +315,7 @@ TEST(client, ignores_partitions_with_gaps)
     w->run = answer_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_damaged);
     nw_run(w, 60000);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK(t.calls[0]->err != E_OK);
     tool_stop(&t);
     nw_drop(w);
@@ -318,9 +339,8 @@ static void answer_too_much(struct request *r)
 static void ask_too_much(struct tool *t)
 {
     for (int i = 0; i < 4; i++)
-        t->calls[i] = client_ask(t->client, client_any(), API_Metadata, client_in(t->client, API_Metadata));
+        t->calls[i] = ask(t, client_any(), API_Metadata, default_request(t, API_Metadata));
     t->calls[3]->response_more = 1 << 20;
-    client_then(t->client, next_step, t);
 }
 
 /* A response that is larger than its call allows, on the wire or decoded, ends that call and no other. */
@@ -333,21 +353,20 @@ TEST(client, a_response_above_its_limit_is_dropped)
     w->run = answer_too_much;
     tool_start(&t, w, "10.0.0.1:9092", ask_too_much);
     nw_run(w, 1000);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_MESSAGE_TOO_LARGE);
     CHECK_EQ(t.calls[1]->err, E_MESSAGE_TOO_LARGE);
     CHECK_OK(t.calls[2]->err);
     CHECK_OK(t.calls[3]->err);
-    CHECK(arena_size(client_arena(t.client)) < 900000); /* the last frame and the second */
+    CHECK(arena_size(&t.arena) < 900000); /* the last frame and the second */
     tool_stop(&t);
     nw_drop(w);
 }
 
 static void ask_metadata(struct tool *t)
 {
-    t->calls[0] = client_ask(t->client, client_any(), API_Metadata, client_in(t->client, API_Metadata));
-    t->calls[1] = client_ask(t->client, client_node(7), API_Metadata, client_in(t->client, API_Metadata));
-    client_then(t->client, next_step, t);
+    t->calls[0] = ask(t, client_any(), API_Metadata, default_request(t, API_Metadata));
+    t->calls[1] = ask(t, client_node(7), API_Metadata, default_request(t, API_Metadata));
 }
 
 /* A node that doesn't answer costs a call its timeout and no more. */
@@ -359,9 +378,9 @@ TEST(client, silence_is_a_timeout)
     w->versions = announce_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_metadata);
     nw_run(w, 1900);
-    CHECK_EQ(t.step, 0);
+    CHECK_EQ(t.completed, 0);
     nw_run(w, 300);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
     CHECK_EQ(t.calls[1]->err, E_TIMEOUT);
     tool_stop(&t);
@@ -372,15 +391,14 @@ static void ask_at_length(struct loop *loop, void *arg)
 {
     enum { TOPICS = 50, NAME = 30000 };
     struct tool *t = arg;
-    struct MetadataRequest *in = client_in(t->client, API_Metadata);
-    void *name = arena_alloc(client_arena(t->client), NAME);
+    struct MetadataRequest *in = default_request(t, API_Metadata);
+    void *name = arena_alloc(&t->arena, NAME);
 
     (void)loop;
-    PROTO_ARRAY_NEW(client_arena(t->client), MetadataRequest_MetadataRequestTopic, in->topics, TOPICS);
+    PROTO_ARRAY_NEW(&t->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS);
     for (int i = 0; i < TOPICS; i++)
         in->topics.v[i].name = slice_of(name, NAME);
-    t->calls[0] = client_ask(t->client, client_any(), API_Metadata, in);
-    client_then(t->client, next_step, t);
+    t->calls[0] = ask(t, client_any(), API_Metadata, in);
 }
 
 /* A paused node doesn't read. A call of which a part can't be sent ends after its timeout too, and the client can close. */
@@ -392,11 +410,11 @@ TEST(client, a_call_that_nobody_reads_is_a_timeout)
     w->versions = announce_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
     nw_run(w, 1000);
-    CHECK_EQ(t.step, 1);
+    CHECK_EQ(t.completed, 1);
     sim_pause(w->sim, NW_NODE, true);
     CHECK(sim_call(w->sim, t.io, LOOP_NET, ask_at_length, &t));
     nw_run(w, 2200);
-    CHECK_EQ(t.step, 2);
+    CHECK_EQ(t.completed, 2);
     CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
     tool_stop(&t);
     sim_pause(w->sim, NW_NODE, false);

@@ -17,7 +17,8 @@ struct asker {
     struct host_lookups names;
     struct client *client;
     int16_t key;
-    struct client_call *call;
+    struct arena arena;
+    struct client_call call;
     bool done;
 };
 
@@ -56,6 +57,11 @@ static struct slice *name_of(const struct proto_field *f, const void *message, i
     return (void *)(item + (name ? name->offset : 0));
 }
 
+static void call_done(struct client_call *call)
+{
+    set_done(call->arg);
+}
+
 static void ask(struct loop *loop, void *arg)
 {
     struct asker *a = arg;
@@ -68,19 +74,21 @@ static void ask(struct loop *loop, void *arg)
                                      .timeout_ns = INT64_C(10000000000),
                                      .response_more = 1 << 26};
     const struct proto_field *f = items_of(proto_api(a->key)->request);
-    struct arena *arena;
+    struct arena *arena = &a->arena;
     char *in;
 
     a->names = (struct host_lookups){.io = a->io, .net = loop};
     CHECK_OK(client_new(&o, &a->client));
-    arena = client_arena(a->client);
-    in = client_in(a->client, a->key);
+    arena_init(arena, io_heap(a->io), SIZE_MAX);
+    in = proto_new(proto_api(a->key)->request, arena, 1);
     *(struct proto_array *)(void *)(in + f->offset) = (struct proto_array){
         f->sub ? proto_new(f->sub, arena, NAMES) : arena_alloc(arena, NAMES * sizeof(struct slice)), NAMES};
     for (int i = 0; i < NAMES; i++)
         *name_of(f, in, i) = SLICE(arena_printf(arena, "n%05d", i));
-    a->call = client_ask(a->client, client_any(), a->key, in);
-    client_then(a->client, set_done, a);
+    client_call_init(&a->call, a->key, client_any(), in, arena);
+    a->call.done = call_done;
+    a->call.arg = a;
+    client_send_portions(a->client, &a->call);
 }
 
 static void end(struct loop *loop, void *arg)
@@ -88,6 +96,7 @@ static void end(struct loop *loop, void *arg)
     struct asker *a = arg;
 
     a->done = false;
+    arena_drop(&a->arena);
     client_close(a->client, set_done, a);
 }
 
@@ -102,9 +111,9 @@ TEST_EACH(client_portions, a_long_request_is_answered_completely, APIS)
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, ask, &a));
     CHECK(sim_run(w->sim, is_done, &a, INT64_C(60000000000)));
-    CHECK_OK(a.call->err);
+    CHECK_OK(a.call.err);
     for (int i = 0; i < NAMES; i++)
-        sum += atoi(arena_str(client_arena(a.client), *name_of(results, a.call->out, i)) + 1);
+        sum += atoi(arena_str(&a.arena, *name_of(results, a.call.out, i)) + 1);
     CHECK_EQ(sum, (int64_t)NAMES * (NAMES - 1) / 2);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, end, &a));
     CHECK(sim_run(w->sim, is_done, &a, INT64_C(1000000000)));

@@ -95,6 +95,7 @@ static void no_command(struct tool *t, int argc, char **argv)
         names[i] = commands[i].name;
     if (argc < 2 || strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0 ||
         strcmp(argv[1], "-h") == 0) {
+        screen_choose_format(t, false);
         overview(t);
         t->exit = argc < 2 ? EXIT_USAGE : EXIT_OK;
     } else if (strcmp(argv[1], "version") == 0 || strcmp(argv[1], "--version") == 0) {
@@ -178,8 +179,7 @@ void command_run(struct tool *t, int argc, char **argv)
     bytes_drop(&why);
     if (!parsed)
         return;
-    t->json = flag_given(&t->flags, "json");
-    screen_choose_format(t);
+    screen_choose_format(t, flag_given(&t->flags, "json"));
     servers_preset(t);
     if (flag_given(&t->flags, "help"))
         command_help(t);

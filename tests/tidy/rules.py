@@ -119,6 +119,25 @@ def check_tools_order(root, files):
                 yield f"{p} includes {name}: tools/{folder} stands below tools/{to}"
 
 
+# Commands build rows and don't ask whether they become JSON or text (tools/cli/rows.h). These files do: why.
+KNOWS_OUTPUT_FORMAT = {
+    "tools/commands.c": "reads the flag",
+    "tools/console/program/main.c": "reads the flag",
+    "tools/console/program/consume.c": "prints records without building a row for each, which would slow it down",
+    "tools/admin/cmd_configs_clients.c": "only the text has SCRAM credentials, which need another request and permission",
+    "tools/admin/cmd_metadata_quorum.c": "only the text needs a choice between --status and --replication",
+    "tools/groups/cmd_groups_describe.c": "only the text has warnings about a group's state, and the screen of --watch",
+    "tools/metadata/cmd_at.c": "its two documents differ in contents and order",
+}
+
+
+def check_output_format(root, files):
+    for p in sources(files):
+        if p.startswith("tools/") and not p.startswith("tools/cli/") and p not in KNOWS_OUTPUT_FORMAT:
+            if re.search(r'rows_are_text|flags, "json"|[=!]= ROWS_JSON', read(root, p)):
+                yield f"{p} asks whether its output is JSON; only tools/cli may"
+
+
 def check_seams(root, files):
     for p in sources(files):
         for name in includes(root, p):

@@ -33,6 +33,8 @@ CASES = [
                               "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
     (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
                               "broker/api/c.c": "s->wait_ms = 2 * lag_ms;\n"}, ["a.c has a back-off", "b.c has a back-off"]),
+    (rules.check_output_format, {"tools/admin/a.c": 'if (flag_given(&t->flags, "json"))', "tools/admin/b.c": "if (rows_are_text(r))",
+                                 "tools/cli/a.c": "if (rows_are_text(r))"}, ["tools/admin/a.c asks", "tools/admin/b.c asks"]),
     (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
                                         "    char four[N_MAX];\n};\n",
                           "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},

@@ -193,7 +193,7 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
         entry_row(t, &out->entries.v[i]);
     rows_end(&t->rows);
     /* The JSON has only quotas, so it doesn't need the permission to read credentials. */
-    if (!flag_given(&t->flags, "json") && s->n == 1 && part->type->type == QUOTA_USER &&
+    if (rows_are_text(&t->rows) && s->n == 1 && part->type->type == QUOTA_USER &&
         (!part->name || *part->name))
         scram_users_describe(t, part->name);
 }

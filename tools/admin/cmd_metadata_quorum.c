@@ -164,7 +164,7 @@ static void describe(struct tool *t)
     struct slice id;
     const char *why;
 
-    if (status == replication && !flag_given(&t->flags, "json")) {
+    if (status == replication && rows_are_text(&t->rows)) {
         tool_usage(t, "describe needs one of --status and --replication");
         return;
     }

@@ -10,12 +10,12 @@ static int columns(const struct tool *t)
 
 bool screen_shown(const struct tool *t)
 {
-    return !t->as_script && !t->json && columns(t) > 0;
+    return t->rows.format == ROWS_TERMINAL;
 }
 
 bool screen_is_redirected(const struct tool *t)
 {
-    return t->rows.format != ROWS_JSON && t->world->terminal_columns && columns(t) == 0;
+    return rows_are_text(&t->rows) && t->world->terminal_columns && columns(t) == 0;
 }
 
 int screen_width(const struct tool *t)
@@ -23,10 +23,10 @@ int screen_width(const struct tool *t)
     return screen_shown(t) ? columns(t) : INT_MAX;
 }
 
-void screen_choose_format(struct tool *t)
+void screen_choose_format(struct tool *t, bool json)
 {
     t->rows.width = columns(t);
-    t->rows.format = t->json ? ROWS_JSON : screen_shown(t) ? ROWS_TERMINAL : ROWS_PLAIN;
+    t->rows.format = json ? ROWS_JSON : !t->as_script && t->rows.width > 0 ? ROWS_TERMINAL : ROWS_PLAIN;
 }
 
 void screen_table(struct tool *t, const struct table *table)
@@ -35,27 +35,6 @@ void screen_table(struct tool *t, const struct table *table)
         table_print_fitted(table, columns(t), rows_text(&t->rows));
     else
         table_print(table, rows_text(&t->rows));
-}
-
-void screen_table_wide(struct tool *t, const struct table *table, const int *widths)
-{
-    if (screen_shown(t))
-        table_print_fitted(table, columns(t), rows_text(&t->rows));
-    else
-        table_print_wide(table, widths, rows_text(&t->rows));
-}
-
-void screen_table_tabs(struct tool *t, const struct table *table)
-{
-    if (screen_shown(t))
-        table_print_fitted(table, columns(t), rows_text(&t->rows));
-    else
-        table_print_tabs(table, rows_text(&t->rows));
-}
-
-void screen_list(struct tool *t, const struct table *table)
-{
-    table_print_list(table, screen_width(t), rows_text(&t->rows));
 }
 
 void screen_text(struct tool *t, const char *text)

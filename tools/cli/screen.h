@@ -2,21 +2,17 @@
  * With --json, under the name of one of Kafka's scripts, or if stdout isn't a terminal, the output is plain, and nothing is
  * asked.
  *
- * Loop: any of the tool's. Memory: text comes from t->arena. */
+ * Loop: the main thread. Memory: text comes from t->arena. */
 #pragma once
 #include "tools/cli/tool.h"
 
-void screen_choose_format(struct tool *t);       /* of t->rows, by the flags and the terminal */
+void screen_choose_format(struct tool *t, bool json); /* sets the format of t->rows */
 bool screen_is_redirected(const struct tool *t); /* true if text, not JSON, goes to a file or a program */
 int screen_width(const struct tool *t);  /* the columns of that terminal; INT_MAX if the output is plain */
 bool screen_shown(const struct tool *t); /* true if a person reads the output at a terminal */
 /* For a table that has no JSON form: fits it to the terminal. Plain output is that of table_print(). */
 void screen_table(struct tool *t, const struct table *table);
-/* The same, but plain output is that of table_print_wide() or table_print_tabs(). */
-void screen_table_wide(struct tool *t, const struct table *table, const int *widths);
-void screen_table_tabs(struct tool *t, const struct table *table);
-void screen_list(struct tool *t, const struct table *table); /* a table without headings */
-void screen_text(struct tool *t, const char *text);          /* wraps the text on a narrow terminal */
+void screen_text(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
 /* Prints a sentence that says what is about to be lost, and asks "Go on? [y/N]". True if the answer is yes, with --yes, and if
  * the output is plain. false after tool_fail(), and with --dry-run, which only prints the sentence. */
 bool screen_confirm(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -93,11 +93,6 @@ void tool_control(struct tool *t, struct slice sequences)
     t->world->write(t->world->arg, 1, sequences);
 }
 
-struct json tool_json(struct tool *t)
-{
-    return (struct json){.out = &t->out};
-}
-
 /* ---- Options of the client ---- */
 
 /* 0: the value isn't a number of milliseconds. */

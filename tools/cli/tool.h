@@ -23,7 +23,7 @@ struct tool_world {
     int (*terminal_lines)(void *arg);   /* the height of the terminal; 0: stdout isn't a terminal */
     int (*terminal_columns)(void *arg); /* its width; 0: stdout isn't a terminal */
     /* Reads a line from the user. false: stdin isn't a terminal. */
-    bool (*read_line)(void *arg, char *to, size_t room);
+    bool (*read_line)(void *arg, char *to, size_t size);
     void (*exec)(void *arg, const char *program,
                  char **argv); /* from this program's directory; returns only if that fails */
     void (*interruptible)(
@@ -42,7 +42,6 @@ struct tool {
     int argc;       /* the arguments after the command's name */
     char **argv;
     struct flags flags;
-    bool json;
     int exit;
     bool ended;   /* it has failed or was cancelled, and does nothing more */
     bool restart; /* start this program again with the same arguments */
@@ -57,7 +56,7 @@ struct tool {
     struct client_options options;
     struct client *client;
     int timeout_ms; /* of a request, and of all retries together; 0: a minute */
-    /* Called on the main thread after the command, to clean up (session.c); may be NULL. */
+    /* Called after the command, to close its session; may be NULL. */
     void (*behind)(struct tool *t, void *arg);
     void *behind_arg;
     struct pattern *patterns;
@@ -75,7 +74,6 @@ void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(print
 void tool_flush(struct tool *t);
 /* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
 void tool_control(struct tool *t, struct slice sequences);
-struct json tool_json(struct tool *t); /* writes to t->out */
 
 /* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that asks a broker. */
 /* clang-format off */
@@ -88,7 +86,7 @@ struct json tool_json(struct tool *t); /* writes to t->out */
      "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"}, \
     FLAGS_TOOL
-/* Commands that controllers can answer, too, also have this row. */
+/* Commands that can ask controllers instead of brokers also have this row. */
 #define FLAG_CONTROLLERS                                                                                       \
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these controllers instead of brokers"}
 /* Commands that change something also have one or both of these rows. */

@@ -33,7 +33,7 @@ static void json_topic(struct tool *t, struct json *j, const struct image *i, co
 
 static void json_image(struct tool *t, const struct image *i, const char *topic)
 {
-    struct json j = tool_json(t);
+    struct json j = {.out = &t->out};
     struct image_features features = image_features_all(i);
     struct image_brokers brokers = image_brokers_all(i);
     struct image_controllers controllers = image_controllers_all(i);

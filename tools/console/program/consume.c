@@ -6,7 +6,6 @@
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
 
 struct format {
-    bool json; /* --json; the other fields describe the text */
     bool timestamp, key, offset, epoch, partition, headers, value;
     const char *key_separator, *line_separator, *headers_separator, *null_literal;
 };
@@ -166,7 +165,7 @@ static int64_t messages_read(struct console *c, struct feed *f, const struct for
 
         for (ssize_t i = 0; i < got; i++) {
             if (feed_is_record(c, v[i])) {
-                if (format->json) /* the text needs no row, and building one would slow it down */
+                if (!rows_are_text(&c->rows)) /* the text needs no row, and building one would slow it down */
                     message_row(&c->rows, v[i]);
                 else
                     message_print(&c->out, format, v[i]);
@@ -217,8 +216,7 @@ static bool format_read(struct console *c, struct format *f)
     const char *why = NULL, *java[] = {flag_text(&c->flags, "key-deserializer"),
                                        flag_text(&c->flags, "value-deserializer")};
 
-    *f = (struct format){.json = flag_given(&c->flags, "json"),
-                         .value = true,
+    *f = (struct format){.value = true,
                          .key_separator = "\t",
                          .line_separator = "\n",
                          .headers_separator = ",",
@@ -264,7 +262,7 @@ int console_consume(struct console *c)
         n = messages_read(c, &f, &format);
     feed_close(c, &f);
     rd_kafka_destroy(c->rk);
-    if (!format.json && !c->failed)
+    if (rows_are_text(&c->rows) && !c->failed)
         fprintf(stderr, "Processed a total of %lld messages\n", (long long)n);
     return c->failed ? c->exit : EXIT_OK;
 }

@@ -61,10 +61,10 @@ static int terminal_columns(void *arg)
     return terminal_size().ws_col;
 }
 
-static bool read_line(void *arg, char *to, size_t room)
+static bool read_line(void *arg, char *to, size_t capacity)
 {
     (void)arg;
-    return isatty(STDIN_FILENO) && fgets(to, (int)room, stdin) != NULL;
+    return isatty(STDIN_FILENO) && fgets(to, (int)capacity, stdin) != NULL;
 }
 
 /* io_uv_new() has blocked SIGINT and SIGTERM for its loops. */

@@ -72,7 +72,7 @@ def test_consume_and_produce_distrust_the_broker():
     assert broker.weir("consume --include .* --timeout-ms 1").stdout == ""
     error = broker.weir("consume --include .* --group g", code=1).stderr
     assert r"no \u001b[2J" in error and "\x1b" not in error
-    assert "no valid name" in broker.weir("produce", "--topic", "x" * 600, input="a\n", code=1).stderr
+    assert "isn't a valid topic name" in broker.weir("produce", "--topic", "x" * 600, input="a\n", code=1).stderr
 
 
 def test_settings_explains_the_settings_that_match_a_word():

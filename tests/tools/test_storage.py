@@ -32,7 +32,7 @@ def test_directories_are_formatted_once_and_info_describes_them(config, tmp_path
 
 @pytest.mark.parametrize("flags, message", [("-s -N", "-N: not allowed with argument --standalone/-s"),
                                             ("-r 3.2", "there is no release version"),
-                                            ("-s -f metadata.version=31", "metadata.version goes from 7 to 30")])
+                                            ("-s -f metadata.version=31", "metadata.version must be from 7 to 30")])
 def test_wrong_flags_are_refused(config, flags, message):
     assert message in weir("format", *flags.split(), "-c", config, code=2).stderr
 

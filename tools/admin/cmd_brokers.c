@@ -191,7 +191,7 @@ void cmd_log_dirs(struct tool *t)
     struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
     in->topics.n = -1;
     brokers_call(t, &brokers, API_DescribeLogDirs, in);
-    if (screen_shown(t)) {
+    if (screen_is_terminal(t)) {
         dirs_table(t, &brokers, &topics);
         return;
     }

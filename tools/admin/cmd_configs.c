@@ -251,7 +251,7 @@ static void configs_describe(struct tool *t, struct configs *s)
     const struct layout layout = {
         .line = "  {name}={value|null} sensitive={sensitive} synonyms={synonyms}{note}\n",
         .columns = columns,
-        .empty = screen_shown(t) ? "none\n" : NULL};
+        .empty = screen_is_terminal(t) ? "none\n" : NULL};
     bool all = flag_given(&t->flags, "all");
     struct rows *r = &t->rows;
 

@@ -208,7 +208,7 @@ static void topic_row(struct tool *t, const struct describe *d, const described_
         .columns = columns,
         .empty = ""};
     struct rows *r = &t->rows;
-    bool terminal = screen_shown(t);
+    bool terminal = screen_is_terminal(t);
     char id[UUID_TEXT_LEN + 1];
 
     uuid_text(topic->topic_id, id);

@@ -10,7 +10,7 @@ static void row_parse(struct tool *t, const char *path, json_t *row, bool with_o
 
     if (json_unpack(row, "{s:s, s:I}", "topic", &topic, "partition", &partition) ||
         (with_offset && json_unpack(row, "{s:I}", "offset", &offset))) {
-        tool_fail(t, "%s: each of \"partitions\" has a topic%s", path,
+        tool_fail(t, "%s: each entry of \"partitions\" needs a topic%s", path,
                   with_offset ? ", a partition and an offset" : " and a partition");
         return;
     }
@@ -30,13 +30,13 @@ static void text_parse(struct tool *t, const char *path, struct slice text, bool
     json_t *root = json_loadb((const char *)text.p, text.len, 0, &fault), *list, *version;
 
     if (!root) {
-        tool_fail(t, "%s:%d: this is no JSON: %s", path, fault.line, fault.text);
+        tool_fail(t, "%s:%d: invalid JSON: %s", path, fault.line, fault.text);
         return;
     }
     list = json_object_get(root, "partitions");
     version = json_object_get(root, "version");
     if (version && json_integer_value(version) != 1)
-        tool_fail(t, "%s: \"version\" has to be 1", path);
+        tool_fail(t, "%s: \"version\" must be 1", path);
     else if (!json_is_array(list))
         tool_fail(t, "%s: there is no list \"partitions\"", path);
     out->v = arena_alloc(&t->arena, (json_array_size(list) + 1) * sizeof(*out->v));

@@ -56,7 +56,7 @@ static struct slice field_find(const struct rows *r, struct slice key)
     return end > f->at ? slice_of(r->values.p + f->at, end - f->at) : SLICE("");
 }
 
-/* `p` points behind the opening brace. Returns the rest of the template. */
+/* `p` points after the opening brace. Returns the rest of the template. */
 static const char *placeholder_expand(const struct rows *r, const char *p, struct bytes *out)
 {
     const char *option = p + strcspn(p, ":|}"), *end = strchr(option, '}');

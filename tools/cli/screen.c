@@ -8,7 +8,7 @@ static int columns(const struct tool *t)
     return t->world->terminal_columns ? t->world->terminal_columns(t->world->arg) : 0;
 }
 
-bool screen_shown(const struct tool *t)
+bool screen_is_terminal(const struct tool *t)
 {
     return t->rows.format == ROWS_TERMINAL;
 }
@@ -20,7 +20,7 @@ bool screen_is_redirected(const struct tool *t)
 
 int screen_width(const struct tool *t)
 {
-    return screen_shown(t) ? columns(t) : INT_MAX;
+    return screen_is_terminal(t) ? columns(t) : INT_MAX;
 }
 
 void screen_choose_format(struct tool *t, bool json)
@@ -31,7 +31,7 @@ void screen_choose_format(struct tool *t, bool json)
 
 void screen_table(struct tool *t, const struct table *table)
 {
-    if (screen_shown(t))
+    if (screen_is_terminal(t))
         table_print_fitted(table, columns(t), rows_text(&t->rows));
     else
         table_print(table, rows_text(&t->rows));
@@ -48,7 +48,8 @@ bool screen_confirm(struct tool *t, const char *fmt, ...)
     bool dry_run = flag_known(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run");
     va_list args;
 
-    if (!dry_run && (!screen_shown(t) || (flag_known(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
+    if (!dry_run &&
+        (!screen_is_terminal(t) || (flag_known(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
         return true;
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
@@ -80,7 +81,7 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     char text[512];
     va_list args;
 
-    if (!screen_shown(t))
+    if (!screen_is_terminal(t))
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
@@ -93,14 +94,14 @@ void screen_progress(struct tool *t, const char *fmt, ...)
 
 void screen_progress_end(struct tool *t)
 {
-    if (screen_shown(t))
+    if (screen_is_terminal(t))
         bytes_printf(&t->out, "\n");
 }
 
 void screen_clear(struct tool *t)
 {
     t->rows.width = columns(t); /* the window may have been resized */
-    if (screen_shown(t))
+    if (screen_is_terminal(t))
         tool_control(t, SLICE("\033[H\033[2J"));
 }
 

@@ -8,8 +8,8 @@
 
 void screen_choose_format(struct tool *t, bool json); /* sets the format of t->rows */
 bool screen_is_redirected(const struct tool *t); /* true if text, not JSON, goes to a file or a program */
-int screen_width(const struct tool *t);  /* the columns of that terminal; INT_MAX if the output is plain */
-bool screen_shown(const struct tool *t); /* true if a person reads the output at a terminal */
+int screen_width(const struct tool *t); /* the columns of that terminal; INT_MAX if the output is plain */
+bool screen_is_terminal(const struct tool *t); /* true if a person reads the output at a terminal */
 /* For a table that has no JSON form: fits it to the terminal. Plain output is that of table_print(). */
 void screen_table(struct tool *t, const struct table *table);
 void screen_text(struct tool *t, const char *text); /* wraps the text on a narrow terminal */

@@ -19,17 +19,13 @@ void table_cell(struct table *t, const char *fmt, ...)
     int len = vsnprintf(NULL, 0, fmt, args);
     va_end(args);
     ASSERT(len >= 0);
-    if (t->n == t->room) {
-        t->room = t->room ? t->room * 2 : 32;
-        t->cells = heap_resize(t->heap, t->cells, (size_t)t->room * sizeof(*t->cells));
-    }
     char *text = heap_alloc(t->heap, (size_t)len + 1);
     vsnprintf(text, (size_t)len + 1, fmt, again);
     va_end(again);
     /* Escaped here already, so that the widths are right and a name can't add a row. */
     bytes_init(&safe, t->heap);
     utf8_escape(&safe, slice_of(text, (size_t)len), "");
-    t->cells[t->n++] = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
+    *vector_add(t->heap, &t->cells) = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
     bytes_drop(&safe);
     heap_free(t->heap, text);
 }
@@ -48,9 +44,9 @@ static int column_width(const struct table *t, int column)
 {
     int width = 0;
 
-    for (int i = column; i < t->n; i += t->columns)
-        if (cell_width(t->cells[i]) > width)
-            width = cell_width(t->cells[i]);
+    for (int i = column; i < t->cells.n; i += t->columns)
+        if (cell_width(t->cells.v[i]) > width)
+            width = cell_width(t->cells.v[i]);
     return width;
 }
 
@@ -67,14 +63,14 @@ static void columns_print(const struct table *t, const int *least, const char *b
 {
     int *widths = heap_alloc(t->heap, (size_t)t->columns * sizeof(*widths));
 
-    ASSERT(t->n % t->columns == 0);
+    ASSERT(t->cells.n % t->columns == 0);
     for (int c = 0; c < t->columns; c++) {
         int longest = least[c] ? column_width(t, c) : 0;
 
         widths[c] = longest > least[c] ? longest : least[c];
     }
-    for (int i = 0; i < t->n; i++)
-        cell_print(t->cells[i], widths[i % t->columns], (i + 1) % t->columns ? between : end, out);
+    for (int i = 0; i < t->cells.n; i++)
+        cell_print(t->cells.v[i], widths[i % t->columns], (i + 1) % t->columns ? between : end, out);
     heap_free(t->heap, widths);
 }
 
@@ -107,11 +103,11 @@ void table_print_wide(const struct table *t, const int *widths, struct bytes *ou
 
 void table_print_even(const struct table *t, int width, struct bytes *out)
 {
-    for (int i = 0; i < t->n; i++)
-        if (cell_width(t->cells[i]) > width)
-            width = cell_width(t->cells[i]);
-    for (int i = 0; i < t->n; i++)
-        cell_print(t->cells[i], width, (i + 1) % t->columns ? " " : i < t->columns ? "\n" : " \n", out);
+    for (int i = 0; i < t->cells.n; i++)
+        if (cell_width(t->cells.v[i]) > width)
+            width = cell_width(t->cells.v[i]);
+    for (int i = 0; i < t->cells.n; i++)
+        cell_print(t->cells.v[i], width, (i + 1) % t->columns ? " " : i < t->columns ? "\n" : " \n", out);
 }
 
 /* ---- tables that are wider than the screen ---- */
@@ -136,10 +132,10 @@ static size_t line_length(const char *text, int columns)
 
 void text_print_wrapped(const char *text, int indent, int columns, struct bytes *out)
 {
-    int room = columns - indent > 8 ? columns - indent : 8;
+    int width = columns - indent > 8 ? columns - indent : 8;
 
     for (;;) {
-        size_t len = line_length(text, room);
+        size_t len = line_length(text, width);
 
         bytes_printf(out, "%.*s\n", (int)len, text);
         text += len + (text[len] == ' ');
@@ -155,15 +151,15 @@ static void blocks_print(const struct table *t, int columns, struct bytes *out)
     int longest = 0;
 
     for (int c = 0; c < t->columns; c++)
-        if (cell_width(t->cells[c]) > longest)
-            longest = cell_width(t->cells[c]);
-    for (int i = t->columns; i < t->n; i++) {
-        const char *heading = t->cells[i % t->columns];
+        if (cell_width(t->cells.v[c]) > longest)
+            longest = cell_width(t->cells.v[c]);
+    for (int i = t->columns; i < t->cells.n; i++) {
+        const char *heading = t->cells.v[i % t->columns];
 
         if (i > t->columns && i % t->columns == 0)
             bytes_printf(out, "\n");
         bytes_printf(out, "%s%*s", heading, longest - cell_width(heading) + 2, "");
-        text_print_wrapped(t->cells[i], longest + 2, columns, out);
+        text_print_wrapped(t->cells.v[i], longest + 2, columns, out);
     }
 }
 
@@ -181,11 +177,11 @@ static void wrapped_column_print(const struct table *t, int columns, struct byte
 {
     int before = width_before(t);
 
-    for (int i = 0; i < t->n; i++) {
+    for (int i = 0; i < t->cells.n; i++) {
         if ((i + 1) % t->columns == 0)
-            text_print_wrapped(t->cells[i], before, columns, out);
+            text_print_wrapped(t->cells.v[i], before, columns, out);
         else
-            cell_print(t->cells[i], column_width(t, i % t->columns), "  ", out);
+            cell_print(t->cells.v[i], column_width(t, i % t->columns), "  ", out);
     }
 }
 
@@ -196,15 +192,15 @@ void table_print_list(const struct table *t, int columns, struct bytes *out)
     } else if (columns - width_before(t) >= LAST_COLUMN_MIN) {
         wrapped_column_print(t, columns, out);
     } else {
-        for (int i = 0; i < t->n; i++) {
+        for (int i = 0; i < t->cells.n; i++) {
             bool last = (i + 1) % t->columns == 0;
 
             if (last)
                 bytes_printf(out, "\n%*s", LIST_INDENT, "");
             if (last)
-                text_print_wrapped(t->cells[i], LIST_INDENT, columns, out);
+                text_print_wrapped(t->cells.v[i], LIST_INDENT, columns, out);
             else
-                bytes_printf(out, "%s%s", i % t->columns && *t->cells[i] ? "  " : "", t->cells[i]);
+                bytes_printf(out, "%s%s", i % t->columns && *t->cells.v[i] ? "  " : "", t->cells.v[i]);
         }
     }
 }
@@ -221,9 +217,9 @@ void table_print_fitted(const struct table *t, int columns, struct bytes *out)
 
 void table_drop(struct table *t)
 {
-    for (int i = 0; i < t->n; i++)
-        heap_free(t->heap, t->cells[i]);
-    heap_free(t->heap, t->cells);
+    for (int i = 0; i < t->cells.n; i++)
+        heap_free(t->heap, t->cells.v[i]);
+    vector_drop(t->heap, &t->cells);
 }
 
 void json_bytes(struct json *j, const char *name, struct slice bytes)

@@ -33,7 +33,7 @@ static void write_escaped(struct tool *t, int fd, struct slice text)
     bytes_drop(&safe);
 }
 
-static void say(struct tool *t, const char *before, const char *fmt, va_list args)
+static void message_write(struct tool *t, const char *before, const char *fmt, va_list args)
 {
     char text[4096];
     struct bytes line;
@@ -52,7 +52,7 @@ void tool_fail(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say(t, "weir: ", fmt, args);
+    message_write(t, "weir: ", fmt, args);
     va_end(args);
     t->exit = EXIT_FAILED;
     t->ended = true;
@@ -63,7 +63,7 @@ void tool_usage(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say(t, "weir: ", fmt, args);
+    message_write(t, "weir: ", fmt, args);
     va_end(args);
     t->exit = EXIT_USAGE;
     t->ended = true;
@@ -74,7 +74,7 @@ void tool_warn(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say(t, "", fmt, args);
+    message_write(t, "", fmt, args);
     va_end(args);
 }
 
@@ -233,7 +233,7 @@ const void *tool_answer(struct tool *t, const struct client_call *call)
         break;
     case E_RESET:
     case E_EOF:
-        tool_fail(t, "%s broke the connection off (%s); is that the port of a broker?", at, call->api->name);
+        tool_fail(t, "%s closed the connection (%s); is that the port of a broker?", at, call->api->name);
         break;
     case E_MALFORMED:
         tool_fail(t, "%s doesn't speak Kafka's protocol (%s); is that the port of a broker?", at,

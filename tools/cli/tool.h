@@ -57,8 +57,8 @@ struct tool {
     struct client *client;
     int timeout_ms; /* of a request, and of all retries together; 0: a minute */
     /* Called after the command, to close its session; may be NULL. */
-    void (*behind)(struct tool *t, void *arg);
-    void *behind_arg;
+    void (*cleanup)(struct tool *t, void *arg);
+    void *cleanup_arg;
     struct pattern *patterns;
     struct session *session; /* session.h */
 };

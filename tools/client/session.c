@@ -180,8 +180,8 @@ bool session_open(struct tool *t)
     tool_loops(t);
     t->world->interruptible(t->world->arg);
     t->session = s;
-    t->behind = end;
-    t->behind_arg = s;
+    t->cleanup = end;
+    t->cleanup_arg = s;
     wait(s, run_begin);
     return s->err == E_OK;
 }

@@ -106,7 +106,7 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
     row_str(r, "summary", summary(t, v));
     if (worst == VERDICT_OK)
         screen_text(t, arena_printf(session_arena(t), "OK: %s", summary(t, v)));
-    else if (!screen_shown(t))
+    else if (!screen_is_terminal(t))
         rows_printf(r, "%s: %s\n", verdict_name(worst), f->v[0].what);
     table_init(&table, t->heap, 2);
     rows_begin(r, "findings", NULL);

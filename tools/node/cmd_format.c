@@ -163,7 +163,7 @@ static int metadata_level(struct tool *t, const char *text)
     long level = strtol(text, &end, 10);
 
     if (*end || level < METADATA_VERSION_MIN || level > METADATA_VERSION)
-        tool_usage(t, "metadata.version goes from %d to %d, not \"%s\"", METADATA_VERSION_MIN,
+        tool_usage(t, "metadata.version must be from %d to %d, not \"%s\"", METADATA_VERSION_MIN,
                    METADATA_VERSION, text);
     return (int)level;
 }
@@ -197,7 +197,7 @@ static void feature_set(struct tool *t, const struct property *p, int16_t *level
     long n = strtol(p->value, &end, 10);
 
     if (*end || n < row->min || n > row->max)
-        tool_usage(t, "%s goes from %d to %d, not \"%s\"", p->name, row->min, row->max, p->value);
+        tool_usage(t, "%s must be from %d to %d, not \"%s\"", p->name, row->min, row->max, p->value);
     *level = (int16_t)n;
 }
 

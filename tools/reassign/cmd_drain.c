@@ -148,7 +148,7 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
     if (why)
         tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
                   b.id, why);
-    if (plan.moves.n && screen_shown(t))
+    if (plan.moves.n && screen_is_terminal(t))
         rows_printf(&t->rows,
                     "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
     /* Topics that were created before the broker was cordoned may have replicas on it, too. */

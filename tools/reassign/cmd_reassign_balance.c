@@ -139,7 +139,7 @@ static void start(struct tool *t, const struct view *v, const struct plan *plan)
                 "  weir reassign-partitions --cancel --reassignment-json-file %s\n"
                 "  weir reassign-partitions --execute --reassignment-json-file %s\n",
                 path, path);
-    if (!screen_shown(t))
+    if (!screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
     if (moves_follow(t, &plan->moves))

@@ -193,7 +193,7 @@ bool dirs_verify(struct tool *t, const struct view *view, const struct assignmen
             rows_printf(&t->rows, "Partition %s on broker %d is not being moved from log dir %.*s to %s.\n",
                         name, v[i].broker, (int)r->dir.len, r->dir.p, to);
     }
-    if (n == 0 && !screen_shown(t))
+    if (n == 0 && !screen_is_terminal(t))
         rows_printf(&t->rows, "\n");
     return moving;
 }

@@ -326,7 +326,7 @@ static void execute(struct tool *t)
     count_print(t, "started", target.n);
     rows_printf(&t->rows, "Successfully started partition reassignment%s for %s\n", target.n == 1 ? "" : "s",
                 partitions_text(t, &target));
-    if (!dirs_start(t, &target) || !screen_shown(t))
+    if (!dirs_start(t, &target) || !screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
     if (moves_follow(t, &target))

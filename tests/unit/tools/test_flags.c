@@ -40,7 +40,7 @@ static bool parse(struct world *w, int rest_max, int argc, const char **argv)
     parse(w, rest, (int)(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *)),                            \
           (const char *[]){__VA_ARGS__})
 
-/* A value follows its flag, as a word of its own or behind '='; one that isn't given has its default. */
+/* A value follows its flag, as a word of its own or after '='. A flag that isn't given has its default. */
 TEST(flags, values_come_both_ways)
 {
     struct world w = world_new();
@@ -84,7 +84,7 @@ TEST(flags, lists_and_optional_values)
     heap_drop(w.heap);
 }
 
-/* What is wrong is said in a sentence that helps. */
+/* Each mistake in the arguments gets a message that names it. */
 TEST(flags, refusals_say_what_to_do)
 {
     struct world w = world_new();

@@ -219,7 +219,7 @@ static void cluster_end(struct cluster *c)
 {
     bytes_drop(&c->log);
     bytes_drop(&c->snapshot);
-    c->t.behind(&c->t, c->t.behind_arg);
+    c->t.cleanup(&c->t, c->t.cleanup_arg);
     sim_run(c->sim, NULL, NULL, NS_PER_S);
     tool_end(&c->t);
     sim_exit(c->sim, TOOL_NODE); /* checks that the heap is empty */

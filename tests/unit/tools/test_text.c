@@ -193,7 +193,7 @@ TEST_EACH(lines, split_as_kafka_does, line_rows)
     heap_drop(h);
 }
 
-/* Separators that could be taken for each other, and properties that nobody knows, are refused. */
+/* Ambiguous separators and unknown properties are refused. */
 TEST(lines, unclear_rules_are_refused)
 {
     struct line_rules rules;
@@ -250,7 +250,7 @@ static const struct {
     {20, "NAME  a\nWHAT  one two three\n      four five six\n      seven\n"},
 };
 
-/* If a table is wider than the screen, its last column is wrapped. If that leaves too little room, each row becomes a block. */
+/* If a table is wider than the screen, its last column is wrapped. If that leaves too little space, each row becomes a block. */
 TEST_EACH(table, fits_the_screen, FITTED)
 {
     struct heap *h = heap_new(true);

@@ -190,7 +190,7 @@ bool console_start(struct console *c, rd_kafka_type_t type)
     return c->rk != NULL;
 }
 
-/* NULL: there is no answer yet, or after console_fail(). */
+/* NULL: there is no response yet, or after console_fail(). */
 static const struct rd_kafka_metadata *metadata_try(struct console *c, rd_kafka_topic_t *topic)
 {
     const struct rd_kafka_metadata *m;
@@ -216,16 +216,16 @@ const struct rd_kafka_metadata *console_metadata(struct console *c, const char *
 
     c->exit = EXIT_OK;
     if (name && !topic)
-        console_fail(c, "%s is no valid name of a topic", name);
+        console_fail(c, "%s isn't a valid topic name", name);
     while (!c->failed && !console_stopped() && !(m = metadata_try(c, topic))) {
         rd_kafka_poll(c->rk, 10);
         if (c->exit == EXIT_FAILED && !c->failed)
             console_fail(
                 c, "no broker listens at %s; `weir server` starts one, --bootstrap-server names another", at);
         else if (console_now_us() > end && name)
-            console_fail(c, "%s: there is no such topic at %s, and it can't be made", name, at);
+            console_fail(c, "%s: there is no such topic at %s, and it can't be created", name, at);
         else if (console_now_us() > end)
-            console_fail(c, "%s doesn't answer", at);
+            console_fail(c, "%s doesn't respond", at);
     }
     if (topic)
         rd_kafka_topic_destroy(topic);

@@ -91,7 +91,7 @@ struct feed {
 bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
                int64_t offset); /* partition -1: all; offset: as in librdkafka; groups ignore it */
 /* Returns the number of messages. From time to time a member of a group also looks for new topics that match --include. */
-ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room);
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t capacity);
 /* False: the message is the end of a partition, or an error, which is reported by console_fail(). */
 bool feed_is_record(struct console *c, const rd_kafka_message_t *m);
 void feed_close(struct console *c, struct feed *f); /* commits and leaves the group */

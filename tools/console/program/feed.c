@@ -103,7 +103,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
     return !c->failed;
 }
 
-ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t room)
+ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t capacity)
 {
     const struct rd_kafka_metadata *m;
 
@@ -112,7 +112,7 @@ ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_messa
         feed_subscribe(c, f, m);
         rd_kafka_metadata_destroy(m);
     }
-    return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, room);
+    return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, capacity);
 }
 
 bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
@@ -131,7 +131,7 @@ void feed_close(struct console *c, struct feed *f)
     rd_kafka_resp_err_t err = f->member ? rd_kafka_consumer_close(c->rk) : RD_KAFKA_RESP_ERR_NO_ERROR;
 
     if (err && !c->failed)
-        console_fail(c, "group %s couldn't be left in order: %s", c->group, rd_kafka_err2str(err));
+        console_fail(c, "group %s couldn't be left cleanly: %s", c->group, rd_kafka_err2str(err));
     for (int i = 0; i < f->n_parts; i++)
         rd_kafka_consume_stop(f->parts[i].topic, f->parts[i].partition);
     for (int i = 0; i < f->n_topics; i++)

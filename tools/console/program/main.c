@@ -1,6 +1,7 @@
 /* main() of weir-console, which has the commands that need librdkafka, and the prompt of
  * `weir metadata shell`. `weir` starts it, with the command's name as the first argument. */
 #include "base/check.h"
+#include "base/time.h"
 #include "base/utf8.h"
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
@@ -29,7 +30,7 @@ int64_t console_now_us(void)
     struct timespec now;
 
     ASSERT(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
-    return now.tv_sec * 1000000ll + now.tv_nsec / 1000;
+    return (now.tv_sec * NS_PER_S + now.tv_nsec) / NS_PER_US;
 }
 
 int64_t console_wall_ms(void)
@@ -37,7 +38,7 @@ int64_t console_wall_ms(void)
     struct timespec now;
 
     ASSERT(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    return now.tv_sec * 1000ll + now.tv_nsec / 1000000;
+    return (now.tv_sec * NS_PER_S + now.tv_nsec) / NS_PER_MS;
 }
 
 void console_warn(const char *from, const char *text)
@@ -53,7 +54,7 @@ void console_warn(const char *from, const char *text)
     heap_drop(heap);
 }
 
-static void say(struct console *c, const char *fmt, va_list args)
+static void message_write(struct console *c, const char *fmt, va_list args)
 {
     char text[4096];
 
@@ -68,7 +69,7 @@ void console_fail(struct console *c, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say(c, fmt, args);
+    message_write(c, fmt, args);
     va_end(args);
     c->exit = EXIT_FAILED;
 }
@@ -78,7 +79,7 @@ void console_usage(struct console *c, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    say(c, fmt, args);
+    message_write(c, fmt, args);
     va_end(args);
     c->exit = EXIT_USAGE;
 }

@@ -67,7 +67,7 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
 static void lines_read(struct produce *p)
 {
     char *line = NULL;
-    size_t room = 0;
+    size_t capacity = 0;
     bool prompt = isatty(0) && isatty(1);
     struct arena arena;
     ssize_t len;
@@ -79,7 +79,7 @@ static void lines_read(struct produce *p)
 
         if (prompt && write(1, ">", 1) != 1)
             break;
-        if ((len = getline(&line, &room, stdin)) < 0)
+        if ((len = getline(&line, &capacity, stdin)) < 0)
             break;
         p->line++;
         if (len && line[len - 1] == '\n')
@@ -166,7 +166,7 @@ int console_produce(struct console *c)
     if (!rules_read(c, &p.rules) || !produce_conf(c))
         return c->exit;
     if (c->transactional) {
-        console_usage(c, "produce makes no transactions: leave out transactional.id");
+        console_usage(c, "produce doesn't support transactions: leave out transactional.id");
         return c->exit;
     }
     rd_kafka_conf_set_dr_msg_cb(c->conf, delivered);

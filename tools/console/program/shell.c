@@ -129,9 +129,9 @@ static void edit_lines(struct session *s)
 static void plain_lines(struct session *s)
 {
     char *line = NULL;
-    size_t room = 0;
+    size_t capacity = 0;
 
-    while (!s->m.shell.ended && getline(&line, &room, stdin) > 0)
+    while (!s->m.shell.ended && getline(&line, &capacity, stdin) > 0)
         run_line(s, line);
     free(line);
     if (s->m.shell.failed)
@@ -159,8 +159,8 @@ int console_metadata_shell(int argc, char **argv)
             plain_lines(&s);
         metadata_shell_close(&s.m);
     }
-    if (s.tool.behind)
-        s.tool.behind(&s.tool, s.tool.behind_arg);
+    if (s.tool.cleanup)
+        s.tool.cleanup(&s.tool, s.tool.cleanup_arg);
     if (s.tool.running)
         io_uv_run(io);
     bytes_drop(&why);

@@ -3,7 +3,10 @@
 #include "proto/batch.h"
 #include "proto/bigend.h"
 
-enum { RECORD_BYTES_MAX = 1 << 24 }; /* of a compressed one */
+enum {
+    RECORD_BYTES_MAX = 1 << 24, /* of a compressed one */
+    RECORD_OVERHEAD_MAX = 32    /* what a record without key and headers has beside its value */
+};
 
 static void build(const struct batch_place *at, const struct batch_record *v, int n, uint16_t attributes,
                   struct codec_cache *codecs, struct bytes *out)
@@ -24,13 +27,19 @@ void batches_data_packed(const struct batch_place *at, struct slice values, cons
                          struct codec_cache *codecs, struct arena *a, struct bytes *out)
 {
     struct batch_record *v = arena_alloc(a, (size_t)n * sizeof(*v));
-    size_t from = 0;
+    size_t from = 0, longest = 0, start = out->len;
 
     for (int i = 0; i < n; from = ends[i++]) {
         v[i].timestamp = at->now_ms;
         v[i].value = slice_of(values.p + from, ends[i] - from);
+        if (v[i].value.len > longest)
+            longest = v[i].value.len;
     }
     build(at, v, n, 0, codecs, out);
+    if (codecs && out->len - start < longest + RECORD_OVERHEAD_MAX) {
+        out->len = start;
+        build(at, v, n, 0, NULL, out);
+    }
 }
 
 void batches_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,

@@ -11,8 +11,7 @@ enum control_type {
     CONTROL_SNAPSHOT_HEADER,
     CONTROL_SNAPSHOT_FOOTER,
     CONTROL_KRAFT_VERSION,
-    CONTROL_KRAFT_VOTERS,
-    CONTROL_RAFT_PLACE = 0x7000 /* ours: the raft entry that a checkpoint ends with */
+    CONTROL_KRAFT_VOTERS
 };
 
 struct batch_place {
@@ -24,7 +23,7 @@ struct batch_place {
 /* values: encoded records, one after the other; ends[i] is where the i-th ends. */
 void batches_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,
                   struct arena *a, struct bytes *out);
-/* The same, compressed with zstd. */
+/* The same, compressed with zstd, unless the batch would then be shorter than one of its records: Kafka refuses such a batch. */
 void batches_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
                          struct codec_cache *codecs, struct arena *a, struct bytes *out);
 struct control_record {

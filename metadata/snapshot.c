@@ -46,6 +46,8 @@ static void write_header(struct snapshot_writer *w, struct bytes *out)
 
     proto_defaults(&SnapshotHeaderRecord_type, &head);
     head.last_contained_log_timestamp = w->image->append_ms;
+    head.raft_index = w->voters.index;
+    head.configuration_index = w->voters.configuration_index;
     control_batch(w, CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, &head, out);
     if (w->voters.n > 0) {
         struct batch_place at = place(w);
@@ -106,17 +108,42 @@ void snapshot_read_start(struct snapshot_reader *r, struct free_list *g)
     r->codecs = codec_cache_new(g->heap);
 }
 
+static enum err read_header(struct snapshot_reader *r, const struct batch_content *c)
+{
+    struct SnapshotHeaderRecord head;
+    enum err err = proto_decode(&SnapshotHeaderRecord_type, 0, c->control[0].value, &r->arena, &head);
+
+    if (err)
+        return err;
+    if (head.version != 0)
+        return E_UNSUPPORTED_VERSION;
+    if (head.raft_index != 0 && (head.configuration_index < 1 || head.configuration_index > head.raft_index))
+        return E_MALFORMED;
+    r->header = true;
+    r->draft->append_ms = c->append_ms;
+    r->voters.index = head.raft_index;
+    r->voters.configuration_index = head.configuration_index;
+    return E_OK;
+}
+
+static enum err read_voters(struct snapshot_reader *r, const struct batch_content *c)
+{
+    int64_t index = r->voters.index, configuration_index = r->voters.configuration_index;
+    enum err err = voters_read(c, &r->arena, &r->voters);
+
+    r->voters.index = index;
+    r->voters.configuration_index = configuration_index;
+    return err;
+}
+
 static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)
 {
     if (r->header && r->voters.n == 0 && voters_in(c))
-        return voters_read(c, &r->arena, &r->voters);
+        return read_voters(r, c);
     if (c->n != 1)
         return E_MALFORMED;
-    if (!r->header && c->control[0].type == CONTROL_SNAPSHOT_HEADER) {
-        r->header = true;
-        r->draft->append_ms = c->append_ms;
-        return E_OK;
-    }
+    if (!r->header && c->control[0].type == CONTROL_SNAPSHOT_HEADER)
+        return read_header(r, c);
     if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER ||
         r->draft->before /* in a transaction */)
         return E_MALFORMED;

@@ -1,10 +1,11 @@
 /* Writes an image as a snapshot, and reads it back. A snapshot is a sequence of Kafka record batches, as in
  * Kafka's .checkpoint files:
  *
- *     control batch    SnapshotHeader
+ *     control batch    SnapshotHeader, version 0. Tagged fields of ours have the Raft index of the last entry, and
+ *                      that of the configuration. A snapshot that Kafka wrote has neither
  *     control batch    the voters (voters.h), if there are any
- *     data batches     the image as records (image_records()), at most SNAPSHOT_BATCH_MAX in each; zstd
- *     control batch    SnapshotFooter
+ *     data batches     the image as records (image_records()), at most SNAPSHOT_BATCH_MAX in each; zstd or plain
+ *     control batch    SnapshotFooter, version 0
  *
  * Offsets in the file start at 0. The file's name is <offset>-<epoch>.checkpoint, where offset is the first one
  * after the snapshot. quorum/metadata_snapshot.h handles the file.

@@ -3,7 +3,24 @@
 #include "base/codec.h"
 #include "proto_gen.h"
 
-enum { KRAFT_VERSION_MAX = 1, LEADER_CHANGE_VERSION = 1, ADDED_BIT = 1 << 30 };
+enum { KRAFT_VERSION_MAX = 1, ADDED_BIT = 1 << 30 };
+
+static bool name_fits(struct slice name)
+{
+    return name.len > 0 && name.len <= VOTER_NAME_MAX && !memchr(name.p, 0, name.len);
+}
+
+struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host, uint16_t port)
+{
+    struct voter_endpoint e = {0};
+
+    if (port > 0 && name_fits(listener) && name_fits(host)) {
+        memcpy(e.listener, listener.p, listener.len);
+        memcpy(e.host, host.p, host.len);
+        e.port = port;
+    }
+    return e;
+}
 
 /* ---- looking one up ---- */
 
@@ -65,45 +82,66 @@ bool voters_alone(const struct voters *voters, int32_t server_id)
 
 int voters_records(const struct voters *voters)
 {
-    return voters->index > 0 ? VOTERS_RECORDS + 1 : VOTERS_RECORDS;
+    return voters->kraft_version > 0 ? 2 : 1;
 }
 
-static struct control_record place(const struct voters *voters, struct arena *a)
+static struct control_record version_record(const struct voters *voters, struct arena *a)
 {
-    struct RaftPlace p;
+    struct KRaftVersionRecord r;
 
-    proto_defaults(&RaftPlace_type, &p);
-    p.index = voters->index;
-    p.configuration_index = voters->configuration_index;
-    return control_record_of(CONTROL_RAFT_PLACE, &RaftPlace_type, 0, &p, a);
+    proto_defaults(&KRaftVersionRecord_type, &r);
+    r.kraft_version = voters->kraft_version;
+    r.awaited_node_id = voters->awaited - 1;
+    PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->n);
+    for (int i = 0; i < voters->n; i++) {
+        const struct voter *from = &voters->v[i];
+        struct KRaftVersionRecord_Server *to = &r.servers.v[i];
+
+        to->node_id = from->node;
+        to->server_id = from->server_id;
+        to->directory_id = from->directory_id;
+        to->role = (int8_t)from->role;
+        to->listener = SLICE(from->endpoint.listener);
+        to->host = SLICE(from->endpoint.host);
+        to->port = from->endpoint.port;
+    }
+    return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, &r, a);
+}
+
+static struct control_record voters_record(const struct voters *voters, struct arena *a)
+{
+    struct VotersRecord r;
+    struct VotersRecord_Voter *to;
+
+    proto_defaults(&VotersRecord_type, &r);
+    PROTO_ARRAY_NEW(a, VotersRecord_Voter, r.voters, voters_voting(voters));
+    to = r.voters.v;
+    for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
+        if (from->role != VOTER_VOTES)
+            continue;
+        to->voter_id = from->node;
+        to->voter_directory_id = from->directory_id;
+        to->kraft_version_feature.max_supported_version = KRAFT_VERSION_MAX;
+        if (from->endpoint.port > 0) {
+            PROTO_ARRAY_NEW(a, VotersRecord_Endpoint, to->endpoints, 1);
+            to->endpoints.v[0].name = SLICE(from->endpoint.listener);
+            to->endpoints.v[0].host = SLICE(from->endpoint.host);
+            to->endpoints.v[0].port = from->endpoint.port;
+        }
+        to++;
+    }
+    return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &r, a);
 }
 
 void voters_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
                   struct bytes *out)
 {
-    struct KRaftVersionRecord version;
-    struct VotersRecord record;
-    struct control_record v[VOTERS_RECORDS + 1];
+    struct control_record v[2];
 
     ASSERT(voters->n > 0 && voters->n <= VOTERS_MAX);
-    proto_defaults(&KRaftVersionRecord_type, &version);
-    version.kraft_version = voters->kraft_version;
-    proto_defaults(&VotersRecord_type, &record);
-    PROTO_ARRAY_NEW(a, VotersRecord_Voter, record.voters, voters->n);
-    for (int i = 0; i < voters->n; i++) {
-        const struct voter *from = &voters->v[i];
-
-        record.voters.v[i].voter_id = from->server_id;
-        record.voters.v[i].voter_directory_id = from->directory_id;
-        record.voters.v[i].kraft_version_feature.max_supported_version = KRAFT_VERSION_MAX;
-        record.voters.v[i].node_id = from->server_id == voter_server_first(from->node) ? -1 : from->node;
-        record.voters.v[i].role = (int8_t)from->role;
-    }
-    v[0] = control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, &version, a);
-    record.awaited_node_id = voters->awaited - 1;
-    v[1] = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &record, a);
-    if (voters->index > 0)
-        v[2] = place(voters, a);
+    v[0] = version_record(voters, a);
+    if (voters->kraft_version > 0)
+        v[1] = voters_record(voters, a);
     batches_control(at, v, voters_records(voters), a, out);
 }
 
@@ -112,20 +150,20 @@ void barrier_batch(const struct batch_place *at, int32_t leader, const struct vo
 {
     struct LeaderChangeMessage m;
     struct control_record v;
+    int n = 0;
 
     proto_defaults(&LeaderChangeMessage_type, &m);
-    m.version = LEADER_CHANGE_VERSION;
-    m.leader_id = leader;
+    m.leader_id = -1;
     PROTO_ARRAY_NEW(a, LeaderChangeMessage_Voter, m.voters, voters_voting(voters));
-    for (int i = 0, k = 0; i < voters->n; i++) {
-        if (voters->v[i].role != VOTER_VOTES)
-            continue;
-        m.voters.v[k].voter_id = voters->v[i].server_id;
-        m.voters.v[k++].voter_directory_id = voters->v[i].directory_id;
+    for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
+        if (from->server_id == leader)
+            m.leader_id = from->node;
+        if (from->role == VOTER_VOTES)
+            m.voters.v[n++].voter_id = from->node;
     }
-    m.granting_voters.v = m.voters.v;
+    m.granting_voters.v = m.voters.v; /* the raft library doesn't report who voted */
     m.granting_voters.n = m.voters.n;
-    v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, LEADER_CHANGE_VERSION, &m, a);
+    v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, 0, &m, a);
     batches_control(at, &v, 1, a, out);
 }
 
@@ -142,80 +180,42 @@ bool barrier_in(const struct batch_content *c)
     return c->is_control && c->n > 0 && c->control[0].type == CONTROL_LEADER_CHANGE;
 }
 
-static enum err place_read(const struct batch_content *c, struct arena *a, struct voters *out)
+static enum err voter_read(const struct KRaftVersionRecord_Server *r, struct voters *out)
 {
-    struct RaftPlace p;
-    enum err err;
-
-    out->index = out->configuration_index = 0;
-    if (c->n == VOTERS_RECORDS)
-        return E_OK;
-    if (c->n != VOTERS_RECORDS + 1 || c->control[VOTERS_RECORDS].type != CONTROL_RAFT_PLACE)
-        return E_MALFORMED;
-    err = proto_decode(&RaftPlace_type, 0, c->control[VOTERS_RECORDS].value, a, &p);
-    if (err)
-        return err;
-    if (p.version != 0)
-        return E_UNSUPPORTED_VERSION;
-    if (p.index < 1 || p.configuration_index < 1 || p.configuration_index > p.index)
-        return E_MALFORMED;
-    out->index = p.index;
-    out->configuration_index = p.configuration_index;
-    return E_OK;
-}
-
-static enum err version_read(const struct batch_content *c, struct arena *a, struct voters *out)
-{
-    struct KRaftVersionRecord r;
-    enum err err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r);
-
-    if (err)
-        return err;
-    if (r.version != 0 || r.kraft_version < 0 || r.kraft_version > KRAFT_VERSION_MAX)
-        return E_UNSUPPORTED_VERSION;
-    out->kraft_version = r.kraft_version;
-    return E_OK;
-}
-
-static enum err voter_read(const struct VotersRecord_Voter *r, struct voters *out)
-{
-    int32_t node = r->node_id < 0 && r->voter_id > 0 ? r->voter_id - 1 : r->node_id;
-
-    if (r->voter_id < 1 || voters_of_server(out, r->voter_id) >= 0 || voters_of_node(out, node) >= 0)
+    if (r->server_id < 1 || r->node_id < 0 || voters_of_server(out, r->server_id) >= 0 ||
+        voters_of_node(out, r->node_id) >= 0)
         return E_MALFORMED;
     if (r->role < VOTER_VOTES || r->role > VOTER_SPARE)
         return E_UNSUPPORTED_VERSION;
-    out->v[out->n++] = (struct voter){.server_id = r->voter_id,
-                                      .node = node,
-                                      .directory_id = r->voter_directory_id,
-                                      .role = (enum voter_role)r->role};
+    out->v[out->n++] = (struct voter){.server_id = r->server_id,
+                                      .node = r->node_id,
+                                      .directory_id = r->directory_id,
+                                      .role = (enum voter_role)r->role,
+                                      .endpoint = voter_endpoint_of(r->listener, r->host, r->port)};
     return E_OK;
 }
 
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out)
 {
-    struct VotersRecord r;
+    struct KRaftVersionRecord r;
     enum err err;
 
-    if (c->n < VOTERS_RECORDS || c->control[0].type != CONTROL_KRAFT_VERSION ||
-        c->control[1].type != CONTROL_KRAFT_VOTERS)
+    if (c->n < 1 || c->control[0].type != CONTROL_KRAFT_VERSION)
         return E_MALFORMED;
-    err = version_read(c, a, out);
-    if (!err)
-        err = proto_decode(&VotersRecord_type, 0, c->control[1].value, a, &r);
+    err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r);
     if (err)
         return err;
-    if (r.version != 0 || r.voters.n > VOTERS_MAX)
+    if (r.version != 0 || r.kraft_version < 0 || r.kraft_version > KRAFT_VERSION_MAX || r.servers.n < 1 ||
+        r.servers.n > VOTERS_MAX)
         return E_UNSUPPORTED_VERSION;
     if (r.awaited_node_id < -1 || r.awaited_node_id == INT32_MAX)
         return E_MALFORMED;
-    out->n = 0;
-    out->awaited = r.awaited_node_id + 1;
-    for (int i = 0; i < r.voters.n && !err; i++)
-        err = voter_read(&r.voters.v[i], out);
-    if (err)
-        return err;
-    return voters_voting(out) > 0 ? place_read(c, a, out) : E_MALFORMED;
+    *out = (struct voters){.kraft_version = r.kraft_version, .awaited = r.awaited_node_id + 1};
+    if (c->n != voters_records(out) || (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS))
+        return E_MALFORMED;
+    for (int i = 0; i < r.servers.n && !err; i++)
+        err = voter_read(&r.servers.v[i], out);
+    return !err && voters_voting(out) == 0 ? E_MALFORMED : err;
 }
 
 enum err voters_of_batch(struct slice batch, struct heap *h, struct voters *out)

@@ -1,28 +1,43 @@
-/* The control batches of the metadata log, in Kafka's formats: who votes, and who leads.
+/* The control batches of the metadata log: who votes, and who leads. Kafka reads them all.
  *
- *     configuration   The voters: the records KRaftVersion (0: the voters are fixed; 1: they can be added and
- *                     removed) and KRaftVoters in one batch. It is the first batch of every log, with epoch 1,
- *                     and the second of every snapshot. In a snapshot it has a third record of ours, RaftPlace
- *                     (type 0x7000): the raft index of the last entry in the snapshot.
- *     barrier         The leader: the record LeaderChange. It is the first batch of every later epoch.
+ *     batch          records                     where
+ *     configuration  KRaftVersion [KRaftVoters]  first in every log (epoch 1), second in every snapshot, and at each change
+ *     barrier        LeaderChange                first in every later epoch
  *
- * A voter has a node id and a server id. Raft uses the server id, which stands for one directory. For the first
- * voters of a cluster it is node.id + 1, because raft has no server 0. For voters that are added later it is
- * derived from the directory id. KRaftVoters has tagged fields of ours: the node id of an added voter, whether
- * it votes yet, and the fixed voter whose disk is being replaced (quorum/membership.c).
+ * Every record has version 0, and Kafka's fields have node ids.
+ *
+ * KRaftVersion has kraft.version (0: the voters are fixed; 1: they can be added and removed). Its tagged fields are ours, and hold the
+ * whole configuration (proto/schema/KRaftVersionRecord.msg). weir reads only this record.
+ *
+ * KRaftVoters repeats the configuration for Kafka. It omits a voter that is still catching up, because Kafka would count its vote. With
+ * kraft.version 0 the record is absent: Kafka takes fixed voters from its settings, and can't write a snapshot if its log names them.
+ *
+ * A voter has a node id and a server id. Raft uses the server id, which stands for one directory. For the first voters of a cluster it is
+ * node.id + 1, because Raft has no server 0. For voters that are added later it is derived from the directory id.
+ *
  * Loop: any. Memory: plain structs, nothing to free. */
 #pragma once
 #include "metadata/batches.h"
 
-enum { VOTERS_MAX = 7 };
+enum { VOTERS_MAX = 7, VOTER_NAME_MAX = 255 };
 
 enum voter_role { VOTER_VOTES, VOTER_STANDBY, VOTER_SPARE }; /* as numbered in the files */
+
+/* The controller listener of a voter. Only Kafka's nodes look it up in the log. All zero: not known. */
+struct voter_endpoint {
+    char listener[VOTER_NAME_MAX + 1];
+    char host[VOTER_NAME_MAX + 1];
+    uint16_t port;
+};
+/* Returns the zero endpoint if the port is 0, or a name is empty, too long or has a NUL. */
+struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host, uint16_t port);
 
 struct voter {
     int32_t server_id;
     int32_t node;
     struct uuid directory_id; /* zero: not known */
     enum voter_role role;
+    struct voter_endpoint endpoint; /* recorded only with kraft.version 1 */
 };
 
 struct voters {
@@ -31,7 +46,7 @@ struct voters {
     struct voter v[VOTERS_MAX];
     int32_t
         awaited; /* node id + 1 of a fixed voter whose old directory was taken out, its new one not in yet; 0: none */
-    /* Of a snapshot: the raft index of its last entry, and of this configuration. 0 in the log. */
+    /* From a snapshot's header: the Raft index of its last entry, and of this configuration. 0 in the log. */
     int64_t index;
     int64_t configuration_index;
 };
@@ -46,9 +61,7 @@ int voters_of_directory(const struct voters *voters, int32_t node, const struct 
 int voters_voting(const struct voters *voters);                    /* how many vote */
 bool voters_alone(const struct voters *voters, int32_t server_id); /* true: only this one votes */
 
-/* Each adds one batch at `at`. The configuration takes two offsets, and a third one if it says an index; the
- * barrier one. */
-enum { VOTERS_RECORDS = 2 };
+/* Each adds one batch at `at`. The configuration takes voters_records() offsets, the barrier one. leader: a server id. */
 int voters_records(const struct voters *voters);
 void voters_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
                   struct bytes *out);
@@ -59,7 +72,7 @@ void barrier_batch(const struct batch_place *at, int32_t leader, const struct vo
 bool voters_in(const struct batch_content *c);
 /* true: it is a leader's barrier. */
 bool barrier_in(const struct batch_content *c);
-/* E_MALFORMED; E_UNSUPPORTED_VERSION: of a newer version, or more voters than there can be. */
+/* E_MALFORMED; E_UNSUPPORTED_VERSION: of a newer version, written by Kafka, or with too many voters. */
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out);
 /* The same for an encoded batch. */
 enum err voters_of_batch(struct slice batch, struct heap *h, struct voters *out);

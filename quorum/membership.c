@@ -54,10 +54,28 @@ static const struct core_event *decide(struct membership *m, enum core_event_typ
     return &m->decision;
 }
 
+/* Gives each voter the endpoint with which it has registered. Returns true if `v` has changed. */
+static bool update_endpoints(const struct membership *m, struct voters *v)
+{
+    const struct quorum_ops *ops = &m->env->ops;
+    bool changed = false;
+
+    for (int i = 0; i < v->n && v->kraft_version > 0 && ops->endpoint; i++) {
+        struct voter_endpoint now = ops->endpoint(ops->arg, v->v[i].node);
+
+        if (now.port > 0 && memcmp(&now, &v->v[i].endpoint, sizeof(now)) != 0) {
+            v->v[i].endpoint = now;
+            changed = true;
+        }
+    }
+    return changed;
+}
+
 static const struct core_event *configure(struct membership *m, struct voters next)
 {
     m->next = next;
     m->next.index = 0; /* only configurations of snapshots have an index */
+    update_endpoints(m, &m->next);
     m->decision = (struct core_event){.type = CORE_CONFIGURE, .voters = &m->next};
     return &m->decision;
 }
@@ -272,22 +290,38 @@ static const struct core_event *replace_disk(struct membership *m)
 
 /* ---- what comes next ---- */
 
-/* Records the directories that nodes have named meanwhile, and raises kraft.version if that is wanted. Returns true if `v` has changed. */
-static bool update_configuration(const struct membership *m, struct voters *v)
+const struct core_event *membership_record_endpoints(struct membership *m)
 {
-    bool changed = m->raises_version && v->kraft_version == 0;
+    struct voters next = m->core->voters.now;
 
-    if (changed) {
-        v->kraft_version = 1;
-        v->awaited = 0;
+    if (!is_settled(m) || m->change || m->transfers || joining_voter(&next) >= 0)
+        return NULL;
+    return update_endpoints(m, &next) ? configure(m, next) : NULL;
+}
+
+/* Returns true if a voter has named a directory that isn't recorded yet, or kraft.version is to be raised. */
+static bool is_outdated(const struct membership *m)
+{
+    const struct voters *v = &m->core->voters.now;
+
+    for (int i = 0; i < v->n; i++)
+        if (uuid_is_zero(v->v[i].directory_id) && !uuid_is_zero(peers_directory(m->peers, v->v[i].node)))
+            return true;
+    return m->raises_version && v->kraft_version == 0;
+}
+
+static const struct core_event *update_configuration(struct membership *m)
+{
+    struct voters next = m->core->voters.now;
+
+    if (m->raises_version) {
+        next.kraft_version = 1;
+        next.awaited = 0;
     }
-    for (int i = 0; i < v->n; i++) {
-        if (uuid_is_zero(v->v[i].directory_id)) {
-            v->v[i].directory_id = peers_directory(m->peers, v->v[i].node);
-            changed |= !uuid_is_zero(v->v[i].directory_id);
-        }
-    }
-    return changed;
+    for (int i = 0; i < next.n; i++)
+        if (uuid_is_zero(next.v[i].directory_id))
+            next.v[i].directory_id = peers_directory(m->peers, next.v[i].node);
+    return configure(m, next);
 }
 
 /* Brings the new voter up to date. Then it votes, or it was too slow and is removed. */
@@ -317,7 +351,7 @@ static const struct core_event *await_voter(struct membership *m, struct voters 
 const struct core_event *membership_continue(struct membership *m)
 {
     const struct quorum_change *c = m->change;
-    struct voters next = m->core->voters.now;
+    const struct voters *v = &m->core->voters.now;
 
     if (!core_leads(m->core))
         membership_end_change(m, E_NOT_CONTROLLER);
@@ -332,11 +366,11 @@ const struct core_event *membership_continue(struct membership *m)
         m->change = NULL;
         return membership_change(m, postponed);
     }
-    if (joining_voter(&next) >= 0)
-        return await_voter(m, next, joining_voter(&next));
-    if (update_configuration(m, &next))
-        return configure(m, next);
-    if (c && c->kind == QUORUM_ADD && voters_of_directory(&next, c->node, &c->directory_id) < 0)
+    if (joining_voter(v) >= 0)
+        return await_voter(m, *v, joining_voter(v));
+    if (is_outdated(m))
+        return update_configuration(m);
+    if (c && c->kind == QUORUM_ADD && voters_of_directory(v, c->node, &c->directory_id) < 0)
         membership_end_change(m, E_REQUEST_TIMED_OUT);
     else
         membership_end_change(m, E_OK);

@@ -28,8 +28,8 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     d->voters = o->disk.voters.now;
     o->last = entries_next(log) - 1;
     o->epoch = log->n > 0 ? log->v[log->n - 1].epoch : d->newest.epoch;
-    if (o->epoch < o->state.leader_epoch)
-        o->epoch = o->state.leader_epoch;
+    if (o->epoch < o->state.epoch)
+        o->epoch = o->state.epoch;
     o->log_start = log_start(d->log);
     return E_OK;
 }
@@ -92,14 +92,14 @@ static bool waits_for_all(const struct quorum_settings *s)
     return s->fixed && s->n_voters > 1 && !s->observes && !s->joins && named && !known;
 }
 
-/* Finds out whether this node votes. A voter writes quorum-state before its log gets uncommitted entries. So if quorum-state is missing,
+/* Finds out whether this node votes. A voter writes weir-quorum-state before its log gets uncommitted entries. So if weir-quorum-state is missing,
  * or says that this server was removed, the whole log has committed. */
 static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;
     const struct voters *v = &o->disk.voters.now;
     int at = own_voter(s, &o->state, v);
-    bool clean = o->state.leader_epoch == 0 || o->state.removed_index > 0;
+    bool clean = o->state.epoch == 0 || o->state.removed_index > 0;
     bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
     bool elsewhere = at < 0 && voters_of_node(v, s->node_id) >= 0;
 
@@ -112,8 +112,8 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
         TRACE(d->io, quorum_other_disk, s->node_id);
     if (!o->disk.observes && !setting_fits(s, v))
         return not_ours(d, "looking for the voters of the configuration");
-    o->empty = o->disk.observes && o->state.leader_epoch == 0 && waits_for_all(s) && o->last <= 1 &&
-               d->newest.offset == 0;
+    o->empty =
+        o->disk.observes && o->state.epoch == 0 && waits_for_all(s) && o->last <= 1 && d->newest.offset == 0;
     /* If no voter is found, this server was removed, or the batch that added it was truncated. A leader will tell which. */
     o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
     if (o->empty)
@@ -122,22 +122,19 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
 }
 
 /* The whole log of an observer that becomes a voter has committed, and so has that of a single voter, which starts in a new epoch.
- * quorum-state is written before the log gets entries that may be truncated. */
+ * weir-quorum-state is written before the log gets entries that may be truncated. */
 static enum err state_begin(struct quorum_files *d, struct opened *o)
 {
     struct quorum_state *now = &o->state;
 
     if (voters_alone(&o->disk.voters.now, o->disk.server_id))
-        *now = (struct quorum_state){.leader_id = o->disk.server_id,
-                                     .leader_epoch = o->epoch + 1, /* rule 11 of core.c */
+        *now = (struct quorum_state){.epoch = o->epoch + 1, /* rule 11 of core.c */
                                      .voted_id = o->disk.server_id,
-                                     .voted_directory_id = d->settings->directory_id,
                                      .founder = now->founder};
-    else if (now->leader_epoch > 0 && now->removed_index == 0)
+    else if (now->epoch > 0 && now->removed_index == 0)
         return E_OK;
-    else if (now->leader_epoch < o->epoch)
-        *now = (struct quorum_state){
-            .leader_id = now->leader_id, .leader_epoch = o->epoch, .voted_id = -1, .founder = now->founder};
+    else if (now->epoch < o->epoch)
+        *now = (struct quorum_state){.epoch = o->epoch, .voted_id = -1, .founder = now->founder};
     o->committed = o->last;
     now->removed_index = 0;
     return quorum_files_state(d, now);
@@ -164,7 +161,8 @@ static void first_voters(const struct quorum_settings *s, bool begins, struct vo
     for (int i = 0; i < s->n_voters; i++)
         first_add(first, &(struct voter){.server_id = voter_server_first(s->voters[i]),
                                          .node = s->voters[i],
-                                         .directory_id = s->voter_directories[i]});
+                                         .directory_id = s->voter_directories[i],
+                                         .endpoint = s->voter_endpoints[i]});
     if (first->n == 1) /* a node knows no directory but its own */
         first->v[0].directory_id = s->directory_id;
     if (voters_of_directory(first, s->node_id, &s->directory_id) < 0)
@@ -179,14 +177,14 @@ enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct o
     first_voters(d->settings, begins, &first);
     err = opening_read(d, &first, o);
     if (!err && begins) {
-        o->state = (struct quorum_state){.leader_id = -1, .leader_epoch = 1, .voted_id = -1, .founder = true};
+        o->state = (struct quorum_state){.epoch = 1, .voted_id = -1, .founder = true};
         err = quorum_files_state(d, &o->state);
     }
     if (!err)
         err = role_find(d, fetches, o);
     if (!err && !o->disk.observes)
         err = state_begin(d, o);
-    o->disk.epoch = o->state.leader_epoch;
+    o->disk.epoch = o->state.epoch;
     o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
     if (err)
         opened_drop(o, &d->free_list);

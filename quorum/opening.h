@@ -10,12 +10,12 @@ struct opened {
     struct core_disk disk;
     uint64_t last;      /* index of the log's last entry */
     uint64_t committed; /* of a voter: this entry and all before have certainly committed */
-    int32_t epoch;      /* the newest in the log and in quorum-state; 0: there is none */
+    int32_t epoch;      /* the newest in the log and in weir-quorum-state; 0: there is none */
     bool empty; /* this node observes, and may begin the log with the other fixed voters (initial_voters.h) */
     int64_t log_start;
 };
 
-/* Reads the snapshot, quorum-state and the log, and begins a new log with the configuration `first`, if it has voters. An error is in
+/* Reads the snapshot, weir-quorum-state and the log, and begins a new log with the configuration `first`, if it has voters. An error is in
  * d->err. In any case, opened_drop() frees what wasn't taken over. */
 enum err opening_read(struct quorum_files *d, const struct voters *first, struct opened *out);
 

@@ -172,9 +172,8 @@ static void carry_out(struct quorum *q, const struct core_effects *fx)
         q->effect_what = "following the leader's log";
     }
     if (fx->vote && !q->effect_err) {
-        q->effect_err =
-            storage_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core), &q->core.voters.now);
-        q->effect_what = "writing quorum-state";
+        q->effect_err = storage_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
+        q->effect_what = "writing weir-quorum-state";
     }
     if (q->effect_err) /* advance() stops the quorum */
         return;
@@ -393,8 +392,7 @@ static void commit_timer_fired(struct timer *timer)
 /* The first batch doesn't count as a log: every fixed voter writes it by itself. */
 static bool is_fixed_voter_without_log(const struct quorum *q)
 {
-    return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) &&
-           entries_end(&q->core.log) <= VOTERS_RECORDS;
+    return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) && core_last(&q->core) <= 1;
 }
 
 static void tick_voter(struct quorum *q)
@@ -409,6 +407,8 @@ static void tick_voter(struct quorum *q)
         messages_ask_if_removed(&q->messages);
     if (fails || q->storage.space.on_reserve)
         handle_decision(q, membership_hand_over(&q->membership, fails));
+    else
+        handle_decision(q, membership_record_endpoints(&q->membership));
     advance(q);
 }
 

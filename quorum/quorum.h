@@ -2,7 +2,7 @@
  * voters has stored them. No raft types and no networking here: the caller connects ops.send() and quorum_deliver()
  * to its connections.
  *
- *     <metadata.log.dir>/__cluster_metadata-0/   0000….log …, quorum-state, <offset>-<epoch>.checkpoint
+ *     <metadata.log.dir>/__cluster_metadata-0/   the log, its snapshots and the vote (quorum_files.h)
  *
  * Loop:   all calls and callbacks run on the control loop. Files are written on a DISK loop of the quorum's own, so
  *         no call waits for a disk.
@@ -13,7 +13,7 @@
  * Full:   on a full disk, entries use a reserve and ops.on_reserve() says so. When the reserve is used up too, a
  *         leader hands over to a voter that has stored more. If there is none, entries wait, in order, until the
  *         disk has space. Snapshots are postponed, and so is a start. Only a new epoch or vote can't wait: without
- *         space for quorum-state the quorum fails with E_FULL. After quorum_end_waits() nothing waits, and a full
+ *         space for weir-quorum-state the quorum fails with E_FULL. After quorum_end_waits() nothing waits, and a full
  *         disk is an error. */
 #pragma once
 #include "base/io.h"
@@ -45,6 +45,7 @@ struct quorum_settings {
      * existing log says itself who votes. */
     int32_t voters[QUORUM_VOTERS_MAX];
     struct uuid voter_directories[QUORUM_VOTERS_MAX];
+    struct voter_endpoint voter_endpoints[QUORUM_VOTERS_MAX]; /* zero if `fixed` */
     int n_voters;
     /* true: a new log begins with kraft.version 0. Its voters are those of controller.quorum.voters, the same at every start,
      * until QUORUM_UPGRADE. false: with kraft.version 1, whose voters are added and removed at run time. */
@@ -100,6 +101,9 @@ struct quorum_ops {
     /* The log has a new configuration of voters; quorum_view() has it. It may not have committed yet, and may be undone.
      * Connections should follow it at once, since a new voter must be reached before it knows that it is one. May be NULL. */
     void (*voters)(void *arg);
+    /* Returns the endpoint with which a controller has registered, or the zero endpoint. The leader records it in the
+     * configuration. It must not call the quorum. May be NULL. */
+    struct voter_endpoint (*endpoint)(void *arg, int32_t node);
     void *arg;
 };
 

@@ -1,9 +1,9 @@
 /* A start reads the newest intact snapshot, then every batch after it. The log is checked from the snapshot's
  * offset on; everything before it was synced before the snapshot got its name.
  *
- *  1. The first configuration is on disk before quorum-state. So quorum-state without a log means that the log
+ *  1. The first configuration is on disk before weir-quorum-state. So weir-quorum-state without a log means that the log
  *     was lost.
- *  2. quorum-state names an epoch before the first batch of that epoch is written.
+ *  2. weir-quorum-state names an epoch before the first batch of that epoch is written.
  *  3. What was recovered is synced before it is reported. Only an incomplete last append is cut (log/torn.h). A
  *     damaged batch may have been acknowledged, so it stops the start, with file and position.
  *  4. Two snapshots are kept, since one may be damaged. The log before the older one may be deleted.
@@ -21,7 +21,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOG_NAME "__cluster_metadata-0"
+#define LOG_NAME         "__cluster_metadata-0"
+#define COPY_NAME        LOG_NAME "/weir"
+#define KAFKA_STATE_FILE "quorum-state"
 enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPOCH = 1 };
 
 /* ---- weir-log-end ---- */
@@ -169,7 +171,7 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
                                  .index_pages_max = INDEX_PAGES_MAX,
                                  .producer_expiration_ms = INT64_MAX};
 
-    *d = (struct quorum_files){.io = io, .settings = settings, .reached = -1};
+    *d = (struct quorum_files){.io = io, .settings = settings, .name = LOG_NAME, .reached = -1};
     d->path = path_join(io_heap(io), settings->dir, LOG_NAME);
     d->codecs = codec_cache_new(io_heap(io));
     env.codecs = d->codecs;
@@ -189,11 +191,34 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
 
 static enum err make_directory(struct quorum_files *d)
 {
+    char *parent = heap_str(io_heap(d->io), slice_of(d->path, (size_t)(strrchr(d->path, '/') - d->path)));
     enum err err = dir_make(d->io, d->path);
 
-    if (err == E_EXISTS)
-        err = E_OK;
-    return err ? err : dir_sync(d->io, d->settings->dir);
+    if (!err || err == E_EXISTS)
+        err = dir_sync(d->io, parent);
+    heap_free(io_heap(d->io), parent);
+    return err;
+}
+
+/* Leaves Kafka's files alone: they may end with batches that haven't committed, and Kafka may start on them again. */
+static enum err avoid_kafka_files(struct quorum_files *d)
+{
+    char *path = path_join(io_heap(d->io), d->path, KAFKA_STATE_FILE);
+    struct file *file;
+    enum err err = file_open(d->io, path, 0, &file);
+
+    heap_free(io_heap(d->io), path);
+    if (err)
+        return quorum_files_failed(d, err == E_NOENT ? E_OK : err, "looking for Kafka's " KAFKA_STATE_FILE);
+    file_unref(file);
+    if (!d->settings->observes)
+        return quorum_files_failed(
+            d, E_UNSUPPORTED_VERSION,
+            "opening a metadata log that belongs to Apache Kafka (it has a file " KAFKA_STATE_FILE ")");
+    heap_free(io_heap(d->io), d->path);
+    d->name = COPY_NAME;
+    d->path = path_join(io_heap(d->io), d->settings->dir, COPY_NAME);
+    return E_OK;
 }
 
 static bool damaged(enum err err)
@@ -244,7 +269,7 @@ static bool stale(const struct quorum_files *d)
 static int64_t end_least(const struct quorum_files *d, const struct quorum_state *state)
 {
     bool follows =
-        d->settings->observes || state->removed_index > 0 || (d->settings->joins && state->leader_epoch == 0);
+        d->settings->observes || state->removed_index > 0 || (d->settings->joins && state->epoch == 0);
 
     if (follows || d->reached == 0)
         return 0;
@@ -259,7 +284,7 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
 
     d->least = end_least(d, state);
     from.synced = d->gives_up ? 0 : d->least;
-    err = log_open(d->env, log_env_dir(d->env, d->settings->dir), LOG_NAME, &topic_id, &d->config, &from,
+    err = log_open(d->env, log_env_dir(d->env, d->settings->dir), d->name, &topic_id, &d->config, &from,
                    &d->log);
     d->lacks = err ? err == E_OFFSET_OUT_OF_RANGE : log_end(d->log) < d->least;
     if (!err && (log_end(d->log) < from.recovery_point || stale(d)))
@@ -312,10 +337,10 @@ static enum err begin_log(struct quorum_files *d, const struct voters *first)
 
 enum err quorum_files_state(struct quorum_files *d, const struct quorum_state *state)
 {
-    return quorum_files_failed(d, quorum_state_write(d->io, d->path, state), "writing quorum-state");
+    return quorum_files_failed(d, quorum_state_write(d->io, d->path, state), "writing weir-quorum-state");
 }
 
-/* Reads quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this node is
+/* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this node is
  * about to repeat the vote in it. On a full disk the start waits, because the next epoch couldn't be written either. */
 static enum err state_load(struct quorum_files *d, struct quorum_state *state, bool *there)
 {
@@ -325,7 +350,7 @@ static enum err state_load(struct quorum_files *d, struct quorum_state *state, b
     if (*there)
         return quorum_files_state(d, state);
     if (err != E_NOENT)
-        return quorum_files_failed(d, err, "reading quorum-state");
+        return quorum_files_failed(d, err, "reading weir-quorum-state");
     return quorum_files_failed(d, make_directory(d), "making the metadata log's directory");
 }
 
@@ -335,9 +360,9 @@ enum err quorum_files_load(struct quorum_files *d, const struct voters *first, s
     bool there;
 
     *image = NULL;
-    *state = (struct quorum_state){.leader_id = -1, .voted_id = -1};
+    *state = (struct quorum_state){.voted_id = -1};
     quorum_files_check_reserve(d);
-    if (d->err || state_load(d, state, &there) ||
+    if (d->err || avoid_kafka_files(d) || state_load(d, state, &there) ||
         quorum_files_failed(d, load_checkpoint(d, image), "loading a checkpoint") || end_file_read(d) ||
         open_log(d, state))
         return d->err;
@@ -345,7 +370,7 @@ enum err quorum_files_load(struct quorum_files *d, const struct voters *first, s
         return E_OK;
     if (there)
         return quorum_files_failed(d, E_CORRUPT_MESSAGE,
-                                   "looking for the metadata log that belongs to quorum-state");
+                                   "looking for the metadata log that belongs to weir-quorum-state");
     return first->n > 0 ? begin_log(d, first) : E_OK;
 }
 

@@ -1,5 +1,16 @@
-/* The files of the quorum (metadata log, quorum-state, weir-log-end, snapshots), as blocking calls on a DISK loop.
- * opening.c and storage.c call them for voters and observers, recover.c offline.
+/* The files of the quorum, as blocking calls on a DISK loop. opening.c and storage.c call them for voters and
+ * observers, recover.c offline.
+ *
+ *     <metadata.log.dir>/__cluster_metadata-0/
+ *         <offset>.log, its indexes, …    the log, as Kafka writes it (log/README.md, metadata/voters.h)
+ *         <offset>-<epoch>.checkpoint     snapshots, which Kafka reads (metadata_snapshot.h)
+ *         weir-quorum-state               epoch and vote (quorum_state.h)
+ *         weir-log-end                    how far the log was synced (quorum_files.c)
+ *
+ * Kafka writes a file named quorum-state at each start, and weir never does. A directory with that file belongs to Kafka,
+ * and weir changes none of its files. A controller refuses to start on it. A node that is only a broker keeps its own copy
+ * of the metadata in the subdirectory weir/, with the same layout.
+ *
  * Loop:   one DISK loop for all of it.
  * Memory: the image that opening builds is handed over with its only reference; until then it belongs to this loop.
  * Always: the first error is kept in `err`, and every later call returns it without touching the disk. */
@@ -13,7 +24,8 @@
 struct quorum_files {
     struct io *io;
     const struct quorum_settings *settings;
-    char *path; /* of the log's directory */
+    const char *name; /* of the log's directory, relative to metadata.log.dir */
+    char *path;       /* of the log's directory */
     struct codec_cache *codecs;
     struct log_config config;
     struct log_env *env;
@@ -36,7 +48,7 @@ struct quorum_files {
 
 /* `settings` is lent until the close. */
 void quorum_files_init(struct quorum_files *d, struct io *io, const struct quorum_settings *settings);
-/* Opens the log and reads the newest intact snapshot (*image; NULL: none) and quorum-state. In an empty directory the log begins
+/* Opens the log and reads the newest intact snapshot (*image; NULL: none) and weir-quorum-state. In an empty directory the log begins
  * with the configuration `first`, if it has voters. */
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
                            struct quorum_state *state);
@@ -48,7 +60,7 @@ enum err quorum_files_entries(struct quorum_files *d, int32_t epoch, struct entr
 /* Keeps the first error and the operation that failed; returns the kept error. */
 enum err quorum_files_failed(struct quorum_files *d, enum err err, const char *what);
 enum err quorum_files_state(struct quorum_files *d,
-                            const struct quorum_state *state); /* writes quorum-state */
+                            const struct quorum_state *state); /* writes weir-quorum-state */
 /* Complete batches, with offsets and epoch. E_FULL: nothing was appended, try again; this error isn't kept. */
 enum err quorum_files_append(struct quorum_files *d, struct slice bytes);
 /* Updates d->on_reserve. */

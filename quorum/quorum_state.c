@@ -3,26 +3,21 @@
 #include "log/whole_file.h"
 #include <stdio.h>
 
-#define STATE_FILE "quorum-state"
+#define FIELDS "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,\"removedIndex\":%lld,\"founder\":%d"
 enum { STATE_MAX = 512 };
 
 void quorum_state_encode(const struct quorum_state *s, struct bytes *out)
 {
     size_t from = out->len;
-    char id[UUID_TEXT_LEN + 1];
 
-    uuid_text(s->voted_directory_id, id);
-    bytes_printf(out,
-                 "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%s\","
-                 "\"data_version\":1,\"removedIndex\":%lld,\"founder\":%d",
-                 s->leader_id, s->leader_epoch, s->voted_id, id, (long long)s->removed_index, s->founder);
+    bytes_printf(out, FIELDS, s->epoch, s->voted_id, (long long)s->removed_index, s->founder);
     bytes_printf(out, ",\"crc32c\":\"%08x\"}", crc32c(0, out->p + from, out->len - from));
 }
 
 /* Reads the fields, writes them again and compares: that checks the CRC and everything else at once. */
 enum err quorum_state_decode(struct slice text, struct quorum_state *out)
 {
-    char line[STATE_MAX], id[UUID_TEXT_LEN + 1];
+    char line[STATE_MAX];
     struct quorum_state s = {0};
     long long removed;
     int founder;
@@ -33,11 +28,7 @@ enum err quorum_state_decode(struct slice text, struct quorum_state *out)
         return E_CORRUPT_MESSAGE;
     memcpy(line, text.p, text.len);
     line[text.len] = 0;
-    if (sscanf(line,
-               "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,\"votedDirectoryId\":\"%22[^\"]\","
-               "\"data_version\":1,\"removedIndex\":%lld,\"founder\":%d",
-               &s.leader_id, &s.leader_epoch, &s.voted_id, id, &removed, &founder) != 6 ||
-        !uuid_parse(SLICE(id), &s.voted_directory_id))
+    if (sscanf(line, FIELDS, &s.epoch, &s.voted_id, &removed, &founder) != 4)
         return E_CORRUPT_MESSAGE;
     s.removed_index = removed;
     s.founder = founder != 0;
@@ -50,7 +41,7 @@ enum err quorum_state_decode(struct slice text, struct quorum_state *out)
 
 enum err quorum_state_read(struct io *io, const char *dir, struct quorum_state *out)
 {
-    char *path = path_join(io_heap(io), dir, STATE_FILE);
+    char *path = path_join(io_heap(io), dir, QUORUM_STATE_FILE);
     struct bytes text;
     enum err err;
 
@@ -67,8 +58,8 @@ enum err quorum_state_read(struct io *io, const char *dir, struct quorum_state *
 
 enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_state *s)
 {
-    char *path = path_join(io_heap(io), dir, STATE_FILE),
-         *next = path_join(io_heap(io), dir, STATE_FILE ".next");
+    char *path = path_join(io_heap(io), dir, QUORUM_STATE_FILE),
+         *next = path_join(io_heap(io), dir, QUORUM_STATE_FILE ".next");
     struct bytes text;
     enum err err;
 
@@ -80,8 +71,7 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
     if (!err)
         err = dir_sync(io, dir);
     if (!err)
-        (void)!whole_file_write(io, next, bytes_slice(&text),
-                                false); /* room for the next one, from the one that went */
+        (void)!whole_file_write(io, next, bytes_slice(&text), false); /* reserves space for the next write */
     bytes_drop(&text);
     heap_free(io_heap(io), next);
     heap_free(io_heap(io), path);

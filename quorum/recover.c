@@ -28,15 +28,18 @@ static enum err look(struct quorum_files *d, struct opened *o, struct recovery *
 static struct voters alone(const struct quorum_files *d)
 {
     struct voters v = {.n = 1, .kraft_version = 1};
-    struct uuid chance;
+    int before = voters_of_node(&d->voters, d->settings->node_id);
+    struct uuid random;
     int32_t server;
 
     do {
-        io_random(d->io, chance.b, sizeof(chance.b));
-        server = voter_server_added(&chance);
+        io_random(d->io, random.b, sizeof(random.b));
+        server = voter_server_added(&random);
     } while (voters_of_server(&d->voters, server) >= 0);
     v.v[0] = (struct voter){
         .server_id = server, .node = d->settings->node_id, .directory_id = d->settings->directory_id};
+    if (before >= 0)
+        v.v[0].endpoint = d->voters.v[before].endpoint;
     return v;
 }
 
@@ -45,15 +48,14 @@ static enum err rewrite(struct quorum_files *d, const struct quorum_state *befor
     const struct voters v = alone(d);
     struct quorum_state now = *before;
 
-    now.leader_id = now.voted_id = -1;
-    now.voted_directory_id = (struct uuid){{0}};
+    now.voted_id = -1;
     now.removed_index = 0;
-    now.leader_epoch = out->epoch + RECOVER_EPOCHS;
+    now.epoch = out->epoch + RECOVER_EPOCHS;
     if (quorum_files_state(d, &now) ||
-        quorum_files_failed(d, quorum_files_append_voters(d, &v, now.leader_epoch, io_wall_ms(d->io)),
+        quorum_files_failed(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
                             "writing the configuration"))
         return d->err;
-    out->epoch = now.leader_epoch;
+    out->epoch = now.epoch;
     return E_OK;
 }
 

@@ -3,7 +3,7 @@
  *
  *     look      reads every batch, as a start does; changes only what a start would repair (an incomplete last
  *               append)
- *     rewrite   writes a new quorum-state with an epoch that the lost voters can't have reached; appends one batch
+ *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends one batch
  *               with the new configuration: this node alone, kraft.version 1
  *
  *  1. The configuration is written last, as one batch. If a crash prevents that, the old configuration is still

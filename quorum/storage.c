@@ -182,18 +182,12 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
 
 /* ---- epoch and vote ---- */
 
-enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted, const struct voters *voters)
+enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted)
 {
-    int at = voters_of_server(voters, voted);
-    struct quorum_state now = {.leader_id = -1,
-                               .leader_epoch = epoch,
-                               .voted_id = voted > 0 ? voted : -1,
-                               .founder = s->state.founder};
-    enum err err;
+    struct quorum_state now = {
+        .epoch = epoch, .voted_id = voted > 0 ? voted : -1, .founder = s->state.founder};
+    enum err err = quorum_state_write(s->env->io, s->files.path, &now);
 
-    if (at >= 0)
-        now.voted_directory_id = voters->v[at].directory_id;
-    err = quorum_state_write(s->env->io, s->files.path, &now);
     if (!err)
         s->state = now;
     return err;
@@ -331,7 +325,7 @@ static void open_log_dir(struct storage *s)
 }
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
- * quorum-state records the removal, which means that the whole log has committed. */
+ * weir-quorum-state records the removal, which means that the whole log has committed. */
 static void leave(struct storage *s)
 {
     struct quorum_state now = s->state;

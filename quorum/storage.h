@@ -92,7 +92,7 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores epoch and vote before it returns. The control loop waits for the disk here, and nowhere else. */
-enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted, const struct voters *voters);
+enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted);
 /* Writes a snapshot of this image, which is lent until written(). One at a time. */
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece, which is lent until its `done`. */

@@ -1,4 +1,5 @@
 #include "base/call.h"
+#include "base/text.h"
 #include "broker/controller/control_internal.h"
 
 /* Connects the controller to the metadata log: submits its records, and replays what has committed. */
@@ -308,6 +309,28 @@ static void on_voters(void *arg)
     send_visible_answers(c);
 }
 
+/* Controllers reach each other through the first of controller.listener.names. */
+static const char *controller_listener(const struct control *c)
+{
+    struct config_list names = config_list(c->settings.config, C_controller_listener_names);
+
+    return names.n > 0 ? names.v[0] : "";
+}
+
+static struct voter_endpoint on_endpoint(void *arg, int32_t node)
+{
+    const struct control *c = arg;
+    const struct image_controller *found = image_controller(ctl_image(c->ctl), node);
+
+    for (int i = 0; found && i < found->reg.n_endpoints; i++) {
+        const struct endpoint *e = &found->reg.endpoints[i];
+
+        if (slice_is_caseless(e->name, controller_listener(c)))
+            return voter_endpoint_of(SLICE(controller_listener(c)), e->host, e->port);
+    }
+    return (struct voter_endpoint){0};
+}
+
 /* ---- start and stop ---- */
 
 /* The initial voters: those of controller.quorum.voters, else those named by `weir format`. If there are
@@ -323,6 +346,8 @@ static void first_voters(const struct control *c, const struct config_voter *vot
         out->voters[out->n_voters++] = voters[i].id;
     for (int i = 0; i < f->n && !out->fixed; i++) {
         out->voters[out->n_voters] = f->v[i].node;
+        out->voter_endpoints[out->n_voters] =
+            voter_endpoint_of(SLICE(controller_listener(c)), SLICE(f->v[i].host), f->v[i].port);
         out->voter_directories[out->n_voters++] = f->v[i].directory_id;
     }
 }
@@ -359,6 +384,7 @@ void control_quorum_start(struct control *c)
                                    .fetch_snapshot = on_fetch_snapshot,
                                    .fetch = on_fetch,
                                    .voters = on_voters,
+                                   .endpoint = on_endpoint,
                                    .arg = c};
     struct quorum_settings s = {
         .election_ms = (int32_t)config_int(cfg, C_quorum_election_ms),

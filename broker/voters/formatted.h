@@ -6,8 +6,8 @@
  *         control batch   KRaftVersion 1, KRaftVoters: the node id, directory and address of each voter
  *         control batch   SnapshotFooter
  *
- * KRaftVoters has node ids in this file, and raft's server ids in our log. The file isn't a snapshot of the
- * metadata: loading and deleting snapshots skip it. Once the log exists, the log says who votes.
+ * The file isn't a snapshot of the metadata: loading and deleting snapshots skip it. Once the log exists, the log
+ * says who votes.
  * Loop: a DISK loop. Memory: plain structs, nothing to free. */
 #pragma once
 #include "base/io.h"

@@ -122,7 +122,7 @@ static void small_files(struct io *io, struct log_start *from)
 
 static void make_small_files(struct io *io)
 {
-    const struct quorum_state state = {.leader_id = 2, .leader_epoch = 5, .voted_id = 2};
+    const struct quorum_state state = {.epoch = 5, .voted_id = 2};
     struct log_meta meta = {.cluster_id = "c", .node_id = 1};
     struct checkpoint c;
 

@@ -1,9 +1,9 @@
-/* The metadata log's directory of a voter, changed by a broken disk: segments, indexes, a checkpoint, quorum-state. It opens, and
+/* The metadata log's directory of a voter, changed by a broken disk: segments, indexes, a checkpoint, weir-quorum-state. It opens, and
  * is recovered as the only voter, or says why not; what it opens is replayed, cut, appended to, and closed.
  *
  *     input   a byte of flags, then edits (files.h)
  *
- * FUZZ_CANARY: a reader of quorum-state that looks for its closing brace. */
+ * FUZZ_CANARY: a reader of weir-quorum-state that looks for its closing brace. */
 #include "files.h"
 #include "fuzz.h"
 #include "metadata/batches.h"
@@ -137,7 +137,7 @@ static void make(struct loop *loop, void *arg)
                                  .v = {{.server_id = 1, .node = 1, .directory_id = {{1}}},
                                        {.server_id = 2, .node = 2, .directory_id = {{2}}},
                                        {.server_id = 3, .node = 3, .directory_id = {{3}}}}};
-    const struct quorum_state now = {.leader_id = 2, .leader_epoch = 3, .voted_id = 2};
+    const struct quorum_state now = {.epoch = 3, .voted_id = 2};
     struct quorum_fuzz *f = arg;
     struct quorum_state state;
     struct quorum_files d;
@@ -224,7 +224,7 @@ static void believe(const char *path, const uint8_t *p, size_t len)
     volatile size_t n = 0;
     uint8_t *own;
 
-    if (!strstr(path, "quorum-state") || len == 0)
+    if (!strstr(path, "weir-quorum-state") || len == 0)
         return;
     own = malloc(len);
     memcpy(own, p, len);
@@ -255,7 +255,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
         if ((data[0] & MEND) && (strstr(files[i].path, ".log") || strstr(files[i].path, ".checkpoint")))
             fuzz_batches_mend(p, size, 4);
-        if ((data[0] & MEND_STATE) && strstr(files[i].path, "quorum-state"))
+        if ((data[0] & MEND_STATE) && strstr(files[i].path, "weir-quorum-state"))
             state_mend(p, size);
         believe(files[i].path, p, size);
         ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);

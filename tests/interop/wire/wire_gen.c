@@ -28,14 +28,16 @@ static void without_ours(const struct proto_type *t, void *msg)
         for (int i = 0; i < r->brokers.n; i++)
             r->brokers.v[i].broker_epoch = -1;
     }
-    if (t == &VotersRecord_type) {
-        struct VotersRecord *r = msg;
+    if (t == &KRaftVersionRecord_type) {
+        struct KRaftVersionRecord *r = msg;
 
+        r->servers.n = 0;
         r->awaited_node_id = -1;
-        for (int i = 0; i < r->voters.n; i++) {
-            r->voters.v[i].node_id = -1;
-            r->voters.v[i].role = 0;
-        }
+    }
+    if (t == &SnapshotHeaderRecord_type) {
+        struct SnapshotHeaderRecord *r = msg;
+
+        r->raft_index = r->configuration_index = 0;
     }
 }
 

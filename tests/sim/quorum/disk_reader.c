@@ -90,12 +90,10 @@ struct qdisk_state qdisk_state(struct sim *s, int node)
     struct qdisk_state state = {.voted = -1};
     char text[512] = "";
     size_t got = 0;
-    int leader;
 
-    if (sim_file_read(s, node, QUORUM_LOG "/quorum-state", 0, text, sizeof(text) - 1, &got) || got == 0)
+    if (sim_file_read(s, node, QUORUM_LOG "/weir-quorum-state", 0, text, sizeof(text) - 1, &got) || got == 0)
         return state;
-    JUDGE(sscanf(text, "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":%d,", &leader, &state.epoch,
-                 &state.voted) == 3,
-          "node %d: quorum-state is %s", node, text);
+    JUDGE(sscanf(text, "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,", &state.epoch, &state.voted) == 2,
+          "node %d: weir-quorum-state is %s", node, text);
     return state;
 }

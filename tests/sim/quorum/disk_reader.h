@@ -14,7 +14,7 @@ bool qdisk_batches(struct sim *s, int node, qdisk_each each, void *arg);
 void qdisk_batches_from(struct sim *s, int node, int64_t from, qdisk_each each, void *arg);
 /* The offset of the newest checkpoint; -1: there is none. */
 int64_t qdisk_checkpoint(struct sim *s, int node);
-/* The content of quorum-state; epoch 0: there is no such file. */
+/* The content of weir-quorum-state; epoch 0: there is no such file. */
 struct qdisk_state {
     int32_t epoch, voted; /* a server id; -1: none */
 };

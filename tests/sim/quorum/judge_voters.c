@@ -161,31 +161,50 @@ void qvoters_observes(struct qvoters *v, int node)
 
 /* ---- configurations ---- */
 
-static void read_record(const struct proto_type *type, struct slice value, int version, struct arena *a,
-                        void *out)
+static void read_record(const struct proto_type *type, struct slice value, struct arena *a, void *out)
 {
-    JUDGE(proto_decode(type, version, value, a, out) == E_OK, "a control record that committed doesn't read");
+    JUDGE(proto_decode(type, 0, value, a, out) == E_OK, "a control record that committed doesn't read");
+}
+
+/* Kafka must find exactly the voters that vote, and none if they are fixed. */
+static void judge_kafka_voters(const struct batch_content *c, struct arena *a,
+                               const struct configuration *ours)
+{
+    struct VotersRecord record;
+    int n = 0;
+
+    JUDGE(c->n == ours->version + 1, "kraft.version %d in a batch of %d records", ours->version, c->n);
+    if (ours->version == 0)
+        return;
+    read_record(&VotersRecord_type, c->control[1].value, a, &record);
+    for (const struct named *who = ours->v; who < ours->v + ours->n; who++) {
+        if (!who->votes)
+            continue;
+        JUDGE(n < record.voters.n && record.voters.v[n].voter_id == who->node &&
+                  uuid_eq(record.voters.v[n].voter_directory_id, who->directory),
+              "KRaftVoters lacks node %d", who->node);
+        n++;
+    }
+    JUDGE(n == record.voters.n, "KRaftVoters has %d voters, and %d vote", record.voters.n, n);
 }
 
 static void configuration_read(const struct batch_content *c, struct arena *a, struct configuration *out)
 {
-    struct KRaftVersionRecord version;
-    struct VotersRecord record;
+    struct KRaftVersionRecord record;
 
-    JUDGE(c->n >= 2 && c->control[1].type == CONTROL_KRAFT_VOTERS, "a configuration without voters");
-    read_record(&KRaftVersionRecord_type, c->control[0].value, 0, a, &version);
-    read_record(&VotersRecord_type, c->control[1].value, 0, a, &record);
-    JUDGE(record.voters.n > 0 && record.voters.n <= NAMED_MAX, "%d voters", record.voters.n);
-    *out = (struct configuration){.n = record.voters.n, .version = version.kraft_version};
+    read_record(&KRaftVersionRecord_type, c->control[0].value, a, &record);
+    JUDGE(record.servers.n > 0 && record.servers.n <= NAMED_MAX, "%d voters", record.servers.n);
+    *out = (struct configuration){.n = record.servers.n, .version = record.kraft_version};
     for (int i = 0; i < out->n; i++) {
-        const struct VotersRecord_Voter *r = &record.voters.v[i];
+        const struct KRaftVersionRecord_Server *r = &record.servers.v[i];
 
-        out->v[i] = (struct named){.server = r->voter_id,
-                                   .node = r->node_id < 0 ? r->voter_id - 1 : r->node_id,
-                                   .directory = r->voter_directory_id,
+        out->v[i] = (struct named){.server = r->server_id,
+                                   .node = r->node_id,
+                                   .directory = r->directory_id,
                                    .votes = r->role == 0,
                                    .since = c->base_offset};
     }
+    judge_kafka_voters(c, a, out);
 }
 
 struct log_end {
@@ -318,13 +337,13 @@ static bool voted(const struct qvoters *v, int32_t server, int32_t candidate, in
 
 static void judge_leader(const struct qvoters *v, int32_t leader, int32_t epoch)
 {
-    const struct named *who = named_server(&v->now, leader);
+    const struct named *who = named_node(&v->now, leader);
     int votes = 0;
 
-    JUDGE(who && who->votes,
-          "epoch %d is led by server %d, which doesn't vote in the configuration before it", epoch, leader);
+    JUDGE(who && who->votes, "epoch %d is led by node %d, which doesn't vote in the configuration before it",
+          epoch, leader);
     for (int i = 0; i < v->now.n; i++)
-        votes += v->now.v[i].votes && voted(v, v->now.v[i].server, leader, epoch);
+        votes += v->now.v[i].votes && voted(v, v->now.v[i].server, who->server, epoch);
     JUDGE(votes > qvoters_voting(v) / 2, "epoch %d is led by node %d, which %d of %d voters chose", epoch,
           who->node, votes, qvoters_voting(v));
 }
@@ -335,7 +354,7 @@ void qvoters_batch(struct qvoters *v, const struct batch_content *c, struct aren
     struct configuration configuration;
 
     if (c->control[0].type == CONTROL_LEADER_CHANGE && first) {
-        read_record(&LeaderChangeMessage_type, c->control[0].value, 1, a, &leader);
+        read_record(&LeaderChangeMessage_type, c->control[0].value, a, &leader);
         judge_leader(v, leader.leader_id, c->epoch);
     } else if (c->control[0].type == CONTROL_KRAFT_VERSION) {
         JUDGE(!first || v->now.n == 0, "epoch %d begins with a configuration", c->epoch);

@@ -63,7 +63,7 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     uint8_t got[4096], want[4096];
     size_t len = 0, n = 0;
 
-    if (strcmp(name, "quorum-state.next") == 0) /* room, and nothing to read */
+    if (strcmp(name, "weir-quorum-state.next") == 0) /* room, and nothing to read */
         return;
     CHECK(!is_dir && size <= (int64_t)sizeof(got));
     CHECK_OK(sim_file_read(c->w->sim, WORLD_NODE, path, 0, got, (size_t)size, &len));
@@ -138,10 +138,92 @@ TEST(fresh, the_first_batch_is_the_configuration)
     heap_drop(h);
 }
 
-/* No bit of quorum-state can turn unseen. */
+/* Writes the snapshot of an empty image with these voters, compares it with `hex`, and reads the voters back. */
+static void check_snapshot(struct voters voters, const char *hex)
+{
+    struct heap *h = heap_new(false);
+    struct snapshot_writer writer;
+    struct snapshot_reader reader;
+    struct image *image;
+    struct free_list g;
+    struct bytes out;
+    uint8_t want[1024];
+    size_t n = unhex(hex, want, sizeof(want)), used;
+
+    free_list_init(&g, h);
+    bytes_init(&out, h);
+    image = image_new(&g);
+    image->epoch = 3;
+    image->append_ms = 0x019b76daa800;
+    image_seal(image);
+    voters.index = 7;
+    voters.configuration_index = 2;
+    snapshot_start(&writer, h, image, &voters);
+    while (snapshot_step(&writer, 1, &out))
+        ;
+    snapshot_end(&writer);
+    image_unref(image, &g);
+    CHECK(slice_eq(bytes_slice(&out), slice_of(want, n)));
+
+    snapshot_read_start(&reader, &g);
+    for (size_t at = 0; at < n; at += used)
+        CHECK_OK(snapshot_read_step(&reader, slice_of(want + at, n - at), &used));
+    CHECK_OK(snapshot_read_end(&reader, 10, 3, &image));
+    CHECK(reader.voters.index == 7 && reader.voters.configuration_index == 2 && reader.voters.n == voters.n);
+    for (int i = 0; i < voters.n; i++) {
+        const struct voter *got = &reader.voters.v[i], *v = &voters.v[i];
+
+        CHECK(got->node == v->node && got->server_id == v->server_id && got->role == v->role);
+        CHECK(memcmp(&got->endpoint, &v->endpoint, sizeof(v->endpoint)) == 0);
+    }
+    image_unref(image, &g);
+    bytes_drop(&out);
+    free_list_drain(&g);
+    heap_drop(h);
+}
+
+static const struct voter node_4 = {
+    .server_id = 5, .node = 4, .directory_id = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}}};
+
+/* The header has the Raft indexes. Fixed voters are only in the tagged field of KRaftVersion: there is no KRaftVoters. */
+TEST(fresh, a_snapshot_with_fixed_voters_has_these_bytes)
+{
+    check_snapshot(
+        (struct voters){.n = 1, .v = {node_4}},
+        "00000000 00000000 0000005f 00000003 02e8f0ee b6002000 00000000 00019b76 daa80000 00019b76 daa800ff "
+        "ffffffff ffffffff ffffffff ff000000 015a0000 00080000 00034600 00000001 9b76daa8 000280e0 01080000 "
+        "00000000 000781e0 01080000 00000000 00020000 00000000 00000100 00006400 00000302 9b43b698 00200000 "
+        "00000000 019b76da a8000000 019b76da a800ffff ffffffff ffffffff ffffffff 00000001 64000000 08000000 "
+        "05500000 00000180 e0011f02 00000004 00000005 01020304 05060708 090a0b0c 0d0e0f10 00010100 00000000 "
+        "00000000 00000200 00003f00 00000302 e0f18d01 00200000 00000000 019b76da a8000000 019b76da a800ffff "
+        "ffffffff ffffffff ffffffff 00000001 1a000000 08000000 04060000 0000");
+}
+
+/* KRaftVoters has the node id and the endpoint of the voter, and omits the node that is still catching up. */
+TEST(fresh, a_snapshot_with_dynamic_voters_has_these_bytes)
+{
+    const struct voter joining = {
+        .server_id = 0x40000001, .node = 6, .directory_id = {{9}}, .role = VOTER_STANDBY};
+    struct voters voters = {.n = 2, .kraft_version = 1, .v = {node_4, joining}};
+
+    voters.v[0].endpoint = voter_endpoint_of(SLICE("C"), SLICE("h"), 9093);
+    check_snapshot(
+        voters,
+        "00000000 00000000 0000005f 00000003 02e8f0ee b6002000 00000000 00019b76 daa80000 00019b76 daa800ff "
+        "ffffffff ffffffff ffffffff ff000000 015a0000 00080000 00034600 00000001 9b76daa8 000280e0 01080000 "
+        "00000000 000781e0 01080000 00000000 00020000 00000000 00000100 0000b700 00000302 0142884c 00200000 "
+        "00010000 019b76da a8000000 019b76da a800ffff ffffffff ffffffff ffffffff 00000002 a6010000 00080000 "
+        "00059001 00000001 0180e001 3f030000 00040000 00050102 03040506 0708090a 0b0c0d0e 0f100002 43026823 "
+        "85000000 00064000 00010900 00000000 00000000 00000000 00000101 01000000 00600000 02080000 00064c00 "
+        "00020000 00040102 03040506 0708090a 0b0c0d0e 0f100202 43026823 85000000 00010000 00000000 00000000 "
+        "00030000 003f0000 000302e0 f18d0100 20000000 00000001 9b76daa8 00000001 9b76daa8 00ffffff ffffffff "
+        "ffffffff ffffff00 0000011a 00000008 00000004 06000000 00");
+}
+
+/* Every flipped bit of weir-quorum-state is detected. */
 TEST(quorum_state, every_flipped_bit_is_seen)
 {
-    const struct quorum_state s = {.leader_id = 5, .leader_epoch = 2147483647, .voted_id = -1};
+    const struct quorum_state s = {.epoch = 2147483647, .voted_id = -1};
     struct heap *h = heap_new(false);
     struct quorum_state back;
     struct bytes b;
@@ -149,7 +231,7 @@ TEST(quorum_state, every_flipped_bit_is_seen)
     bytes_init(&b, h);
     quorum_state_encode(&s, &b);
     CHECK_OK(quorum_state_decode(bytes_slice(&b), &back));
-    CHECK(back.leader_id == 5 && back.leader_epoch == 2147483647 && back.voted_id == -1);
+    CHECK(back.epoch == 2147483647 && back.voted_id == -1);
     for (size_t bit = 0; bit < b.len * 8; bit++) {
         b.p[bit / 8] ^= (uint8_t)(1 << bit % 8);
         CHECK_EQ(quorum_state_decode(bytes_slice(&b), &back), E_CORRUPT_MESSAGE);

@@ -160,7 +160,7 @@ static void state_replace(struct loop *loop, void *arg)
 
     (void)loop;
     CHECK_OK(quorum_state_read(x->node->io, LOG, &s));
-    s.leader_epoch = x->r.epoch;
+    s.epoch = x->r.epoch;
     CHECK_OK(quorum_state_write(x->node->io, LOG, &s));
 }
 

@@ -356,7 +356,7 @@ TEST(alone, a_damaged_quorum_state_is_refused)
 
     world_one(&w, 11);
     CHECK(qworld_stop(&w));
-    CHECK_OK(sim_file_flip(w.sim, WORLD_NODE, WORLD_LOG "/quorum-state", 30, 1));
+    CHECK_OK(sim_file_flip(w.sim, WORLD_NODE, WORLD_LOG "/weir-quorum-state", 30, 1));
     w.io = sim_node(w.sim, WORLD_NODE);
     refused(&w, E_CORRUPT_MESSAGE);
 }

@@ -191,7 +191,7 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
         {"/meta/meta.properties", "/meta"},
         {"/meta/bootstrap.checkpoint", "bootstrap.checkpoint can't be read"},
         {LOG "/00000000000000000000-0000000000.checkpoint", "00000000000000000000-0000000000.checkpoint"},
-        {LOG "/quorum-state", LOG ": reading quorum-state"},
+        {LOG "/weir-quorum-state", LOG ": reading weir-quorum-state"},
         {LOG "/00000000000000000000.log", LOG}};
 
     for (int k = 0; k < 5; k++)

@@ -281,7 +281,7 @@ TEST(roles, a_fetch_that_diverges)
     out = fetched(wait_for(&w, 0));
     CHECK_EQ(out->error_code, 0);
     CHECK_EQ(out->diverging_epoch.epoch, 1);
-    CHECK_EQ(out->diverging_epoch.end_offset, 2);
+    CHECK_EQ(out->diverging_epoch.end_offset, 1);
     CHECK_EQ(out->records.len, 0);
     world_drop(&w);
 }

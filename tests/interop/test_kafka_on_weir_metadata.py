@@ -1,0 +1,146 @@
+"""Apache Kafka starts on the metadata log and the snapshots that weir has written. Nothing in the directories is changed for it."""
+import json
+import re
+
+import pytest
+
+from harness import clients, kafka
+from harness.cluster import Cluster
+from harness.node import COMBINED, weir
+from harness.ports import free_port
+from harness.wait import until
+from interop.command_lines import SLOW_JVMS, KafkaTools, WeirScripts, lines_of, wait_metadata_applied
+from real.controllers import current_quorum, first_number, segments, snapshots
+
+SNAPSHOT_BYTES = "metadata.log.max.record.bytes.between.snapshots"
+SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+            f"{SNAPSHOT_BYTES}=20000"]
+# Makes a snapshot due. Compressed, the whole snapshot would be shorter than this one record, and Kafka refuses such a batch.
+LONG_LIST = ",".join(["0:1"] * 6000)
+IN_THE_SNAPSHOT = f"""
+topics --create --topic orders --partitions 3 --config retention.ms=86400000
+topics --create --topic short-lived --partitions 2
+configs --alter --entity-type brokers --entity-default --add-config log.cleaner.threads=2
+configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-256=[password=x]
+configs --alter --entity-type users --entity-name alice --add-config producer_byte_rate=1000000
+acls --add --allow-principal User:alice --operation Read --operation Write --topic orders
+configs --alter --entity-type topics --entity-name orders --add-config leader.replication.throttled.replicas=[{LONG_LIST}]
+"""
+ONLY_IN_THE_LOG = """
+topics --create --topic payments --partitions 2 --config cleanup.policy=compact
+topics --delete --topic short-lived
+topics --alter --topic orders --partitions 4
+configs --alter --entity-type topics --entity-name orders --add-config compression.type=zstd --delete-config retention.ms
+configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[password=y]
+configs --alter --entity-type clients --entity-name app --add-config request_percentage=12.5
+acls --add --deny-principal User:bob --operation All --topic pay --resource-pattern-type prefixed
+acls --remove --allow-principal User:alice --operation Write --topic orders --force
+"""
+DESCRIBE = """
+topics --describe
+configs --describe --entity-type topics
+configs --describe --entity-type brokers --entity-default
+configs --describe --entity-type users
+configs --describe --entity-type clients
+acls --list
+"""
+
+
+def start_weir(directory, voters, kraft_version):
+    cluster = Cluster(directory, [COMBINED] * voters, [*SETTINGS, f"default.replication.factor={voters}"])
+    if kraft_version == 1:
+        first = ",".join(f"{node.id}@{node.controller_address}:{weir('storage', 'random-uuid').stdout.strip()}" for node in cluster.nodes)
+        servers = ",".join(node.controller_address for node in cluster.nodes)
+        for node in cluster.nodes:
+            node.settings += ["controller.quorum.voters", f"controller.quorum.bootstrap.servers={servers}"]
+            node.format_flags = ["--initial-controllers", first]
+    return cluster.start()
+
+
+def run_lines(tools, cluster, text):
+    for line in lines_of(text):
+        tools.output(line, cluster.bootstrap)
+        wait_metadata_applied(*cluster.bootstrap.split(","))
+
+
+def describe(tools, cluster):
+    """The words that Kafka's tools print, line by line. Leaders and ISRs are left out, because they change with each restart."""
+    text = "".join(tools.output(line, cluster.bootstrap) for line in lines_of(DESCRIBE))
+    return sorted(sorted(re.split(r"[\s,]+", line)) for line in re.sub(r"Leader: \S+|Isr: .*", "", text).splitlines())
+
+
+def write_history(tools, cluster):
+    """Each node gets a snapshot, and after it a log with more changes. With several voters, that log has an election."""
+    run_lines(tools, cluster, IN_THE_SNAPSHOT)
+    until("each node has a snapshot", lambda: all(map(snapshots, cluster.nodes)))
+    if len(cluster.nodes) > 1:
+        leader = cluster.active_controller()
+        leader.kill()
+        cluster.active_controller(other_than=leader)
+        leader.start()
+        clients.wait_in_sync(cluster, "orders")
+    end = current_quorum(cluster).high_watermark
+    run_lines(tools, cluster, ONLY_IN_THE_LOG)
+    cluster.wait_voters_caught_up()
+    assert all(first_number(snapshots(node)[-1]) <= end for node in cluster.nodes)
+
+
+@pytest.mark.kafka
+@pytest.mark.soak
+@pytest.mark.no_sanitizer
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("voters, kraft_version", [(1, 0), (3, 0), (3, 1)], ids=["one_fixed", "three_fixed", "three_dynamic"])
+def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_tools, voters, kraft_version):
+    """Topics, settings, ACLs, quotas and SCRAM users are the same. Then Kafka accepts a change and writes a snapshot of its own."""
+    cluster, tools = start_weir(tmp_path, voters, kraft_version), KafkaTools(kafka_tools, tmp_path)
+    write_history(WeirScripts(tmp_path), cluster)
+    before = describe(tools, cluster)
+    assert all(word in str(before) for word in ["payments", "zstd", "threads=2", "SHA-256", "SHA-512", "byte_rate", "12.5", "DENY", "READ"])
+    cluster.kill()
+
+    for path in snapshots(cluster.nodes[-1]) if voters > 1 else []:  # so that one of Kafka's nodes reads the log from its first batch
+        path.unlink()
+    of_weir = {path for node in cluster.nodes for path in snapshots(node)}
+    for node in cluster.nodes:
+        node.program, node.env = kafka.program, {"LOG4J_LEVEL": "INFO"}
+        node.settings += [*SLOW_JVMS, f"{SNAPSHOT_BYTES}=100"]
+    cluster.start()
+    for node in cluster.nodes:
+        node.wait_for_output("Kafka Server started")
+    assert f"Loading snapshot (OffsetAndEpoch[offset={first_number(max(of_weir & set(snapshots(cluster.nodes[0]))))}," in cluster.nodes[0].output()
+    assert describe(tools, cluster) == before
+
+    tools.output("topics --create --topic from-kafka", cluster.bootstrap)
+    until("each node of Kafka has written a snapshot", lambda: all(set(snapshots(node)) - of_weir for node in cluster.nodes))
+    assert not any("Encountered" in line and "fault" in line for node in cluster.nodes for line in node.output().splitlines())
+
+
+def endpoints_in_log(node):
+    """node id -> address, from the last KRaftVoters record."""
+    dump = weir("dump", "--cluster-metadata-decoder", "--files", ",".join(map(str, segments(node))), code=None).stdout
+    records = re.findall(r"KRaftVoters (\{.*)", dump)
+    voters = json.loads(records[-1])["voters"] if records else []
+    return {voter["voterId"]: "{name}://{host}:{port}".format(**endpoint) for voter in voters for endpoint in voter["endpoints"]}
+
+
+def wait_endpoints_in_log(cluster):
+    expected = {node.id: f"CONTROLLER://{node.controller_address}" for node in cluster.nodes}
+    until(f"the log has {expected}", lambda: endpoints_in_log(cluster.nodes[0]) == expected, state=lambda: endpoints_in_log(cluster.nodes[0]))
+
+
+def test_log_gets_the_endpoints_when_kraft_version_is_raised(cluster):
+    """Kafka then no longer takes them from controller.quorum.voters."""
+    assert endpoints_in_log(cluster.nodes[0]) == {}
+    cluster.weir("features", "upgrade", "--feature", "kraft.version=1")
+    wait_endpoints_in_log(cluster)
+
+
+def test_log_gets_the_new_endpoint_of_a_voter_that_has_moved(tmp_path):
+    cluster = start_weir(tmp_path, voters=3, kraft_version=1)
+    wait_endpoints_in_log(cluster)
+    moved = cluster.nodes[-1]
+    moved.stop()
+    moved.controller_port = free_port()
+    moved.start()
+    wait_endpoints_in_log(cluster)
+    cluster.stop()

@@ -1,8 +1,9 @@
 #include "unpacker.h"
+#include "base/time.h"
 #include "check.h"
 #include <stdatomic.h>
 
-enum { QUEUES = 64, RESULTS_MAX_BYTES = 32 << 20, ROOM_CHECK_NS = 2000000 };
+enum { QUEUES = 64, RESULTS_MAX_BYTES = 32 << 20, RETRY_MS = 2 };
 
 struct unpacker {
     struct heap *heap;
@@ -10,25 +11,18 @@ struct unpacker {
     struct codec_cache *codecs;
     struct list queues[QUEUES]; /* by the user's hash, so users may share one */
     int turn;                   /* the queue of the last job */
-    int waiting; /* jobs in the queues; while there are any, `next` is posted or `room` is set */
+    int waiting; /* jobs in the queues; while there are any, `next` is posted or `retry` is set */
     struct msg next;
-    struct timer room;
+    struct timer retry; /* while too many results wait */
     _Atomic int64_t results_bytes;
 };
-
-static void job_done(struct msg *msg)
-{
-    struct unpack_job *job = container_of(msg, struct unpack_job, msg);
-
-    job->done(job);
-}
 
 static void run_next(struct msg *msg)
 {
     struct unpacker *u = container_of(msg, struct unpacker, next);
 
     if (!unpacker_has_room(u)) {
-        timer_set(u->loop, &u->room, loop_now(u->loop) + ROOM_CHECK_NS);
+        timer_set(u->loop, &u->retry, loop_now(u->loop) + RETRY_MS * NS_PER_MS);
         return;
     }
     do
@@ -38,21 +32,21 @@ static void run_next(struct msg *msg)
 
     list_remove(&job->link);
     job->began_ns = loop_spent(u->loop);
-    job->run(job, u->codecs);
+    job->work(job, u->codecs);
     job->took_ns = unpack_job_spent(job);
-    loop_post(job->loop, &job->msg, job_done);
+    loop_return(&job->call);
     if (--u->waiting > 0)
         loop_post(u->loop, &u->next, run_next); /* behind the jobs that have arrived meanwhile */
 }
 
-static void check_room(struct timer *timer)
+static void retry_fired(struct timer *timer)
 {
-    run_next(&container_of(timer, struct unpacker, room)->next);
+    run_next(&container_of(timer, struct unpacker, retry)->next);
 }
 
-static void job_arrived(struct msg *msg)
+static void job_arrived(struct msg *call)
 {
-    struct unpack_job *job = container_of(msg, struct unpack_job, msg);
+    struct unpack_job *job = container_of(call, struct unpack_job, call);
     struct unpacker *u = job->unpacker;
 
     list_add(&u->queues[job->user % QUEUES], &job->link);
@@ -60,10 +54,11 @@ static void job_arrived(struct msg *msg)
         loop_post(u->loop, &u->next, run_next);
 }
 
-void unpacker_add(struct unpacker *u, struct unpack_job *job)
+void unpacker_call(struct loop *here, struct unpacker *u, struct unpack_job *job, unpack_fn work, msg_fn done)
 {
     job->unpacker = u;
-    loop_post(u->loop, &job->msg, job_arrived);
+    job->work = work;
+    loop_call(here, u->loop, &job->call, job_arrived, done);
 }
 
 int64_t unpack_job_spent(const struct unpack_job *job)
@@ -89,8 +84,8 @@ struct unpacker *unpacker_start(struct io *io)
     u->codecs = codec_cache_new(u->heap);
     for (int i = 0; i < QUEUES; i++)
         list_init(&u->queues[i]);
-    u->room.fire = check_room;
-    list_init(&u->room.link);
+    u->retry.fire = retry_fired;
+    list_init(&u->retry.link);
     u->loop = loop_start(io, LOOP_DISK, "unpacker");
     return u;
 }

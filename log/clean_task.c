@@ -1,7 +1,6 @@
 #include "log/clean_task.h"
 #include "base/check.h"
-
-enum { SHORT_NS = 1000 * 1000 }; /* not worth a timer */
+#include "base/time.h"
 
 static void over(struct clean_task *t, enum err err)
 {
@@ -30,9 +29,9 @@ static void long_batch_run(struct unpack_job *job, struct codec_cache *codecs)
 
 static void step(struct msg *msg);
 
-static void long_batch_done(struct unpack_job *job)
+static void long_batch_done(struct msg *call)
 {
-    struct clean_task *t = container_of(job, struct clean_task, job);
+    struct clean_task *t = container_of(call, struct clean_task, job.call);
 
     if (!t->clean) /* it was stopped meanwhile */
         clean_drop(t->lent);
@@ -46,8 +45,8 @@ static void step(struct msg *msg)
 
     if (t->clean && clean_has_long_batch(t->clean)) {
         t->lent = t->clean;
-        t->job = (struct unpack_job){.run = long_batch_run, .done = long_batch_done, .loop = t->loop};
-        unpacker_add(t->unpacker, &t->job);
+        t->job = (struct unpack_job){.user = 0};
+        unpacker_call(t->loop, t->unpacker, &t->job, long_batch_run, long_batch_done);
         return;
     }
     if (t->clean) {
@@ -55,7 +54,7 @@ static void step(struct msg *msg)
         if (err == E_BUSY) {
             int64_t now = loop_now(t->loop);
             t->free_at = (t->free_at > now ? t->free_at : now) + charge_ns(t);
-            t->waiting = t->free_at - now > SHORT_NS;
+            t->waiting = t->free_at - now > NS_PER_MS; /* a shorter pause isn't worth a timer */
             if (t->waiting)
                 timer_set(t->loop, &t->timer, t->free_at);
             else

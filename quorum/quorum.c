@@ -397,9 +397,8 @@ static bool is_fixed_voter_without_log(const struct quorum *q)
 
 static void tick_voter(struct quorum *q)
 {
-    bool fails =
-        storage_hangs(&q->storage, (int64_t)HANG_ELECTIONS * q->env.settings.election_ms * NS_PER_MS) ||
-        q->storage.space.is_full;
+    bool fails = storage_hangs(&q->storage, HANG_ELECTIONS * NS_PER_MS * q->env.settings.election_ms) ||
+                 q->storage.space.is_full;
 
     peers_tick(&q->peers);
     /* The library asks for no votes if this server isn't in the newest configuration, so nobody would tell it that it was removed. */
@@ -418,8 +417,7 @@ static void ticker_fired(struct timer *timer)
 
     if (q->core.observes && !is_fixed_voter_without_log(q))
         return;
-    timer_set(q->env.control, timer,
-              loop_now(q->env.control) + (int64_t)q->env.settings.heartbeat_ms * NS_PER_MS);
+    timer_set(q->env.control, timer, loop_now(q->env.control) + q->env.settings.heartbeat_ms * NS_PER_MS);
     if (!q->core.observes) {
         tick_voter(q);
     } else if (initial_voters_agree(&q->initial_voters) && !snapshots_busy(&q->snapshots) && !q->stopped) {
@@ -557,7 +555,7 @@ static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
 
 /* ---- what the broker asks for ---- */
 
-static void post(struct quorum *q, struct msg *msg, void (*run)(struct msg *msg))
+static void post(struct quorum *q, struct msg *msg, msg_fn run)
 {
     q->posted++;
     loop_post(q->env.control, msg, run);
@@ -686,7 +684,7 @@ static void opened(struct storage *s)
     }
     io_random(q->env.io, &settings.chance, sizeof(settings.chance));
     core_start(&q->core, &settings, &o->disk, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
-    timer_set(q->env.control, &q->ticker, now + (int64_t)settings.heartbeat_ms * NS_PER_MS);
+    timer_set(q->env.control, &q->ticker, now + settings.heartbeat_ms * NS_PER_MS);
     handle(q, NULL);
 }
 

@@ -16,7 +16,7 @@
  *         space for weir-quorum-state the quorum fails with E_FULL. After quorum_end_waits() nothing waits, and a full
  *         disk is an error. */
 #pragma once
-#include "base/io.h"
+#include "base/call.h"
 #include "log/log.h"
 #include "metadata/snapshot.h"
 
@@ -154,13 +154,12 @@ struct quorum_confirm {
 };
 void quorum_confirm(struct quorum *q, struct quorum_confirm *c);
 
-/* Reads the committed log or a snapshot, for Fetch, FetchSnapshot and tools. The quorum's DISK loop reads, `done` runs on `back`,
- * always before quorum_stop() ends; lent until then. Errors: E_SNAPSHOT_NOT_FOUND, E_POSITION_OUT_OF_RANGE,
+/* Reads the committed log or a snapshot, for Fetch, FetchSnapshot and tools. The caller begins `call` on any loop (call_begin()). The
+ * quorum's DISK loop returns it, always before quorum_stop() ends. Errors: E_SNAPSHOT_NOT_FOUND, E_POSITION_OUT_OF_RANGE,
  * E_OFFSET_OUT_OF_RANGE, E_KAFKA_STORAGE_ERROR. */
 struct quorum_read {
-    struct msg msg; /* the quorum's own */
-    void *owner;    /* the quorum's too */
-    struct loop *back;
+    struct msg call;
+    void *owner;        /* the quorum's own */
     int64_t offset;     /* in the log; or the byte position in the snapshot */
     int32_t last_epoch; /* of the reader's batch before `offset`, to be compared with ours; -1: not given */
     size_t max_bytes;
@@ -176,7 +175,6 @@ struct quorum_read {
     int64_t end;               /* of the log, with entries that haven't committed */
     int32_t leader, epoch;     /* as in quorum_view */
     struct snapshot_id newest; /* offset 0: none */
-    void (*done)(struct quorum_read *r);
 };
 void quorum_read(struct quorum *q, struct quorum_read *r);
 /* Writes a snapshot of the committed image now, unless one is being written. */
@@ -248,5 +246,5 @@ static inline int quorum_view_voter(const struct quorum_view *v, int32_t node)
 /* The node is about to stop: from now on a full disk is an error, and what waited for space ends with it. Call it once. */
 void quorum_end_waits(struct quorum *q);
 /* Waits until submitted entries are stored, but not for disk space; writes a snapshot if the next start would read much log
- * otherwise; syncs and closes. Then posts `stopped` to the control loop, and `q` is gone. */
+ * otherwise; syncs and closes. Then returns the call `stopped`, and `q` is gone. */
 void quorum_stop(struct quorum *q, struct msg *stopped);

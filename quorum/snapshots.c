@@ -117,8 +117,9 @@ static bool is_needed(const struct snapshots *s, uint64_t index, struct snapshot
            (index > s->delivery->index && (have.offset != id.offset || have.epoch != id.epoch));
 }
 
-static void piece_written(struct storage_piece *p)
+static void piece_written(struct msg *call)
 {
+    struct storage_piece *p = container_of(call, struct storage_piece, call);
     struct snapshots *s = container_of(p, struct snapshots, fetch.piece);
 
     p->at += (int64_t)p->bytes.len;
@@ -153,7 +154,7 @@ void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int
     f->size = size;
     f->piece.bytes = heap_copy(s->env->heap, bytes);
     f->piece.last = at + (int64_t)bytes.len == size;
-    storage_piece(s->storage, &f->piece);
+    storage_piece(s->storage, &f->piece, piece_written);
 }
 
 bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id)
@@ -162,8 +163,7 @@ bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct s
 
     if (!can_continue || snapshots_busy(s) || !is_needed(s, index, id))
         return false;
-    s->fetch =
-        (struct snapshot_fetch){.node = node, .index = index, .piece = {.id = id, .done = piece_written}};
+    s->fetch = (struct snapshot_fetch){.node = node, .index = index, .piece.id = id};
     TRACE(s->env->io, quorum_install, (long long)id.offset, id.epoch, node);
     ask_for_piece(s);
     return true;

@@ -19,17 +19,17 @@ static void report_failure(struct storage *s)
     loop_post(s->env->control, &s->fail, fail_run);
 }
 
-/* ---- whether the disk answers and has space ---- */
+/* ---- whether the disk responds and has space ---- */
 
-static void answered(struct storage *s, struct disk_space space)
+static void disk_responded(struct storage *s, struct disk_space space)
 {
     int64_t now = loop_now(s->env->control);
     bool changed = space.on_reserve != s->space.on_reserve;
 
     if (s->silence_ns > 0)
-        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->answered_ns) / NS_PER_MS));
+        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->responded_ns) / NS_PER_MS));
     s->silence_ns = 0;
-    s->answered_ns = now;
+    s->responded_ns = now;
     s->space = space;
     if (changed && s->env->ops.on_reserve)
         s->env->ops.on_reserve(s->env->ops.arg, space.on_reserve);
@@ -46,10 +46,10 @@ static void watch(struct storage *s)
     if (s->watching || s->ending || !(s->is_full || s->files.on_reserve))
         return;
     s->watching = true;
-    timer_set(s->loop, &s->retry, loop_now(s->loop) + (int64_t)FULL_RETRY_MS * NS_PER_MS);
+    timer_set(s->loop, &s->retry, loop_now(s->loop) + FULL_RETRY_MS * NS_PER_MS);
 }
 
-static void report_back(struct msg *msg)
+static void report_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, report);
 
@@ -61,13 +61,13 @@ static void report_run(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, report);
 
-    answered(s, s->space_seen);
-    loop_post(s->loop, msg, report_back);
+    disk_responded(s, s->space_seen);
+    loop_return(msg);
 }
 
 bool storage_hangs(struct storage *s, int64_t least_ns)
 {
-    int64_t silent = loop_now(s->env->control) - s->answered_ns;
+    int64_t silent = loop_now(s->env->control) - s->responded_ns;
 
     if (s->writes == 0 || silent < least_ns)
         return false;
@@ -78,15 +78,15 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
     return true;
 }
 
-/* ---- writes, in line ---- */
+/* ---- writes, in order ---- */
 
-static void write_back(struct msg *msg)
+static void write_done(struct msg *msg)
 {
-    struct storage_write *w = container_of(msg, struct storage_write, msg);
+    struct storage_write *w = container_of(msg, struct storage_write, call);
     struct storage *s = w->storage;
 
     s->writes--;
-    answered(s, w->space);
+    disk_responded(s, w->space);
     w->done(w);
     heap_free(s->env->heap, w->bytes.p);
     heap_free(s->env->heap, w);
@@ -100,18 +100,17 @@ static enum err write_run(struct storage *s, const struct storage_write *w)
     return err ? err : quorum_files_append(&s->files, w->bytes);
 }
 
-static void give_back(struct storage *s, const struct msg *end, enum err err)
+/* Returns the writes in the queue before `end`. */
+static void return_writes(struct storage *s, const struct list *end, enum err err)
 {
-    while (s->first != end) {
-        struct storage_write *w = container_of(s->first, struct storage_write, msg);
+    while (s->queue.next != end) {
+        struct storage_write *w = list_first(&s->queue, struct storage_write, link);
 
-        s->first = s->first->next;
+        list_remove(&w->link);
         w->err = err;
         w->space = space_now(s);
-        loop_post(s->env->control, &w->msg, write_back); /* last touch */
+        loop_return(&w->call);
     }
-    if (!s->first)
-        s->last = &s->first;
 }
 
 static void full_set(struct storage *s, bool is_full)
@@ -126,17 +125,17 @@ static void full_set(struct storage *s, bool is_full)
 
 static void work(struct storage *s)
 {
-    struct msg *m = s->first;
+    struct list *unwritten = s->queue.next;
 
-    while (m && !write_run(s, container_of(m, struct storage_write, msg)))
-        m = m->next;
-    if (m != s->first && !quorum_files_sync(&s->files))
-        give_back(s, m, E_OK);
-    if (m && s->ending)
+    while (unwritten != &s->queue && !write_run(s, container_of(unwritten, struct storage_write, link)))
+        unwritten = unwritten->next;
+    if (unwritten != s->queue.next && !quorum_files_sync(&s->files))
+        return_writes(s, unwritten, E_OK);
+    if (unwritten != &s->queue && s->ending)
         (void)!quorum_files_failed(&s->files, E_FULL, "waiting for room for the metadata log");
-    s->working = m && !s->files.err;
+    s->working = unwritten != &s->queue && !s->files.err;
     if (s->files.err) {
-        give_back(s, NULL, s->files.err);
+        return_writes(s, &s->queue, s->files.err);
         report_failure(s);
     } else {
         full_set(s, s->working);
@@ -148,13 +147,12 @@ static void work_run(struct msg *msg)
     work(container_of(msg, struct storage, work));
 }
 
-static void write_came(struct msg *msg)
+static void write_enqueue(struct msg *call)
 {
-    struct storage *s = container_of(msg, struct storage_write, msg)->storage;
+    struct storage_write *w = container_of(call, struct storage_write, call);
+    struct storage *s = w->storage;
 
-    msg->next = NULL;
-    *s->last = msg;
-    s->last = &msg->next;
+    list_add(&s->queue, &w->link);
     if (s->working)
         return;
     s->working = true;
@@ -174,10 +172,10 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
     for (uint64_t i = first; (e = entries_at(log, i)); i++)
         bytes_add(&out, e->batch.p, e->batch.len);
     w->bytes = bytes_slice(&out);
-    if (s->writes == 0) /* the time without an answer begins now */
-        s->answered_ns = loop_now(s->env->control);
+    if (s->writes == 0) /* the time without a response begins now */
+        s->responded_ns = loop_now(s->env->control);
     s->writes++;
-    loop_post(s->loop, &w->msg, write_came);
+    loop_call(s->env->control, s->loop, &w->call, write_enqueue, write_done);
 }
 
 /* ---- epoch and vote ---- */
@@ -195,9 +193,9 @@ enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted)
 
 /* ---- snapshots ---- */
 
-static void put_back(struct msg *msg)
+static void snapshot_done(struct msg *msg)
 {
-    struct storage *s = container_of(msg, struct storage, put);
+    struct storage *s = container_of(msg, struct storage, snapshot_call);
 
     s->log_start = s->snapshot_log_start;
     if (s->snapshot_good)
@@ -205,39 +203,32 @@ static void put_back(struct msg *msg)
     s->written(s, s->snapshot_good);
 }
 
-static void put_run(struct msg *msg)
+static void snapshot_run(struct msg *msg)
 {
-    struct storage *s = container_of(msg, struct storage, put);
+    struct storage *s = container_of(msg, struct storage, snapshot_call);
     bool more;
 
     if (!quorum_files_snapshot_step(&s->files, s->snapshot.id, s->image, &s->snapshot.voters, &more) &&
         more) {
-        loop_post(s->loop, msg, msg->run);
+        loop_post(s->loop, msg, snapshot_run);
         return;
     }
     s->snapshot_good = !s->files.err && s->files.newest.offset == s->snapshot.id.offset;
     s->snapshot_log_start = s->files.log ? log_start(s->files.log) : 0;
     report_failure(s);
-    loop_post(s->env->control, msg, put_back);
+    loop_return(msg);
 }
 
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place)
 {
     s->image = image;
     s->snapshot = *place;
-    loop_post(s->loop, &s->put, put_run);
-}
-
-static void piece_back(struct msg *msg)
-{
-    struct storage_piece *p = container_of(msg, struct storage_piece, msg);
-
-    p->done(p); /* last touch */
+    loop_call(s->env->control, s->loop, &s->snapshot_call, snapshot_run, snapshot_done);
 }
 
 static void piece_run(struct msg *msg)
 {
-    struct storage_piece *p = container_of(msg, struct storage_piece, msg);
+    struct storage_piece *p = container_of(msg, struct storage_piece, call);
     struct storage *s = p->storage;
     struct image *image = NULL;
     struct voters voters;
@@ -249,32 +240,25 @@ static void piece_run(struct msg *msg)
     if (image)
         image_unref(image, &s->files.free_list);
     free_list_drain(&s->files.free_list);
-    loop_post(s->env->control, msg, piece_back);
+    loop_return(msg);
 }
 
-void storage_piece(struct storage *s, struct storage_piece *p)
+void storage_piece(struct storage *s, struct storage_piece *p, msg_fn done)
 {
     p->storage = s;
-    loop_post(s->loop, &p->msg, piece_run);
+    loop_call(s->env->control, s->loop, &p->call, piece_run, done);
 }
 
 /* ---- reads ---- */
 
-static void read_back(struct msg *msg)
-{
-    struct quorum_read *r = container_of(msg, struct quorum_read, msg);
-
-    r->done(r); /* last touch */
-}
-
 static void read_run(struct msg *msg)
 {
-    struct quorum_read *r = container_of(msg, struct quorum_read, msg);
+    struct quorum_read *r = container_of(msg, struct quorum_read, call);
     struct storage *s = r->owner;
 
     quorum_files_read(&s->files, r);
     report_failure(s);
-    loop_post(r->back, msg, read_back);
+    loop_return(msg);
 }
 
 void storage_read(struct storage *s, struct quorum_read *r)
@@ -282,20 +266,31 @@ void storage_read(struct storage *s, struct quorum_read *r)
     r->owner = s;
     r->diverges = false;
     r->range = (struct log_range){0};
-    loop_post(s->loop, &r->msg, read_run);
+    loop_post(s->loop, &r->call, read_run);
 }
 
 /* ---- opening ---- */
 
-static void opened_run(struct msg *msg)
+static void open_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, open);
 
-    answered(s, s->space_opened);
+    if (!s->open_succeeded) /* failed() has been called */
+        return;
+    disk_responded(s, s->space_opened);
     s->state = s->found.state;
     s->log_start = s->found.log_start;
     s->newest = s->found.disk.snapshot;
     s->opened(s);
+}
+
+static void open_return(struct storage *s, enum err err)
+{
+    if (err)
+        report_failure(s);
+    s->open_succeeded = !err;
+    s->space_opened = space_now(s);
+    loop_return(&s->open);
 }
 
 static void open_log_dir(struct storage *s)
@@ -314,14 +309,13 @@ static void open_log_dir(struct storage *s)
     if (err && s->files.lacks && s->files.least > 0)
         TRACE(s->env->io, quorum_log_short, s->env->settings.dir, (long long)s->files.least - 1);
     if (err) {
-        report_failure(s);
+        open_return(s, err);
         return;
     }
     full_set(s, false);
     TRACE(s->env->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
           (long long)s->files.newest.offset);
-    s->space_opened = space_now(s);
-    loop_post(s->env->control, &s->open, opened_run);
+    open_return(s, E_OK);
 }
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
@@ -347,7 +341,7 @@ static void open_run(struct msg *msg)
     if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
         TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
     if (quorum_files_close(&s->files))
-        report_failure(s);
+        open_return(s, s->files.err);
     else
         open_log_dir(s);
 }
@@ -356,10 +350,10 @@ void storage_open(struct storage *s, struct storage_changes changes)
 {
     ASSERT(s->writes == 0);
     s->changes = changes;
-    loop_post(s->loop, &s->open, open_run);
+    loop_call(s->env->control, s->loop, &s->open, open_run, open_done);
 }
 
-/* ---- waits for room ---- */
+/* ---- waiting for disk space ---- */
 
 static void retry_fired(struct timer *timer)
 {
@@ -375,7 +369,7 @@ static void retry_fired(struct timer *timer)
     if (s->is_full)
         work(s);
     s->space_seen = space_now(s);
-    loop_post(s->env->control, &s->report, report_run);
+    loop_call(s->loop, s->env->control, &s->report, report_run, report_done);
 }
 
 /* Tries writes that wait for space once more, at once. */
@@ -400,32 +394,32 @@ void storage_end_waits(struct storage *s)
 
 /* ---- the end ---- */
 
-static void closed_run(struct msg *msg)
+static void close_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
     loop_stop(s->loop, s->stopped);
 }
 
-static void stop_run(struct msg *msg)
+static void close_run(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
     (void)!quorum_files_close(&s->files); /* an error is in files.err */
     report_failure(s);
-    loop_post(s->env->control, msg, closed_run);
+    loop_return(msg);
 }
 
 void storage_stop(struct storage *s, struct msg *stopped)
 {
     ASSERT(s->waits_ended && s->writes == 0);
     s->stopped = stopped;
-    loop_post(s->loop, &s->stop, stop_run);
+    loop_call(s->env->control, s->loop, &s->stop, close_run, close_done);
 }
 
 void storage_start(struct storage *s)
 {
-    s->last = &s->first;
+    list_init(&s->queue);
     s->retry.fire = retry_fired;
     s->loop = loop_start(s->env->io, LOOP_DISK, "quorum");
     storage_open(s, (struct storage_changes){0});

@@ -6,6 +6,7 @@
  * Errors: the first one is reported once, by `failed`, and ends all writes.
  * Full:   on a full disk, writes and the opening wait and keep their order. After storage_end_waits() a full disk is an error. */
 #pragma once
+#include "base/call.h"
 #include "quorum/env.h"
 #include "quorum/opening.h"
 
@@ -23,14 +24,14 @@ struct storage_write {
     struct storage *storage;
     enum err err;
     struct disk_space space;
-    struct msg msg;
+    struct msg call;
+    struct list link; /* in storage.queue */
 };
 
 /* One piece of a snapshot that is fetched from another node. */
 struct storage_piece {
-    struct msg msg;
+    struct msg call;
     struct storage *storage;
-    void (*done)(struct storage_piece *p);
     struct snapshot_id id;
     int64_t at;
     struct slice bytes;
@@ -63,18 +64,20 @@ struct storage {
     /* ---- storage.c's own ---- */
     struct loop *loop;
     struct storage_changes changes;
-    struct msg open, fail, end_waits, stop, put, report;
+    struct msg open, snapshot_call, stop, report; /* calls; `report` comes from the DISK loop */
+    struct msg fail, end_waits;
+    bool open_succeeded;
     const struct image *image;
     struct core_snapshot snapshot;
     bool snapshot_good;
     int64_t snapshot_log_start;
     struct msg *stopped;
     struct disk_space space_seen, space_opened; /* what `report` and `open` bring */
-    int64_t answered_ns; /* the DISK loop's last answer, or the first write after an idle time */
-    int64_t silence_ns;  /* how long it hadn't answered when that was last logged; 0: not logged */
+    int64_t responded_ns; /* the DISK loop's last response, or the first write after an idle time */
+    int64_t silence_ns;   /* how long it hadn't responded when that was last logged; 0: not logged */
     /* DISK loop */
     struct quorum_files files;
-    struct msg *first, **last; /* struct storage_write in line */
+    struct list queue; /* of struct storage_write */
     bool working, is_full, unopened, ending, failure_reported, watching;
     struct timer retry;
     struct msg work;
@@ -95,11 +98,11 @@ bool storage_hangs(struct storage *s, int64_t least_ns);
 enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted);
 /* Writes a snapshot of this image, which is lent until written(). One at a time. */
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
-/* Writes a piece, which is lent until its `done`. */
-void storage_piece(struct storage *s, struct storage_piece *p);
+/* Writes a piece, which is lent until `done` gets its call. */
+void storage_piece(struct storage *s, struct storage_piece *p, msg_fn done);
 /* Carries out quorum_read(); the caller has set what this node knows of the log and its leader. */
 void storage_read(struct storage *s, struct quorum_read *r);
 
 void storage_end_waits(struct storage *s);
-/* Closes the files and posts `stopped` to the control loop. */
+/* Closes the files, ends the DISK loop, and returns the call `stopped`. */
 void storage_stop(struct storage *s, struct msg *stopped);

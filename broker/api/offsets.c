@@ -119,6 +119,25 @@ static enum err list_one(struct list_shard *l, struct partition *p, struct list_
     return E_OK;
 }
 
+static void list_step(struct msg *msg);
+
+static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct list_shard *l = container_of(job, struct list_shard, job);
+
+    if (is_too_late(l, unpacker_loop(job->unpacker))) {
+        log_range_drop(&l->search.batch);
+        l->next->err = E_REQUEST_TIMED_OUT;
+    } else {
+        l->next->err = log_search_batch(&l->search, l->shard->disk->node->heap, codecs);
+    }
+}
+
+static void list_batch_done(struct msg *call)
+{
+    list_step(&container_of(call, struct list_shard, job.call)->step);
+}
+
 static void list_step(struct msg *msg)
 {
     struct list_shard *l = container_of(msg, struct list_shard, step);
@@ -148,26 +167,9 @@ static void list_step(struct msg *msg)
     if (!l->next)
         shard_return(shard);
     else if (l->search.batch.file)
-        unpacker_add(shard->disk->node->unpacker, &l->job);
+        unpacker_call(shard->disk->loop, shard->disk->node->unpacker, &l->job, list_batch, list_batch_done);
     else
         loop_post(shard->disk->loop, &l->step, list_step);
-}
-
-static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
-{
-    struct list_shard *l = container_of(job, struct list_shard, job);
-
-    if (is_too_late(l, unpacker_loop(job->unpacker))) {
-        log_range_drop(&l->search.batch);
-        l->next->err = E_REQUEST_TIMED_OUT;
-    } else {
-        l->next->err = log_search_batch(&l->search, l->shard->disk->node->heap, codecs);
-    }
-}
-
-static void list_batch_done(struct unpack_job *job)
-{
-    list_step(&container_of(job, struct list_shard, job)->step);
 }
 
 static void list_pass(struct shard *shard)
@@ -257,8 +259,7 @@ void list_offsets(struct request *r)
         struct list_shard *l = s->shards[i].state = arena_alloc(&r->arena, sizeof(*l));
 
         l->shard = &s->shards[i];
-        l->job = (struct unpack_job){
-            .run = list_batch, .done = list_batch_done, .loop = l->shard->disk->loop, .user = user};
+        l->job.user = user;
     }
     r->state = s;
     r->gone = list_gone;

@@ -111,8 +111,9 @@ static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *code
     unpacker_count_results(job->unpacker, (int64_t)results);
 }
 
-static void prepared_on_unpacker(struct unpack_job *job)
+static void prepared_on_unpacker(struct msg *call)
 {
+    struct unpack_job *job = container_of(call, struct unpack_job, call);
     struct produce_batches *b = container_of(job, struct produce_batches, job);
 
     b->request->gone = NULL;
@@ -159,11 +160,8 @@ void produce_batches_check(struct produce_batches *b)
     r->state = b;
     r->gone = connection_gone;
     request_pause_connection(r);
-    b->job = (struct unpack_job){.run = prepare_on_unpacker,
-                                 .done = prepared_on_unpacker,
-                                 .loop = r->net->loop,
-                                 .user = request_user_hash(r)};
-    unpacker_add(r->net->node->unpacker, &b->job);
+    b->job = (struct unpack_job){.user = request_user_hash(r)};
+    unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, prepared_on_unpacker);
 }
 
 void produce_batches_add(struct produce_batches *b, struct produce_batch *batch)

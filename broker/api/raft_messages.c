@@ -284,8 +284,9 @@ static enum err epoch_check(int32_t asked, int32_t now)
     return asked < 0 || asked == now ? E_OK : asked < now ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
 }
 
-static void snapshot_done(struct quorum_read *q)
+static void snapshot_done(struct msg *call)
 {
+    struct quorum_read *q = container_of(call, struct quorum_read, call);
     struct request *r = container_of(q, struct snapshot_read, read)->r;
     const struct FetchSnapshotRequest *in = r->in;
     struct FetchSnapshotResponse *out = r->out;
@@ -353,14 +354,13 @@ void fetch_snapshot(struct request *r)
     }
     s = arena_alloc(&r->arena, sizeof(*s));
     s->r = r;
-    s->read = (struct quorum_read){.back = r->net->loop,
-                                   .offset = asked->position,
+    s->read = (struct quorum_read){.offset = asked->position,
                                    .max_bytes = (size_t)(in->max_bytes < 1 ? 1
                                                          : in->max_bytes < SNAPSHOT_PIECE_BYTES
                                                              ? in->max_bytes
                                                              : SNAPSHOT_PIECE_BYTES),
                                    .is_snapshot = true,
-                                   .snapshot = {asked->snapshot_id.end_offset, asked->snapshot_id.epoch},
-                                   .done = snapshot_done};
+                                   .snapshot = {asked->snapshot_id.end_offset, asked->snapshot_id.epoch}};
+    call_begin(r->net->loop, &s->read.call, snapshot_done);
     control_read_log(r->net->node->control, &s->read);
 }

@@ -469,7 +469,7 @@ void control_query(struct request *r, msg_fn done)
 
 static void read_run(struct msg *msg)
 {
-    struct quorum_read *r = container_of(msg, struct quorum_read, msg);
+    struct quorum_read *r = container_of(msg, struct quorum_read, call);
     const struct control *c = r->owner;
 
     quorum_read(c->quorum, r);
@@ -478,5 +478,5 @@ static void read_run(struct msg *msg)
 void control_read_log(struct control *c, struct quorum_read *r)
 {
     r->owner = c;
-    loop_post(c->loop, &r->msg, read_run);
+    loop_post(c->loop, &r->call, read_run);
 }

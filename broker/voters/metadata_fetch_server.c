@@ -130,8 +130,9 @@ static bool has_response(const struct observers *f, struct observer_fetch *x)
 
 static void read_log(struct observers *f, struct observer_fetch *x);
 
-static void read_done(struct quorum_read *r)
+static void read_done(struct msg *call)
 {
+    struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct observer_fetch *x = container_of(r, struct observer_fetch, read);
     struct observers *f = x->node->observers;
     struct quorum_view v;
@@ -153,11 +154,9 @@ static void read_done(struct quorum_read *r)
 
 static void read_log(struct observers *f, struct observer_fetch *x)
 {
-    x->read = (struct quorum_read){.back = f->control,
-                                   .offset = x->offset,
-                                   .last_epoch = x->last_epoch,
-                                   .max_bytes = x->max_bytes,
-                                   .done = read_done};
+    x->read =
+        (struct quorum_read){.offset = x->offset, .last_epoch = x->last_epoch, .max_bytes = x->max_bytes};
+    call_begin(f->control, &x->read.call, read_done);
     f->n_reading++;
     quorum_read(f->quorum, &x->read);
 }

@@ -132,8 +132,9 @@ static void judge(const struct looking *x, struct fetched_body *b)
     }
 }
 
-static void looked(struct quorum_read *r)
+static void looked(struct msg *call)
 {
+    struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct looking *x = container_of(r, struct looking, read);
     struct qnode *n = x->n;
     struct quorum_view view = quorum_view(n->quorum);
@@ -172,11 +173,9 @@ void qfollow_asked(struct qnode *n, int from, struct slice body)
     x->n = n;
     x->to = from;
     x->number = b.number;
-    x->read = (struct quorum_read){.back = n->control,
-                                   .offset = b.offset,
-                                   .last_epoch = b.epoch,
-                                   .max_bytes = 1 + (size_t)sim_below(n->sim, BYTES_MAX),
-                                   .done = looked};
+    x->read = (struct quorum_read){
+        .offset = b.offset, .last_epoch = b.epoch, .max_bytes = 1 + (size_t)sim_below(n->sim, BYTES_MAX)};
+    call_begin(n->control, &x->read.call, looked);
     n->reading++;
     quorum_read(n->quorum, &x->read);
 }

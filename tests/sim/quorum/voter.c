@@ -164,8 +164,9 @@ void qnode_read_over(struct qnode *n)
     stop_step(n);
 }
 
-static void read_done(struct quorum_read *r)
+static void read_done(struct msg *call)
 {
+    struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct reading *x = container_of(r, struct reading, read);
     struct qnode *n = x->n;
     struct piece_body head = {.offset = r->snapshot.offset,
@@ -195,12 +196,11 @@ static void ask_came(struct qnode *n, int from, struct slice body)
     memcpy(&b, body.p, sizeof(b));
     x->n = n;
     x->to = from;
-    x->read = (struct quorum_read){.back = n->control,
-                                   .offset = b.at,
+    x->read = (struct quorum_read){.offset = b.at,
                                    .max_bytes = 1 + (size_t)sim_below(n->sim, PIECE_MAX),
                                    .is_snapshot = true,
-                                   .snapshot = {b.offset, b.epoch},
-                                   .done = read_done};
+                                   .snapshot = {b.offset, b.epoch}};
+    call_begin(n->control, &x->read.call, read_done);
     n->reading++;
     quorum_read(n->quorum, &x->read);
 }

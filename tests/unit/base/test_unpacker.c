@@ -23,9 +23,9 @@ static void note_user(struct unpack_job *job, struct codec_cache *codecs)
     q->users[q->ran++] = (char)('0' + job->user);
 }
 
-static void count_done(struct unpack_job *job)
+static void count_done(struct msg *call)
 {
-    container_of(job, struct queued, job)->queue->done++;
+    container_of(call, struct queued, job.call)->queue->done++;
 }
 
 static bool all_done(void *arg)
@@ -40,9 +40,8 @@ static void add_jobs(struct loop *loop, void *arg)
     q->unpacker = unpacker_start(q->io);
     unpacker_count_results(q->unpacker, INT32_MAX);
     for (int i = 0; i < JOBS; i++) {
-        q->jobs[i] = (struct queued){
-            .job = {.run = note_user, .done = count_done, .loop = loop, .user = i < 4 ? 1 : 2}, .queue = q};
-        unpacker_add(q->unpacker, &q->jobs[i].job);
+        q->jobs[i] = (struct queued){.job = {.user = i < 4 ? 1 : 2}, .queue = q};
+        unpacker_call(loop, q->unpacker, &q->jobs[i].job, note_user, count_done);
     }
 }
 

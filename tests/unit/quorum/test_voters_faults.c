@@ -146,8 +146,9 @@ struct reading {
     bool done;
 };
 
-static void read_done(struct quorum_read *r)
+static void read_done(struct msg *call)
 {
+    struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct reading *x = container_of(r, struct reading, read);
 
     x->err = r->err;
@@ -160,8 +161,8 @@ static void read_run(struct loop *loop, void *arg)
 {
     struct reading *x = arg;
 
-    x->read = (struct quorum_read){
-        .back = loop, .offset = 3, .last_epoch = -1, .max_bytes = 1000, .done = read_done};
+    x->read = (struct quorum_read){.offset = 3, .last_epoch = -1, .max_bytes = 1000};
+    call_begin(loop, &x->read.call, read_done);
     quorum_read(x->node->quorum, &x->read);
 }
 
@@ -203,27 +204,25 @@ struct reader {
 
 enum { READER_PAUSE_NS = 20000 };
 
-static void reader_done(struct quorum_read *r)
+static void reader_done(struct msg *call)
 {
+    struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct reader *x = container_of(r, struct reader, reading.read);
 
-    read_done(r);
+    read_done(call);
     x->behind = r->err == E_OFFSET_OUT_OF_RANGE && r->offset < r->log_start;
     if (x->behind)
         CHECK(r->newest.offset > r->offset);
     else
-        timer_set(r->back, &x->timer, loop_now(r->back) + READER_PAUSE_NS);
+        timer_set(x->reading.node->control, &x->timer, loop_now(x->reading.node->control) + READER_PAUSE_NS);
 }
 
 static void reader_fired(struct timer *timer)
 {
     struct reader *x = container_of(timer, struct reader, timer);
 
-    x->reading.read = (struct quorum_read){.back = x->reading.node->control,
-                                           .offset = x->offset,
-                                           .last_epoch = -1,
-                                           .max_bytes = 1000,
-                                           .done = reader_done};
+    x->reading.read = (struct quorum_read){.offset = x->offset, .last_epoch = -1, .max_bytes = 1000};
+    call_begin(x->reading.node->control, &x->reading.read.call, reader_done);
     quorum_read(x->reading.node->quorum, &x->reading.read);
 }
 

@@ -355,17 +355,16 @@ struct carried {
     bool done;
 };
 
-static void read_done(struct quorum_read *r)
+static void read_done(struct msg *call)
 {
-    container_of(r, struct carried, read)->done = true;
+    container_of(call, struct carried, read.call)->done = true;
 }
 
 static void read_run(struct loop *loop, void *arg)
 {
     struct carried *c = arg;
 
-    c->read.back = loop;
-    c->read.done = read_done;
+    call_begin(loop, &c->read.call, read_done);
     quorum_read(c->from->quorum, &c->read);
 }
 

@@ -1,5 +1,5 @@
 #include "broker/security/jwt.h"
-#include "broker/security/json_read.h"
+#include <jansson.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,47 +27,87 @@ struct jwt_rules {
     int64_t skew_ms;
 };
 
-/* ---- Keys and settings ---- */
+/* ---- JSON ----
+ * jansson allocates with malloc(): its allocator is the same for the whole process, so it can't be a node's heap. Each function of this
+ * file frees what it has parsed before it returns, so no node ever holds such memory. */
 
-static struct slice text_of(struct slice object, const char *name, struct arena *a)
+/* jansson's own limit of 2048 levels could overflow the stack of a loop. */
+static bool is_too_deep(struct slice text)
 {
-    struct slice value;
+    bool in_string = false;
+    int depth = 0;
 
-    return json_member(object, name, &value) ? json_string(value, a) : SLICE_NULL;
+    for (size_t i = 0; i < text.len && depth <= JWT_DEPTH_MAX; i++) {
+        const uint8_t c = text.p[i];
+
+        if (c == '"')
+            in_string = !in_string;
+        else if (in_string)
+            i += c == '\\';
+        else
+            depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+    }
+    return depth > JWT_DEPTH_MAX;
 }
 
-static struct slice number_of(struct slice object, const char *name, struct arena *a)
+/* NULL: the text isn't valid JSON, is too deep, or has a name twice in one object or a NUL in a string. Others might read such a text
+ * differently. Integers are read as reals, so that a large one in a claim that we don't use is no error. */
+static json_t *parse(struct slice text)
 {
-    struct slice text = text_of(object, name, a);
+    if (text.len == 0 || is_too_deep(text))
+        return NULL;
+    return json_loadb((const char *)text.p, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
+}
+
+/* The text belongs to the value. Null if that is NULL or isn't a string. */
+static struct slice text_of(const json_t *value)
+{
+    return slice_of(json_string_value(value), json_string_length(value));
+}
+
+static struct slice member_text(const json_t *object, const char *name)
+{
+    return text_of(json_object_get(object, name));
+}
+
+/* ---- Keys and settings ---- */
+
+static struct slice member_base64(const json_t *object, const char *name, struct arena *a)
+{
+    struct slice text = member_text(object, name);
 
     return text.p ? base64_read(a, text) : SLICE_NULL;
 }
 
-static struct public_key *key_read(struct slice jwk, struct arena *a)
+static struct public_key *key_read(const json_t *jwk, struct arena *a)
 {
-    struct slice type = text_of(jwk, "kty", a), use = text_of(jwk, "use", a), curve = text_of(jwk, "crv", a);
+    struct slice type = member_text(jwk, "kty"), use = member_text(jwk, "use");
+    const char *curve = json_string_value(json_object_get(jwk, "crv"));
 
     if (use.p && !slice_eq(use, SLICE("sig")))
         return NULL;
     if (slice_eq(type, SLICE("RSA")))
-        return public_key_rsa(a->heap, number_of(jwk, "n", a), number_of(jwk, "e", a));
-    if (slice_eq(type, SLICE("EC")) && curve.p)
-        return public_key_ec(a->heap, arena_str(a, curve), number_of(jwk, "x", a), number_of(jwk, "y", a));
+        return public_key_rsa(a->heap, member_base64(jwk, "n", a), member_base64(jwk, "e", a));
+    if (slice_eq(type, SLICE("EC")) && curve)
+        return public_key_ec(a->heap, curve, member_base64(jwk, "x", a), member_base64(jwk, "y", a));
     return NULL;
 }
 
 struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json)
 {
     struct jwt_keys *k = heap_alloc(h, sizeof(*k));
-    struct slice list, one;
+    json_t *set = parse(json);
+    const json_t *list = json_object_get(set, "keys");
 
     arena_init(&k->arena, h, SIZE_MAX);
-    if (!json_member(json, "keys", &list))
-        list = SLICE_NULL;
-    while (k->n < KEYS_MAX && json_element(&list, &one)) {
-        k->v[k->n] = (struct jwt_key){.id = text_of(one, "kid", &k->arena), .key = key_read(one, &k->arena)};
-        k->n += k->v[k->n].key != NULL;
+    for (size_t i = 0; i < json_array_size(list) && k->n < KEYS_MAX; i++) {
+        const json_t *jwk = json_array_get(list, i);
+        struct public_key *key = key_read(jwk, &k->arena);
+
+        if (key)
+            k->v[k->n++] = (struct jwt_key){.id = arena_copy(&k->arena, member_text(jwk, "kid")), .key = key};
     }
+    json_decref(set);
     if (k->n > 0)
         return k;
     jwt_keys_drop(k);
@@ -161,17 +201,19 @@ static bool part_take(struct slice *rest, struct slice *part)
     return dot != NULL;
 }
 
-static bool is_signed(struct jwt_keys *k, struct slice header, struct slice text, struct slice signature,
-                      struct arena *a)
+static bool is_signed(struct jwt_keys *k, struct slice header_text, struct slice text, struct slice signature)
 {
-    struct slice algorithm = text_of(header, "alg", a), id = text_of(header, "kid", a);
+    json_t *header = parse(header_text);
+    struct slice algorithm = member_text(header, "alg"), id = member_text(header, "kid");
+    bool valid = false;
 
-    for (int i = 0; i < k->n && algorithm.p; i++)
-        if ((!id.p || !k->v[i].id.p || slice_eq(id, k->v[i].id)) &&
-            signature_is_valid(k->v[i].key, algorithm, text, signature))
-            return true;
-    atomic_store(&k->missed, true);
-    return false;
+    for (int i = 0; i < k->n && algorithm.p && !valid; i++)
+        valid = (!id.p || !k->v[i].id.p || slice_eq(id, k->v[i].id)) &&
+                signature_is_valid(k->v[i].key, algorithm, text, signature);
+    json_decref(header);
+    if (!valid)
+        atomic_store(&k->missed, true);
+    return valid;
 }
 
 static bool is_expected(const char *list, struct slice one)
@@ -188,47 +230,45 @@ static bool is_expected(const char *list, struct slice one)
 }
 
 /* `aud` is one text or a list. */
-static bool audience_fits(const struct jwt_rules *r, struct slice claims, struct arena *a)
+static bool audience_fits(const struct jwt_rules *r, const json_t *audience)
 {
-    struct slice value, one;
-
-    if (!json_member(claims, "aud", &value))
-        return false;
-    if (value.p[0] == '"')
-        return is_expected(r->audiences, json_string(value, a));
-    while (json_element(&value, &one))
-        if (is_expected(r->audiences, json_string(one, a)))
+    if (json_is_string(audience))
+        return is_expected(r->audiences, text_of(audience));
+    for (size_t i = 0; i < json_array_size(audience); i++)
+        if (is_expected(r->audiences, text_of(json_array_get(audience, i))))
             return true;
     return false;
 }
 
-static bool time_of(struct slice claims, const char *name, int64_t *ms)
+static bool time_of(const json_t *claims, const char *name, int64_t *ms)
 {
-    struct slice value;
-    double s;
+    const json_t *value = json_object_get(claims, name);
+    const double s = json_number_value(value);
 
-    if (!json_member(claims, name, &value) || !json_to_number(value, &s) || s < 0 || s > 1e12)
+    if (!json_is_number(value) || s < 0 || s > 1e12)
         return false;
     *ms = (int64_t)(s * 1000);
     return true;
 }
 
-static const char *claims_fault(const struct jwt_rules *r, struct slice claims, int64_t now_ms,
+static const char *claims_fault(const struct jwt_rules *r, const json_t *claims, int64_t now_ms,
                                 struct arena *a, struct jwt *out)
 {
     int64_t issued, not_before;
 
+    if (!json_is_object(claims))
+        return "the token's claims aren't a valid JSON object";
     if (!time_of(claims, "exp", &out->expires_ms) || !time_of(claims, "iat", &issued))
         return "the token doesn't say when it was issued and when it expires";
     if (now_ms - r->skew_ms >= out->expires_ms)
         return "the token has expired";
     if (time_of(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
         return "the token isn't valid yet";
-    if (!r->any_issuer && (!r->issuer || !slice_eq(text_of(claims, "iss", a), SLICE(r->issuer))))
+    if (!r->any_issuer && (!r->issuer || !slice_eq(member_text(claims, "iss"), SLICE(r->issuer))))
         return "the token is from another issuer";
-    if (!r->any_audience && !audience_fits(r, claims, a))
+    if (!r->any_audience && !audience_fits(r, json_object_get(claims, "aud")))
         return "the token is for another audience";
-    out->user = text_of(claims, r->user_claim, a);
+    out->user = arena_copy(a, member_text(claims, r->user_claim));
     return out->user.len ? NULL : "the token names no user";
 }
 
@@ -237,6 +277,7 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
 {
     struct jwt_keys *keys = r->keys ? r->keys : fetched;
     struct slice rest = token, header, claims, signature;
+    json_t *parsed_claims;
 
     *out = (struct jwt){0};
     *why = "the token isn't a signed JSON Web Token";
@@ -248,12 +289,17 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     signature = base64_read(a, signature);
     if (!header.p || !claims.p || !signature.p)
         return false;
+    *why = "the token's header is too long";
+    if (header.len > JWT_HEADER_MAX)
+        return false;
     *why = "this node hasn't received the keys yet that verify tokens: try again";
     if (!keys)
         return false;
     *why = "the token isn't signed by a key that this listener trusts";
-    if (!is_signed(keys, header, token, signature, a))
+    if (!is_signed(keys, header, token, signature))
         return false;
-    *why = claims_fault(r, claims, now_ms, a, out);
+    parsed_claims = parse(claims);
+    *why = claims_fault(r, parsed_claims, now_ms, a, out);
+    json_decref(parsed_claims);
     return !*why;
 }

@@ -4,11 +4,15 @@
  * the expected issuer and one of the expected audiences, except where that setting is empty and sasl.oauthbearer.allow.unverified.*
  * is true. All times may differ by the clock skew.
  *
- * Loop:   any thread; rules and keys never change. */
+ * Loop:   any thread; rules and keys never change.
+ * Limits: only the header is parsed before the signature has been verified, and it may have JWT_HEADER_MAX bytes. Parsed JSON takes up
+ *         to 80 times the memory of its text. Tokens and key sets may be nested JWT_DEPTH_MAX levels deep. */
 #pragma once
 #include "base/crypto.h"
 #include "base/err.h"
 #include "broker/security/settings.h"
+
+enum { JWT_HEADER_MAX = 16 << 10, JWT_DEPTH_MAX = 32 };
 
 struct jwt_rules;
 struct jwt_keys;

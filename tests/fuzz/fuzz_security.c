@@ -24,6 +24,7 @@ enum {
     HTTP,
     PRINCIPAL,
     TOKEN,
+    TOKEN_HEADER,
     KEY_SET,
     WHATS
 };
@@ -94,19 +95,27 @@ static const char *fetched(const void *arg, const char *name)
     return strstr(name, "jwks.endpoint.url") ? "http://a/" : NULL;
 }
 
-/* A client's token, and the keys that a web server sends. */
+/* A client's token, the JSON of its header, and the keys that a web server sends. */
 static void token(int what, struct slice in, struct arena *a)
 {
     struct jwt_keys *keys = jwt_keys_new(a->heap, what == KEY_SET ? in : SLICE(ONE_KEY));
     const struct security_settings settings = {.get = fetched};
     struct jwt_rules *rules;
     struct jwt jwt;
+    struct bytes text;
     const char *why;
 
+    bytes_init(&text, a->heap);
+    if (what == TOKEN_HEADER) {
+        base64_add(&text, in);
+        bytes_printf(&text, ".e30.AAAA");
+        in = bytes_slice(&text);
+    }
     ASSERT(jwt_rules_new(a->heap, SLICE_NULL, &settings, NULL, 0, &rules) == E_OK);
     ASSERT(!jwt_check(rules, keys, in, 0, a, &jwt, &why)); /* nobody guesses the signature */
     jwt_rules_drop(rules);
     jwt_keys_drop(keys);
+    bytes_drop(&text);
 }
 
 static void stores(int what, struct slice in)
@@ -209,6 +218,7 @@ static const char *const valid[WHATS] = {
     [PRINCIPAL] = "alice/admin@REALM",
     [TOKEN] = "eyJhbGciOiJFUzI1NiJ9.e30."
               "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
+    [TOKEN_HEADER] = "{\"alg\":\"ES256\",\"kid\":\"\\u0061\",\"x\":[{\"y\":[1e3,null]}]}",
     [KEY_SET] = ONE_KEY,
 };
 
@@ -241,7 +251,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         scram(what, in, &a);
     else if (what == PLAIN)
         plain(in, &a);
-    else if (what == TOKEN || what == KEY_SET)
+    else if (what == TOKEN || what == TOKEN_HEADER || what == KEY_SET)
         token(what, in, &a);
     else if (what == KEYS || what == TRUST)
         stores(what, in);

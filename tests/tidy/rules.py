@@ -24,6 +24,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
+         (r"jansson\.h", r"broker/security/jwt\.c|tools/.*"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c"),
@@ -49,6 +50,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
               (r"broker/net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS12|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"a2i_\w+"),
+              (r"broker/security/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/io_uv* may do everything, but for what libuv would do behind our back.
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"

@@ -1,6 +1,6 @@
 /* Tokens for OAUTHBEARER. The tests sign them with keys of their own. */
 #include "broker/controller/control.h"
-#include "broker/security/json_read.h"
+#include "broker/security/jwt.h"
 #include "broker/security/sasl.h"
 #include "tests/check.h"
 #include "tests/sim/node/weir_node.h"
@@ -60,8 +60,10 @@ static void token_add(struct bytes *to, const struct certificate *c, const char 
     url_base64(to, raw, sizeof(raw));
 }
 
-#define ES256 "{\"alg\":\"ES256\",\"kid\":\"one\"}"
-#define TIMES "\"iss\":\"us\",\"iat\":1767225000,\"exp\":1767229200"
+#define ES256            "{\"alg\":\"ES256\",\"kid\":\"one\"}"
+#define TIMES            "\"iss\":\"us\",\"iat\":1767225000,\"exp\":1767229200"
+#define NESTED_31(inner) "[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[" inner "]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]"
+#define REPEAT_16(s)     s s s s s s s s s s s s s s s s
 
 static const struct token {
     const char *header, *claims, *audience;
@@ -78,10 +80,30 @@ static const struct token {
     {ES256, "{\"sub\":\"alice\"," TIMES ",\"aud\":\"other\"}", "kafka", false, "audience"},
     {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1767225000}", NULL, false, "expired"},
     {ES256, "{\"sub\":\"alice\",\"exp\":1767229200}", NULL, false, "issued"},
-    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":nan}", NULL, false, "doesn't say"},
-    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":inf}", NULL, false, "doesn't say"},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":nan}", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":inf}", NULL, false, "valid JSON"},
     {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":-1}", NULL, false, "doesn't say"},
     {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1e300}", NULL, false, "doesn't say"},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":1e999}", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\",\"iat\":1,\"exp\":\"1767229200\"}", NULL, false, "doesn't say"},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"id\":123456789012345678901234567890}", NULL, false, NULL},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"nbf\":1767229000}", NULL, false, "isn't valid yet"},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"sub\":\"admin\"}", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\\u0000x\"," TIMES "}", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\"," TIMES "} {}", NULL, false, "valid JSON"},
+    {ES256, "[]", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"x\":" NESTED_31("") "}", NULL, false, NULL},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"x\":" NESTED_31("[]") "}", NULL, false, "valid JSON"},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"x\":\"\\\"" NESTED_31("[]") "\"}", NULL, false, NULL},
+    {ES256, "{\"sub\":\"alice\"," TIMES ",\"x\":\"]\\\\\",\"y\":" NESTED_31("[]") "}", NULL, false,
+     "valid JSON"},
+    {"{\"alg\":\"ES256\",\"alg\":\"ES256\"}", "{\"sub\":\"alice\"," TIMES "}", NULL, false,
+     "isn't signed by a key"},
+    {"{\"alg\":\"ES256\",\"x\":" NESTED_31("[]") "}", "{\"sub\":\"alice\"," TIMES "}", NULL, false,
+     "isn't signed by a key"},
+    {"{\"alg\":\"ES256\",\"x\":\"" REPEAT_16(REPEAT_16(REPEAT_16("long"))) "\"}",
+     "{\"sub\":\"alice\"," TIMES "}", NULL, false, "too long"},
+    {ES256, "{\"sub\":7," TIMES "}", NULL, false, "no user"},
     {ES256, "{" TIMES "}", NULL, false, "no user"},
     {ES256, "{\"sub\":\"alice\"," TIMES "}", NULL, true, "isn't signed by a key"},
     {"{\"alg\":\"none\"}", "{\"sub\":\"alice\"," TIMES "}", NULL, false, "isn't signed by a key"},

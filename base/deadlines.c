@@ -7,21 +7,21 @@ void deadlines_init(struct deadlines *ds, struct heap *heap)
 
 void deadlines_drop(struct deadlines *ds)
 {
-    heap_free(ds->heap, ds->v);
+    vector_drop(ds->heap, ds);
 }
 
-static void put(struct deadlines *ds, uint32_t at, struct deadline *d)
+static void put(struct deadlines *ds, int at, struct deadline *d)
 {
     ds->v[at] = d;
     d->at = at + 1;
 }
 
 /* Puts d at `at`, which is free, or moves it up or down from there to its place. */
-static void settle(struct deadlines *ds, uint32_t at, struct deadline *d)
+static void settle(struct deadlines *ds, int at, struct deadline *d)
 {
     for (; at > 0 && ds->v[(at - 1) / 2]->ms > d->ms; at = (at - 1) / 2)
         put(ds, at, ds->v[(at - 1) / 2]);
-    for (uint32_t next = 2 * at + 1; next < ds->n; next = 2 * at + 1) {
+    for (int next = 2 * at + 1; next < ds->n; next = 2 * at + 1) {
         if (next + 1 < ds->n && ds->v[next + 1]->ms < ds->v[next]->ms)
             next++;
         if (ds->v[next]->ms >= d->ms)
@@ -34,7 +34,7 @@ static void settle(struct deadlines *ds, uint32_t at, struct deadline *d)
 
 static void forget(struct deadlines *ds, struct deadline *d)
 {
-    uint32_t at = d->at - 1;
+    int at = d->at - 1;
     struct deadline *last = ds->v[--ds->n];
 
     d->at = 0;
@@ -54,11 +54,7 @@ void deadline_set(struct deadlines *ds, struct deadline *d, int64_t ms)
         settle(ds, d->at - 1, d);
         return;
     }
-    if (ds->n == ds->room) {
-        ds->room = ds->room ? 2 * ds->room : 8;
-        ds->v = heap_resize(ds->heap, ds->v, ds->room * sizeof(ds->v[0]));
-    }
-    ds->n++;
+    *vector_add(ds->heap, ds) = d;
     settle(ds, ds->n - 1, d);
 }
 

@@ -2,17 +2,16 @@
  * deadline; if that is all zero, the thing has no deadline. A change takes O(log n).
  * Loop: one at a time. */
 #pragma once
-#include "base/mem.h"
+#include "base/vector.h"
 
 struct deadline {
     int64_t ms;
-    uint32_t at; /* 1 + its index in the heap; 0: it has none */
+    int at; /* 1 + its index in the heap; 0: it has none */
 };
 
 struct deadlines {
     struct heap *heap;
-    struct deadline **v; /* none is earlier than its parent, v[(i - 1) / 2] */
-    uint32_t n, room;
+    VECTOR(struct deadline *); /* none is earlier than its parent, v[(i - 1) / 2] */
 };
 
 void deadlines_init(struct deadlines *ds, struct heap *heap);

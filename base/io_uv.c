@@ -212,9 +212,9 @@ void io_uv_drop(struct io *io)
         ASSERT(pthread_join(loop->thread, NULL) == 0);
         heap_free(heap, loop);
     }
-    for (int i = 0; i < io->n_tickets; i++)
-        close(io->tickets[i].fd);
-    heap_free(heap, io->tickets);
+    for (int i = 0; i < io->tickets.n; i++)
+        close(io->tickets.v[i].fd);
+    vector_drop(heap, &io->tickets);
     say_end(io);
     trace_drop(io->trace, heap);
     if (io->notify_fd >= 0)

@@ -315,12 +315,14 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*x + 1, *y + 1);
 }
 
-/* Names are kept with 'd' or 'f' in front. */
-static enum err read_names(DIR *dir, struct arena *a, char ***names, size_t *n)
+struct names {
+    VECTOR(char *); /* each with 'd' or 'f' in front */
+};
+
+static enum err read_names(DIR *dir, struct arena *a, struct names *names)
 {
     struct dirent *e;
     struct stat st;
-    size_t room = 0;
 
     while ((errno = 0, e = readdir(dir))) {
         bool is_dir = e->d_type == DT_DIR;
@@ -328,11 +330,7 @@ static enum err read_names(DIR *dir, struct arena *a, char ***names, size_t *n)
             continue;
         if (e->d_type == DT_UNKNOWN || e->d_type == DT_LNK)
             is_dir = fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISDIR(st.st_mode);
-        if (*n == room) {
-            room = room ? 2 * room : 64;
-            *names = heap_resize(a->heap, *names, room * sizeof(**names));
-        }
-        (*names)[(*n)++] = arena_printf(a, "%c%s", is_dir ? 'd' : 'f', e->d_name);
+        *vector_add(a, names) = arena_printf(a, "%c%s", is_dir ? 'd' : 'f', e->d_name);
     }
     return err_of_errno(errno);
 }
@@ -340,22 +338,20 @@ static enum err read_names(DIR *dir, struct arena *a, char ***names, size_t *n)
 enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 {
     struct arena a;
-    char **names = NULL;
-    size_t n = 0;
+    struct names names = {0};
 
     may_wait();
     DIR *dir = opendir(path);
     if (!dir)
         return err_of_errno(errno);
     arena_init(&a, io->heap, SIZE_MAX);
-    enum err err = read_names(dir, &a, &names, &n);
+    enum err err = read_names(dir, &a, &names);
     closedir(dir);
-    if (!err && n > 0) {
-        qsort(names, n, sizeof(*names), compare_names);
-        for (size_t i = 0; i < n; i++)
-            each(arg, names[i] + 1, names[i][0] == 'd');
+    if (!err && names.n > 0) {
+        qsort(names.v, (size_t)names.n, sizeof(*names.v), compare_names);
+        for (int i = 0; i < names.n; i++)
+            each(arg, names.v[i] + 1, names.v[i][0] == 'd');
     }
-    heap_free(io->heap, names);
     arena_drop(&a);
     return err;
 }

@@ -4,6 +4,7 @@
 #include "io.h"
 #include "io_uv.h"
 #include "trace.h"
+#include "vector.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #include <uv.h>
@@ -38,8 +39,8 @@ struct io {
     int running;
     struct loop *stop_loop;
     struct msg *stop;
-    struct ticket *tickets;
-    int n_tickets, tickets_room, next_ticket;
+    VECTOR(struct ticket) tickets;
+    int next_ticket;
     int quiet_fd; /* eventfd: the last loop has stopped */
     int signal_fd;
     int notify_fd; /* the service manager; -1: there is none */

@@ -155,13 +155,9 @@ void host_name(struct io *io, char *to, size_t room)
 int ticket_add(struct io *io, const struct listener *from, int fd)
 {
     pthread_mutex_lock(&io->lock);
-    if (io->n_tickets == io->tickets_room) {
-        io->tickets_room = io->tickets_room ? 2 * io->tickets_room : 16;
-        io->tickets = heap_resize(io->heap, io->tickets, (size_t)io->tickets_room * sizeof(io->tickets[0]));
-    }
     int number = io->next_ticket;
     io->next_ticket = number == INT32_MAX ? 0 : number + 1;
-    io->tickets[io->n_tickets++] = (struct ticket){.number = number, .fd = fd, .from = from};
+    *vector_add(io->heap, &io->tickets) = (struct ticket){.number = number, .fd = fd, .from = from};
     pthread_mutex_unlock(&io->lock);
     return number;
 }
@@ -171,10 +167,10 @@ int ticket_take(struct io *io, int number)
     int fd = -1;
 
     pthread_mutex_lock(&io->lock);
-    for (int i = 0; i < io->n_tickets && fd < 0; i++) {
-        if (io->tickets[i].number == number) {
-            fd = io->tickets[i].fd;
-            io->tickets[i] = io->tickets[--io->n_tickets];
+    for (int i = 0; i < io->tickets.n && fd < 0; i++) {
+        if (io->tickets.v[i].number == number) {
+            fd = io->tickets.v[i].fd;
+            io->tickets.v[i] = io->tickets.v[--io->tickets.n];
         }
     }
     pthread_mutex_unlock(&io->lock);
@@ -184,10 +180,10 @@ int ticket_take(struct io *io, int number)
 static void tickets_refuse(struct io *io, const struct listener *from)
 {
     pthread_mutex_lock(&io->lock);
-    for (int i = io->n_tickets - 1; i >= 0; i--) {
-        if (io->tickets[i].from == from) {
-            close(io->tickets[i].fd);
-            io->tickets[i] = io->tickets[--io->n_tickets];
+    for (int i = io->tickets.n - 1; i >= 0; i--) {
+        if (io->tickets.v[i].from == from) {
+            close(io->tickets.v[i].fd);
+            io->tickets.v[i] = io->tickets.v[--io->tickets.n];
         }
     }
     pthread_mutex_unlock(&io->lock);

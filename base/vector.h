@@ -7,6 +7,7 @@
  *         use(&rows.v[i]);
  *     vector_drop(heap, &rows);
  *
+ * A VECTOR without a name in a struct makes that struct a vector, with more fields of its own.
  * The memory comes from a heap or from an arena; in an arena nothing has to be dropped.
  * Adding may move all elements, so keep indexes and no pointers. The macros evaluate their arguments more than once. */
 #pragma once

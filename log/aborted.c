@@ -155,15 +155,6 @@ enum err aborted_check(struct segment *s, int64_t end)
     return err;
 }
 
-static void list_add_one(struct aborted_list *l, const struct aborted *a)
-{
-    if (l->n == l->room) {
-        l->room = l->room ? 2 * l->room : 8;
-        l->v = heap_resize(l->heap, l->v, l->room * sizeof(*l->v));
-    }
-    l->v[l->n++] = *a;
-}
-
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more)
 {
     struct rows rows;
@@ -177,7 +168,7 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
         err = rows_read(s, i, PAGE_ROWS, &rows);
         for (uint32_t j = 0; !err && *more && j < rows.n; j++) {
             if (rows.v[j].first < upto)
-                list_add_one(out, &rows.v[j]);
+                *vector_add(out->heap, out) = rows.v[j];
             out->rows_read++;
             *more = rows.v[j].stable < upto;
         }

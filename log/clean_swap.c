@@ -126,10 +126,8 @@ enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment 
 /* ---- at a start ---- */
 
 struct names {
-    struct heap *heap;
-    char (*v)[NAME_MAX_];
-    uint32_t n;
-    uint32_t room;
+    struct arena arena;
+    VECTOR(char *);
 };
 
 static bool base_of(const char *name, int64_t *base)
@@ -158,11 +156,7 @@ static void collect(void *arg, const char *name, bool is_dir)
 
     if (is_dir || !base_of(name, &base) || strlen(name) >= NAME_MAX_)
         return;
-    if (l->n == l->room) {
-        l->room = l->room ? l->room * 2 : 16;
-        l->v = heap_resize(l->heap, l->v, l->room * sizeof(*l->v));
-    }
-    (void)snprintf(l->v[l->n++], NAME_MAX_, "%s", name);
+    *vector_add(&l->arena, l) = arena_str(&l->arena, SLICE(name));
 }
 
 static enum err remove_name(struct io *io, const char *dir, const char *name)
@@ -229,12 +223,12 @@ static enum err finish(struct io *io, const char *dir, const struct names *l, co
     if (!base_of(swap, &base))
         return E_MALFORMED;
     err = swap_end(io, dir, swap, base, &end);
-    for (uint32_t i = 0; i < l->n && !err; i++)
+    for (int i = 0; i < l->n && !err; i++)
         if (is_segment_file(l->v[i]) && base_of(l->v[i], &at) && (at == base || (at > base && at < end)))
             err = remove_name(io, dir, l->v[i]);
     if (!err)
         err = dir_sync(io, dir);
-    for (uint32_t i = 0; i < l->n && !err; i++)
+    for (int i = 0; i < l->n && !err; i++)
         if (ends_with(l->v[i], "index.swap") && base_of(l->v[i], &at) && at == base)
             err = unswap(io, dir, l->v[i]);
     return err ? err : unswap(io, dir, swap);
@@ -246,7 +240,7 @@ static enum err remove_left(struct io *io, const char *dir, const struct names *
 {
     enum err err = E_OK;
 
-    for (uint32_t i = 0; i < l->n && !err; i++)
+    for (int i = 0; i < l->n && !err; i++)
         if (ends_with(l->v[i], "index.swap"))
             err = remove_name(io, dir, l->v[i]);
     return err;
@@ -254,16 +248,18 @@ static enum err remove_left(struct io *io, const char *dir, const struct names *
 
 enum err clean_swap_recover(struct io *io, const char *path)
 {
-    struct names l = {.heap = io_heap(io)};
+    struct names l = {0};
     bool found = false;
-    enum err err = dir_list(io, path, collect, &l);
+    enum err err;
 
-    for (uint32_t i = 0; i < l.n && !err; i++)
+    arena_init(&l.arena, io_heap(io), SIZE_MAX);
+    err = dir_list(io, path, collect, &l);
+    for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".cleaned")) {
             err = remove_name(io, path, l.v[i]);
             found = true;
         }
-    for (uint32_t i = 0; i < l.n && !err; i++)
+    for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".log.swap")) {
             err = finish(io, path, &l, l.v[i]);
             found = true;
@@ -272,6 +268,6 @@ enum err clean_swap_recover(struct io *io, const char *path)
         err = remove_left(io, path, &l);
     if (!err && found)
         err = dir_sync(io, path);
-    heap_free(l.heap, l.v);
+    arena_drop(&l.arena);
     return err;
 }

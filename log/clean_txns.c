@@ -8,8 +8,8 @@ void clean_txns_init(struct clean_txns *t, struct heap *h)
 
 void clean_txns_drop(struct clean_txns *t)
 {
-    heap_free(t->aborted.heap, t->aborted.v);
-    heap_free(t->aborted.heap, t->met);
+    vector_drop(t->aborted.heap, &t->aborted);
+    vector_drop(t->aborted.heap, &t->met);
 }
 
 static int by_producer(const void *a, const void *b)
@@ -24,18 +24,18 @@ static int by_producer(const void *a, const void *b)
 void clean_txns_ready(struct clean_txns *t)
 {
     if (t->aborted.n > 1)
-        qsort(t->aborted.v, t->aborted.n, sizeof(*t->aborted.v), by_producer);
+        qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), by_producer);
 }
 
 bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
 {
     const struct aborted batch = {.producer_id = v->producer_id, .first = v->base_offset};
-    uint32_t low = 0, high = t->aborted.n;
+    int low = 0, high = t->aborted.n;
 
     if (!(v->attributes & BATCH_TRANSACTIONAL) || v->attributes & BATCH_CONTROL)
         return false;
     while (low < high) { /* the last one that begins at or before it */
-        uint32_t mid = low + (high - low) / 2;
+        int mid = low + (high - low) / 2;
 
         if (by_producer(&t->aborted.v[mid], &batch) <= 0)
             low = mid + 1;
@@ -46,34 +46,29 @@ bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
            t->aborted.v[low - 1].last > v->base_offset;
 }
 
-static uint32_t met_at(const struct clean_txns *t, int64_t producer_id)
+static int met_at(const struct clean_txns *t, int64_t producer_id)
 {
-    uint32_t i = 0;
+    int i = 0;
 
-    while (i < t->met_n && t->met[i] != producer_id)
+    while (i < t->met.n && t->met.v[i] != producer_id)
         i++;
     return i;
 }
 
 bool clean_txns_meet(struct clean_txns *t, const struct batch_view *v)
 {
-    uint32_t at;
+    int at;
 
     if (!(v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) || v->producer_id < 0)
         return false;
     at = met_at(t, v->producer_id);
     if (v->attributes & BATCH_CONTROL) {
-        if (at == t->met_n)
+        if (at == t->met.n)
             return true;
-        t->met[at] = t->met[--t->met_n];
+        t->met.v[at] = t->met.v[--t->met.n];
         return false;
     }
-    if (at == t->met_n) {
-        if (t->met_n == t->met_room) {
-            t->met_room = t->met_room ? 2 * t->met_room : 8;
-            t->met = heap_resize(t->aborted.heap, t->met, t->met_room * sizeof(*t->met));
-        }
-        t->met[t->met_n++] = v->producer_id;
-    }
+    if (at == t->met.n)
+        *vector_add(t->aborted.heap, &t->met) = v->producer_id;
     return clean_txns_aborted(t, v);
 }

@@ -15,8 +15,7 @@
 
 struct clean_txns {
     struct aborted_list aborted; /* that have records in the segment being read */
-    int64_t *met;                /* producers with a batch since their last marker */
-    uint32_t met_n, met_room;
+    VECTOR(int64_t) met;         /* producers with a batch since their last marker */
 };
 
 void clean_txns_init(struct clean_txns *t, struct heap *h);

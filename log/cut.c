@@ -347,8 +347,8 @@ enum err log_delete_unsynced(struct log *log, int64_t now_ms)
 
 void log_deletions_sync(struct log_env *env)
 {
-    for (int i = 0; i < env->dirs_n; i++) {
-        struct log_dir *dir = env->dirs[i];
+    for (int i = 0; i < env->dirs.n; i++) {
+        struct log_dir *dir = env->dirs.v[i];
         enum err err = dir->deletions_unsynced && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
 
         /* Without space or a descriptor, the next call tries again. */

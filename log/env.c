@@ -37,11 +37,11 @@ void log_env_drop(struct log_env *env)
     /* The next start removes what is left, when it opens the log or the directory. */
     list_each_safe (it, &env->removals)
         removal_free(env, container_of(it, struct log_removal, link));
-    for (int i = 0; i < env->dirs_n; i++) {
-        heap_free(env->heap, env->dirs[i]->path);
-        heap_free(env->heap, env->dirs[i]);
+    for (int i = 0; i < env->dirs.n; i++) {
+        heap_free(env->heap, env->dirs.v[i]->path);
+        heap_free(env->heap, env->dirs.v[i]);
     }
-    heap_free(env->heap, env->dirs);
+    vector_drop(env->heap, &env->dirs);
     heap_free(env->heap, env);
 }
 
@@ -49,13 +49,12 @@ struct log_dir *log_env_dir(struct log_env *env, const char *path)
 {
     struct log_dir *dir;
 
-    for (int i = 0; i < env->dirs_n; i++)
-        if (strcmp(env->dirs[i]->path, path) == 0)
-            return env->dirs[i];
+    for (int i = 0; i < env->dirs.n; i++)
+        if (strcmp(env->dirs.v[i]->path, path) == 0)
+            return env->dirs.v[i];
     dir = heap_alloc(env->heap, sizeof *dir);
     dir->path = heap_str(env->heap, SLICE(path));
-    env->dirs = heap_resize(env->heap, env->dirs, (size_t)(env->dirs_n + 1) * sizeof *env->dirs);
-    env->dirs[env->dirs_n++] = dir;
+    *vector_add(env->heap, &env->dirs) = dir;
     return dir;
 }
 

@@ -11,50 +11,39 @@ void epochs_init(struct epochs *e, struct heap *h)
 
 void epochs_drop(struct epochs *e)
 {
-    heap_free(e->heap, e->rows);
-    *e = (struct epochs){.heap = e->heap};
+    vector_drop(e->heap, e);
 }
 
 static void invariant(const struct epochs *e)
 {
-    ASSERT(e->n <= e->room);
     if (e->n)
-        ASSERT(e->rows[0].epoch >= 0 && e->rows[0].start >= 0);
+        ASSERT(e->v[0].epoch >= 0 && e->v[0].start >= 0);
     if (e->n > 1) {
-        const struct epoch_row *last = &e->rows[e->n - 1];
+        const struct epoch_row *last = &e->v[e->n - 1];
         ASSERT(last[-1].epoch < last->epoch && last[-1].start < last->start);
     }
-}
-
-static void add(struct epochs *e, struct epoch_row row)
-{
-    if (e->n == e->room) {
-        e->room = e->room ? e->room * 2 : 2;
-        e->rows = heap_resize(e->heap, e->rows, e->room * sizeof(*e->rows));
-    }
-    e->rows[e->n++] = row;
 }
 
 bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start)
 {
     ASSERT(epoch >= 0 && start >= 0);
     if (e->n) {
-        const struct epoch_row *last = &e->rows[e->n - 1];
+        const struct epoch_row *last = &e->v[e->n - 1];
         if (epoch == last->epoch && start >= last->start)
             return false;
     }
-    while (e->n && (e->rows[e->n - 1].epoch >= epoch || e->rows[e->n - 1].start >= start))
+    while (e->n && (e->v[e->n - 1].epoch >= epoch || e->v[e->n - 1].start >= start))
         e->n--;
-    add(e, (struct epoch_row){.epoch = epoch, .start = start});
+    *vector_add(e->heap, e) = (struct epoch_row){.epoch = epoch, .start = start};
     invariant(e);
     return true;
 }
 
 bool epochs_cut_end(struct epochs *e, int64_t end)
 {
-    uint32_t had = e->n;
+    int had = e->n;
 
-    while (e->n && e->rows[e->n - 1].start >= end)
+    while (e->n && e->v[e->n - 1].start >= end)
         e->n--;
     invariant(e);
     return e->n != had;
@@ -62,32 +51,31 @@ bool epochs_cut_end(struct epochs *e, int64_t end)
 
 bool epochs_cut_start(struct epochs *e, int64_t start)
 {
-    uint32_t gone = 0; /* rows at or before `start` */
+    int gone = 0; /* rows at or before `start` */
 
-    while (gone < e->n && e->rows[gone].start <= start)
+    while (gone < e->n && e->v[gone].start <= start)
         gone++;
-    if (gone == 0 || (gone == 1 && e->rows[0].start == start))
+    if (gone == 0 || (gone == 1 && e->v[0].start == start))
         return false;
-    e->rows[gone - 1].start = start;
-    memmove(e->rows, e->rows + gone - 1, (e->n - gone + 1) * sizeof(*e->rows));
-    e->n -= gone - 1;
+    e->v[gone - 1].start = start;
+    vector_remove(e, 0, gone - 1);
     invariant(e);
     return true;
 }
 
 int32_t epochs_latest(const struct epochs *e)
 {
-    return e->n ? e->rows[e->n - 1].epoch : -1;
+    return e->n ? e->v[e->n - 1].epoch : -1;
 }
 
 /* How many rows have an epoch, or an offset, up to `key`. */
-static uint32_t upto(const struct epochs *e, int64_t key, bool by_epoch)
+static int upto(const struct epochs *e, int64_t key, bool by_epoch)
 {
-    uint32_t lo = 0, hi = e->n;
+    int lo = 0, hi = e->n;
 
     while (lo < hi) {
-        uint32_t mid = lo + (hi - lo) / 2;
-        int64_t at = by_epoch ? e->rows[mid].epoch : e->rows[mid].start;
+        int mid = lo + (hi - lo) / 2;
+        int64_t at = by_epoch ? e->v[mid].epoch : e->v[mid].start;
         if (at <= key)
             lo = mid + 1;
         else
@@ -98,8 +86,8 @@ static uint32_t upto(const struct epochs *e, int64_t key, bool by_epoch)
 
 int32_t epochs_at(const struct epochs *e, int64_t offset)
 {
-    uint32_t n = upto(e, offset, false);
-    return n ? e->rows[n - 1].epoch : -1;
+    int n = upto(e, offset, false);
+    return n ? e->v[n - 1].epoch : -1;
 }
 
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end)
@@ -108,8 +96,8 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
         return (struct epoch_end){.epoch = -1, .end = -1};
     if (epoch == epochs_latest(e))
         return (struct epoch_end){.epoch = epoch, .end = log_end};
-    uint32_t n = upto(e, epoch, true);
-    return (struct epoch_end){.epoch = n ? e->rows[n - 1].epoch : epoch, .end = e->rows[n].start};
+    int n = upto(e, epoch, true);
+    return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 
 /* Reads a decimal number and the byte after it. */
@@ -167,9 +155,9 @@ enum err epochs_save(const struct epochs *e, struct io *io, const char *dir, boo
     struct bytes text;
 
     bytes_init(&text, e->heap);
-    bytes_printf(&text, "0\n%u\n", e->n);
-    for (uint32_t i = 0; i < e->n; i++)
-        bytes_printf(&text, "%d %lld\n", e->rows[i].epoch, (long long)e->rows[i].start);
+    bytes_printf(&text, "0\n%d\n", e->n);
+    for (int i = 0; i < e->n; i++)
+        bytes_printf(&text, "%d %lld\n", e->v[i].epoch, (long long)e->v[i].start);
     enum err err = sync ? whole_file_replace(io, dir, EPOCHS_FILE, bytes_slice(&text))
                         : whole_file_swap(io, dir, EPOCHS_FILE, bytes_slice(&text));
     bytes_drop(&text);

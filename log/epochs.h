@@ -16,6 +16,7 @@
  * it calls epochs_assign() for each batch. */
 #pragma once
 #include "base/io.h"
+#include "base/vector.h"
 
 #define EPOCHS_FILE "leader-epoch-checkpoint"
 
@@ -26,9 +27,7 @@ struct epoch_row {
 
 struct epochs {
     struct heap *heap;
-    struct epoch_row *rows;
-    uint32_t n;
-    uint32_t room;
+    VECTOR(struct epoch_row);
 };
 
 /* -1, -1: not known. */

@@ -51,8 +51,7 @@ void log_check(const struct log *log)
     ASSERT(log->start <= log->end);
     ASSERT(log->recovered <= log->synced && log->synced <= log->end);
     ASSERT(log->producers.end == log->end);
-    ASSERT(log->epochs.n == 0 || log->epochs.rows[log->epochs.n - 1].start < log->end ||
-           log->end == log->start);
+    ASSERT(log->epochs.n == 0 || log->epochs.v[log->epochs.n - 1].start < log->end || log->end == log->start);
     if (!s)
         return;
     ASSERT(log->segments[0]->base <= log->start || log->segments_n == 1);

@@ -9,6 +9,7 @@
  *         damaged data answers E_CORRUPT_MESSAGE where it lies, and all else is served.
  */
 #pragma once
+#include "base/vector.h"
 #include "log/dir.h"
 #include "log/epochs.h"
 #include "log/producers.h"
@@ -191,8 +192,7 @@ int64_t log_sync_due(const struct log *log);
 /* ---- read ---- */
 struct aborted_list {
     struct heap *heap;
-    struct aborted *v;
-    uint32_t n, room;
+    VECTOR(struct aborted);
     uint32_t rows_read; /* to find them */
 };
 struct log_limits {

@@ -55,8 +55,7 @@ struct log_env {
     int64_t producers_added; /* since all were last counted */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
-    struct log_dir **dirs;
-    int dirs_n;
+    VECTOR(struct log_dir *) dirs;
     struct log_counters counters;
 };
 

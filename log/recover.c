@@ -468,8 +468,8 @@ static bool epochs_same(const struct epochs *a, const struct epochs *b)
 {
     bool same = a->n == b->n;
 
-    for (uint32_t i = 0; i < a->n && same; i++)
-        same = a->rows[i].epoch == b->rows[i].epoch && a->rows[i].start == b->rows[i].start;
+    for (int i = 0; i < a->n && same; i++)
+        same = a->v[i].epoch == b->v[i].epoch && a->v[i].start == b->v[i].start;
     return same;
 }
 
@@ -485,12 +485,12 @@ static enum err epochs_rebuild(struct log *log, const char *path)
     err = epochs_load(&saved, log->env->io, path);
     if (err == E_NOENT || err == E_MALFORMED)
         err = heads_walk(log, 0, epoch_met_in, NULL);
-    for (uint32_t i = 0; i < saved.n; i++)
-        (void)epochs_assign(&log->epochs, saved.rows[i].epoch, saved.rows[i].start);
+    for (int i = 0; i < saved.n; i++)
+        (void)epochs_assign(&log->epochs, saved.v[i].epoch, saved.v[i].start);
     if (scanned.n > 0)
-        (void)epochs_cut_end(&log->epochs, scanned.rows[0].start + 1);
-    for (uint32_t i = 0; i < scanned.n; i++)
-        (void)epochs_assign(&log->epochs, scanned.rows[i].epoch, scanned.rows[i].start);
+        (void)epochs_cut_end(&log->epochs, scanned.v[0].start + 1);
+    for (int i = 0; i < scanned.n; i++)
+        (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
     (void)epochs_cut_end(&log->epochs, log->end);
     (void)epochs_cut_start(&log->epochs, log->start);
     if (!err && !epochs_same(&log->epochs, &saved))

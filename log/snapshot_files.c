@@ -126,13 +126,8 @@ static void list_one(void *arg, const char *name, bool is_dir)
     struct snapshot_list *l = arg;
     int64_t offset;
 
-    if (is_dir || !offset_of(name, &offset))
-        return;
-    if (l->n == l->room) {
-        l->room = l->room ? l->room * 2 : 4;
-        l->offsets = heap_resize(l->heap, l->offsets, l->room * sizeof(*l->offsets));
-    }
-    l->offsets[l->n++] = offset;
+    if (!is_dir && offset_of(name, &offset))
+        *vector_add(l->heap, l) = offset;
 }
 
 enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char *dir)
@@ -146,8 +141,7 @@ enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char
 
 void snapshot_list_drop(struct snapshot_list *l)
 {
-    heap_free(l->heap, l->offsets);
-    *l = (struct snapshot_list){.heap = l->heap};
+    vector_drop(l->heap, l);
 }
 
 enum err snapshot_write(struct producers *p, struct io *io, const char *dir, bool sync)
@@ -188,9 +182,9 @@ enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset)
 
     if (err)
         return err;
-    for (uint32_t i = 0; i < l.n && !err; i++)
-        if (l.offsets[i] < offset)
-            err = snapshot_remove(io, dir, l.offsets[i]);
+    for (int i = 0; i < l.n && !err; i++)
+        if (l.v[i] < offset)
+            err = snapshot_remove(io, dir, l.v[i]);
     snapshot_list_drop(&l);
     return err;
 }
@@ -213,10 +207,10 @@ enum err snapshot_remove_strays(struct io *io, const char *dir, const int64_t *b
         return err;
     for (uint32_t i = 0; i < n; i++)
         last = bases[i] > last ? bases[i] : last;
-    for (uint32_t i = 0; i < l.n && !err; i++) {
-        bool kept = i == l.n - 1 && l.offsets[i] > last;
-        if (!kept && !begins_segment(l.offsets[i], bases, n))
-            err = snapshot_remove(io, dir, l.offsets[i]);
+    for (int i = 0; i < l.n && !err; i++) {
+        bool kept = i == l.n - 1 && l.v[i] > last;
+        if (!kept && !begins_segment(l.v[i], bases, n))
+            err = snapshot_remove(io, dir, l.v[i]);
     }
     snapshot_list_drop(&l);
     return err;
@@ -229,10 +223,10 @@ static enum err remove_outside(struct io *io, const char *dir, const struct snap
     bool removed = false;
     enum err err = E_OK;
 
-    for (uint32_t i = 0; i < l->n && !err; i++) {
-        if (l->offsets[i] > log_start && l->offsets[i] <= log_end)
+    for (int i = 0; i < l->n && !err; i++) {
+        if (l->v[i] > log_start && l->v[i] <= log_end)
             continue;
-        err = snapshot_remove(io, dir, l->offsets[i]);
+        err = snapshot_remove(io, dir, l->v[i]);
         removed = true;
     }
     return !err && removed ? dir_sync(io, dir) : err;
@@ -262,8 +256,8 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
     if (err)
         return err;
     err = remove_outside(io, dir, &l, log_start, log_end);
-    for (uint32_t i = l.n; i-- > 0 && !err;) {
-        int64_t at = l.offsets[i];
+    for (int i = l.n; i-- > 0 && !err;) {
+        int64_t at = l.v[i];
         if (at <= log_start || at > log_end)
             continue;
         err = load_one(p, io, dir, at);

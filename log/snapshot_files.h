@@ -17,14 +17,13 @@
  * Memory: the file's bytes while it is read or written. */
 #pragma once
 #include "base/io.h"
+#include "base/vector.h"
 #include "log/producers.h"
 
 /* A partition's snapshot files by offset, rising. */
 struct snapshot_list {
     struct heap *heap;
-    int64_t *offsets;
-    uint32_t n;
-    uint32_t room;
+    VECTOR(int64_t);
 };
 
 enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char *dir);

@@ -2,8 +2,6 @@
 #include "base/check.h"
 #include "proto/batch.h"
 
-enum { ROWS_FIRST = 64 };
-
 void entries_init(struct entries *b, struct heap *h)
 {
     *b = (struct entries){.heap = h, .first = 1};
@@ -12,9 +10,7 @@ void entries_init(struct entries *b, struct heap *h)
 void entries_drop(struct entries *b)
 {
     entries_restart(b, 1, 0);
-    heap_free(b->heap, b->v);
-    b->v = NULL;
-    b->room = 0;
+    vector_drop(b->heap, b);
 }
 
 void entries_restart(struct entries *b, uint64_t index, int64_t offset)
@@ -28,11 +24,7 @@ void entries_add(struct entries *b, const struct entry *e)
 {
     ASSERT(e->last_offset >= entries_end(b));
     ASSERT(b->n == 0 || e->epoch >= b->v[b->n - 1].epoch);
-    if (b->n == b->room) {
-        b->room = b->room ? 2 * b->room : ROWS_FIRST;
-        b->v = heap_resize(b->heap, b->v, b->room * sizeof(b->v[0]));
-    }
-    b->v[b->n++] = *e;
+    *vector_add(b->heap, b) = *e;
 }
 
 static enum err kind_read(struct slice batch, struct heap *h, enum entry_kind *kind)
@@ -83,22 +75,21 @@ void entries_cut(struct entries *b, uint64_t index)
 
 void entries_forget(struct entries *b, uint64_t index)
 {
-    size_t n = index < b->first ? 0 : (size_t)(index - b->first) + 1;
-
-    ASSERT(n <= b->n);
-    if (n == 0)
+    if (index < b->first)
         return;
+    ASSERT(index < entries_next(b));
+    const int n = (int)(index - b->first) + 1;
+
     b->base = entries_offset(b, index + 1);
-    for (size_t i = 0; i < n; i++)
+    for (int i = 0; i < n; i++)
         heap_free(b->heap, b->v[i].batch.p);
-    b->first += n;
-    b->n -= n;
-    memmove(b->v, b->v + n, b->n * sizeof(b->v[0]));
+    b->first = index + 1;
+    vector_remove(b, 0, n);
 }
 
 uint64_t entries_next(const struct entries *b)
 {
-    return b->first + b->n;
+    return b->first + (uint64_t)b->n;
 }
 
 int64_t entries_end(const struct entries *b)

@@ -6,6 +6,7 @@
  * Memory: each entry owns its batch, in `heap`.
  * Always: the entries follow each other without a gap, in indexes and in offsets; epochs never fall. */
 #pragma once
+#include "base/vector.h"
 #include "metadata/voters.h"
 
 enum entry_kind { ENTRY_DATA, ENTRY_BARRIER, ENTRY_VOTERS };
@@ -22,8 +23,7 @@ struct voters entry_voters(const struct entry *e, struct heap *h); /* of an ENTR
 
 struct entries {
     struct heap *heap;
-    struct entry *v;
-    size_t n, room;
+    VECTOR(struct entry);
     uint64_t first; /* index of the first entry */
     int64_t base;   /* its first offset */
 };

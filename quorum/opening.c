@@ -18,7 +18,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     entries_restart(log, (uint64_t)v->index + 1, d->newest.offset);
     if (quorum_files_entries(d, d->newest.epoch, log))
         return d->err;
-    for (size_t i = 0; i < log->n; i++) {
+    for (int i = 0; i < log->n; i++) {
         if (log->v[i].kind == ENTRY_VOTERS) {
             struct voters voters = entry_voters(&log->v[i], log->heap);
 

@@ -268,9 +268,8 @@ static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
 static void aborted_add(struct request *r, const struct fetch_part *p,
                         struct FetchResponse_PartitionData *out)
 {
-    PROTO_ARRAY_NEW(&r->arena, FetchResponse_AbortedTransaction, out->aborted_transactions,
-                    (int32_t)p->aborted.n);
-    for (uint32_t i = 0; i < p->aborted.n; i++) {
+    PROTO_ARRAY_NEW(&r->arena, FetchResponse_AbortedTransaction, out->aborted_transactions, p->aborted.n);
+    for (int i = 0; i < p->aborted.n; i++) {
         out->aborted_transactions.v[i].producer_id = p->aborted.v[i].producer_id;
         out->aborted_transactions.v[i].first_offset = p->aborted.v[i].first;
     }

@@ -366,7 +366,7 @@ static void verify_aborted(struct log_world *w, int i)
         struct bytes b;
         bool drops = false;
 
-        for (uint32_t k = 0; k < aborted.n; k++)
+        for (int k = 0; k < aborted.n; k++)
             drops |= aborted.v[k].producer_id == step.producer && aborted.v[k].first <= w->base[i] &&
                      aborted.v[k].last > w->base[i];
         CHECK_EQ(drops, txn_aborted(w, i));

@@ -94,7 +94,7 @@ static struct found read_all(struct txn_world *t, int64_t end)
 
             CHECK_OK(batch_next(&rest, &v));
             f.markers += v.attributes & BATCH_CONTROL && v.last_offset < end;
-            for (uint32_t i = 0; i < aborted.n; i++)
+            for (int i = 0; i < aborted.n; i++)
                 dropped |= aborted.v[i].first <= v.base_offset && aborted.v[i].last > v.base_offset;
             if (v.attributes & BATCH_CONTROL || dropped)
                 continue;

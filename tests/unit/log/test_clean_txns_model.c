@@ -111,7 +111,7 @@ static void batch_see(const struct batch_view *v, const struct aborted_list *abo
     struct record_iter it;
     struct record r;
 
-    for (uint32_t i = 0; i < aborted->n; i++)
+    for (int i = 0; i < aborted->n; i++)
         if (aborted->v[i].producer_id == v->producer_id && aborted->v[i].first <= v->base_offset &&
             aborted->v[i].last > v->base_offset)
             return;

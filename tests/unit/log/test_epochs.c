@@ -19,8 +19,8 @@ static void check_rows(const struct epochs *e, uint32_t n, const struct epoch_ro
 {
     CHECK_EQ(e->n, n);
     for (uint32_t i = 0; i < n; i++) {
-        CHECK_EQ(e->rows[i].epoch, rows[i].epoch);
-        CHECK_EQ(e->rows[i].start, rows[i].start);
+        CHECK_EQ(e->v[i].epoch, rows[i].epoch);
+        CHECK_EQ(e->v[i].start, rows[i].start);
     }
 }
 

@@ -36,8 +36,8 @@ static void two_or_three(struct sweep *w)
     epochs_init(&e, io_heap(w->io));
     CHECK_OK(epochs_load(&e, w->io, "t-0"));
     CHECK(e.n == 3 || (e.n == 2 && (!w->acted || w->err)));
-    for (uint32_t i = 0; i < e.n; i++)
-        CHECK(e.rows[i].epoch == (int32_t)i * 3 && e.rows[i].start == (int64_t)i * 100);
+    for (int i = 0; i < e.n; i++)
+        CHECK(e.v[i].epoch == (int32_t)i * 3 && e.v[i].start == (int64_t)i * 100);
     epochs_drop(&e);
     save_three(w);
     CHECK_OK(w->err);

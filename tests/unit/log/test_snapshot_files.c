@@ -142,7 +142,7 @@ static void check_list(struct io *io, int n, const int64_t *offsets)
     CHECK_OK(snapshot_list_read(&l, io, "t-0"));
     CHECK_EQ(l.n, n);
     for (int i = 0; i < n; i++)
-        CHECK_EQ(l.offsets[i], offsets[i]);
+        CHECK_EQ(l.v[i], offsets[i]);
     snapshot_list_drop(&l);
 }
 #define OFFSETS(...)                                                                                         \

@@ -63,6 +63,16 @@ enum err batch_next(struct slice *rest, struct batch_view *v)
     return err;
 }
 
+struct slice batches_whole(struct slice records)
+{
+    struct slice rest = records;
+    struct batch_view v;
+
+    while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
+        ;
+    return slice_of(records.p, records.len - rest.len);
+}
+
 static uint32_t batch_crc(const struct batch_view *v)
 {
     return crc32c(0, v->p + BATCH_CRC_FROM, v->len - BATCH_CRC_FROM);

@@ -73,6 +73,8 @@ enum err batch_head(struct slice bytes, struct batch_view *v);
 enum err batch_view(struct slice bytes, struct batch_view *v);
 /* Takes the next batch off the front of `rest`. E_EOF: `rest` was empty. */
 enum err batch_next(struct slice *rest, struct batch_view *v);
+/* Returns `records` without the last batch if that batch is incomplete. */
+struct slice batches_whole(struct slice records);
 bool batch_crc_ok(const struct batch_view *v);
 
 /* Changes bytes and view alike. The first two leave the CRC valid, the others renew it. */

@@ -1,5 +1,5 @@
 /* AlterReplicaLogDirs: moves replicas of this broker to other log directories (storage/directory_moves.h). If the broker
- * doesn't have the replica yet, it answers REPLICA_NOT_AVAILABLE and will create the replica in that directory. */
+ * doesn't have the replica yet, it responds with REPLICA_NOT_AVAILABLE and will create the replica in that directory. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/storage/directory_moves.h"
@@ -13,35 +13,10 @@ struct moved_part {
     struct AlterReplicaLogDirsResponse_AlterReplicaLogDirPartitionResult *out;
 };
 
-static enum err move_begin(struct partitions *ps, const struct moved_part *part)
-{
-    const struct image_topic *topic = image_topic_by_id(ps->disk->image, part->item.topic_id);
-    const struct image_partition *ip = topic ? image_partition(topic, part->item.partition) : NULL;
-    const struct stored_partition *r = NULL;
-    struct partition *p;
-    bool has;
-
-    if (!ip)
-        return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (ps->dirs[part->dir]->offline)
-        return E_KAFKA_STORAGE_ERROR;
-    has = ids_has(partition_replicas(ip), ps->disk->node->id);
-    if (has)
-        r = partition_place(ps, topic, part->item.partition, false);
-    /* A move out of a cordoned directory can be cancelled: the replica stays there. */
-    if (partitions_cordoned(ps, part->dir) && !(r && r->dir == part->dir && r->loaded && r->loaded->move))
-        return E_INVALID_REPLICA_ASSIGNMENT;
-    if (!has) {
-        partition_place_in(ps, topic, part->item.partition, part->dir);
-        return E_REPLICA_NOT_AVAILABLE;
-    }
-    p = r ? partition_of_name(ps, r) : NULL;
-    return p ? directory_move_begin(ps, p, part->dir) : E_KAFKA_STORAGE_ERROR;
-}
-
 static void part_process(struct shard *shard, struct scatter_item *it)
 {
-    it->err = move_begin(shard->disk->partitions, container_of(it, struct moved_part, item));
+    it->err =
+        directory_move_request(shard->disk->store, &it->id, container_of(it, struct moved_part, item)->dir);
 }
 
 static void done(struct scatter *s)
@@ -74,9 +49,9 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
         return E_INVALID_TOPIC_EXCEPTION;
     if (part->dir == DIR_UNKNOWN)
         return E_LOG_DIR_NOT_FOUND;
-    if (!topic || !image_partition(topic, part->item.partition))
+    if (!topic || !image_partition(topic, part->item.id.index))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(&part->item, topic);
+    scatter_aim(r, &part->item, topic);
     return E_OK;
 }
 
@@ -96,7 +71,7 @@ static void topic_add(struct scatter *s, const struct AlterReplicaLogDirsRequest
 
         part->dir = dir;
         part->out = &out->partitions.v[i];
-        part->item.partition = part->out->partition_index = in->partitions.v[i];
+        part->item.id.index = part->out->partition_index = in->partitions.v[i];
         err = part_check(r, in->name, allowed, part);
         part->out->error_code = err_wire(err);
         if (!err)

@@ -1,7 +1,9 @@
 /* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the DISK loops. */
+#include "base/vector.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/storage/directory_moves.h"
+#include "broker/replica/partitions.h"
+#include "broker/storage/store.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
@@ -20,12 +22,12 @@ static void producers_process(struct shard *shard, struct scatter_item *it)
         container_of(it, struct producers_part, item)->out;
     const struct producers *all;
     struct partition *p;
-    enum err err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
+    enum err err = partition_find(shard->disk->partitions, &it->id, &p);
 
     to->error_code = err_wire(err);
     if (err)
         return;
-    all = log_producers(p->log);
+    all = log_producers(partition_log(p));
     PROTO_ARRAY_NEW(&shard->arena, DescribeProducersResponse_ProducerState, to->active_producers,
                     (int32_t)all->n);
     for (int32_t i = 0; i < to->active_producers.n; i++) {
@@ -67,7 +69,7 @@ void describe_producers(struct request *r)
             struct producers_part *p = &parts[j];
             enum err err;
             p->out = &out->topics.v[i].partitions.v[j];
-            p->item.partition = p->out->partition_index = t->partition_indexes.v[j];
+            p->item.id.index = p->out->partition_index = t->partition_indexes.v[j];
             err = valid ? partition_resolve(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
             p->out->error_code = err_wire(err);
             if (err)
@@ -93,8 +95,7 @@ struct found {
 /* The results of one loop. */
 struct found_list {
     struct arena *arena; /* the shard's */
-    struct found *v;
-    int32_t n, room;
+    VECTOR(struct found) found;
 };
 
 struct log_dirs_call {
@@ -148,43 +149,24 @@ static bool wanted(const struct DescribeLogDirsRequest *in, struct slice topic, 
     return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), by_partition) != NULL;
 }
 
-static void found_put(struct found_list *list, struct found f)
-{
-    if (list->n == list->room) {
-        struct found *v = arena_alloc(list->arena, (size_t)(2 * list->room + 64) * sizeof(*v));
-
-        if (list->n > 0)
-            memcpy(v, list->v, (size_t)list->n * sizeof(*v));
-        list->v = v;
-        list->room = 2 * list->room + 64;
-    }
-    list->v[list->n++] = f;
-}
-
 /* Every replica of this broker counts, whoever leads. One that was never used has no directory yet, and size 0. */
-static void found_add(struct partitions *ps, const struct image_topic *t, int32_t index,
-                      struct found_list *list)
+static void found_add(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
 {
-    const struct stored_partition *r = partition_place(ps, t, index, false);
-    const struct directory_move *move;
-    struct found f = {.index = index};
+    struct replica_location at;
+    struct slice topic;
 
-    if (!r || ps->dirs[r->dir]->offline)
+    if (!store_locate(st, t, index, &at))
         return;
-    if (!r->fresh && !partition_of_name(ps, r))
-        return;
-    f.topic = arena_copy(list->arena, t->name);
-    f.dir = r->dir;
-    f.size = r->loaded ? log_size(r->loaded->log) : 0;
-    found_put(list, f);
-    move = r->loaded ? r->loaded->move : NULL;
-    if (!move)
-        return;
-    f.dir = move->dir;
-    f.size = log_size(move->log);
-    f.lag = log_end(r->loaded->log) - log_end(move->log);
-    f.future = true;
-    found_put(list, f);
+    topic = arena_copy(list->arena, t->name);
+    *vector_add(list->arena, &list->found) =
+        (struct found){.topic = topic, .index = index, .dir = at.dir, .size = at.size};
+    if (at.future_dir >= 0)
+        *vector_add(list->arena, &list->found) = (struct found){.topic = topic,
+                                                                .index = index,
+                                                                .dir = at.future_dir,
+                                                                .size = at.future_size,
+                                                                .lag = at.future_lag,
+                                                                .future = true};
 }
 
 static void found_all(struct disk_loop *disk, const struct DescribeLogDirsRequest *in,
@@ -197,40 +179,42 @@ static void found_all(struct disk_loop *disk, const struct DescribeLogDirsReques
     while ((t = image_topics_next(&topics))) {
         struct image_partitions all = image_partitions_from(t, 0);
         while ((p = image_partitions_next(&all)))
-            if (disk_of(disk->node, disk_key(t->name, partition_index(p))) == disk &&
+            if (partition_loop(disk->node, t->name, partition_index(p)) == disk &&
                 ids_has(partition_replicas(p), disk->node->id) && wanted(in, t->name, partition_index(p)))
-                found_add(disk->partitions, t, partition_index(p), list);
+                found_add(disk->store, t, partition_index(p), list);
     }
 }
 
 /* The first loop asks for the free space of the directory. */
-static void add_space(struct partitions *ps, struct log_dirs_call *c)
+static void add_space(const struct disk_loop *disk, struct log_dirs_call *c)
 {
-    for (int i = 0; i < ps->n_dirs; i++) {
+    struct config_list dirs = config_log_dirs(disk->node->config);
+
+    for (int i = 0; i < dirs.n; i++) {
         struct DescribeLogDirsResponse_DescribeLogDirsResult *out = &c->results[i];
         int64_t bytes_free, bytes;
-        enum err err = ps->dirs[i]->offline ? E_KAFKA_STORAGE_ERROR
-                                            : path_space(ps->io, ps->dirs[i]->path, &bytes_free, &bytes);
+        enum err err = store_dir_is_offline(disk->store, i)
+                           ? E_KAFKA_STORAGE_ERROR
+                           : path_space(disk->node->io, dirs.v[i], &bytes_free, &bytes);
         out->error_code = err_wire(err);
         if (err)
             continue;
         out->total_bytes = bytes;
         out->usable_bytes = bytes_free;
-        out->is_cordoned = image_feature(ps->disk->image, FEATURE_METADATA) >= METADATA_VERSION_CORDONED &&
-                           partitions_cordoned(ps, i);
+        out->is_cordoned = image_feature(disk->image, FEATURE_METADATA) >= METADATA_VERSION_CORDONED &&
+                           config_is_cordoned(disk->config, i);
     }
 }
 
 static void log_dirs_pass(struct shard *shard)
 {
-    struct partitions *ps = shard->disk->partitions;
     struct log_dirs_call *c = shard->scatter->state;
     struct found_list *list = &c->shards[shard->disk->index];
 
     list->arena = &shard->arena;
     found_all(shard->disk, c->in, list);
     if (shard->disk->index == 0)
-        add_space(ps, c);
+        add_space(shard->disk, c);
     shard_return(shard);
 }
 
@@ -273,12 +257,12 @@ static void log_dirs_done(struct scatter *s)
     int32_t n = 0, at = 0;
 
     for (int i = 0; i < s->n_shards; i++)
-        n += c->shards[i].n;
+        n += c->shards[i].found.n;
     all = arena_alloc(&r->arena, (size_t)n * sizeof(*all));
     for (int i = 0; i < s->n_shards; i++) {
-        if (c->shards[i].n > 0)
-            memcpy(all + at, c->shards[i].v, (size_t)c->shards[i].n * sizeof(*all));
-        at += c->shards[i].n;
+        if (c->shards[i].found.n > 0)
+            memcpy(all + at, c->shards[i].found.v, (size_t)c->shards[i].found.n * sizeof(*all));
+        at += c->shards[i].found.n;
     }
     qsort(all, (size_t)n, sizeof(*all), by_place);
     for (int32_t from = 0, to; from < n; from = to) {

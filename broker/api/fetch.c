@@ -19,8 +19,9 @@
  *                visited again, because the others may have new records, too.
  * Wakes:         a shard has one wake message, which can't be posted twice. If it is still on its way when a
  *                pass begins, the shard doesn't watch in that pass, and the NET loop starts another one.
- * End:           a DISK loop posts a wake before it answers any later pass. So after a pass without
+ * End:           a DISK loop posts a wake before it returns from any later pass. So after a pass without
  *                watching, no wake is on its way, and the request may end. */
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/api/cluster.h"
 #include "broker/api/fetch_part.h"
@@ -41,7 +42,7 @@ enum { IDLE_READS = 4 };
 /* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
 enum { FOLLOWERS_APART_MS = 7 };
 /* A consumer gets records from at most RANGES_MAX partitions of each DISK loop, and from none after ABORTED_MAX aborted transactions
- * have been read. That limits the time of a pass. The other partitions are answered as if max.bytes were used up. */
+ * have been read. That limits the time of a pass. The other partitions are treated as if max.bytes were used up. */
 enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
 
 struct fetch_shard {
@@ -75,7 +76,7 @@ struct fetch {
     bool expired;       /* max.wait is over */
     bool leaving;
     bool one_shard;    /* has all partitions */
-    bool rests;        /* partitions without news become idle in the session */
+    bool skips_idle;   /* partitions without news become idle in the session */
     bool out;          /* a pass is under way */
     _Atomic bool gone; /* the connection has closed, so the reader needn't read any more */
     struct msg warm;   /* to the reader and back */
@@ -93,18 +94,16 @@ static bool isolation_known(const struct FetchRequest *in)
 static void shard_watch(struct shard *shard, int64_t need)
 {
     struct partitions *ps = shard->disk->partitions;
-    struct fetch_shard *fl = shard->state;
+    struct fetch_shard *fs = shard->state;
 
-    fl->watcher.need = need;
-    if (fl->fetch->by.replica >= 0) {
-        list_add(&ps->followers, &fl->watcher.link);
+    watcher_start(ps, &fs->watcher, need);
+    if (fs->fetch->by.replica >= 0)
         return;
-    }
     for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, item);
-        struct partition *p = partition_loaded(ps, &it->topic_id, it->partition);
+        struct partition *p = partition_loaded(ps, &it->id);
         if (p && !it->err)
-            watcher_add(&fl->watcher, &part->watch, p);
+            watcher_add(&fs->watcher, &part->watch, p);
     }
 }
 
@@ -113,7 +112,7 @@ static struct fetch_part *part_new(struct fetch *f, struct requested_partition *
     struct fetch_part *p = arena_alloc(&f->r->arena, sizeof(*p));
 
     p->requested = requested;
-    p->item.partition = requested->partition;
+    p->item.id.index = requested->partition;
     p->diverging.epoch = p->nearest = -1;
     p->hw = p->log_start = -1;
     *f->last = p;
@@ -126,91 +125,89 @@ static struct fetch_part *part_new(struct fetch *f, struct requested_partition *
 static void shard_add_changed(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
-    struct partitions *ps = shard->disk->partitions;
+    const struct partitions *ps = shard->disk->partitions;
+    const struct partition *p = NULL;
 
-    for (struct list *it = ps->changed.prev; it != &ps->changed; it = it->prev) {
-        const struct partition *p = container_of(it, struct partition, changed);
-        struct requested_partition *requested;
+    while ((p = partitions_next_news(ps, f->session->seen, p))) {
+        const struct partition_id *id = partition_id(p);
+        struct requested_partition *requested = fetch_session_wake(f->session, id->topic_id, id->index);
 
-        if (p->change <= f->session->seen)
-            break;
-        requested = fetch_session_wake(f->session, p->topic_id, p->index);
         if (requested) {
             struct scatter_item *item = &part_new(f, requested)->item;
-            item->topic_id = p->topic_id;
+
+            item->id = *id;
             shard_add(shard, item);
         }
     }
-    f->session->seen = ps->changes;
+    f->session->seen = partitions_news_count(ps);
 }
 
-/* Reads all partitions of the shard. Returns how many bytes are still missing for an answer: 0 if there is other news. */
+/* Reads all partitions of the shard. Returns how many bytes are still missing for a response: 0 if there is other news. */
 static int64_t shard_read(struct shard *shard)
 {
     const struct fetch *f = shard->scatter->state;
-    struct fetch_shard *fl = shard->state;
+    struct fetch_shard *fs = shard->state;
     int64_t found = 0, aborted = 0;
     int ranges = 0;
     bool news = false;
 
-    if (f->rests)
+    if (f->skips_idle)
         shard_add_changed(shard);
     for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, item);
         fetch_part_drop(part);
         part->diverging.epoch = -1;
-        part->no_room = ranges == RANGES_MAX || aborted >= ABORTED_MAX;
-        it->err = fetch_part_read(shard->disk->partitions, &f->by, part, fl->counted);
+        part->no_space = ranges == RANGES_MAX || aborted >= ABORTED_MAX;
+        it->err = fetch_part_read(shard->disk, &f->by, part, fs->counted);
         found += (int64_t)part->range.len;
         aborted += part->aborted.rows_read;
         ranges += f->by.replica < 0 && part->range.len > 0;
         news |= it->err != E_OK || fetch_part_has_news(&f->by, part);
     }
-    fl->counted = true;
+    fs->counted = true;
     return news || found > f->in->min_bytes ? 0 : f->in->min_bytes - found;
 }
 
 static void fetch_pass(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
-    struct fetch_shard *fl = shard->state;
-    bool wake_comes = fl->woke != fl->heard_then;
+    struct fetch_shard *fs = shard->state;
+    bool wake_comes = fs->woke != fs->heard_then;
     int64_t need = 0;
 
-    fl->pass_waits = fl->watcher.notified;
-    if (fl->pass_waits)
+    fs->pass_waits = watcher_is_waking(&fs->watcher);
+    if (fs->pass_waits)
         return;
-    watcher_clear(&fl->watcher);
+    watcher_clear(&fs->watcher);
     if (!f->leaving)
         need = shard_read(shard);
-    fl->watches = f->may_watch && !wake_comes && need > 0;
-    if (fl->watches)
+    fs->watches = f->may_watch && !wake_comes && need > 0;
+    if (fs->watches)
         shard_watch(shard, need);
-    if (fl->watches && f->one_shard)
+    if (fs->watches && f->one_shard)
         shard_return_quietly(shard);
     else
         shard_return(shard);
 }
 
 /* A watched partition has grown. */
-static void shard_look(struct msg *msg)
+static void shard_look(struct watcher *w)
 {
-    struct fetch_shard *fl = container_of(msg, struct fetch_shard, watcher.wake);
-    struct fetch *f = fl->fetch;
+    struct fetch_shard *fs = container_of(w, struct fetch_shard, watcher);
+    struct fetch *f = fs->fetch;
     int64_t need;
 
-    fl->watcher.notified = false;
-    if (fl->pass_waits) {
-        fetch_pass(fl->shard);
+    if (fs->pass_waits) {
+        fetch_pass(fs->shard);
         return;
     }
-    need = f->one_shard ? shard_read(fl->shard) : 0;
+    need = f->one_shard ? shard_read(fs->shard) : 0;
     if (need > 0) {
-        shard_watch(fl->shard, need);
+        shard_watch(fs->shard, need);
         return;
     }
-    fl->woke++;
-    loop_post(f->r->net->loop, &fl->wake, fetch_woken);
+    fs->woke++;
+    loop_post(f->r->net->loop, &fs->wake, fetch_woken);
 }
 
 /* ---- on the NET loop ---- */
@@ -223,13 +220,11 @@ static struct fetch_shard *shard_of(const struct fetch *f, int i)
 static void shards_equip(struct fetch *f)
 {
     for (int i = 0; i < f->scatter->n_shards; i++) {
-        struct fetch_shard *fl = arena_alloc(&f->r->arena, sizeof(*fl));
-        fl->fetch = f;
-        fl->shard = &f->scatter->shards[i];
-        watcher_init(&fl->watcher, f->by.reads, f->by.replica);
-        fl->watcher.disk = fl->shard->disk->loop;
-        fl->watcher.wake.run = shard_look;
-        f->scatter->shards[i].state = fl;
+        struct fetch_shard *fs = arena_alloc(&f->r->arena, sizeof(*fs));
+        fs->fetch = f;
+        fs->shard = &f->scatter->shards[i];
+        watcher_init(&fs->watcher, fs->shard->disk->loop, f->by.reads, f->by.replica, shard_look);
+        f->scatter->shards[i].state = fs;
     }
 }
 
@@ -249,7 +244,7 @@ static int16_t part_error(const struct fetch_part *p)
     return p->error ? p->error : err_wire(p->item.err);
 }
 
-/* How much of a partition's range is sent if the answer has room for `left` bytes. The first batch of an answer is always sent:
+/* How much of a partition's range is sent if the response has space for `left` bytes. The first batch of a response is always sent:
  * otherwise a client could never read a batch that is larger than its limits. */
 static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
 {
@@ -264,7 +259,7 @@ static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
     return left > (int64_t)whole ? (size_t)left : whole;
 }
 
-/* Lists the aborted transactions in the answer. The consumer skips their records. */
+/* Lists the aborted transactions in the response. The consumer skips their records. */
 static void aborted_add(struct request *r, const struct fetch_part *p,
                         struct FetchResponse_PartitionData *out)
 {
@@ -280,7 +275,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
 {
     struct request *r = f->r;
 
-    out->partition_index = p->item.partition;
+    out->partition_index = p->item.id.index;
     out->error_code = part_error(p);
     /* As in Kafka: empty if the partition wasn't read, else null. */
     out->aborted_transactions.n = p->error || !isolation_known(f->in) ? 0 : -1;
@@ -296,7 +291,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
         out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
     if (r->version >= 12 && (out->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER) ||
                              out->error_code == err_wire(E_FENCED_LEADER_EPOCH))) {
-        struct new_leader now = new_leader_of(leaders, &p->item.topic_id, p->item.partition);
+        struct new_leader now = new_leader_of(leaders, &p->item.id.topic_id, p->item.id.index);
 
         out->current_leader.leader_id = now.id;
         out->current_leader.leader_epoch = now.epoch;
@@ -327,8 +322,8 @@ static bool same_topic(const struct requested_partition *a, const struct request
     return same_name(a->topic, b->topic) && uuid_eq(a->topic_id, b->topic_id);
 }
 
-/* Adjacent partitions of the same topic share one topic entry of the answer. */
-static void answer_build(struct fetch *f)
+/* Adjacent partitions of the same topic share one topic entry of the response. */
+static void response_build(struct fetch *f)
 {
     struct FetchResponse *out = f->r->out;
     struct FetchResponse_FetchableTopicResponse *topic = NULL;
@@ -343,7 +338,8 @@ static void answer_build(struct fetch *f)
     for (struct fetch_part *p = f->parts; p; p = p->next) {
         if (part_error(p))
             p->len = 0;
-        if (f->rests && p->in_sync && p->range.len == 0 && !part_error(p) && !fetch_part_has_news(&f->by, p))
+        if (f->skips_idle && p->in_sync && p->range.len == 0 && !part_error(p) &&
+            !fetch_part_has_news(&f->by, p))
             fetch_session_set_idle(f->session, p->requested);
         if (!fetch_session_must_send(f->session, p->requested, part_error(p), p->hw, p->log_start, p->len > 0,
                                      p->diverging.epoch >= 0 || p->nearest >= 0))
@@ -357,7 +353,7 @@ static void answer_build(struct fetch *f)
             topic->partitions.n = 0;
         }
         part_fill(f, p, &leaders, slots++);
-        net_counts_read(net_counts(f->r->net->net), f->r->net->image, &p->item.topic_id, p->len,
+        net_counts_read(net_counts(f->r->net->net), f->r->net->image, &p->item.id.topic_id, p->len,
                         f->by.replica >= 0);
         topic->partitions.n++;
     }
@@ -371,7 +367,7 @@ static void fetch_end(struct fetch *f)
 
     timer_stop(&f->deadline);
     if (r->conn)
-        answer_build(f);
+        response_build(f);
     for (struct fetch_part *p = f->parts; p; p = p->next)
         fetch_part_drop(p);
     if (f->session)
@@ -397,7 +393,7 @@ static void fetch_warm(struct msg *msg)
         if (p->len > 0 && !p->warm && !atomic_load(&f->gone) &&
             file_warm(p->range.file, p->range.at, p->len) != E_OK)
             p->item.err = E_KAFKA_STORAGE_ERROR;
-    loop_post(f->r->net->loop, &f->warm, fetch_warmed);
+    loop_return(msg);
 }
 
 /* Divides max.bytes among the ranges in request order. Returns true if all that will be sent is in memory. */
@@ -421,13 +417,13 @@ static bool fetch_spend(struct fetch *f)
     return warm;
 }
 
-static void fetch_answer(struct fetch *f)
+static void fetch_respond(struct fetch *f)
 {
     if (fetch_spend(f) || !f->r->conn) {
         fetch_end(f);
         return;
     }
-    loop_post(f->r->net->node->reader, &f->warm, fetch_warm);
+    loop_call(f->r->net->loop, f->r->net->node->reader, &f->warm, fetch_warm, fetch_warmed);
 }
 
 static bool shards_watch(const struct fetch *f)
@@ -446,7 +442,7 @@ static void fetch_leave(struct fetch *f)
     if (shards_watch(f))
         fetch_go(f, false);
     else
-        fetch_answer(f);
+        fetch_respond(f);
 }
 
 static bool fetch_enough(const struct fetch *f)
@@ -469,7 +465,7 @@ static void fetch_done(struct scatter *sc)
     for (int i = 0; i < sc->n_shards; i++)
         shard_of(f, i)->watching = shard_of(f, i)->watches;
     if (f->leaving) {
-        fetch_answer(f);
+        fetch_respond(f);
         return;
     }
     if (f->r->conn && f->one_shard && f->may_watch && !f->expired && shards_watch(f))
@@ -482,11 +478,11 @@ static void fetch_done(struct scatter *sc)
 
 static void fetch_woken(struct msg *msg)
 {
-    struct fetch_shard *fl = container_of(msg, struct fetch_shard, wake);
-    struct fetch *f = fl->fetch;
+    struct fetch_shard *fs = container_of(msg, struct fetch_shard, wake);
+    struct fetch *f = fs->fetch;
 
-    fl->heard++;
-    fl->watching = false;
+    fs->heard++;
+    fs->watching = false;
     if (f->leaving)
         return;
     if (f->out)
@@ -550,10 +546,10 @@ static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!topic)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    ip = image_partition(topic, p->item.partition);
+    ip = image_partition(topic, p->item.id.index);
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(&p->item, topic);
+    scatter_aim(r, &p->item, topic);
     if (!replica && r->version >= FOLLOWERS_FROM && ids_has(partition_replicas(ip), r->net->node->id))
         return E_OK;
     return partition_led(ip, r->net->node->id);
@@ -566,14 +562,14 @@ static enum err part_resolve(struct request *r, bool replica, struct fetch_part 
     enum err err;
 
     if (replica && w->led_version == r->net->topics_version) {
-        p->item.topic_id = w->topic_id;
-        p->item.key = w->disk_key;
+        p->item.id.topic_id = w->topic_id;
+        p->item.disk = w->disk;
         return part_allowed(r->state, SLICE_NULL) ? E_OK : E_TOPIC_AUTHORIZATION_FAILED;
     }
     err = part_find(r, replica, p);
     if (!err && replica && r->version >= 13) {
         w->led_version = r->net->topics_version;
-        w->disk_key = p->item.key;
+        w->disk = p->item.disk;
     }
     return err;
 }
@@ -602,19 +598,16 @@ static void parts_of_session(struct fetch *f)
 {
     const struct net_loop *net = f->r->net;
     struct fetch_session *s = f->session;
-    int64_t now_ms = loop_now(net->loop) / 1000000;
+    int64_t now_ms = loop_now(net->loop) / NS_PER_MS;
 
     if (now_ms - s->all_active_ms > config_int(net->config, C_replica_lag_time_max_ms) / IDLE_READS)
         fetch_session_wake_all(s, now_ms);
     list_each (it, &s->order)
         part_add(f, container_of(it, struct requested_partition, link));
     if (!list_empty(&s->idle))
-        f->scatter
-            ->shards[disk_of(net->node, list_first(&s->idle, struct requested_partition, link)->disk_key)
-                         ->index]
-            .wanted = true;
-    f->rests = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && has_one_shard(f->scatter);
-    if (f->rests)
+        f->scatter->shards[list_first(&s->idle, struct requested_partition, link)->disk->index].wanted = true;
+    f->skips_idle = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && has_one_shard(f->scatter);
+    if (f->skips_idle)
         return;
     list_each (it, &s->idle)
         part_add(f, container_of(it, struct requested_partition, link));
@@ -672,9 +665,9 @@ static struct fetch *fetch_new(struct request *r)
 /* Fetches of one follower end together, so that one wake-up of a loop serves several. The first ones wait shorter for that. */
 static int64_t deadline_of(const struct fetch *f)
 {
-    const int64_t ms = 1000000, wait = f->in->max_wait_ms * ms, end = loop_now(f->r->net->loop) + wait;
+    const int64_t wait = f->in->max_wait_ms * NS_PER_MS, end = loop_now(f->r->net->loop) + wait;
 
-    return f->by.replica < 0 ? end : end - (end + f->by.replica * ms * FOLLOWERS_APART_MS) % wait;
+    return f->by.replica < 0 ? end : end - (end + f->by.replica * NS_PER_MS * FOLLOWERS_APART_MS) % wait;
 }
 
 void fetch(struct request *r)
@@ -695,7 +688,7 @@ void fetch(struct request *r)
     new_id = (new_id & INT32_MAX) | 1;
     const struct fetch_user user = {.name = r->principal->name, .follower = f->by.replica >= 0 && f->allowed};
     err = fetch_session_open(r->net->sessions, user, f->in, r->version, new_id,
-                             loop_now(r->net->loop) / 1000000, &f->session);
+                             loop_now(r->net->loop) / NS_PER_MS, &f->session);
     if (!err && r->version >= 7 && !isolation_known(f->in)) {
         if (f->session)
             fetch_session_close(r->net->sessions, f->session);

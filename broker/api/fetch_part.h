@@ -1,7 +1,8 @@
 /* One partition of a Fetch request, and how its DISK loop reads it. */
 #pragma once
 #include "broker/api/fetch_session.h"
-#include "broker/replica/partitions.h"
+#include "broker/replica/scatter.h"
+#include "broker/replica/watchers.h"
 
 /* Who fetches: the same for all partitions of a request. */
 struct fetch_reader {
@@ -27,14 +28,14 @@ struct fetch_part {
     bool warm;                   /* the range was written lately, so it is in memory */
     bool in_sync;                /* the follower is */
     bool throttled;              /* leader.replication.throttled.rate limits it */
-    bool risen;                  /* the follower must be told of the new high watermark */
-    bool no_room;                /* the answer has no room for its records */
+    bool risen;                  /* the follower must get the new high watermark */
+    bool no_space;               /* the response has no space for its records */
     size_t len;                  /* how much of the range is sent */
 };
 
 /* Finds what is sent of the partition. counted: the follower's position was noted before. */
-enum err fetch_part_read(struct partitions *ps, const struct fetch_reader *by, struct fetch_part *part,
+enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
                          bool counted);
-/* True if the answer must be sent at once, even with less than min.bytes. */
+/* True if the response must be sent at once, even with less than min.bytes. */
 bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part *part);
 void fetch_part_drop(struct fetch_part *p); /* gives the range back */

@@ -20,6 +20,8 @@
 #include "proto/uuid.h"
 #include "proto_gen.h"
 
+struct disk_loop;
+
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {
     FETCH_CLIENTS_BYTES = 64 << 20,   /* divided among the loops */
@@ -52,7 +54,7 @@ struct requested_partition {
     bool idle; /* in the session's list of that name */
     /* Of a follower: this broker leads the partition while the loop's topics_version is that one. */
     uint64_t led_version;
-    uint32_t disk_key;
+    struct disk_loop *disk; /* that owns it */
 };
 
 struct fetch_session {
@@ -68,7 +70,7 @@ struct fetch_session {
     struct list order; /* struct requested_partition: what the next fetch reads */
     struct list
         idle;      /* struct requested_partition: what it reads only after a change; all of one DISK loop */
-    uint64_t seen; /* that loop's partitions.changes at the last read */
+    uint64_t seen; /* that loop's partitions_news_count() at the last read */
     int64_t all_active_ms; /* when all were made active last */
     struct map partitions;
 };
@@ -86,7 +88,7 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
                             int version, int32_t new_id, int64_t now_ms, struct fetch_session **out);
 /* The partition had no news: it becomes idle. */
 void fetch_session_set_idle(struct fetch_session *session, struct requested_partition *w);
-/* A partition has changed. Returns its requested, which isn't idle any more. NULL: it wasn't, or there is none. */
+/* A partition has changed. Returns it; it isn't idle any more. NULL: it wasn't, or there is none. */
 struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
                                                int32_t partition);
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms);

@@ -197,7 +197,7 @@ static void transaction_verify(struct coordinator_call *call)
     struct commit_transaction *t = container_of(call->request.producer, struct commit_transaction, producer);
     struct partitions *ps = call->shard->disk->partitions;
     struct partition *p;
-    enum err err = partition_find(ps, &call->item.topic_id, call->item.partition, &p);
+    enum err err = partition_find(ps, &call->item.id, &p);
 
     t->call = call;
     t->verify.done = transaction_verified;
@@ -205,10 +205,8 @@ static void transaction_verify(struct coordinator_call *call)
         transaction_verified(&t->verify, err);
     } else if (partition_verify(ps, p, &t->verify)) {
         shard_hold(call->shard); /* the check may end after the wait has ended */
-        t->partition = (struct transaction_check_partition){.topic = SLICE(group_coordinator.topic),
-                                                            .topic_id = call->item.topic_id,
-                                                            .partition = call->item.partition,
-                                                            .question = t->verify.question};
+        t->partition = (struct transaction_check_partition){
+            .topic = SLICE(group_coordinator.topic), .id = call->item.id, .question = t->verify.question};
         t->check.disk = call->shard->disk;
         t->check.done = transaction_checked;
         transaction_check_start(&t->check);

@@ -4,7 +4,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/replica/partitions.h"
-#include "broker/storage/maintenance.h"
+
 #include "proto_gen.h"
 
 /* ---- ListOffsets ---- */
@@ -27,7 +27,7 @@ struct list_part {
 };
 
 /* A shard works in steps. Searches by time that aren't done SEARCH_MS after the request came get REQUEST_TIMED_OUT. */
-enum { STEP_NS = 2000000, SEARCH_MS = 10000 };
+enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000 };
 
 struct list_shard {
     struct shard *shard;
@@ -56,8 +56,7 @@ static bool special_known(int64_t timestamp, int16_t version)
 
 static bool is_too_late(const struct list_shard *l, struct loop *loop)
 {
-    return atomic_load(&l->gone) ||
-           loop_now(loop) - l->shard->scatter->request->came > (int64_t)SEARCH_MS * 1000000;
+    return atomic_load(&l->gone) || loop_now(loop) - l->shard->scatter->request->came > SEARCH_MS * NS_PER_MS;
 }
 
 static enum err list_search(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
@@ -80,33 +79,34 @@ static enum err list_search(struct list_shard *l, struct log *log, int64_t times
 static enum err list_one(struct list_shard *l, struct partition *p, struct list_part *part, int16_t version,
                          bool committed)
 {
-    int64_t end = committed ? partition_last_stable(p) : p->rep.hw;
+    int64_t end = committed ? partition_last_stable(p) : partition_hw(p);
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
     enum err err = E_OK, not_known = E_OK;
 
-    if (!replication_hw_known(&p->rep))
+    if (!replication_hw_known(partition_replication(p)))
         not_known = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
 
     switch (part->timestamp) {
     case LATEST:
         err = not_known;
         at.offset = end;
-        at.leader_epoch = p->rep.leader_epoch;
+        at.leader_epoch = partition_replication(p)->leader_epoch;
         break;
     case EARLIEST:
     case EARLIEST_LOCAL:
-        at.offset = log_start(p->log);
-        at.leader_epoch =
-            at.offset == log_end(p->log) ? p->rep.leader_epoch : epochs_at(log_epochs(p->log), at.offset);
+        at.offset = log_start(partition_log(p));
+        at.leader_epoch = at.offset == log_end(partition_log(p))
+                              ? partition_replication(p)->leader_epoch
+                              : epochs_at(log_epochs(partition_log(p)), at.offset);
         break;
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : list_search(l, p->log, MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : list_search(l, partition_log(p), MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = list_search(l, p->log, part->timestamp, end, &at);
+        err = list_search(l, partition_log(p), part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -153,7 +153,7 @@ static void list_step(struct msg *msg)
         enum err err = it->err; /* set if the unpacker's job has failed */
 
         if (!err)
-            err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
+            err = partition_find(shard->disk->partitions, &it->id, &p);
         if (!err)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
@@ -194,7 +194,7 @@ static void list_done(struct scatter *s)
     request_reply(s->request);
 }
 
-/* As in Kafka, a partition that is named twice is answered once, with an error. Returns the number of parts, and leaves `seen` empty. */
+/* As in Kafka, a partition that is named twice gets one response, with an error. Returns the number of parts, and leaves `seen` empty. */
 static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest_ListOffsetsTopic *in,
                                struct list_part *parts)
 {
@@ -209,7 +209,7 @@ static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest
             twin->item.err = E_INVALID_REQUEST;
             continue;
         }
-        parts[n] = (struct list_part){.item.partition = asked->partition_index,
+        parts[n] = (struct list_part){.item.id.index = asked->partition_index,
                                       .timestamp = asked->timestamp,
                                       .current_leader_epoch = asked->current_leader_epoch};
         (void)map_put(seen, key, &parts[n++]);
@@ -234,7 +234,7 @@ static void list_topic(struct request *r, struct scatter *s, struct map *seen,
         enum err err = partition_resolve(r, topic, &p->item);
 
         p->out = &out->partitions.v[i];
-        p->out->partition_index = p->item.partition;
+        p->out->partition_index = p->item.id.index;
         if (p->item.err)
             err = p->item.err;
         else if (!err && !special_known(p->timestamp, r->version))
@@ -285,7 +285,7 @@ static void epoch_process(struct shard *shard, struct scatter_item *it)
     struct partition *p;
     struct epoch_end end;
 
-    it->err = partition_find(shard->disk->partitions, &it->topic_id, it->partition, &p);
+    it->err = partition_find(shard->disk->partitions, &it->id, &p);
     if (!it->err)
         it->err = partition_epoch_check(p, part->current_leader_epoch);
     if (it->err)
@@ -317,7 +317,7 @@ static void epoch_topic(struct request *r, struct scatter *s,
         p->out = &out->partitions.v[i];
         p->current_leader_epoch = in->partitions.v[i].current_leader_epoch;
         p->leader_epoch = in->partitions.v[i].leader_epoch;
-        p->item.partition = p->out->partition = in->partitions.v[i].partition;
+        p->item.id.index = p->out->partition = in->partitions.v[i].partition;
         err = partition_resolve(r, topic, &p->item);
         p->out->error_code = err_wire(err);
         if (!err)
@@ -351,20 +351,17 @@ struct delete_part {
 static enum err delete_one(struct partitions *ps, struct delete_part *part)
 {
     struct partition *p;
-    enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
+    enum err err = partition_find(ps, &part->item.id, &p);
 
     if (err)
         return err;
-    if (!log_settings(p->log)->cleanup_delete)
+    if (!log_settings(partition_log(p))->cleanup_delete)
         return E_POLICY_VIOLATION;
     if (part->offset < -1)
         return E_OFFSET_OUT_OF_RANGE;
-    err = log_start_set(p->log, part->offset == -1 ? p->rep.hw : part->offset, p->rep.hw);
-    if (err)
-        return err;
-    ps->moved = true;
-    part->out->low_watermark = log_start(p->log);
-    return maintenance_retain(ps, p);
+    err = partition_delete_records(ps, p, part->offset == -1 ? partition_hw(p) : part->offset);
+    part->out->low_watermark = log_start(partition_log(p));
+    return err;
 }
 
 static void deleted_everywhere(struct hw_wait *w, enum err err)
@@ -383,13 +380,14 @@ static void delete_process(struct shard *shard, struct scatter_item *it)
     struct partition *p;
 
     it->err = delete_one(ps, part);
-    p = it->err ? NULL : partition_loaded(ps, &it->topic_id, it->partition);
-    if (!p || replication_low_watermark(&p->rep, log_start(p->log)) >= part->out->low_watermark)
+    p = it->err ? NULL : partition_loaded(ps, &it->id);
+    if (!p || replication_low_watermark(partition_replication(p), log_start(partition_log(p))) >=
+                  part->out->low_watermark)
         return;
     shard_hold(shard);
     part->shard = shard;
     part->wait = (struct hw_wait){.last_offset = part->out->low_watermark,
-                                  .deadline = loop_now(shard->disk->loop) + (int64_t)in->timeout_ms * 1000000,
+                                  .deadline = loop_now(shard->disk->loop) + in->timeout_ms * NS_PER_MS,
                                   .done = deleted_everywhere};
     partition_wait_deleted(ps, p, &part->wait);
 }
@@ -422,7 +420,7 @@ static void delete_topic(struct request *r, struct scatter *s,
         p->out = &out->partitions.v[i];
         p->out->low_watermark = -1;
         p->offset = in->partitions.v[i].offset;
-        p->item.partition = p->out->partition_index = in->partitions.v[i].partition_index;
+        p->item.id.index = p->out->partition_index = in->partitions.v[i].partition_index;
         err = partition_resolve(r, topic, &p->item);
         if (!err && topic_is_internal(in->name))
             err = E_INVALID_TOPIC_EXCEPTION;

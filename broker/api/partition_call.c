@@ -1,5 +1,4 @@
-#include "partition_call.h"
-#include "broker/replica/partitions.h"
+#include "broker/api/partition_call.h"
 
 struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op)
 {
@@ -12,13 +11,13 @@ struct named_topic topic_resolve(const struct request *r, struct slice name, enu
 
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item)
 {
-    const struct image_partition *p = t.topic ? image_partition(t.topic, item->partition) : NULL;
+    const struct image_partition *p = t.topic ? image_partition(t.topic, item->id.index) : NULL;
 
     if (!t.allowed)
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!p)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(item, t.topic);
+    scatter_aim(r, item, t.topic);
     return partition_led(p, r->net->node->id);
 }
 

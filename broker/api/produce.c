@@ -1,12 +1,16 @@
-/* Produce: a batch is checked (produce_batches.h), and the DISK loop of its partition appends it. With
- * log.durable the answer waits for a flush, which is shared with the loop's other appends. With acks=all it
- * waits until all in-sync replicas have the records.
+/* Produce. The sections of this file are the steps of a request, in their order:
  *
- * The first batch that a transaction writes to a partition isn't appended until the transaction's coordinator
- * has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
- * later batches wait behind it:
+ *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h).
+ *  2. NET   batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
+ *  3. DISK  part_append() appends each batch to its partition's log, which wakes the fetches of the followers.
+ *  4. DISK  With log.durable, the shard waits for a flush, which it shares with the loop's other appends.
+ *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
+ *           is its acknowledgement: api/fetch_part.c calls partition_fetched(), which raises the high watermark (replica/commit.c).
+ *  6. NET   When all shards are back, produce_done() sends the response.
  *
- *     the transaction isn't open here ─► transaction_check_start() ─► coordinator ─► append all that waited */
+ * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
+ * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
+ * later batches wait behind it. */
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/api/handlers.h"
@@ -19,7 +23,8 @@
 #include "metadata/quota.h"
 #include "proto_gen.h"
 
-/* Smaller frames aren't released before the answer. Below the second size, the release doesn't wake the NET loop. */
+enum { ACKS_ALL = -1 };
+/* Smaller frames aren't released before the response. Below the second size, the release doesn't wake the NET loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
 struct produce_part {
@@ -29,7 +34,7 @@ struct produce_part {
     struct produce_transaction *transaction; /* NULL: the batch belongs to none, or isn't verified */
     int64_t last_offset;
     int32_t leader_epoch; /* in which it was appended */
-    bool wait;            /* for the flush of this turn */
+    bool must_flush;
     struct hw_wait hw;
     struct shard *shard;
     struct produce_part *next; /* in produce.not_led */
@@ -43,8 +48,10 @@ struct produce_transaction {
 
 /* The state of one shard. */
 struct produce_shard {
-    int verifying; /* batches that wait for a transaction's coordinator, the shard's question, and its pass */
-    bool flush;
+    struct shard *shard;
+    int pending; /* step 3 awaits: the end of the pass, the shard's question, and batches that wait for a coordinator */
+    bool must_flush;
+    struct flush_wait flush;
     struct produce_question *question; /* NULL: no batch is to be verified */
 };
 
@@ -64,16 +71,64 @@ struct produce {
     enum err refused; /* an error for the whole request */
     bool failed;
     struct produce_part *not_led; /* another broker leads them */
-    _Atomic int passes;           /* shards that may still have a question for the coordinator */
+    _Atomic int asking;           /* shards that may still have a question for the coordinator */
     _Atomic(struct transaction_check *) questions;
     _Atomic int appending; /* shards that need the frame; 0 from the start: it isn't released early */
     struct frame_release release;
 };
 
+static void part_process(struct shard *shard, struct scatter_item *it);
+static void parts_processed(struct shard *shard);
+static void part_verify(struct shard *shard, struct produce_part *part);
+static void batches_checked(struct produce_batches *batches);
+static void questions_prepare(struct request *r, struct scatter *sc);
+static void question_add(struct produce *s, struct transaction_check *c);
+static void shard_appended(struct shard *shard);
+static void await_flush(struct shard *shard);
+static void await_replicas(struct shard *shard);
+static void produce_done(struct scatter *sc);
+
 /* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
 static bool adds_partitions(const struct request *r)
 {
     return r->version >= 12;
+}
+
+static void part_fail(struct produce *s, struct produce_part *p, enum err err)
+{
+    p->out->error_code = err_wire(err);
+    p->out->base_offset = -1;
+    p->out->log_append_time_ms = -1;
+    s->failed = true;
+    if (err == E_NOT_LEADER_OR_FOLLOWER) {
+        p->next = s->not_led;
+        s->not_led = p;
+    }
+}
+
+/* ---- 1. on the NET loop: find the partitions ---- */
+
+/* All transactional batches of a request have the same producer, and the client may use its transactional id. */
+static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
+{
+    struct batch_view first, v;
+    bool any = false;
+
+    for (int32_t i = 0; i < in->topic_data.n; i++)
+        for (int32_t j = 0; j < in->topic_data.v[i].partition_data.n; j++) {
+            if (batch_head(in->topic_data.v[i].partition_data.v[j].records, &v) != E_OK ||
+                !(v.attributes & BATCH_TRANSACTIONAL))
+                continue;
+            if (!any)
+                first = v;
+            any = true;
+            if (v.producer_id != first.producer_id || v.producer_epoch != first.producer_epoch)
+                return E_INVALID_PRODUCER_ID_MAPPING;
+        }
+    if (any &&
+        (!in->transactional_id.p || !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)))
+        return E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    return E_OK;
 }
 
 static struct produce_transaction *transaction_new(struct request *r, struct produce_part *p,
@@ -122,7 +177,7 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
                              struct produce_part *p, struct slice records)
 {
     const struct image_topic *topic = named.topic;
-    const struct image_partition *ip = topic ? image_partition(topic, p->item.partition) : NULL;
+    const struct image_partition *ip = topic ? image_partition(topic, p->item.id.index) : NULL;
     enum err err;
 
     if (!topic && r->version >= 13)
@@ -133,180 +188,123 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (topic_is_internal(topic->name) && !slice_eq(r->client_id, SLICE("__admin_client")))
         return E_INVALID_TOPIC_EXCEPTION;
-    if (s->acks < -1 || s->acks > 1)
+    if (s->acks < ACKS_ALL || s->acks > 1)
         return E_INVALID_REQUIRED_ACKS;
-    scatter_aim(&p->item, topic);
+    scatter_aim(r, &p->item, topic);
     err = partition_led(ip, s->node_id);
     if (!err)
         batch_add(r, s, p, topic, records);
     return err;
 }
 
-static void part_fail(struct produce *s, struct produce_part *p, enum err err)
+static void topic_prepare(struct request *r, struct scatter *sc,
+                          const struct ProduceRequest_TopicProduceData *in,
+                          struct ProduceResponse_TopicProduceResponse *out)
 {
-    p->out->error_code = err_wire(err);
-    p->out->base_offset = -1;
-    p->out->log_append_time_ms = -1;
-    s->failed = true;
-    if (err == E_NOT_LEADER_OR_FOLLOWER) {
-        p->next = s->not_led;
-        s->not_led = p;
+    struct produce *s = sc->state;
+    const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, in->topic_id)
+                                                       : image_topic_by_name(r->net->image, in->name);
+    struct produce_part *parts = arena_alloc(&r->arena, (size_t)in->partition_data.n * sizeof(*parts));
+    struct named_topic named = {.topic = topic};
+
+    if (!s->refused && (topic || r->version < 13))
+        named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
+    out->name = arena_copy(&r->arena, in->name); /* the frame may be gone before the response */
+    out->topic_id = in->topic_id;
+    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_PartitionProduceResponse, out->partition_responses,
+                    in->partition_data.n);
+    for (int32_t i = 0; i < in->partition_data.n; i++) {
+        struct produce_part *p = &parts[i];
+        enum err err;
+        p->out = &out->partition_responses.v[i];
+        p->out->index = p->item.id.index = in->partition_data.v[i].index;
+        err = s->refused ? s->refused : part_prepare(r, s, named, p, in->partition_data.v[i].records);
+        if (err)
+            part_fail(s, p, err);
     }
 }
 
-/* ---- on the DISK loop ---- */
-
-static void part_append(struct partitions *ps, struct produce *s, struct produce_part *part)
+void produce(struct request *r)
 {
+    const struct ProduceRequest *in = r->in;
+    struct ProduceResponse *out = r->out;
+    struct scatter *sc = scatter_new(r, part_process, parts_processed, produce_done);
+    struct produce *s = arena_alloc(&r->arena, sizeof(*s));
+
+    sc->must_finish = true; /* produce_done() frees the recompressed batches */
+    s->scatter = sc;
+    s->batches.request = r;
+    s->batches.done = batches_checked;
+    s->acks = in->acks;
+    s->timeout_ms = in->timeout_ms;
+    s->now_ms = io_wall_ms(r->net->node->io);
+    s->node_id = r->net->node->id;
+    sc->state = s;
+    for (int i = 0; i < sc->n_shards; i++) {
+        struct produce_shard *state = sc->shards[i].state = arena_alloc(&r->arena, sizeof(*state));
+
+        state->pending = 1;
+    }
+    request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
+    s->refused = transactions_check(r, in);
+    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
+    out->responses.n = 0;
+    for (int32_t i = 0; i < in->topic_data.n; i++)
+        if (in->topic_data.v[i].partition_data.n > 0) /* Kafka leaves out the others */
+            topic_prepare(r, sc, &in->topic_data.v[i], &out->responses.v[out->responses.n++]);
+    produce_batches_check(&s->batches);
+}
+
+/* ---- 2. send the shards ---- */
+
+static void batches_checked(struct produce_batches *batches)
+{
+    struct produce *s = container_of(batches, struct produce, batches);
+    struct request *r = batches->request;
+    const struct ProduceRequest *in = r->in;
+
+    for (struct produce_batch *b = batches->first; b; b = b->next) {
+        struct produce_part *p = container_of(b, struct produce_part, batch);
+
+        if (b->err)
+            part_fail(s, p, b->err);
+        else
+            scatter_add(s->scatter, &p->item);
+    }
+    if (in->transactional_id.p)
+        questions_prepare(r, s->scatter);
+    for (int i = 0; i < s->scatter->n_shards && in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN;
+         i++)
+        s->appending += s->scatter->shards[i].wanted;
+    scatter_go(s->scatter);
+}
+
+/* ---- 3. on each DISK loop: append ---- */
+
+static void part_append(struct shard *shard, struct produce_part *part)
+{
+    struct partitions *ps = shard->disk->partitions;
+    const struct produce *s = shard->scatter->state;
+    struct produce_shard *state = shard->state;
     struct log_append a = {.bytes = part->batch.recompressed.p ? part->batch.recompressed : part->batch.bytes,
                            .origin = LOG_FROM_CLIENT,
                            .now_ms = s->now_ms};
     struct partition *p;
-    enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
+    enum err err = partition_find(ps, &part->item.id, &p);
 
-    if (!err && s->acks == -1 && !replication_enough(&p->rep))
+    if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
         err = E_NOT_ENOUGH_REPLICAS;
-    if (!err) {
-        a.leader_epoch = p->rep.leader_epoch;
-        err = partition_append(ps, p, &a, &part->wait);
-    }
+    if (!err)
+        err = partition_append(ps, p, &a, &part->must_flush);
     part->item.err = err;
     if (err)
         return;
+    state->must_flush |= part->must_flush;
     part->last_offset = a.last_offset;
     part->leader_epoch = a.leader_epoch;
     part->out->base_offset = a.base_offset;
     part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
-    part->out->log_start_offset = log_start(p->log);
-}
-
-static void produce_replicated(struct hw_wait *w, enum err err)
-{
-    struct produce_part *part = container_of(w, struct produce_part, hw);
-
-    part->item.err = err;
-    shard_release(part->shard);
-}
-
-/* acks=all: each partition's high watermark has to pass what was appended to it. */
-static void produce_wait(struct shard *shard)
-{
-    struct partitions *ps = shard->disk->partitions;
-    const struct produce *s = shard->scatter->state;
-
-    for (struct scatter_item *it = shard->first; it && s->acks == -1; it = it->next) {
-        struct produce_part *part = container_of(it, struct produce_part, item);
-        struct partition *p = partition_loaded(ps, &it->topic_id, it->partition);
-
-        if (!it->err && !p)
-            it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
-        else if (!it->err && (p->rep.role != ROLE_LEADER || p->rep.leader_epoch != part->leader_epoch))
-            it->err = E_NOT_LEADER_OR_FOLLOWER; /* another leader may have overwritten the records */
-        if (it->err || part->last_offset < p->rep.hw)
-            continue;
-        shard_hold(shard);
-        part->shard = shard;
-        part->hw.last_offset = part->last_offset;
-        part->hw.deadline = loop_now(shard->disk->loop) + (int64_t)s->timeout_ms * 1000000;
-        part->hw.done = produce_replicated;
-        partition_wait(ps, p, &part->hw);
-    }
-    shard_release(shard);
-}
-
-/* Checks after the flush that this request's batches are on disk. */
-static void produce_committed(struct shard *shard)
-{
-    struct partitions *ps = shard->disk->partitions;
-
-    for (struct scatter_item *it = shard->first; it; it = it->next) {
-        struct produce_part *part = container_of(it, struct produce_part, item);
-        struct partition *p;
-        if (it->err || !part->wait)
-            continue;
-        p = partition_loaded(ps, &it->topic_id, it->partition);
-        if (!p)
-            it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
-        else if (log_synced(p->log) <= part->last_offset)
-            it->err = E_KAFKA_STORAGE_ERROR;
-    }
-    produce_wait(shard);
-}
-
-static void shard_append(struct shard *shard, struct produce_part *part)
-{
-    struct produce_shard *l = shard->state;
-
-    part_append(shard->disk->partitions, shard->scatter->state, part);
-    l->flush |= part->wait;
-}
-
-/* Called once for each of l->verifying. After the last call, all batches are appended or refused. */
-static void shard_appended(struct shard *shard)
-{
-    struct produce_shard *l = shard->state;
-    struct produce *s = shard->scatter->state;
-    struct request *r = shard->scatter->request;
-
-    if (--l->verifying > 0)
-        return;
-    for (struct scatter_item *it = shard->first; it; it = it->next)
-        produce_batch_drop(shard->scatter->request, &container_of(it, struct produce_part, item)->batch);
-    if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
-        request_release_frame(r, &s->release, r->frame.len >= RELEASED_AT_ONCE_MIN);
-    if (l->flush)
-        partitions_commit(shard->disk->partitions, shard, produce_committed);
-    else
-        produce_wait(shard);
-}
-
-static void part_verified(struct verification_wait *w, enum err err)
-{
-    struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
-
-    part->item.err = err;
-    if (!err)
-        shard_append(part->shard, part);
-    shard_appended(part->shard);
-}
-
-static void part_verify(struct shard *shard, struct produce_part *part)
-{
-    struct partitions *ps = shard->disk->partitions;
-    struct produce_transaction *t = part->transaction;
-    struct produce_shard *l = shard->state;
-    struct transaction_check *c = &l->question->check;
-    struct partition *p;
-
-    part->item.err = partition_find(ps, &part->item.topic_id, part->item.partition, &p);
-    if (part->item.err)
-        return;
-    l->verifying++;
-    part->shard = shard;
-    t->verify.done = part_verified;
-    if (partition_verify(ps, p, &t->verify))
-        c->partitions[c->partitions_n++] =
-            (struct transaction_check_partition){.topic = t->topic,
-                                                 .topic_id = part->item.topic_id,
-                                                 .partition = part->item.partition,
-                                                 .question = t->verify.question};
-}
-
-/* When the last shard has been visited, one request asks the coordinator for all shards. */
-static void shard_processed(struct produce *s, struct transaction_check *c)
-{
-    if (c->partitions_n > 0) {
-        c->next = atomic_load(&s->questions);
-        while (!atomic_compare_exchange_weak(&s->questions, &c->next, c))
-            ;
-    }
-    if (atomic_fetch_sub(&s->passes, 1) == 1 && (c = atomic_load(&s->questions)))
-        transaction_check_start(c);
-}
-
-static void question_answered(struct transaction_check *c)
-{
-    shard_appended(container_of(c, struct produce_question, check)->shard);
+    part->out->log_start_offset = log_start(partition_log(p));
 }
 
 static void part_process(struct shard *shard, struct scatter_item *it)
@@ -316,21 +314,115 @@ static void part_process(struct shard *shard, struct scatter_item *it)
     if (part->transaction)
         part_verify(shard, part);
     else
-        shard_append(shard, part);
+        part_append(shard, part);
 }
 
 static void parts_processed(struct shard *shard)
 {
-    struct produce_shard *l = shard->state;
+    struct produce_shard *state = shard->state;
 
-    if (l->question) {
-        l->verifying += l->question->check.partitions_n > 0;
-        shard_processed(shard->scatter->state, &l->question->check);
+    if (state->question) {
+        state->pending += state->question->check.partitions_n > 0;
+        question_add(shard->scatter->state, &state->question->check);
     }
     shard_appended(shard);
 }
 
-/* ---- back on the NET loop ---- */
+/* Counts one of produce_shard.pending off. After the last one, all batches are appended or refused. */
+static void shard_appended(struct shard *shard)
+{
+    struct produce_shard *state = shard->state;
+    struct produce *s = shard->scatter->state;
+    struct request *r = shard->scatter->request;
+
+    if (--state->pending > 0)
+        return;
+    for (struct scatter_item *it = shard->first; it; it = it->next)
+        produce_batch_drop(r, &container_of(it, struct produce_part, item)->batch);
+    if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
+        request_release_frame(r, &s->release, r->frame.len >= RELEASED_AT_ONCE_MIN);
+    if (state->must_flush)
+        await_flush(shard);
+    else
+        await_replicas(shard);
+}
+
+/* ---- 4. wait for the flush ---- */
+
+/* The flush may have failed, so this checks that the batches are on disk. */
+static void shard_flushed(struct flush_wait *w)
+{
+    struct shard *shard = container_of(w, struct produce_shard, flush)->shard;
+
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
+        struct produce_part *part = container_of(it, struct produce_part, item);
+        struct partition *p;
+
+        if (it->err || !part->must_flush)
+            continue;
+        p = partition_loaded(shard->disk->partitions, &it->id);
+        if (!p)
+            it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (log_synced(partition_log(p)) <= part->last_offset)
+            it->err = E_KAFKA_STORAGE_ERROR;
+    }
+    await_replicas(shard);
+}
+
+static void await_flush(struct shard *shard)
+{
+    struct produce_shard *state = shard->state;
+
+    state->shard = shard;
+    state->flush.done = shard_flushed;
+    partitions_flush(shard->disk->partitions, &state->flush);
+}
+
+/* ---- 5. wait for the followers ---- */
+
+static void part_replicated(struct hw_wait *w, enum err err)
+{
+    struct produce_part *part = container_of(w, struct produce_part, hw);
+
+    part->item.err = err;
+    shard_release(part->shard);
+}
+
+/* After a change of the leader epoch, another leader may have overwritten the records. */
+static enum err still_leads(const struct partition *p, const struct produce_part *part)
+{
+    const struct replication *r = p ? partition_replication(p) : NULL;
+
+    if (!r)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    return r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+}
+
+/* Each batch that waits holds the shard. The last release returns it to the NET loop. */
+static void await_replicas(struct shard *shard)
+{
+    struct partitions *ps = shard->disk->partitions;
+    const struct produce *s = shard->scatter->state;
+
+    for (struct scatter_item *it = shard->first; it && s->acks == ACKS_ALL; it = it->next) {
+        struct produce_part *part = container_of(it, struct produce_part, item);
+        struct partition *p = partition_loaded(ps, &it->id);
+
+        if (!it->err)
+            it->err = still_leads(p, part);
+        if (it->err || part->last_offset < partition_hw(p))
+            continue;
+        shard_hold(shard);
+        part->shard = shard;
+        part->hw.last_offset = part->last_offset;
+        part->hw.deadline = loop_now(shard->disk->loop) + s->timeout_ms * NS_PER_MS;
+        part->hw.done = part_replicated;
+        partition_wait(ps, p, &part->hw);
+    }
+    shard_release(shard);
+}
+
+/* ---- 6. back on the NET loop: respond ---- */
 
 static void leaders_add(struct request *r, const struct produce *s)
 {
@@ -338,7 +430,7 @@ static void leaders_add(struct request *r, const struct produce *s)
     struct new_leaders leaders = {.request = r};
 
     for (struct produce_part *p = s->not_led; p; p = p->next) {
-        struct new_leader now = new_leader_of(&leaders, &p->item.topic_id, p->item.partition);
+        struct new_leader now = new_leader_of(&leaders, &p->item.id.topic_id, p->item.id.index);
 
         p->out->current_leader.leader_id = now.id;
         p->out->current_leader.leader_epoch = now.epoch;
@@ -394,37 +486,21 @@ static void produce_done(struct scatter *sc)
         request_skip(r);
 }
 
-/* All transactional batches of a request have the same producer, and the client may use its transactional id. */
-static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
-{
-    struct batch_view first, v;
-    bool any = false;
+/* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
 
-    for (int32_t i = 0; i < in->topic_data.n; i++)
-        for (int32_t j = 0; j < in->topic_data.v[i].partition_data.n; j++) {
-            if (batch_head(in->topic_data.v[i].partition_data.v[j].records, &v) != E_OK ||
-                !(v.attributes & BATCH_TRANSACTIONAL))
-                continue;
-            if (!any)
-                first = v;
-            any = true;
-            if (v.producer_id != first.producer_id || v.producer_epoch != first.producer_epoch)
-                return E_INVALID_PRODUCER_ID_MAPPING;
-        }
-    if (any &&
-        (!in->transactional_id.p || !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)))
-        return E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    return E_OK;
+static void question_returned(struct transaction_check *c)
+{
+    shard_appended(container_of(c, struct produce_question, check)->shard);
 }
 
-/* Allocates the coordinator's requests, one for each shard. */
+/* On the NET loop: allocates the coordinator's requests, one for each shard. */
 static void questions_prepare(struct request *r, struct scatter *sc)
 {
     const struct ProduceRequest *in = r->in;
     struct produce *s = sc->state;
 
     for (int i = 0; i < sc->n_shards; i++) {
-        struct produce_shard *l = sc->shards[i].state;
+        struct produce_shard *state = sc->shards[i].state;
         const struct produce_transaction *t = NULL;
         int n = 0;
 
@@ -435,97 +511,59 @@ static void questions_prepare(struct request *r, struct scatter *sc)
             }
         if (!t)
             continue;
-        s->passes++;
-        l->question = arena_alloc(&r->arena, sizeof(*l->question));
-        l->question->shard = &sc->shards[i];
-        l->question->check = (struct transaction_check){
+        s->asking++;
+        state->question = arena_alloc(&r->arena, sizeof(*state->question));
+        state->question->shard = &sc->shards[i];
+        state->question->check = (struct transaction_check){
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
             .producer_epoch = t->verify.producer_epoch,
             .add = adds_partitions(r),
             .old_client = r->version < 11,
-            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*l->question->check.partitions)),
+            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->question->check.partitions)),
             .disk = sc->shards[i].disk,
             .net = r->net,
-            .done = question_answered};
+            .done = question_returned};
     }
 }
 
-static void topic_prepare(struct request *r, struct scatter *sc,
-                          const struct ProduceRequest_TopicProduceData *in,
-                          struct ProduceResponse_TopicProduceResponse *out)
+static void part_verified(struct verification_wait *w, enum err err)
 {
-    struct produce *s = sc->state;
-    const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, in->topic_id)
-                                                       : image_topic_by_name(r->net->image, in->name);
-    struct produce_part *parts = arena_alloc(&r->arena, (size_t)in->partition_data.n * sizeof(*parts));
-    struct named_topic named = {.topic = topic};
+    struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
 
-    if (!s->refused && (topic || r->version < 13))
-        named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
-    out->name = arena_copy(&r->arena, in->name); /* the frame may be gone before the answer */
-    out->topic_id = in->topic_id;
-    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_PartitionProduceResponse, out->partition_responses,
-                    in->partition_data.n);
-    for (int32_t i = 0; i < in->partition_data.n; i++) {
-        struct produce_part *p = &parts[i];
-        enum err err;
-        p->out = &out->partition_responses.v[i];
-        p->out->index = p->item.partition = in->partition_data.v[i].index;
-        err = s->refused ? s->refused : part_prepare(r, s, named, p, in->partition_data.v[i].records);
-        if (err)
-            part_fail(s, p, err);
-    }
+    part->item.err = err;
+    if (!err)
+        part_append(part->shard, part);
+    shard_appended(part->shard);
 }
 
-static void batches_checked(struct produce_batches *batches)
+static void part_verify(struct shard *shard, struct produce_part *part)
 {
-    struct produce *s = container_of(batches, struct produce, batches);
-    struct request *r = batches->request;
-    const struct ProduceRequest *in = r->in;
+    struct partitions *ps = shard->disk->partitions;
+    struct produce_transaction *t = part->transaction;
+    struct produce_shard *state = shard->state;
+    struct transaction_check *c = &state->question->check;
+    struct partition *p;
 
-    for (struct produce_batch *b = batches->first; b; b = b->next) {
-        struct produce_part *p = container_of(b, struct produce_part, batch);
-
-        if (b->err)
-            part_fail(s, p, b->err);
-        else
-            scatter_add(s->scatter, &p->item);
-    }
-    if (in->transactional_id.p)
-        questions_prepare(r, s->scatter);
-    for (int i = 0; i < s->scatter->n_shards && in->acks == -1 && r->frame.len >= RELEASED_FRAME_MIN; i++)
-        s->appending += s->scatter->shards[i].wanted;
-    scatter_go(s->scatter);
+    part->item.err = partition_find(ps, &part->item.id, &p);
+    if (part->item.err)
+        return;
+    state->pending++;
+    part->shard = shard;
+    t->verify.done = part_verified;
+    if (partition_verify(ps, p, &t->verify))
+        c->partitions[c->partitions_n++] = (struct transaction_check_partition){
+            .topic = t->topic, .id = part->item.id, .question = t->verify.question};
 }
 
-void produce(struct request *r)
+/* Adds a shard's question. The last shard sends all of them to the coordinator, in one request. */
+static void question_add(struct produce *s, struct transaction_check *c)
 {
-    const struct ProduceRequest *in = r->in;
-    struct ProduceResponse *out = r->out;
-    struct scatter *sc = scatter_new(r, part_process, parts_processed, produce_done);
-    struct produce *s = arena_alloc(&r->arena, sizeof(*s));
-
-    sc->must_finish = true; /* produce_done() frees the recompressed batches */
-    s->scatter = sc;
-    s->batches.request = r;
-    s->batches.done = batches_checked;
-    s->acks = in->acks;
-    s->timeout_ms = in->timeout_ms;
-    s->now_ms = io_wall_ms(r->net->node->io);
-    s->node_id = r->net->node->id;
-    sc->state = s;
-    for (int i = 0; i < sc->n_shards; i++) {
-        struct produce_shard *l = sc->shards[i].state = arena_alloc(&r->arena, sizeof(*l));
-
-        l->verifying = 1;
+    if (c->partitions_n > 0) {
+        c->next = atomic_load(&s->questions);
+        while (!atomic_compare_exchange_weak(&s->questions, &c->next, c))
+            ;
     }
-    request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
-    s->refused = transactions_check(r, in);
-    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
-    out->responses.n = 0;
-    for (int32_t i = 0; i < in->topic_data.n; i++)
-        if (in->topic_data.v[i].partition_data.n > 0) /* Kafka leaves out the others */
-            topic_prepare(r, sc, &in->topic_data.v[i], &out->responses.v[out->responses.n++]);
-    produce_batches_check(&s->batches);
+    if (atomic_fetch_sub(&s->asking, 1) == 1 && (c = atomic_load(&s->questions)))
+        transaction_check_start(c);
 }

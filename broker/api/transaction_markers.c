@@ -1,5 +1,5 @@
 /* WriteTxnMarkers: a transaction coordinator commits or aborts a transaction in the partitions that it has
- * written to. The leader of each partition appends a marker behind the transaction's records. The answer waits
+ * written to. The leader of each partition appends a marker behind the transaction's records. The response waits
  * until all in-sync replicas have the marker, so that no new leader lacks it. */
 #include "base/time.h"
 #include "broker/api/cluster.h"
@@ -55,7 +55,7 @@ static void pass_to_coordinator(struct marker_part *part)
 {
     struct marker marker = marker_of(part->in);
     struct coordinator *c;
-    enum err err = coordinator_find(part->shard->disk, part->kind, part->item.partition, &c);
+    enum err err = coordinator_find(part->shard->disk, part->kind, part->item.id.index, &c);
 
     part->committed.done = coordinator_committed;
     if (err)
@@ -66,26 +66,26 @@ static void pass_to_coordinator(struct marker_part *part)
 
 static enum err marker_append(struct partitions *ps, struct marker_part *part, struct partition **p)
 {
+    const struct node *node = part->shard->disk->node;
     struct log_append a = {.origin = LOG_FROM_COORDINATOR,
-                           .now_ms = io_wall_ms(ps->io),
+                           .now_ms = io_wall_ms(node->io),
                            .transaction_version = part->in->transaction_version};
     struct marker marker = marker_of(part->in);
     struct bytes batch;
     bool flush;
-    enum err err = partition_find(ps, &part->item.topic_id, part->item.partition, p);
+    enum err err = partition_find(ps, &part->item.id, p);
 
     if (err)
         return err;
-    if (!replication_enough(&(*p)->rep))
+    if (!replication_enough(partition_replication(*p)))
         return E_NOT_ENOUGH_REPLICAS;
-    bytes_init(&batch, ps->heap);
+    bytes_init(&batch, node->heap);
     marker_build(&marker, a.now_ms, &batch);
     a.bytes = bytes_slice(&batch);
-    a.leader_epoch = (*p)->rep.leader_epoch;
     err = partition_append(ps, *p, &a, &flush);
     bytes_drop(&batch);
     if (!err && flush)
-        partitions_flush(ps);
+        partitions_flush(ps, NULL);
     part->replicated.last_offset = a.last_offset;
     return err;
 }
@@ -108,7 +108,7 @@ static void marker_process(struct shard *shard, struct scatter_item *it)
     err = marker_append(ps, part, &p);
     part->replicated.deadline = deadline;
     part->replicated.done = part_replicated;
-    if (err || part->replicated.last_offset < p->rep.hw)
+    if (err || part->replicated.last_offset < partition_hw(p))
         part_end(part, err);
     else
         partition_wait(ps, p, &part->replicated);
@@ -146,11 +146,11 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
         if (err)
             continue;
         part = arena_alloc(&r->arena, sizeof(*part));
-        part->item.partition = index;
+        part->item.id.index = index;
         part->in = marker;
         part->kind = kind && kind->transaction_ended ? kind : NULL;
         part->out = &out->partitions.v[i];
-        scatter_aim(&part->item, topic);
+        scatter_aim(r, &part->item, topic);
         scatter_add(s, &part->item);
     }
 }

@@ -6,7 +6,7 @@ void coordinator_call_run(struct coordinator_call *call)
 {
     struct coordinator *c;
     struct step_time now;
-    enum err err = coordinator_find(call->shard->disk, call->calls->kind, call->item.partition, &c);
+    enum err err = coordinator_find(call->shard->disk, call->calls->kind, call->item.id.index, &c);
 
     if (err) {
         coordinator_call_return(call, err);
@@ -97,8 +97,8 @@ static bool is_led_here(const struct coordinator_calls *calls, const struct imag
 
 static void route(struct coordinator_call *call, const struct image_partition *p)
 {
-    call->item.partition = partition_index(p);
-    scatter_aim(&call->item, topic_of(call->calls));
+    call->item.id.index = partition_index(p);
+    scatter_aim(call->calls->from, &call->item, topic_of(call->calls));
     scatter_add(call->calls->scatter, &call->item);
 }
 
@@ -147,7 +147,7 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 {
     const struct scatter *s = calls->scatter;
     struct scatter_item *item = after ? after->item.next : NULL;
-    int shard = after ? disk_of(calls->from->net->node, after->item.key)->index + 1 : 0;
+    int shard = after ? after->item.disk->index + 1 : 0;
 
     while (!item && shard < s->n_shards)
         item = s->shards[shard++].first;

@@ -130,9 +130,10 @@ static enum err coordinator_err(enum err err)
 
 static enum err find_led_partition(struct coordinator *c, struct partition **p)
 {
-    enum err err = partition_find(c->disk->partitions, &c->topic_id, c->partition, p);
+    enum err err = partition_find(c->disk->partitions, &(struct partition_id){c->topic_id, c->partition}, p);
 
-    return !err && (*p)->rep.leader_epoch != c->leader_epoch ? E_NOT_LEADER_OR_FOLLOWER : err;
+    return !err && partition_replication(*p)->leader_epoch != c->leader_epoch ? E_NOT_LEADER_OR_FOLLOWER
+                                                                              : err;
 }
 
 static enum err batch_append(struct coordinator *c, struct partition *p, struct slice batch,
@@ -141,19 +142,18 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
     struct partitions *ps = c->disk->partitions;
     struct log_append a = {.bytes = batch,
                            .origin = LOG_FROM_COORDINATOR,
-                           .leader_epoch = c->leader_epoch,
-                           .now_ms = io_wall_ms(ps->io),
+                           .now_ms = io_wall_ms(c->disk->node->io),
                            .transaction_version = transaction_version};
     bool flush;
     enum err err;
 
-    if (!replication_enough(&p->rep))
+    if (!replication_enough(partition_replication(p)))
         return E_NOT_ENOUGH_REPLICAS;
     err = partition_append(ps, p, &a, &flush);
     if (err)
         return err;
     if (flush)
-        partitions_flush(ps);
+        partitions_flush(ps, NULL);
     c->end = a.last_offset + 1;
     return E_OK;
 }
@@ -162,7 +162,7 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
  * a whole. */
 static bool too_large(const struct partition *p, const struct step_effects *fx)
 {
-    size_t most = (size_t)log_settings(p->log)->max_message_bytes;
+    size_t most = (size_t)log_settings(partition_log(p))->max_message_bytes;
 
     for (int i = 0; i < fx->records.n; i++)
         if (fx->records.v[i].key.len + fx->records.v[i].value.len > most)
@@ -226,7 +226,7 @@ void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
     struct partition *p;
     enum err err = find_led_partition(c, &p);
 
-    if (err || c->end <= p->rep.hw) {
+    if (err || c->end <= partition_hw(p)) {
         w->done(w, coordinator_err(err));
         return;
     }
@@ -448,18 +448,18 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;
-    struct log_limits limits = {.up_to = log_end(p->log),
+    struct log_limits limits = {.up_to = log_end(partition_log(p)),
                                 .max_bytes =
                                     (size_t)config_int(set->disk->config, set->kind->load_buffer_size),
                                 .min_one = true};
     struct log_range range;
     size_t got;
-    enum err err = log_read(p->log, c->end, &limits, &range);
+    enum err err = log_read(partition_log(p), c->end, &limits, &range);
 
     if (err)
         return err;
     if (range.len == 0) {
-        c->end = log_end(p->log);
+        c->end = log_end(partition_log(p));
         return E_OK;
     }
     if (range.len > set->capacity) {
@@ -515,14 +515,14 @@ static void load_step(struct msg *msg)
         return;
     }
     set->loading = c;
-    err = partition_find(set->disk->partitions, &c->topic_id, c->partition, &p);
-    if (!err && c->end < log_start(p->log))
-        c->end = log_start(p->log);
-    if (!err && set->rest.len == 0 && c->end < log_end(p->log))
+    err = partition_find(set->disk->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
+    if (!err && c->end < log_start(partition_log(p)))
+        c->end = log_start(partition_log(p));
+    if (!err && set->rest.len == 0 && c->end < log_end(partition_log(p)))
         err = read_chunk(c, p);
     if (!err)
         err = replay_chunk(c);
-    if (err || c->end == log_end(p->log))
+    if (err || c->end == log_end(partition_log(p)))
         load_end(c, err);
     load_more(set);
 }
@@ -574,7 +574,7 @@ static const struct image_partition *led_here(const struct coordinator_set *set,
     const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
 
     return set->registered && ip && ip->leader == set->disk->node->id &&
-                   disk_of(set->disk->node, disk_key(topic->name, index)) == set->disk
+                   partition_loop(set->disk->node, topic->name, index) == set->disk
                ? ip
                : NULL;
 }
@@ -586,9 +586,9 @@ static void follow_leaders(struct coordinator_set *set, const struct published *
     const struct image_topic *topic = image_topic_by_name(now->image, SLICE(set->kind->topic));
 
     if (set->stopped || (old && topic == image_topic_by_name(old->image, SLICE(set->kind->topic)) &&
-                         set->registered == set->disk->partitions->registered))
+                         set->registered == partitions_registered(set->disk->partitions)))
         return;
-    set->registered = set->disk->partitions->registered;
+    set->registered = partitions_registered(set->disk->partitions);
     list_each_safe (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
         const struct image_partition *ip = led_here(set, topic, c->partition);

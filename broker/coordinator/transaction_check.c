@@ -18,7 +18,7 @@ static void check_answered(struct msg *msg)
 
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct transaction_check_partition *p = &c->partitions[i];
-        partition_verified(c->disk->partitions, &p->topic_id, p->partition, p->question, p->err);
+        partition_verified(c->disk->partitions, &p->id, p->question, p->err);
     }
     c->done(c); /* may free c */
 }
@@ -62,7 +62,7 @@ static void result_read(struct transaction_check *c,
 
             for (; c && at == c->partitions_n; at = 0)
                 c = c->next;
-            if (!c || c->partitions[at].partition != p->partition_index)
+            if (!c || c->partitions[at].id.index != p->partition_index)
                 return;
             c->partitions[at++].err = partition_error(c, p->partition_error_code);
         }
@@ -101,7 +101,7 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
         topic->partitions.n = to - from;
         topic->partitions.v = arena_alloc(a, (size_t)(to - from) * sizeof(*topic->partitions.v));
         for (int32_t i = from; i < to; i++)
-            topic->partitions.v[i - from] = c->partitions[i].partition;
+            topic->partitions.v[i - from] = c->partitions[i].id.index;
     }
     return n;
 }

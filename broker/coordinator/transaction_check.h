@@ -20,14 +20,13 @@
  *         translates them as Kafka does for its API. */
 #pragma once
 #include "broker/peer/channel.h"
-#include "broker/replica/partitions.h"
+#include "broker/replica/verification.h"
 
 struct transaction_checks;
 
 struct transaction_check_partition {
     struct slice topic;
-    struct uuid topic_id;
-    int32_t partition;
+    struct partition_id id;
     uint64_t question; /* as partition_verify() has set it */
     enum err err;      /* the answer */
 };

@@ -2,11 +2,13 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
+#include "base/vector.h"
 #include "broker/controller/control.h"
 #include "broker/monitor/group_lag.h"
 #include "broker/monitor/process.h"
 #include "broker/net/net.h"
 #include "broker/replica/partitions.h"
+#include "broker/storage/store.h"
 #include <stdio.h>
 
 enum {
@@ -44,8 +46,7 @@ struct share {
     VECTOR(struct topic_reads) reads;
 
     /* of a DISK loop */
-    struct partition_numbers *partitions;
-    int n_partitions, partitions_room;
+    VECTOR(struct partition_numbers) partitions;
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes;
@@ -84,7 +85,7 @@ static void share_free(struct share *s)
 
     if (s->held)
         slot_release(s->of->slot, s->held);
-    heap_free(heap, s->partitions);
+    vector_drop(heap, &s->partitions);
     arena_drop(&s->arena);
     heap_free(heap, s);
 }
@@ -144,7 +145,7 @@ static void net_fill(struct msg *msg)
 /* A follower that hasn't fetched from this leader yet may lack everything. */
 static int64_t lag_of(const struct partition *p, const struct replica *r)
 {
-    return log_end(p->log) - (r->end < 0 ? log_start(p->log) : r->end);
+    return log_end(partition_log(p)) - (r->end < 0 ? log_start(partition_log(p)) : r->end);
 }
 
 static void follower_add(struct share *s, const struct replica *r, int64_t lag)
@@ -167,15 +168,15 @@ static void follower_add(struct share *s, const struct replica *r, int64_t lag)
 
 static void loaded_fill(struct share *s, const struct partition *p, struct partition_numbers *out)
 {
-    const struct replication *r = &p->rep;
+    const struct replication *r = partition_replication(p);
 
     out->leads = r->role == ROLE_LEADER;
-    out->start = log_start(p->log);
-    out->end = log_end(p->log);
+    out->start = log_start(partition_log(p));
+    out->end = log_end(partition_log(p));
     out->hw = r->hw;
-    out->size = log_size(p->log);
-    out->received_bytes = p->received_bytes;
-    out->received_records = p->received_records;
+    out->size = log_size(partition_log(p));
+    out->received_bytes = partition_received(p).bytes;
+    out->received_records = partition_received(p).records;
     out->n = (uint8_t)(r->n + 1);
     out->isr = (uint8_t)replication_isr_size(r);
     out->min = (uint8_t)r->min_isr;
@@ -187,8 +188,8 @@ static void loaded_fill(struct share *s, const struct partition *p, struct parti
 }
 
 /* A partition that hasn't been used since the start isn't loaded, so its leader is read from the metadata. */
-static void resting_fill(const struct share *s, const struct stored_partition *r,
-                         struct partition_numbers *out)
+static void unloaded_fill(const struct share *s, const struct stored_summary *r,
+                          struct partition_numbers *out)
 {
     const struct image_topic *t = s->disk->image ? image_topic_by_name(s->disk->image, out->topic) : NULL;
     const struct image_partition *ip = t ? image_partition(t, out->index) : NULL;
@@ -203,41 +204,29 @@ static void resting_fill(const struct share *s, const struct stored_partition *r
     out->min = 1;
 }
 
-/* Its directory is named TOPIC-NUMBER. */
-static void partition_add(struct share *s, const struct stored_partition *r)
+static void partition_add(struct share *s, const struct stored_summary *stored)
 {
-    const struct partition_numbers *last = s->n_partitions ? &s->partitions[s->n_partitions - 1] : NULL;
-    struct partition_numbers row = {.index = 0};
-    size_t dash = r->name.len;
+    const struct partition_numbers *last = s->partitions.n ? &s->partitions.v[s->partitions.n - 1] : NULL;
+    struct partition_numbers row = {.index = stored->index};
 
-    while (dash > 0 && r->name.p[dash - 1] != '-')
-        dash--;
-    if (dash < 2)
-        return;
-    for (size_t i = dash; i < r->name.len; i++)
-        row.index = 10 * row.index + r->name.p[i] - '0';
-    row.topic = slice_of(r->name.p, dash - 1);
-    row.topic = last && slice_eq(last->topic, row.topic) ? last->topic : arena_copy(&s->arena, row.topic);
-    if (r->loaded)
-        loaded_fill(s, r->loaded, &row);
+    row.topic =
+        last && slice_eq(last->topic, stored->topic) ? last->topic : arena_copy(&s->arena, stored->topic);
+    if (stored->user)
+        loaded_fill(s, stored->user, &row);
     else
-        resting_fill(s, r, &row);
-    if (s->n_partitions == s->partitions_room) {
-        s->partitions_room = 2 * s->partitions_room + 64;
-        s->partitions = heap_resize(s->disk->node->heap, s->partitions,
-                                    (size_t)s->partitions_room * sizeof(*s->partitions));
-    }
-    s->partitions[s->n_partitions++] = row;
+        unloaded_fill(s, stored, &row);
+    *vector_add(s->disk->node->heap, &s->partitions) = row;
 }
 
 static void disk_fill_partitions(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
-    const struct stored_partition *r = NULL;
+    struct stored_summary stored;
+    bool more = false;
 
-    for (int i = 0; i < STEP_ROWS && (r = map_next(&s->disk->partitions->stored, &s->at)); i++)
-        partition_add(s, r);
-    if (r)
+    for (int i = 0; i < STEP_ROWS && (more = store_next(s->disk->store, &s->at, &stored)); i++)
+        partition_add(s, &stored);
+    if (more)
         loop_post(s->loop, msg, disk_fill_partitions);
     else
         loop_return(&s->msg);
@@ -246,12 +235,12 @@ static void disk_fill_partitions(struct msg *msg)
 static void disk_fill(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
-    const struct partitions *ps = s->disk->partitions;
+    int n_dirs = config_log_dirs(s->disk->node->config).n;
 
     share_began(s);
-    s->replicated_bytes = ps->replicated_bytes;
-    for (int i = 0; i < ps->n_dirs && i < DIRS_MAX; i++)
-        s->offline[i] = ps->dirs[i]->offline;
+    s->replicated_bytes = partitions_replicated_bytes(s->disk->partitions);
+    for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
+        s->offline[i] = store_dir_is_offline(s->disk->store, i);
     disk_fill_partitions(msg);
 }
 
@@ -432,11 +421,11 @@ static void topics_merge(struct collection *c, int partitions)
     map_init(&ids, heap, (uint64_t)c->began_ns);
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
-        if (!s->back || s->n_partitions == 0)
+        if (!s->back || s->partitions.n == 0)
             continue;
-        for (int i = 0; i < s->n_partitions; i++) {
+        for (int i = 0; i < s->partitions.n; i++) {
             struct partition_numbers *p = &n->partitions[n->n_partitions++];
-            *p = s->partitions[i];
+            *p = s->partitions.v[i];
             if (!t || t->name.p != p->topic.p)
                 t = topic_of(c, &names, p->topic);
             partition_count(n, t, p);
@@ -496,7 +485,7 @@ static void merge(struct collection *c)
         const struct share *s = container_of(it, struct share, link);
         apis += s->back ? s->counts.apis.n : 0;
         errors += s->back ? s->counts.errors.n : 0;
-        partitions += s->back ? s->n_partitions : 0;
+        partitions += s->back ? s->partitions.n : 0;
     }
     n->apis = arena_alloc(&c->arena, (size_t)apis * sizeof(*n->apis));
     n->errors = arena_alloc(&c->arena, (size_t)errors * sizeof(*n->errors));

@@ -338,7 +338,7 @@ void group_lag_start(struct group_lag *l)
 
         if (p && p->leader == node->id)
             l->copies[l->n_copies++] = (struct offsets_copy){
-                .lag = l, .disk = disk_of(node, disk_key(offsets->name, i)), .partition = i};
+                .lag = l, .disk = partition_loop(node, offsets->name, i), .partition = i};
     }
     l->copying = l->n_copies;
     for (int i = 0; i < l->n_copies; i++) {

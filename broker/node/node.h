@@ -38,6 +38,7 @@ struct net;
 struct net_shared;
 struct directory_reports;
 struct partitions;
+struct store;
 struct topic_rules_cache;
 struct throttles;
 struct unpacker;
@@ -49,16 +50,11 @@ struct raft_transport;
 struct node;
 struct disk_loop;
 
-/* The DISK loops, num.io.threads of them at the start of the process. A partition's loop follows from its
- * topic's name and its number, so every loop can compute it. The name is used, not the id, because
- * directories are named by it: when a topic is deleted and created again, the old directory is removed on the
- * same loop before the new one is created. */
+/* The DISK loops, num.io.threads of them at the start of the process. partition_id.h says which one owns a partition. */
 struct disk_loops {
     int n;
     struct disk_loop *v[];
 };
-uint32_t disk_key(struct slice topic, int32_t partition);
-struct disk_loop *disk_of(const struct node *node, uint32_t key);
 
 /* The newest published image for one loop. The writer swaps it in. If the loop hasn't taken the previous one
  * yet, the writer takes that back, so at most one is on its way. */
@@ -125,8 +121,16 @@ struct disk_loop {
     const struct image *image;
     const struct config *config;
     struct list long_shards; /* replica/scatter.c: shards that take several steps, and those behind them */
+    struct store *store;     /* storage/store.h */
     struct partitions *partitions;     /* replica/partitions.h */
     struct coordinators *coordinators; /* coordinator/coordinator.h */
+};
+
+/* Where the control plane receives one kind of report (reports.h). */
+struct report_inbox {
+    struct loop *loop;
+    msg_fn receive;
+    void *receiver;
 };
 
 struct node {
@@ -138,19 +142,19 @@ struct node {
     char cluster_id[64];
     const struct config *config; /* at the start; a loop's own has the dynamic settings */
     struct control *control;
-    struct leader_apis *leader_apis;   /* peer/leader_apis.h; constant */
-    struct api_ranges controller;      /* the control loop's copy; each NET loop has its own */
-    struct observers *observers;       /* voters/metadata_fetch_server.h; used by the control loop */
-    struct lost_brokers *lost_brokers; /* node/lost_brokers.h; constant */
-    struct isr_changes *isr_changes;   /* registration/isr_changes.h */
-    struct directory_reports *directory_reports; /* registration/directory_reports.h */
+    struct leader_apis *leader_apis; /* peer/leader_apis.h; constant */
+    struct api_ranges controller;    /* the control loop's copy; each NET loop has its own */
+    struct observers *observers;     /* voters/metadata_fetch_server.h; used by the control loop */
+    struct report_inbox isr_inbox, directory_inbox; /* constant */
+    struct lost_brokers *lost_brokers;              /* node/lost_brokers.h; constant */
+    struct isr_changes *isr_changes;                /* registration/isr_changes.h */
+    struct directory_reports *directory_reports;    /* registration/directory_reports.h */
     struct raft_transport *raft_transport; /* voters/raft_transport.h; NULL: this node is the only voter */
     struct net_loop **net;                 /* used by the control loop; the array may move */
     int n_net;
-    struct disk_loops *disks;         /* constant from the first published image on; NULL: not a broker */
-    struct throttles *throttles;      /* storage/throttle.h; constant */
-    _Atomic int partitions_unscanned; /* partitions that a DISK loop still has to scan after a power cut */
-    atomic_bool fetches_large_batch;  /* a fetch stream holds the extra memory for a large batch: fetcher.h */
+    struct disk_loops *disks;        /* constant from the first published image on; NULL: not a broker */
+    struct throttles *throttles;     /* storage/throttle.h; constant */
+    atomic_bool fetches_large_batch; /* a fetch stream holds the extra memory for a large batch: fetcher.h */
     struct loop *reader;       /* a DISK loop that reads ahead for clients that are behind; owns nothing */
     struct unpacker *unpacker; /* constant; NULL: not a broker */
     const struct handler *(*handler_of)(int16_t api_key); /* the row of api/handlers.def; constant */

@@ -1,17 +1,8 @@
 #include "broker/registration/directory_reports.h"
 #include "base/check.h"
 #include "broker/controller/control.h"
+#include "broker/node/reports.h"
 #include "proto_gen.h"
-
-/* A chosen or failed directory. It goes to the control loop and waits there in a list. */
-struct directory_report {
-    struct msg msg;
-    struct list link;
-    struct directory_reports *dirs;
-    struct uuid dir;
-    struct uuid topic;
-    int32_t partition; /* -1: the directory has failed */
-};
 
 struct directory_reports {
     struct node *node;
@@ -41,8 +32,8 @@ static void send_next(struct directory_reports *d);
 static void reports_drop(struct directory_reports *d, struct list *from, int n)
 {
     while (n-- > 0) {
-        struct directory_report *t = list_first(from, struct directory_report, link);
-        list_remove(&t->link);
+        struct directory_report *t = list_first(from, struct directory_report, report.link);
+        list_remove(&t->report.link);
         heap_free(d->node->heap, t);
     }
 }
@@ -124,7 +115,7 @@ static void send_failures(struct directory_reports *d)
     list_each (it, &d->failures)
         if (in->offline_log_dirs.n < n)
             in->offline_log_dirs.v[in->offline_log_dirs.n++] =
-                container_of(it, struct directory_report, link)->dir;
+                container_of(it, struct directory_report, report.link)->dir;
     d->asked = n;
     d->sending_failures = true;
     d->beat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
@@ -143,15 +134,15 @@ static void send_choices(struct directory_reports *d)
     in->broker_epoch = d->broker_epoch;
     PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_DirectoryData, in->directories, n);
     list_each (it, &d->choices) {
-        const struct directory_report *t = container_of(it, struct directory_report, link);
+        const struct directory_report *t = container_of(it, struct directory_report, report.link);
         struct AssignReplicasToDirsRequest_DirectoryData *dir = &in->directories.v[at];
         if (at++ == n)
             break;
         dir->id = t->dir;
         PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_TopicData, dir->topics, 1);
-        dir->topics.v[0].topic_id = t->topic;
+        dir->topics.v[0].topic_id = t->partition.topic_id;
         PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_PartitionData, dir->topics.v[0].partitions, 1);
-        dir->topics.v[0].partitions.v[0].partition_index = t->partition;
+        dir->topics.v[0].partitions.v[0].partition_index = t->partition.index;
     }
     d->asked = n;
     d->sending_failures = false;
@@ -201,36 +192,15 @@ static void report_timer_start(struct directory_reports *d)
                       config_int(d->node->config, C_log_dir_failure_timeout_ms) * NS_PER_MS);
 }
 
-static void report_arrived(struct msg *msg)
+static void report_receive(struct msg *msg)
 {
-    struct directory_report *t = container_of(msg, struct directory_report, msg);
-    struct directory_reports *d = t->dirs;
+    struct directory_report *t = container_of(msg, struct directory_report, report.call);
+    struct directory_reports *d = t->report.receiver;
 
-    if (t->partition < 0)
+    if (t->failed)
         report_timer_start(d);
-    list_add(t->partition < 0 ? &d->failures : &d->choices, &t->link);
+    list_add(t->failed ? &d->failures : &d->choices, &t->report.link);
     send_next(d);
-}
-
-static void report_post(struct directory_reports *d, const struct uuid *dir, const struct uuid *topic,
-                        int32_t partition)
-{
-    struct directory_report *t = heap_alloc(d->node->heap, sizeof(*t));
-
-    *t = (struct directory_report){.dirs = d, .dir = *dir, .topic = *topic, .partition = partition};
-    loop_post(d->control, &t->msg, report_arrived);
-}
-
-void report_directory_chosen(struct directory_reports *d, const struct uuid *topic, int32_t partition,
-                             const struct uuid *dir)
-{
-    ASSERT(partition >= 0);
-    report_post(d, dir, topic, partition);
-}
-
-void report_directory_failed(struct directory_reports *d, const struct uuid *dir)
-{
-    report_post(d, dir, &(struct uuid){0}, -1);
 }
 
 struct directory_reports *directory_reports_new(struct node *node, struct loop *control,
@@ -240,6 +210,7 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
 
     d->node = node;
     d->control = control;
+    node->directory_inbox = (struct report_inbox){.loop = control, .receive = report_receive, .receiver = d};
     d->ops = *ops;
     d->report_timer.fire = on_report_timeout;
     d->broker_epoch = -1;

@@ -1,6 +1,6 @@
 /* Reports log directories to the controller: which directory this broker chose for a replica, which ones have
  * failed, and which are cordoned.
- * Loop:   the control loop. report_directory_chosen() and report_directory_failed() may be called on any.
+ * Loop:   the control loop. Choices and failures arrive in node.directory_inbox (node/reports.h).
  * Memory: one entry for each choice that the metadata doesn't have yet.
  * Order:  failed directories first, then choices in their order, DIRECTORY_REPORTS_MAX at a time.
  * Always:
@@ -28,6 +28,3 @@ void report_directories_cordoned(struct directory_reports *d, const struct uuid 
 /* Sends nothing more. A request in progress ends by control_stop(). */
 void directory_reports_stop(struct directory_reports *d);
 void directory_reports_drop(struct directory_reports *d);
-void report_directory_chosen(struct directory_reports *d, const struct uuid *topic, int32_t partition,
-                             const struct uuid *dir);
-void report_directory_failed(struct directory_reports *d, const struct uuid *dir); /* may be repeated */

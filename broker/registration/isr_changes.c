@@ -1,6 +1,8 @@
 #include "broker/registration/isr_changes.h"
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/controller/control.h"
+#include "broker/node/reports.h"
 #include "proto_gen.h"
 
 enum { REST_MS = 100 };
@@ -19,18 +21,11 @@ struct isr_changes {
 
 static void changes_work(struct isr_changes *s);
 
-static void answered_home(struct msg *msg)
-{
-    struct isr_change *c = container_of(msg, struct isr_change, msg);
-
-    c->answered(c, c->refused); /* may free c */
-}
-
 static void change_end(struct isr_change *c, bool refused)
 {
-    list_remove(&c->link);
+    list_remove(&c->report.link);
     c->refused = refused;
-    loop_post(c->back, &c->msg, answered_home);
+    loop_return(&c->report.call);
 }
 
 /* Other errors mean that a newer state of the partition is on its way here with the image. */
@@ -65,7 +60,7 @@ static void answered(struct control_call *call)
     again = call->err || out->error_code || out->topics.n != s->asked;
 
     for (int i = 0; i < s->asked && !again; i++)
-        change_end(list_first(&s->changes, struct isr_change, link), is_refusal(verdict(out, i)));
+        change_end(list_first(&s->changes, struct isr_change, report.link), is_refusal(verdict(out, i)));
     s->asked = 0;
     if (!again) {
         changes_work(s);
@@ -80,10 +75,10 @@ static void change_write(struct isr_changes *s, const struct isr_change *c,
 {
     struct AlterPartitionRequest_PartitionData *p;
 
-    t->topic_id = c->topic;
+    t->topic_id = c->partition.topic_id;
     PROTO_ARRAY_NEW(&s->arena, AlterPartitionRequest_PartitionData, t->partitions, 1);
     p = &t->partitions.v[0];
-    p->partition_index = c->partition;
+    p->partition_index = c->partition.index;
     p->leader_epoch = c->leader_epoch;
     p->partition_epoch = c->partition_epoch;
     PROTO_ARRAY_NEW(&s->arena, AlterPartitionRequest_BrokerState, p->new_isr_with_epochs, c->n);
@@ -109,7 +104,7 @@ static void changes_work(struct isr_changes *s)
             break;
     PROTO_ARRAY_NEW(&s->arena, AlterPartitionRequest_TopicData, in->topics, n);
     list_each (it, &s->changes) {
-        change_write(s, container_of(it, struct isr_change, link), &in->topics.v[s->asked]);
+        change_write(s, container_of(it, struct isr_change, report.link), &in->topics.v[s->asked]);
         if (++s->asked == n)
             break;
     }
@@ -125,21 +120,16 @@ static void changes_work(struct isr_changes *s)
     control_call(&s->call);
 }
 
-static void change_came(struct msg *msg)
+static void change_receive(struct msg *call)
 {
-    struct isr_change *c = container_of(msg, struct isr_change, msg);
+    struct isr_change *c = container_of(call, struct isr_change, report.call);
+    struct isr_changes *s = c->report.receiver;
 
-    list_add(&c->to->changes, &c->link);
-    if (c->to->stopped)
+    list_add(&s->changes, &c->report.link);
+    if (s->stopped)
         change_end(c, false);
     else
-        changes_work(c->to);
-}
-
-void isr_changes_ask(struct isr_changes *s, struct isr_change *c)
-{
-    c->to = s;
-    loop_post(s->control, &c->msg, change_came);
+        changes_work(s);
 }
 
 /* ---- beginning and end ---- */
@@ -150,6 +140,7 @@ struct isr_changes *isr_changes_new(struct node *node, struct loop *control)
 
     s->node = node;
     s->control = control;
+    node->isr_inbox = (struct report_inbox){.loop = control, .receive = change_receive, .receiver = s};
     s->broker_epoch = -1;
     s->rest.fire = rest_over;
     list_init(&s->rest.link);
@@ -169,7 +160,7 @@ void isr_changes_stop(struct isr_changes *s)
     s->stopped = true;
     timer_stop(&s->rest);
     list_each_safe (it, &s->changes)
-        change_end(container_of(it, struct isr_change, link), false);
+        change_end(container_of(it, struct isr_change, report.link), false);
 }
 
 void isr_changes_drop(struct isr_changes *s)

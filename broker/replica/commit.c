@@ -1,94 +1,158 @@
-/* Appends record batches to partitions. All appends of one turn of the DISK loop share one flush to disk. */
+/* Takes a leader's records from the append to the high watermark:
+ *
+ *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance() ─┬► partition_hw_rose()
+ *                                      a follower's next fetch ─► partition_fetched() ───┘
+ *
+ * All appends of one turn of the DISK loop share one flush. replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
 
-enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *wait)
+void commit_init(struct partitions *ps)
 {
-    enum err err = log_append(p->log, a);
-    int64_t appended = a->duplicate ? 0 : (int64_t)a->bytes.len;
+    list_init(&ps->commit.unsynced);
+    list_init(&ps->commit.flush_waits);
+}
 
+void commit_add(struct partition *p)
+{
+    list_init(&p->commit.unsynced);
+}
+
+void commit_forget(struct partition *p)
+{
+    list_remove(&p->commit.unsynced);
+}
+
+/* ---- the append ---- */
+
+enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *must_flush)
+{
+    enum err err;
+
+    a->leader_epoch = p->rep.leader_epoch;
+    err = log_append(p->log, a);
     if (err)
         return err;
-    if (!list_empty(&p->verifications) && !a->duplicate)
-        verifications_appended(ps, p, a->bytes);
-    *wait = a->flush_due || (a->duplicate && log_settings(p->log)->durable && a->last_offset >= p->rep.hw);
     if (!a->duplicate) {
-        p->received_bytes += a->bytes.len;
-        p->received_records += (uint64_t)(a->last_offset - a->base_offset + 1);
+        verifications_appended(ps, p, a->bytes);
+        p->commit.received.bytes += a->bytes.len;
+        p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }
-    p->unseen_bytes += appended;
-    partition_notify_followers(ps, p, appended);
-    if (*wait) {
-        if (list_empty(&p->unsynced))
-            list_add(&ps->unsynced, &p->unsynced);
+    watchers_appended(ps, p, a->duplicate ? 0 : (int64_t)a->bytes.len);
+    *must_flush =
+        a->flush_due || (a->duplicate && log_settings(p->log)->durable && a->last_offset >= p->rep.hw);
+    if (*must_flush) {
+        commit_sync_later(ps, p);
         return E_OK;
     }
     partition_advance(ps, p);
-    maintenance_appended(ps, p);
+    store_appended(ps->store, p->open);
     return E_OK;
 }
 
-/* If a log can't be synced, its directory is offline afterwards. Callers that wait for the flush have to check that. */
-void unsynced_flush(struct partitions *ps)
+struct received partition_received(const struct partition *p)
 {
-    struct log *batch[SYNC_MAX];
-    struct list turn;
+    return p->commit.received;
+}
+
+enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset)
+{
+    return store_delete_records(ps->store, p->open, offset);
+}
+
+/* ---- the flush ---- */
+
+void commit_sync_later(struct partitions *ps, struct partition *p)
+{
+    if (list_empty(&p->commit.unsynced))
+        list_add(&ps->commit.unsynced, &p->commit.unsynced);
+}
+
+/* If a log can't be synced, its directory is offline afterwards. Callers that wait for the flush have to check that. */
+void commit_sync_now(struct partitions *ps)
+{
+    struct log *logs[SYNC_MAX];
+    struct list synced;
     int n;
 
     do {
         n = 0;
-        list_init(&turn);
-        while (n < SYNC_MAX && !list_empty(&ps->unsynced)) {
-            struct partition *p = list_first(&ps->unsynced, struct partition, unsynced);
-            list_remove(&p->unsynced);
-            list_add(&turn, &p->unsynced);
-            batch[n++] = p->log;
+        list_init(&synced);
+        while (n < SYNC_MAX && !list_empty(&ps->commit.unsynced)) {
+            struct partition *p = list_first(&ps->commit.unsynced, struct partition, commit.unsynced);
+
+            list_remove(&p->commit.unsynced);
+            list_add(&synced, &p->commit.unsynced);
+            logs[n++] = p->log;
         }
-        if (n > 0 && log_sync(batch, n, LOG_SYNC_DATA) != E_OK)
+        if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
             TRACE(ps->io, sync_failed, n);
-        list_each_safe (it, &turn) {
-            struct partition *p = container_of(it, struct partition, unsynced);
+        list_each_safe (it, &synced) {
+            struct partition *p = container_of(it, struct partition, commit.unsynced);
+
             list_remove(it);
             partition_advance(ps, p);
-            partition_notify(ps, p, INT64_MAX);
-            maintenance_appended(ps, p);
+            watchers_wake_all(ps, p);
+            store_appended(ps->store, p->open);
         }
     } while (n == SYNC_MAX);
 }
 
-/* Flushes all appends of this turn together, then answers the requests that wait for that. */
-void commit_now(struct partitions *ps)
+static void flush(struct msg *msg)
 {
-    struct list turn;
+    struct partitions *ps = container_of(msg, struct partitions, commit.flush);
+    struct list waits;
 
-    unsynced_flush(ps);
-    list_init(&turn);
-    list_take(&turn, &ps->commits);
-    list_each_safe (it, &turn) {
-        struct shard *shard = container_of(it, struct shard, commit);
+    ps->commit.flush_posted = false;
+    commit_sync_now(ps);
+    list_init(&waits);
+    list_take(&waits, &ps->commit.flush_waits);
+    list_each_safe (it, &waits) {
+        struct flush_wait *w = container_of(it, struct flush_wait, link);
+
         list_remove(it);
-        shard->committed(shard); /* last touch */
+        w->done(w); /* last touch */
     }
 }
 
-static void commit_run(struct msg *msg)
+void partitions_flush(struct partitions *ps, struct flush_wait *w)
 {
-    struct partitions *ps = container_of(msg, struct partitions, commit);
-
-    ps->commit_posted = false;
-    commit_now(ps);
-}
-
-void partitions_commit(struct partitions *ps, struct shard *shard, void (*committed)(struct shard *))
-{
-    shard->committed = committed;
-    list_add(&ps->commits, &shard->commit);
-    partitions_flush(ps);
-}
-
-void partitions_flush(struct partitions *ps)
-{
-    if (ps->commit_posted)
+    if (w)
+        list_add(&ps->commit.flush_waits, &w->link);
+    if (ps->commit.flush_posted)
         return;
-    ps->commit_posted = true;
-    loop_post(ps->disk->loop, &ps->commit, commit_run);
+    ps->commit.flush_posted = true;
+    loop_post(ps->disk->loop, &ps->commit.flush, flush);
+}
+
+bool commit_is_pending(const struct partitions *ps)
+{
+    return ps->commit.flush_posted;
+}
+
+/* ---- the high watermark ---- */
+
+/* The first two sentences of "Always" in partitions.h. */
+static bool invariants_hold(const struct partition *p)
+{
+    return p->rep.hw <= log_end(p->log) && (p->rep.role != ROLE_LEADER || log_start(p->log) <= p->rep.hw) &&
+           (!log_settings(p->log)->durable || p->rep.hw <= log_synced(p->log));
+}
+
+void partition_advance(struct partitions *ps, struct partition *p)
+{
+    int64_t to = log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log);
+    bool not_synced = p->rep.role == ROLE_LEADER && to < p->rep.end; /* log.durable has just been set */
+
+    if (not_synced) /* clients can still read what they could read before */
+        to = p->rep.end;
+    if (replication_ends(&p->rep, to, partitions_now_ms(ps)))
+        partition_hw_rose(ps, p);
+    ASSERT(not_synced || invariants_hold(p));
+}
+
+void partition_hw_rose(struct partitions *ps, struct partition *p)
+{
+    watchers_hw_rose(ps, p);
+    store_offsets_changed(ps->store);
+    waits_hw_rose(p);
 }

@@ -45,6 +45,7 @@ struct fetchers {
     struct partitions *ps;
     struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
     struct list streams;
+    uint64_t replicated_bytes;
     bool stopping;
 };
 
@@ -71,16 +72,16 @@ static void part_ask(const struct partitions *ps, struct partition *p, struct Fe
     p->following.asked_epoch = p->rep.leader_epoch;
     p->following.asked_hw = p->rep.hw;
     p->following.asked_start = log_start(p->log);
-    t->topic_id = p->topic_id;
+    t->topic_id = p->id.topic_id;
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, t->partitions, 1);
     out = &t->partitions.v[0];
-    out->partition = p->index;
+    out->partition = p->id.index;
     out->current_leader_epoch = p->rep.leader_epoch;
     out->fetch_offset = log_end(p->log);
     out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
     out->log_start_offset = log_start(p->log);
     out->partition_max_bytes = (int32_t)config_int(ps->disk->config, C_replica_fetch_max_bytes);
-    out->replica_directory_id = ps->dir_ids[stored_of(ps, p)->dir];
+    out->replica_directory_id = store_dir_id(ps->store, p->open);
     out->high_watermark = p->rep.hw;
 }
 
@@ -106,7 +107,7 @@ static void request_make(struct fetch_stream *s)
     bool steady = s->kind == STREAM_STEADY;
     int n = 0;
 
-    unsynced_flush(ps); /* the leader takes what this request says for stored */
+    commit_sync_now(ps); /* the leader takes what this request says for stored */
     s->in = proto_new(&FetchRequest_type, &s->arena, 1);
     s->in->replica_state.replica_id = ps->disk->node->id;
     s->in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
@@ -291,17 +292,7 @@ static void stream_go(struct fetch_stream *s)
 
 /* ---- what the leader says ---- */
 
-struct slice batches_whole(struct slice records)
-{
-    struct slice rest = records;
-    struct batch_view v;
-
-    while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
-        ;
-    return slice_of(records.p, records.len - rest.len);
-}
-
-/* The logs part where the epochs do: what the leader doesn't have goes. */
+/* Truncates this log at the offset where it diverges from the leader's. */
 static enum err cut_to(struct partitions *ps, struct partition *p, int32_t epoch, int64_t end)
 {
     struct epoch_end own = log_epoch_end(p->log, epoch);
@@ -313,9 +304,8 @@ static enum err cut_to(struct partitions *ps, struct partition *p, int32_t epoch
     TRACE(ps->io, follower_truncates, log_name(p->log), (long long)to, (long long)log_end(p->log),
           p->rep.leader);
     err = log_truncate(p->log, to);
-    cleaner_met(ps, p);
+    store_truncated(ps->store, p->open);
     partition_advance(ps, p);
-    ps->moved = true;
     return err;
 }
 
@@ -330,11 +320,10 @@ static enum err begin_at(struct partitions *ps, struct partition *p, int64_t sta
     TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
           p->rep.leader);
     err = log_restart_at(p->log, start, io_wall_ms(ps->io));
-    cleaner_met(ps, p);
+    store_truncated(ps->store, p->open);
     partition_advance(ps, p);
     if (!err && replication_followed(&p->rep, start)) /* a leader's is never below its log's start */
-        partition_committed(ps, p);
-    ps->moved = true;
+        partition_hw_rose(ps, p);
     return err;
 }
 
@@ -357,11 +346,11 @@ static enum err records_take(struct partitions *ps, struct partition *p, struct 
         partition_advance(ps, p); /* the log may have begun anew */
         return err;
     }
-    ps->replicated_bytes += a.bytes.len;
-    if (a.flush_due && list_empty(&p->unsynced)) /* after an error too: what came before it stays appended */
-        list_add(&ps->unsynced, &p->unsynced);
+    ps->fetchers->replicated_bytes += a.bytes.len;
+    if (a.flush_due) /* after an error too: what came before it stays appended */
+        commit_sync_later(ps, p);
     partition_advance(ps, p);
-    maintenance_appended(ps, p);
+    store_appended(ps->store, p->open);
     return err;
 }
 
@@ -381,7 +370,7 @@ static enum err part_take(struct partitions *ps, struct partition *p,
         return err;
     p->following.lags = in->high_watermark > log_end(p->log);
     if (replication_followed(&p->rep, in->high_watermark))
-        partition_committed(ps, p); /* consumers may read from a follower */
+        partition_hw_rose(ps, p); /* consumers may read from a follower */
     if (in->log_start_offset > log_start(p->log) && in->log_start_offset <= p->rep.hw)
         err = log_start_set(p->log, in->log_start_offset, p->rep.hw);
     return err;
@@ -408,7 +397,7 @@ static bool part_answered(struct fetch_stream *s, const struct uuid *topic,
                           const struct FetchResponse_PartitionData *in)
 {
     struct partitions *ps = s->fetchers->ps;
-    struct partition *p = partition_loaded(ps, topic, in->partition_index);
+    struct partition *p = partition_loaded(ps, &(struct partition_id){*topic, in->partition_index});
     enum err err;
 
     throttle_count(s, in->records);
@@ -494,7 +483,7 @@ static void stream_answered(struct node_call *call)
         for (int j = 0; j < out->responses.v[i].partitions.n; j++)
             failed |= part_answered(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
     call_over(s);
-    unsynced_flush(f->ps); /* the next request says that it is on disk */
+    commit_sync_now(f->ps); /* the next request says that it is on disk */
     if (failed)
         backoff_wait(&s->backoff, f->ps->disk->loop);
     else
@@ -502,6 +491,11 @@ static void stream_answered(struct node_call *call)
     if (s->kind != STREAM_STEADY)
         stream_go(stream_of(f, s->leader, STREAM_STEADY));
     stream_go(s);
+}
+
+uint64_t partitions_replicated_bytes(const struct partitions *ps)
+{
+    return ps->fetchers->replicated_bytes;
 }
 
 /* ---- who is followed ---- */

@@ -1,42 +1,177 @@
-/* What the files behind partitions.h share: partitions.c finds and loads partitions, commit.c appends, leader.c waits for
- * followers, follow_metadata.c applies metadata images, lifecycle.c starts and stops. Loop, memory and order: partitions.h. */
+/* What the files of replica/ share. A partition, and the partitions of a loop, consist of one struct for each file. Only that file uses
+ * the fields marked as its own, which `make tidy` checks. Loop, memory and order: partitions.h. */
 #pragma once
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "broker/config/topic_config.h"
-#include "broker/registration/directory_reports.h"
+#include "broker/replica/fetcher.h"
 #include "broker/replica/partitions.h"
-#include "broker/storage/cleaner.h"
-#include "broker/storage/directory_moves.h"
-#include "broker/storage/maintenance.h"
+#include "broker/storage/store.h"
 
-enum { LOG_DIRS_MAX = 64 };
+struct partition_commit {
+    /* ---- commit.c's own ---- */
+    struct list unsynced; /* while a flush is due */
+    struct received received;
+};
+struct loop_commit {
+    /* ---- commit.c's own ---- */
+    struct list unsynced;    /* partitions with appends that wait for the flush of this turn */
+    struct list flush_waits; /* struct flush_wait.link */
+    struct msg flush;
+    bool flush_posted;
+};
 
-bool partition_invariant(const struct partition *p);
-/* Finds the settings for the partition's log. They live as long as the partition. */
-void partition_configure(struct partitions *ps, struct partition *p, struct slice topic,
-                         const struct log_config **out);
-/* Loads a partition. It must not be loaded already. */
-enum err partition_make(struct partitions *ps, const struct image_topic *topic, int32_t index,
-                        struct partition **out);
+struct partition_waits {
+    /* ---- waits.c's own ---- */
+    struct list for_hw;       /* struct hw_wait.link, in order of arrival */
+    struct list for_deletion; /* struct hw_wait.link */
+};
+struct loop_waits {
+    /* ---- waits.c's own ---- */
+    struct list all; /* struct hw_wait.all */
+    struct timer timer;
+    int64_t timer_due; /* INT64_MAX: not set */
+};
+
+struct partition_watchers {
+    /* ---- watchers.c's own ---- */
+    struct list watches;   /* of consumers: struct watch.of_partition */
+    struct list news;      /* in the loop's list */
+    uint64_t news_count;   /* the loop's, when it was added there */
+    struct list held_back; /* in the loop's list */
+    int64_t unseen_bytes;  /* appended since the high watermark rose last */
+    int64_t stable;        /* the last stable offset at that time … */
+    bool stable_behind;    /* … and whether it was below the high watermark */
+};
+struct loop_watchers {
+    /* ---- watchers.c's own ---- */
+    struct list followers; /* struct watcher.link */
+    struct list news;      /* partitions that have had news for followers, the latest at the end */
+    uint64_t news_count;
+    struct list held_back; /* partitions whose followers don't know the new high watermark yet */
+    struct timer held_back_timer;
+};
+
+struct partition_isr {
+    /* ---- isr.c's own ---- */
+    int64_t backoff_until; /* after a refused ISR: loop time before which no other is proposed */
+};
+struct loop_isr {
+    /* ---- isr.c's own ---- */
+    struct timer timer;
+    bool ticking;
+    int shrinks, expansions; /* proposed since the last tick */
+};
+
+struct partition_verification {
+    /* ---- verification.c's own ---- */
+    struct list producers; /* that begin a transaction here, oldest first */
+};
+struct loop_verification {
+    /* ---- verification.c's own ---- */
+    uint64_t questions;  /* requests to transaction coordinators so far */
+    struct list settled; /* verifications that wait for no coordinator, oldest first */
+    int count;           /* of all partitions */
+};
+
+struct loop_follow_metadata {
+    /* ---- follow_metadata.c's own ---- */
+    bool has_image;
+    bool registered;
+};
+
+struct partition {
+    /* Set by partitions.c. */
+    struct partition_id id;
+    struct open_log *open;
+    struct log *log; /* open_log_current() */
+    int64_t loaded_end;
+    bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
+    bool throttled_follower; /* follower.replication.throttled.replicas does */
+
+    struct replication rep; /* changed only by the functions of replication.h */
+    struct partition_commit commit;
+    struct partition_waits waits;
+    struct partition_watchers watchers;
+    struct partition_isr isr;
+    struct partition_verification verification;
+    struct following following; /* fetcher.c */
+};
+
+struct partitions {
+    /* Set by partitions.c. */
+    struct disk_loop *disk;
+    struct io *io;
+    struct heap *heap;
+    struct store *store;
+    struct map loaded; /* struct partition_id → struct partition */
+    bool stopping;     /* since partitions_stop_replication() */
+    struct msg close, *closed;
+
+    struct loop_follow_metadata follow_metadata;
+    struct loop_commit commit;
+    struct loop_waits waits;
+    struct loop_watchers watchers;
+    struct loop_isr isr;
+    struct loop_verification verification;
+    struct fetchers *fetchers;
+};
+
+static inline int64_t partitions_now_ms(const struct partitions *ps)
+{
+    return loop_now(ps->disk->loop) / NS_PER_MS;
+}
+
+/* partitions.c */
+enum err partition_load(struct partitions *ps, const struct image_topic *topic, int32_t index,
+                        struct partition **out); /* it isn't loaded yet */
+void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
+/* Ends the partition's waits with `err`, and frees it. The caller has the store delete its log. */
+void partition_unload(struct partitions *ps, struct partition *p, enum err err);
+
+/* follow_metadata.c */
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
 void partition_adopt(struct partitions *ps, struct partition *p);
-void partition_free(struct partitions *ps, struct partition *p); /* its log is closed or deleted */
-struct stored_partition *stored_of(const struct partitions *ps, const struct partition *p);
-void stored_put(struct partitions *ps, struct stored_partition *r);
-void stored_take(struct partitions *ps, struct stored_partition *r);
-void stored_forget(struct partitions *ps, struct stored_partition *r);
-void partition_reconfigure(struct partitions *ps, struct partition *p,
-                           struct slice topic); /* settings may have changed */
-/* Returns `records` without the last batch if that batch is incomplete. */
-struct slice batches_whole(struct slice records);
-/* leader.c */
-void leader_begin(struct partitions *ps);
-void leader_stop(struct partitions *ps);
-int64_t partitions_now_ms(const struct partitions *ps);               /* the loop's clock */
-void partition_committed(struct partitions *ps, struct partition *p); /* its high watermark rose */
-void partition_waits_end(struct partition *p, enum err err);
-void partition_isr_check(struct partitions *ps, struct partition *p); /* proposes another ISR if necessary */
-void partition_isr_watch(struct partitions *ps); /* does so regularly for all partitions */
-void unsynced_flush(struct partitions *ps);      /* does this turn's flush now */
-void commit_now(struct partitions *ps);          /* the same, then answers the requests that wait for it */
+
+/* commit.c */
+void commit_init(struct partitions *ps);
+void commit_add(struct partition *p);
+void commit_forget(struct partition *p);
+void commit_sync_later(struct partitions *ps, struct partition *p); /* by the next commit_sync_now() */
+void commit_sync_now(struct partitions *ps);
+bool commit_is_pending(const struct partitions *ps); /* the message of partitions_flush() is on its way */
+/* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
+void partition_advance(struct partitions *ps, struct partition *p);
+void partition_hw_rose(struct partitions *ps, struct partition *p); /* notifies all who wait for that */
+
+/* waits.c */
+void waits_init(struct partitions *ps);
+void waits_add(struct partition *p);
+void waits_hw_rose(struct partition *p);
+void waits_follower_fetched(struct partition *p);
+void waits_end(struct partition *p, enum err err); /* also those for a verification */
+void waits_stop(struct partitions *ps);
+
+/* watchers.c */
+void watchers_init(struct partitions *ps);
+void watchers_add(struct partition *p);
+void watchers_forget(struct partition *p);
+void watchers_appended(struct partitions *ps, struct partition *p, int64_t bytes);
+void watchers_hw_rose(struct partitions *ps, struct partition *p);
+void watchers_mark_news(struct partitions *ps, struct partition *p); /* for the followers' next fetch */
+void watchers_wake_followers(struct partitions *ps, struct partition *p);
+void watchers_wake_all(struct partitions *ps, struct partition *p);
+void watchers_stop(struct partitions *ps);
+
+/* isr.c */
+void isr_init(struct partitions *ps);
+void isr_watch(struct partitions *ps); /* from now on, looks regularly for followers that lag */
+void isr_stop(struct partitions *ps);
+
+/* verification.c */
+void verifications_init(struct partitions *ps);
+void verifications_add(struct partition *p);
+void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch);
+void verifications_end(struct partition *p,
+                       enum err err); /* another leader epoch, or no partition any more */
+int verifications_count(const struct partitions *ps);

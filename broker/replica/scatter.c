@@ -1,7 +1,8 @@
 #include "broker/replica/scatter.h"
+#include "base/call.h"
 #include "base/check.h"
 
-enum { STEP_NS = 2000000 };
+enum { STEP_NS = 2 * NS_PER_MS };
 
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *))
@@ -19,7 +20,6 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     for (int i = 0; i < disks->n; i++) {
         s->shards[i].scatter = s;
         s->shards[i].disk = disks->v[i];
-        list_init(&s->shards[i].commit);
         list_init(&s->shards[i].link);
         arena_init(&s->shards[i].arena, r->arena.heap, SIZE_MAX);
         s->shards[i].arena.allowance = r->arena.allowance;
@@ -27,10 +27,10 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     return s;
 }
 
-void scatter_aim(struct scatter_item *item, const struct image_topic *topic)
+void scatter_aim(const struct request *r, struct scatter_item *item, const struct image_topic *topic)
 {
-    item->topic_id = topic->id;
-    item->key = disk_key(topic->name, item->partition);
+    item->id.topic_id = topic->id;
+    item->disk = partition_loop(r->net->node, topic->name, item->id.index);
 }
 
 void shard_add(struct shard *shard, struct scatter_item *item)
@@ -47,7 +47,7 @@ void shard_add(struct shard *shard, struct scatter_item *item)
 void scatter_add(struct scatter *s, struct scatter_item *item)
 {
     ASSERT(s->pending == 0);
-    shard_add(&s->shards[disk_of(s->request->net->node, item->key)->index], item);
+    shard_add(&s->shards[item->disk->index], item);
 }
 
 /* ---- on the DISK loop ---- */
@@ -61,9 +61,9 @@ static struct shard *long_shard_of(struct disk_loop *disk, const void *sender)
     return NULL;
 }
 
-static void shard_step(struct msg *msg)
+static void shard_step(struct msg *call)
 {
-    struct shard *shard = container_of(msg, struct shard, msg), *behind;
+    struct shard *shard = container_of(call, struct shard, call), *behind;
     const struct scatter *s = shard->scatter;
     int64_t until =
         s->each && shard->current && shard->current->next ? loop_spent(shard->disk->loop) + STEP_NS : 0;
@@ -78,29 +78,28 @@ static void shard_step(struct msg *msg)
         if (shard->current && loop_spent(shard->disk->loop) > until) {
             if (list_empty(&shard->link))
                 list_add(&shard->disk->long_shards, &shard->link);
-            loop_post(shard->disk->loop, msg, msg->run);
+            loop_post(shard->disk->loop, call, shard_step);
             return;
         }
     }
     if (!list_empty(&shard->link)) {
         list_remove(&shard->link);
         if ((behind = long_shard_of(shard->disk, s->sender)))
-            loop_post(shard->disk->loop, &behind->msg, behind->msg.run);
+            loop_post(shard->disk->loop, &behind->call, shard_step);
     }
     s->pass(shard);
 }
 
-static void shard_arrived(struct msg *msg)
+static void shard_arrived(struct msg *call)
 {
-    struct shard *shard = container_of(msg, struct shard, msg);
+    struct shard *shard = container_of(call, struct shard, call);
 
     shard->current = shard->first;
     shard->holds = 1;
-    msg->run = shard_step;
     if (long_shard_of(shard->disk, shard->scatter->sender))
         list_add(&shard->disk->long_shards, &shard->link);
     else
-        shard_step(msg);
+        shard_step(call);
 }
 
 /* ---- on the NET loop ---- */
@@ -122,9 +121,9 @@ static void scatter_end(struct scatter *s)
         s->done(s);
 }
 
-static void shard_returned(struct msg *msg)
+static void shard_returned(struct msg *call)
 {
-    struct scatter *s = container_of(msg, struct shard, msg)->scatter;
+    struct scatter *s = container_of(call, struct shard, call)->scatter;
 
     ASSERT(s->pending > 0);
     if (--s->pending == 0)
@@ -153,18 +152,16 @@ void scatter_go(struct scatter *s)
         loop_post(s->request->net->loop, &s->empty, no_shards);
         return;
     }
-    for (int i = 0; i < s->n_shards; i++) {
-        if (!s->shards[i].wanted)
-            continue;
-        loop_post(s->shards[i].disk->loop, &s->shards[i].msg, shard_arrived);
-    }
+    for (struct shard *shard = s->shards; shard < s->shards + s->n_shards; shard++)
+        if (shard->wanted)
+            loop_call(s->request->net->loop, shard->disk->loop, &shard->call, shard_arrived, shard_returned);
 }
 
 /* ---- from the DISK loop ---- */
 
 void shard_return(struct shard *shard)
 {
-    loop_post(shard->scatter->request->net->loop, &shard->msg, shard_returned);
+    loop_return(&shard->call);
 }
 
 void shard_hold(struct shard *shard)
@@ -181,5 +178,5 @@ void shard_release(struct shard *shard)
 
 void shard_return_quietly(struct shard *shard)
 {
-    loop_post_quietly(shard->scatter->request->net->loop, &shard->msg, shard_returned);
+    loop_return_quietly(&shard->call);
 }

@@ -1,6 +1,5 @@
-/* One request, many partitions, several DISK loops: takes a request's partitions to the loops that own them
- * and comes back to its NET loop when all have answered. A shard is the part of a request that one DISK loop
- * gets.
+/* One request, many partitions, several DISK loops: takes a request's partitions to the loops that own them, and comes back to its
+ * NET loop when all have finished. A shard is the part of a request that one DISK loop gets. A pass is one trip there and back.
  *
  *   NET: scatter_add() per partition → scatter_go() ─► DISK: each(item) …, pass(shard) ─► shard_return() ─► NET: done()
  *
@@ -10,31 +9,27 @@
  *         lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
  *         without done(), unless must_finish is set.
- * Order:  two scatters of one connection reach a partition in the order of their scatter_go(). The items of a
- *         shard keep the order in which they were added. done() runs once for each scatter_go(), and never
- *         inside it. */
+ * Order:  two scatters of one connection reach a partition in the order of their scatter_go(). The items of a shard keep the order
+ *         in which they were added. done() runs once for each scatter_go(), and never inside it. */
 #pragma once
 #include "broker/net/request.h"
-#include "broker/node/node.h"
+#include "broker/node/partition_id.h"
 
 struct scatter_item {
     struct scatter_item *next; /* of its shard */
-    struct uuid topic_id;
-    int32_t partition;
-    uint32_t key; /* of the loop that owns it (disk_key) */
-    enum err err; /* the pass's verdict on this partition */
+    struct partition_id id;
+    enum err err;           /* the result for this partition */
+    struct disk_loop *disk; /* that owns it */
 };
 
 struct shard {
-    struct msg msg;
+    struct msg call;
     struct scatter *scatter;
     struct disk_loop *disk;
     struct scatter_item *first;
     struct scatter_item *last;
-    bool wanted;        /* is visited even without items */
-    struct list commit; /* while it waits for a flush: partitions_commit() */
-    void (*committed)(struct shard *shard);
-    void *state;                  /* the pass's own */
+    bool wanted;                  /* it takes part in a pass, even without items */
+    void *state;                  /* the handler's own */
     struct arena arena;           /* its pieces last as long as the request */
     int holds;                    /* shard_hold() */
     struct scatter_item *current; /* the next one for each() */
@@ -52,24 +47,24 @@ struct scatter {
     bool must_finish;
     struct shard *shards; /* one for each DISK loop */
     int n_shards;
-    int pending;      /* shards that haven't answered */
+    int pending;      /* shards that haven't returned */
     struct msg empty; /* calls done() if there were no items */
     void *state;      /* the handler's own */
 };
 
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *));
-/* Sets topic_id and key. `partition` is set already. */
-void scatter_aim(struct scatter_item *item, const struct image_topic *topic);
+/* Sets the item's topic id and loop. item->id.index is set already. */
+void scatter_aim(const struct request *r, struct scatter_item *item, const struct image_topic *topic);
 void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_aim() */
 void shard_add(struct shard *shard, struct scatter_item *item); /* the same, when the shard is known */
-/* Visits the loops that have items or are wanted. May be called again once done() has run. */
+/* Calls the loops that have items or are wanted. May be called again once done() has run. */
 void scatter_go(struct scatter *s);
 void scatter_go_all(struct scatter *s); /* to every loop, items or not */
 void shard_return(struct shard *shard);
-/* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release answers. */
-void shard_hold(struct shard *shard);
-void shard_release(struct shard *shard);
-/* The same, but doesn't wake the NET loop (loop_post_quietly()). For a request that has one shard, and nothing to do before
+/* The same, but doesn't wake the NET loop (loop_return_quietly()). For a request that has one shard, and nothing to do before
  * another message comes. */
 void shard_return_quietly(struct shard *shard);
+/* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
+void shard_hold(struct shard *shard);
+void shard_release(struct shard *shard);

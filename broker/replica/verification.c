@@ -3,22 +3,37 @@
 
 /* Clients retry a failed batch within seconds. After this time the producer has given it up, and its later
  * batches are accepted. */
-#define REMEMBERED_NS INT64_C(10000000000)
+#define REMEMBERED_NS (10 * NS_PER_S)
 
 /* A producer that begins to write to the partition in a transaction. */
 struct verification {
-    struct list link;     /* partition.verifications, in the order in which they began */
-    struct list answered; /* in partitions.answered unless it is ASKED */
+    struct list link;    /* in the partition's list */
+    struct list settled; /* in the loop's list, unless it is ASKED */
     struct partitions *ps;
     int64_t producer_id;
     int16_t producer_epoch;
     enum { ASKED, CONFIRMED, FAILED } state;
     bool add;
     int32_t first_sequence; /* the lowest that came: its batch has to be appended first */
-    int64_t answered_ns;
+    int64_t settled_ns;
     uint64_t question;
     struct list waits; /* struct verification_wait.link, in order; only while it is ASKED */
 };
+
+void verifications_init(struct partitions *ps)
+{
+    list_init(&ps->verification.settled);
+}
+
+void verifications_add(struct partition *p)
+{
+    list_init(&p->verification.producers);
+}
+
+int verifications_count(const struct partitions *ps)
+{
+    return ps->verification.count;
+}
 
 static void verification_end(struct verification *v, enum err err)
 {
@@ -27,8 +42,8 @@ static void verification_end(struct verification *v, enum err err)
     list_init(&waits);
     list_take(&waits, &v->waits);
     list_remove(&v->link);
-    list_remove(&v->answered);
-    v->ps->verifications_n--;
+    list_remove(&v->settled);
+    v->ps->verification.count--;
     heap_free(v->ps->heap, v);
     while (!list_empty(&waits)) {
         struct verification_wait *w = list_first(&waits, struct verification_wait, link);
@@ -40,8 +55,8 @@ static void verification_end(struct verification *v, enum err err)
 
 void verifications_end(struct partition *p, enum err err)
 {
-    while (!list_empty(&p->verifications))
-        verification_end(list_first(&p->verifications, struct verification, link), err);
+    while (!list_empty(&p->verification.producers))
+        verification_end(list_first(&p->verification.producers, struct verification, link), err);
 }
 
 static bool is_open(const struct partition *p, const struct verification_wait *w)
@@ -51,16 +66,16 @@ static bool is_open(const struct partition *p, const struct verification_wait *w
     return r && r->txn_first >= 0 && r->epoch == w->producer_epoch;
 }
 
-/* Finds the producer's verification, and removes those that were answered too long ago. */
+/* Finds the producer's verification, and removes those that were settled too long ago. */
 static struct verification *verification_of(const struct partitions *ps, struct partition *p,
                                             int64_t producer_id)
 {
     struct verification *found = NULL;
 
-    list_each_safe (it, &p->verifications) {
+    list_each_safe (it, &p->verification.producers) {
         struct verification *v = container_of(it, struct verification, link);
 
-        if (v->state != ASKED && loop_now(ps->disk->loop) - v->answered_ns > REMEMBERED_NS)
+        if (v->state != ASKED && loop_now(ps->disk->loop) - v->settled_ns > REMEMBERED_NS)
             verification_end(v, E_OK);
         else if (v->producer_id == producer_id)
             found = v;
@@ -73,17 +88,17 @@ static struct verification *verification_new(struct partitions *ps, struct parti
 {
     struct verification *v = heap_alloc(ps->heap, sizeof(*v));
 
-    while (ps->verifications_n >= VERIFICATIONS_MAX && !list_empty(&ps->answered))
-        verification_end(list_first(&ps->answered, struct verification, answered), E_OK);
-    ps->verifications_n++;
+    while (ps->verification.count >= VERIFICATIONS_MAX && !list_empty(&ps->verification.settled))
+        verification_end(list_first(&ps->verification.settled, struct verification, settled), E_OK);
+    ps->verification.count++;
     v->ps = ps;
     v->producer_id = w->producer_id;
     v->producer_epoch = w->producer_epoch;
     v->first_sequence = w->sequence;
     v->state = FAILED;
     list_init(&v->waits);
-    list_init(&v->answered);
-    list_add(&p->verifications, &v->link);
+    list_init(&v->settled);
+    list_add(&p->verification.producers, &v->link);
     return v;
 }
 
@@ -130,31 +145,30 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
         w->done(w, turn_check(ps, p, w));
     } else {
         v->state = ASKED;
-        list_remove(&v->answered);
+        list_remove(&v->settled);
         v->add = w->add;
-        v->question = w->question = ++ps->questions;
+        v->question = w->question = ++ps->verification.questions;
         list_add(&v->waits, &w->link);
         return true;
     }
     return false;
 }
 
-void partition_verified(struct partitions *ps, const struct uuid *topic_id, int32_t index, uint64_t question,
-                        enum err err)
+void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t question, enum err err)
 {
-    struct partition *p = partition_loaded(ps, topic_id, index);
+    struct partition *p = partition_loaded(ps, id);
     struct list waits;
 
     list_init(&waits);
-    list_each (it, p ? &p->verifications : &waits) {
+    list_each (it, p ? &p->verification.producers : &waits) {
         struct verification *v = container_of(it, struct verification, link);
 
         if (v->question != question)
             continue;
         v->state = err ? FAILED : CONFIRMED;
-        v->answered_ns = loop_now(ps->disk->loop);
-        list_remove(&v->answered);
-        list_add(&ps->answered, &v->answered);
+        v->settled_ns = loop_now(ps->disk->loop);
+        list_remove(&v->settled);
+        list_add(&ps->verification.settled, &v->settled);
         list_take(&waits, &v->waits);
         break;
     }
@@ -173,7 +187,8 @@ void verifications_appended(struct partitions *ps, struct partition *p, struct s
     struct batch_view b;
     struct verification *v;
 
-    if (batch_head(batch, &b) != E_OK || !(v = verification_of(ps, p, b.producer_id)))
+    if (list_empty(&p->verification.producers) || batch_head(batch, &b) != E_OK ||
+        !(v = verification_of(ps, p, b.producer_id)))
         return;
     if (!(b.attributes & BATCH_CONTROL)) {
         if (v->state != ASKED)

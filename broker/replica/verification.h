@@ -4,27 +4,21 @@
  *
  *     partition_verify() ─┬► the transaction is open here, or confirmed: `done` at once
  *                         ├► nobody has asked yet: returns true, and the caller asks the coordinator
- *                         │      ─► partition_verified() ─► `done` of all batches that wait for this answer
- *                         └► somebody else has asked: `done` with the same answer
+ *                         │      ─► partition_verified() ─► `done` of all batches that wait for this response
+ *                         └► somebody else has asked: `done` with the same response
  *
  * Loop:   the partition's DISK loop.
  * Memory: a struct verification_wait is lent until `done`. A producer whose first batch failed is remembered
  *         for ten seconds. Clients can invent producers, so a loop forgets the oldest beyond VERIFICATIONS_MAX.
  * Always: 1. A confirmation counts until the transaction ends. Its marker, a newer epoch of the producer and
- *            a newer leader epoch end the wait of all batches with an error. An answer that comes later is
+ *            a newer leader epoch end the wait of all batches with an error. A response that comes later is
  *            ignored.
  *         2. A producer's batches are appended in the order in which they came. If the first one fails, the
  *            others are refused with an error that clients retry, until the first one has come again. */
 #pragma once
-#include "base/err.h"
-#include "base/list.h"
-#include "base/mem.h"
-#include "proto/uuid.h"
+#include "broker/replica/partitions.h"
 
 enum { VERIFICATIONS_MAX = 10000 };
-
-struct partition;
-struct partitions;
 
 struct verification_wait {
     struct list link;
@@ -39,13 +33,8 @@ struct verification_wait {
 };
 
 /* Calls w->done when a batch of a transaction may be appended, or with an error. Returns true if the caller has to ask the
- * coordinator, and then to pass w->question and the answer to partition_verified(). */
+ * coordinator, and then to pass w->question and its verdict to partition_verified(). */
 bool partition_verify(struct partitions *ps, struct partition *p, struct verification_wait *w);
-/* The coordinator has answered. It doesn't matter if the partition is gone. */
-void partition_verified(struct partitions *ps, const struct uuid *topic_id, int32_t index, uint64_t question,
+/* The coordinator has responded. It doesn't matter if the partition is gone. */
+void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t question,
                         enum err err);
-
-/* For broker/partition/. */
-void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch);
-void verifications_end(struct partition *p,
-                       enum err err); /* another leader epoch, or no partition any more */

@@ -23,7 +23,7 @@ static void broker_make(struct server *s)
     r->broker_id = s->node.id;
     r->cluster_id = SLICE(s->node.cluster_id);
     r->incarnation_id = s->node.incarnation;
-    r->previous_broker_epoch = s->kept_epoch;
+    r->previous_broker_epoch = log_storage_previous_epoch(s->storage);
     r->rack = rack ? SLICE(rack) : SLICE_NULL;
     PROTO_ARRAY_NEW(&s->arena, BrokerRegistrationRequest_Listener, r->listeners, s->n_listeners);
     for (int i = 0; i < s->n_listeners; i++) {
@@ -109,7 +109,8 @@ static void may_serve(struct server *s)
 {
     s->phase = RUNNING;
     monitor_set_stage(s->node.monitor, NODE_SERVES);
-    server_recovered(s);
+    if (s->storage)
+        log_storage_registered(s->storage);
     stage_resume(s);
 }
 

@@ -7,6 +7,7 @@
 #include "base/crypto.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
+#include "broker/controller/initial_state.h"
 #include "broker/monitor/monitor.h"
 #include "broker/net/listener_security.h"
 #include "broker/net/net.h"
@@ -16,8 +17,7 @@
 #include "broker/registration/registration.h"
 #include "broker/replica/partitions.h"
 #include "broker/server/server.h"
-#include "broker/storage/checkpointer.h"
-#include "broker/storage/log_dirs.h"
+#include "broker/storage/log_storage.h"
 #include "broker/storage/throttle.h"
 #include "broker/voters/metadata_fetch_server.h"
 #include "proto_gen.h"
@@ -49,7 +49,8 @@ struct server {
     struct loop *control_loop;
     struct authorizer authorizer;
     struct log_dirs log_dirs;
-    struct checkpointer *checkpointer;
+    struct initial_state initial;
+    struct log_storage *storage; /* NULL: not a broker, or not started yet */
     struct net_limits limits;
     struct listener_open listeners[LISTENERS_MAX];
     int n_listeners;
@@ -65,17 +66,13 @@ struct server {
     struct ControllerRegistrationRequest controller_request;
     struct arena arena;
     int64_t broker_epoch;
-    int64_t kept_epoch; /* log_dirs_kept_epoch() */
     enum phase phase;
     bool leaving;                /* a controlled shutdown is in progress */
     bool restarts;               /* the node stops to start again */
     bool serves;                 /* it has the broker role */
     int io_threads, net_threads; /* as set now; a change takes effect at the next start */
-    bool *dir_ok;                /* for each DISK loop, one value for each directory */
     enum err why;                /* the reason for the stop */
     char why_text[800];
-    _Atomic int recovering;        /* loops that still scan their partitions after a power failure */
-    bool scanned;                  /* none of them does any more */
     struct image_slot limits_slot; /* on the reader: limits.c */
     struct timer service_tick;     /* service.c */
     /* used by the reader: certificates.c */
@@ -86,7 +83,7 @@ struct server {
     struct timer certificates_tick;
     struct addr monitor_at; /* metrics.listener; port 0: there is none */
     bool watchdog_waits;    /* for the NET loops */
-    struct msg watchdog, signal, recovered;
+    struct msg watchdog, signal;
 };
 
 static inline struct server *server_of(struct node *node)
@@ -103,8 +100,6 @@ void server_stop(struct server *s, const char *why);
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
 void server_free(struct server *s); /* after the last stage of the stop */
 /* start.c */
-/* After a power cut: calls log_dirs_recovered() once all partitions are scanned and this node is registered. */
-void server_recovered(struct server *s);
 /* Resolves the listener's host to its first address, and reads the listener's certificates. On a DISK loop. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
                           size_t room, struct listener_open *out);

@@ -28,7 +28,7 @@ static int others_count(const struct server *s, const struct image *image)
 
 static void status_report(struct server *s)
 {
-    int unscanned = atomic_load(&s->node.partitions_unscanned);
+    int unscanned = s->storage ? log_storage_unscanned(s->storage) : 0;
     char text[256], scanning[80] = "";
 
     if (s->phase == STARTING) {
@@ -38,7 +38,7 @@ static void status_report(struct server *s)
     } else {
         int others = others_count(s, control_image(s->node.control));
 
-        if (!s->scanned && unscanned > 0)
+        if (unscanned > 0)
             snprintf(scanning, sizeof(scanning), "; after a power cut, %d partitions are still to be scanned",
                      unscanned);
         if (others)

@@ -12,61 +12,7 @@
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
-#include "broker/storage/maintenance.h"
 #include <stdio.h>
-
-/* ---- images reach the loops ---- */
-
-/* When all loops have recovered, the id of this boot is written, and checkpoint rounds begin. */
-static void all_recovered(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, recovered);
-    enum err err = log_dirs_recovered(&s->log_dirs);
-
-    if (err)
-        TRACE(s->node.io, checkpoint_failed, "a log directory", s->log_dirs.why);
-    if (s->log_dirs.scanning)
-        TRACE(s->node.io, recovery_ends);
-    checkpointer_run(s->checkpointer);
-}
-
-/* After log_dirs_recovered(), the next process reports that no record is missing (log_dirs_kept_epoch()). So this process must have
- * registered first, and told the controller that records may be missing. */
-void server_recovered(struct server *s)
-{
-    if (!s->scanned || s->phase != RUNNING)
-        return;
-    loop_post(s->node.disks->v[0]->loop, &s->recovered, all_recovered);
-}
-
-static void on_disk_recovered(struct msg *msg)
-{
-    struct server *s = container_of(msg, struct server, recovered);
-
-    s->scanned = true;
-    server_recovered(s);
-}
-
-static void disk_recovered(void *arg)
-{
-    struct server *s = server_of(((struct disk_loop *)arg)->node);
-
-    if (atomic_fetch_sub(&s->recovering, 1) == 1)
-        loop_post(s->control_loop, &s->recovered, on_disk_recovered);
-}
-
-static void disk_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
-{
-    struct disk_loop *d = container_of(slot, struct disk_loop, slot);
-
-    disk_loop_adopted(slot, old, now);
-    if (old)
-        return;
-    if (log_dirs_must_recover(&server_of(d->node)->log_dirs))
-        maintenance_recover(d->partitions->maintenance, disk_recovered, d);
-    else if (d->index == 0)
-        checkpointer_run(server_of(d->node)->checkpointer);
-}
 
 /* ---- loops ---- */
 
@@ -223,23 +169,18 @@ static enum err listeners_resolve(struct server *s)
     return E_OK;
 }
 
-/* Finds the partitions and starts their maintenance, on a broker. */
+/* On a broker: starts the DISK loops and finds their partitions. */
 static enum err partitions_start(struct server *s, const struct image *image)
 {
     struct node *n = &s->node;
-    enum err err = log_dirs_begins(&s->log_dirs, image);
+    enum err err = log_storage_new(n, &s->log_dirs, image, &s->storage);
 
-    if (err || (err = log_dirs_running(&s->log_dirs)) != E_OK)
+    if (err)
         return err;
     disk_loops_start(s);
-    s->checkpointer = checkpointer_new(n, &s->log_dirs);
-    s->dir_ok = heap_alloc(n->heap, (size_t)(s->log_dirs.n * n->disks->n));
-    memset(s->dir_ok, true, (size_t)(s->log_dirs.n * n->disks->n));
-    s->recovering = n->disks->n;
-    s->kept_epoch = log_dirs_kept_epoch(&s->log_dirs, image_broker(image, n->id));
-    log_dirs_find(&s->log_dirs, n, image);
+    log_storage_find_partitions(s->storage, image);
     for (int i = 0; i < n->disks->n; i++)
-        control_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK, disk_adopted);
+        control_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK, disk_loop_adopted);
     return E_OK;
 }
 
@@ -297,12 +238,22 @@ static void on_restart(void *arg, const char *why)
 
 /* ---- the stages ---- */
 
+static enum err directories_read(struct server *s)
+{
+    struct log_dirs *dirs = &s->log_dirs;
+    enum err err = log_dirs_open(dirs, s->node.io, s->node.config);
+
+    return err ? err
+               : initial_state_read(s->node.io, dirs->metadata.path, &s->arena, &s->initial, dirs->why,
+                                    sizeof(dirs->why));
+}
+
 /* Returns true if the start may go on. */
 static bool prepare(struct server *s)
 {
     enum err err = files_enough(s) ? E_OK : E_FILES;
 
-    if (!err && (err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config)) != E_OK) {
+    if (!err && (err = directories_read(s)) != E_OK) {
         on_failed(s, err, s->log_dirs.why);
         return false;
     }
@@ -340,9 +291,9 @@ static void start_quorum(struct server *s, struct msg *call)
     const struct control_settings settings = {.loop = s->control_loop,
                                               .config = s->node.config,
                                               .metadata_dir_id = s->log_dirs.metadata.meta.directory_id,
-                                              .features = s->log_dirs.features,
-                                              .users = s->log_dirs.users,
-                                              .formatted = &s->log_dirs.formatted};
+                                              .features = s->initial.features,
+                                              .users = s->initial.users,
+                                              .formatted = &s->initial.voters};
 
     net_first_start(s);
     s->node.control = control_start(&s->node, &settings, &ops);

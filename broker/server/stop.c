@@ -38,8 +38,7 @@ static void stop_coordinators(struct disk_loop *d, struct msg *call)
 
 static void stop_replication(struct disk_loop *d, struct msg *call)
 {
-    partitions_end_waits(d->partitions);
-    fetchers_stop(d->partitions->fetchers, call);
+    partitions_stop_replication(d->partitions, call);
 }
 
 static void stop_transaction_checks(struct net_loop *l, struct msg *call)
@@ -79,14 +78,6 @@ static void end_net_loops(struct server *s, struct msg *call)
     call_group_close(g);
 }
 
-static void stop_checkpoints(struct disk_loop *d, struct msg *call)
-{
-    if (d->index == 0)
-        checkpointer_stop(server_of(d->node)->checkpointer, call);
-    else
-        loop_return(call);
-}
-
 static void end_reader(struct server *s, struct msg *call)
 {
     if (s->node.reader)
@@ -97,9 +88,7 @@ static void end_reader(struct server *s, struct msg *call)
 
 static void close_partitions(struct disk_loop *d, struct msg *call)
 {
-    struct server *s = server_of(d->node);
-
-    partitions_close(d->partitions, s->dir_ok + d->index * s->log_dirs.n, call);
+    partitions_close(d->partitions, call);
 }
 
 static void end_disk_loops(struct server *s, struct msg *call)
@@ -115,13 +104,8 @@ static void end_disk_loops(struct server *s, struct msg *call)
 
 static void mark_directories_clean(struct server *s, struct msg *call)
 {
-    if (s->node.disks) {
-        for (int i = 0; i < s->log_dirs.n; i++)
-            if (!s->log_dirs.dirs[i].offline && log_dirs_checkpoint(&s->log_dirs, &s->node, i) != E_OK)
-                s->dir_ok[i] = false;
-        log_dirs_clean(&s->log_dirs, s->dir_ok, s->node.disks->n,
-                       s->broker_epoch > 0 ? s->broker_epoch : s->kept_epoch, s->node.incarnation);
-    }
+    if (s->storage)
+        log_storage_mark_clean(s->storage, s->broker_epoch);
     loop_return(call);
 }
 
@@ -155,7 +139,7 @@ const struct stage STOP_STAGES[] = {
     {.control = disconnect_voters},
     {.control = end_net_loops},
     /* Close the logs. All DISK loops run until all have done so, because a directory that fails on one is reported to each. */
-    {.each_disk = stop_checkpoints},
+    {.each_disk = log_storage_stop},
     {.control = end_reader},
     {.each_disk = close_partitions},
     {.control = end_disk_loops},
@@ -214,7 +198,6 @@ void server_free(struct server *s)
     log_dirs_drop(&s->log_dirs);
     arena_drop(&s->arena);
     heap_free(heap, (void *)s->limits.per_ip);
-    heap_free(heap, s->dir_ok);
     heap_free(heap, s);
     if (restarts)
         options.restart(options.arg);

@@ -35,30 +35,23 @@ void disk_loop_adopted(struct image_slot *slot, const struct published *old, con
     partitions_adopted(d->partitions, old, now);
     coordinators_adopted(d->coordinators, old, now);
     if (!old)
-        partitions_run(d->partitions);
+        log_storage_run(d);
 }
 
 struct disk_loop *disk_loop_start(struct server *s, int index)
 {
     struct node *n = &s->node;
     struct disk_loop *d = heap_alloc(n->heap, sizeof(*d));
-    struct dir_at_start *dirs = heap_alloc(n->heap, (size_t)s->log_dirs.n * sizeof(*dirs));
     char name[24];
 
-    for (int i = 0; i < s->log_dirs.n; i++)
-        dirs[i] = (struct dir_at_start){.past = s->log_dirs.dirs[i].past,
-                                        .id = s->log_dirs.dirs[i].meta.directory_id};
     snprintf(name, sizeof(name), "disk-%d", index);
     d->node = n;
     d->index = index;
     list_init(&d->long_shards);
     d->config = n->config;
     d->loop = loop_start(n->io, LOOP_DISK, name);
-    d->partitions = partitions_new(d, dirs, s->log_dirs.n);
-    for (int i = 0; i < s->log_dirs.n; i++)
-        if (s->log_dirs.dirs[i].offline)
-            partitions_unlisted(d->partitions, i);
-    heap_free(n->heap, dirs);
+    log_storage_add_loop(s->storage, d);
+    d->partitions = partitions_new(d);
     d->coordinators = coordinators_new(d);
     return d;
 }
@@ -115,9 +108,11 @@ void loops_free(struct server *s)
     for (int i = 0; n->disks && i < n->disks->n; i++) {
         coordinators_drop(n->disks->v[i]->coordinators);
         partitions_drop(n->disks->v[i]->partitions);
-        heap_free(n->heap, n->disks->v[i]);
     }
     if (n->disks) {
+        log_storage_drop(s->storage);
+        for (int i = 0; i < n->disks->n; i++)
+            heap_free(n->heap, n->disks->v[i]);
         heap_drop(n->state_memory.groups);
         heap_drop(n->state_memory.transactions);
     }
@@ -125,8 +120,6 @@ void loops_free(struct server *s)
     unpacker_drop(n->unpacker);
     monitor_drop(s->node.monitor);
     heap_free(n->heap, n->throttles);
-    if (s->checkpointer)
-        checkpointer_drop(s->checkpointer);
     if (n->net_shared)
         net_shared_drop(n->net_shared);
     isr_changes_drop(n->isr_changes);

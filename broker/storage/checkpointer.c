@@ -1,213 +1,224 @@
-#include "broker/storage/checkpointer.h"
-#include "base/call.h"
-#include "base/check.h"
-#include "base/trace.h"
-#include "broker/replica/partitions.h"
+#include "broker/storage/store_internal.h"
 
-enum { ROUND_FILES = 16, ROUND_LOOKS = 256 };
+enum {
+    WRITE_BACK_FILES = 16, /* that the flusher gets at a time */
+    SEARCH_STEP = 256,     /* logs in which one step looks for such files */
+    SYNC_STEP = 64         /* logs that one step syncs */
+};
 
 struct checkpointer {
     struct node *node;
-    struct disk_loop *home; /* the first */
-    struct log_dirs *log_dirs;
+    struct disk_loop *first;
+    struct log_dirs *dirs;
     struct loop *flusher; /* waits for the disks, so that no DISK loop does */
     struct timer timer;
-    struct msg msg;
-    struct checkpoint *rows; /* ROWS_KINDS a directory, while a round runs */
-    uint32_t at;             /* position in the current loop's partitions */
-    int loop;
-    struct file *files[ROUND_FILES]; /* to be written back */
-    int n_files;
-    bool moved;   /* some loop had something new */
-    bool unsaved; /* a full disk kept the last checkpoints from being saved */
-    bool running;
-    bool stopping;
+    bool unsaved; /* a full disk kept the last checkpoint from being saved */
+    atomic_bool stopping;
     struct msg *stopped;
+    /* The checkpoint that is running: */
+    struct msg call;
+    struct checkpoint *rows; /* ROWS_KINDS for each directory; NULL: none is running */
+    struct disk_loop *disk;  /* whose turn it is */
+    uint32_t at;             /* position in that loop's partitions */
+    struct file *files[WRITE_BACK_FILES];
+    int n_files;
+    bool dirty; /* a row of some loop may have changed */
 };
 
-static void round_find(struct msg *msg);
-static void round_sync(struct msg *msg);
-static void round_home(struct msg *msg);
-
-static void rows_init(struct checkpointer *r)
+static struct checkpoint *rows_new(struct heap *heap, int n_dirs)
 {
-    r->rows = heap_alloc(r->node->heap, (size_t)r->log_dirs->n * ROWS_KINDS * sizeof(*r->rows));
-    for (int i = 0; i < r->log_dirs->n * ROWS_KINDS; i++)
-        checkpoint_init(&r->rows[i], r->node->heap, 0);
+    struct checkpoint *rows = heap_alloc(heap, (size_t)n_dirs * ROWS_KINDS * sizeof(*rows));
+
+    for (int i = 0; i < n_dirs * ROWS_KINDS; i++)
+        checkpoint_init(&rows[i], heap, 0);
+    return rows;
 }
 
-static void rows_drop(struct checkpointer *r)
+static void rows_drop(struct heap *heap, struct checkpoint *rows, int n_dirs)
 {
-    for (int i = 0; i < r->log_dirs->n * ROWS_KINDS; i++)
-        checkpoint_drop(&r->rows[i]);
-    heap_free(r->node->heap, r->rows);
-    r->rows = NULL;
+    for (int i = 0; i < n_dirs * ROWS_KINDS; i++)
+        checkpoint_drop(&rows[i]);
+    heap_free(heap, rows);
 }
 
-static void timer_again(struct checkpointer *r)
+static enum err rows_save(const struct checkpointer *c, const struct checkpoint rows[ROWS_KINDS], int dir)
 {
-    int64_t ms = config_int(r->home->config, C_log_flush_offset_checkpoint_interval_ms);
-    int64_t starts = config_int(r->home->config, C_log_flush_start_offset_checkpoint_interval_ms);
+    enum err err = E_OK;
 
-    ms = starts < ms ? starts : ms;
-    timer_set(r->home->loop, &r->timer, loop_now(r->home->loop) + ms * NS_PER_MS);
+    for (int i = 0; i < ROWS_KINDS && !err; i++)
+        err = checkpoint_save(&rows[i], c->node->io, c->dirs->dirs[dir].path, checkpoint_names[i]);
+    return err;
 }
 
-static void round_begin(struct timer *t)
+/* ---- on each DISK loop in turn ---- */
+
+static void find_large_files(struct msg *call);
+static void sync_logs(struct msg *call);
+
+/* On the flusher. If it fails, the later sync of the file returns the error. */
+static void write_back(struct msg *call)
 {
-    struct checkpointer *r = container_of(t, struct checkpointer, timer);
+    struct checkpointer *c = container_of(call, struct checkpointer, call);
 
-    r->running = true;
-    r->moved = false;
-    r->loop = 0;
-    r->at = 0;
-    rows_init(r);
-    loop_post(r->home->loop, &r->msg, round_find);
-}
-
-/* Runs on the flusher. If it fails, the later sync of the file returns the error. */
-static void round_write_back(struct msg *msg)
-{
-    struct checkpointer *r = container_of(msg, struct checkpointer, msg);
-
-    while (r->n_files > 0) {
-        struct file *f = r->files[--r->n_files];
+    while (c->n_files > 0) {
+        struct file *f = c->files[--c->n_files];
 
         (void)!file_write_back(f);
         file_unref(f);
     }
-    loop_post(r->node->disks->v[r->loop]->loop, &r->msg, round_find);
+    loop_post(c->disk->loop, call, find_large_files);
 }
 
-/* Looks for large files that were appended to, and has them written back; then the loop syncs. */
-static void round_find(struct msg *msg)
+static void find_large_files(struct msg *call)
 {
-    struct checkpointer *r = container_of(msg, struct checkpointer, msg);
-    struct disk_loop *disk = r->node->disks->v[r->loop];
-    struct partition *p = NULL;
+    struct checkpointer *c = container_of(call, struct checkpointer, call);
+    struct open_log *o = NULL;
 
-    for (int i = 0; i < ROUND_LOOKS && r->n_files < ROUND_FILES && !r->stopping &&
-                    (p = map_next(&disk->partitions->loaded, &r->at));
+    for (int i = 0; i < SEARCH_STEP && c->n_files < WRITE_BACK_FILES && !atomic_load(&c->stopping) &&
+                    (o = store_next_open(c->disk->store, &c->at));
          i++)
-        r->n_files += log_large_unsynced(p->log, r->files + r->n_files, ROUND_FILES - r->n_files);
-    if (r->n_files > 0) {
-        loop_post(r->flusher, &r->msg, round_write_back);
-        return;
+        c->n_files += log_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
+    if (c->n_files > 0) {
+        loop_post(c->flusher, call, write_back);
+    } else if (o) {
+        loop_post(c->disk->loop, call, find_large_files);
+    } else {
+        c->at = 0;
+        loop_post(c->disk->loop, call, sync_logs);
     }
-    if (!p) {
-        r->at = 0;
-    }
-    loop_post(disk->loop, &r->msg, round_sync);
 }
 
-/* true: there are more logs to look at. */
-static bool sync_some(struct checkpointer *r, struct partitions *ps)
+/* Returns true if there are more logs to look at. */
+static bool sync_step(struct checkpointer *c, struct store *st)
 {
-    struct log *batch[ROUND_STEP];
-    struct partition *p = NULL;
+    struct log *logs[SYNC_STEP];
+    struct open_log *o = NULL;
     int n = 0;
 
-    while (n < ROUND_STEP && (p = map_next(&ps->loaded, &r->at)))
-        if (log_recovery_point(p->log) < log_end(p->log) && !log_directory(p->log)->offline)
-            batch[n++] = p->log;
-    if (n > 0) {
-        ps->moved = true;
-        if (log_sync(batch, n, LOG_SYNC_ALL) != E_OK)
-            TRACE(r->node->io, sync_failed, n);
-    }
-    return p != NULL;
+    while (n < SYNC_STEP && (o = store_next_open(st, &c->at)))
+        if (log_recovery_point(o->log) < log_end(o->log) && !log_directory(o->log)->offline)
+            logs[n++] = o->log;
+    c->dirty |= n > 0;
+    if (n > 0 && log_sync(logs, n, LOG_SYNC_ALL) != E_OK)
+        TRACE(c->node->io, sync_failed, n);
+    return o != NULL;
 }
 
-static void round_sync(struct msg *msg)
+static void sync_logs(struct msg *call)
 {
-    struct checkpointer *r = container_of(msg, struct checkpointer, msg);
-    struct disk_loop *disk = r->node->disks->v[r->loop];
-    struct partitions *ps = disk->partitions;
+    struct checkpointer *c = container_of(call, struct checkpointer, call);
+    struct store *st = c->disk->store;
 
-    if (sync_some(r, ps)) {
-        loop_post(disk->loop, &r->msg, round_sync);
+    if (sync_step(c, st)) {
+        loop_post(c->disk->loop, call, sync_logs);
         return;
     }
-    for (int i = 0; i < r->log_dirs->n; i++)
-        partitions_checkpoint(ps, i, !r->unsaved, &r->rows[i * ROWS_KINDS]);
-    r->moved |= ps->moved;
-    ps->moved = false;
-    r->at = 0;
-    r->loop++;
-    if (r->loop < r->node->disks->n) {
-        loop_post(r->node->disks->v[r->loop]->loop, &r->msg, round_find);
-    } else {
-        loop_post(r->home->loop, &r->msg, round_home);
+    for (int i = 0; i < c->dirs->n; i++)
+        store_add_rows(st, i, !c->unsaved, &c->rows[i * ROWS_KINDS]);
+    c->dirty |= store_take_dirty(st);
+    c->at = 0;
+    if (c->disk->index + 1 == c->node->disks->n) {
+        loop_return(call);
+        return;
     }
+    c->disk = c->node->disks->v[c->disk->index + 1];
+    loop_post(c->disk->loop, call, find_large_files);
 }
 
-/* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next round tries again. */
-static void rows_save(struct checkpointer *r)
-{
-    struct partitions *ps = r->home->partitions;
+/* ---- on the first DISK loop ---- */
 
-    r->unsaved = false;
-    for (int i = 0; i < r->log_dirs->n; i++) {
-        const char *path = r->log_dirs->dirs[i].path;
-        enum err err = E_OK;
-        if (r->log_dirs->dirs[i].offline || ps->dirs[i]->offline)
-            continue;
-        for (int k = 0; k < ROWS_KINDS && !err; k++)
-            err = checkpoint_save(&r->rows[i * ROWS_KINDS + k], r->node->io, path, checkpoint_names[k]);
-        r->unsaved |= err == E_FULL;
+/* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
+static void files_write(struct checkpointer *c)
+{
+    struct store *st = c->first->store;
+
+    c->unsaved = false;
+    for (int i = 0; i < c->dirs->n; i++) {
+        enum err err = store_dir_is_offline(st, i) ? E_OK : rows_save(c, &c->rows[i * ROWS_KINDS], i);
+
+        c->unsaved |= err == E_FULL;
         if (err == E_FULL)
-            TRACE(r->node->io, checkpoint_failed, path, err_text(err));
+            TRACE(c->node->io, checkpoint_failed, c->dirs->dirs[i].path, err_text(err));
         else if (err)
-            log_dir_fail(ps->env, ps->dirs[i], err, "saving checkpoints");
+            log_dir_fail(st->env, st->dirs[i].log_dir, err, "saving checkpoints");
     }
 }
 
-static void round_home(struct msg *msg)
+static void checkpoint_end(struct msg *call)
 {
-    struct checkpointer *r = container_of(msg, struct checkpointer, msg);
+    struct checkpointer *c = container_of(call, struct checkpointer, call);
 
-    log_dirs_reserve(r->log_dirs);
-    if (r->moved)
-        rows_save(r);
-    rows_drop(r);
-    r->running = false;
-    if (r->stopping)
-        loop_return(r->stopped);
+    log_dirs_reserve(c->dirs);
+    if (c->dirty)
+        files_write(c);
+    rows_drop(c->node->heap, c->rows, c->dirs->n);
+    c->rows = NULL;
+    if (c->stopped)
+        loop_return(c->stopped);
     else
-        timer_again(r);
+        checkpointer_run(c);
 }
 
-struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *log_dirs)
+static void checkpoint_begin(struct timer *t)
 {
-    struct checkpointer *r = heap_alloc(node->heap, sizeof(*r));
+    struct checkpointer *c = container_of(t, struct checkpointer, timer);
 
-    r->node = node;
-    r->home = node->disks->v[0];
-    r->log_dirs = log_dirs;
-    r->flusher = loop_start(node->io, LOOP_DISK, "flusher");
-    list_init(&r->timer.link);
-    r->timer.fire = round_begin;
-    return r;
+    c->rows = rows_new(c->node->heap, c->dirs->n);
+    c->dirty = false;
+    c->disk = c->first;
+    loop_call(c->first->loop, c->disk->loop, &c->call, find_large_files, checkpoint_end);
 }
 
-void checkpointer_run(struct checkpointer *r)
+void checkpointer_run(struct checkpointer *c)
 {
-    if (!r->stopping)
-        timer_again(r);
+    int64_t ms = config_int(c->first->config, C_log_flush_offset_checkpoint_interval_ms);
+    int64_t starts_ms = config_int(c->first->config, C_log_flush_start_offset_checkpoint_interval_ms);
+
+    if (!atomic_load(&c->stopping))
+        timer_set(c->first->loop, &c->timer,
+                  loop_now(c->first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS);
 }
 
-void checkpointer_stop(struct checkpointer *r, struct msg *call)
+void checkpointer_stop(struct checkpointer *c, struct msg *call)
 {
-    r->stopping = true;
-    r->stopped = call;
-    timer_stop(&r->timer);
-    if (!r->running)
+    atomic_store(&c->stopping, true);
+    timer_stop(&c->timer);
+    if (c->rows)
+        c->stopped = call;
+    else
         loop_return(call);
 }
 
-void checkpointer_drop(struct checkpointer *r)
+/* ---- on the control loop ---- */
+
+struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
 {
-    ASSERT(!r->running);
-    loop_stop(r->flusher, NULL);
-    heap_free(r->node->heap, r);
+    struct checkpointer *c = heap_alloc(node->heap, sizeof(*c));
+
+    c->node = node;
+    c->first = node->disks->v[0];
+    c->dirs = dirs;
+    c->flusher = loop_start(node->io, LOOP_DISK, "flusher");
+    list_init(&c->timer.link);
+    c->timer.fire = checkpoint_begin;
+    return c;
+}
+
+enum err checkpointer_write_last(struct checkpointer *c, int dir)
+{
+    struct checkpoint *rows = rows_new(c->node->heap, 1);
+    enum err err;
+
+    for (int i = 0; i < c->node->disks->n; i++)
+        store_add_rows(c->node->disks->v[i]->store, dir, false, rows);
+    err = rows_save(c, rows, dir);
+    rows_drop(c->node->heap, rows, 1);
+    return err;
+}
+
+void checkpointer_drop(struct checkpointer *c)
+{
+    ASSERT(!c->rows);
+    loop_stop(c->flusher, NULL);
+    heap_free(c->node->heap, c);
 }

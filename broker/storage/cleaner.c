@@ -1,6 +1,4 @@
-#include "broker/storage/cleaner.h"
-#include "base/check.h"
-#include "base/trace.h"
+#include "broker/storage/store_internal.h"
 #include "log/clean_task.h"
 #include <float.h>
 
@@ -14,32 +12,33 @@ struct cleaned {
 };
 
 struct cleaner {
-    struct partitions *ps;
+    struct store *store;
     struct map rows; /* name → struct cleaned: compacted partitions and those of the checkpoint */
     struct timer timer;
     bool ticking;
-    bool stopped;
+    bool stopping;
+    struct msg *stopped;
     struct clean_task task;
-    struct partition *busy; /* being cleaned */
-    bool ending;            /* the task was stopped, but task_done() hasn't run yet */
+    struct open_log *busy; /* being cleaned */
+    bool ending;           /* the task was stopped, but task_done() hasn't run yet */
 };
 
 static void cleaner_tick(struct timer *t);
 static void task_done(struct clean_task *t, enum err err);
 
-struct cleaner *cleaner_new(struct partitions *ps)
+struct cleaner *cleaner_new(struct store *st)
 {
-    struct cleaner *c = heap_alloc(ps->heap, sizeof(*c));
+    struct cleaner *c = heap_alloc(st->heap, sizeof(*c));
     uint64_t seed;
 
-    io_random(ps->io, &seed, sizeof(seed));
-    c->ps = ps;
-    map_init(&c->rows, ps->heap, seed);
+    io_random(st->io, &seed, sizeof(seed));
+    c->store = st;
+    map_init(&c->rows, st->heap, seed);
     list_init(&c->timer.link);
     c->timer.fire = cleaner_tick;
-    c->task.loop = ps->disk->loop;
-    c->task.io = ps->io;
-    c->task.unpacker = ps->disk->node->unpacker;
+    c->task.loop = st->disk->loop;
+    c->task.io = st->io;
+    c->task.unpacker = st->disk->node->unpacker;
     c->task.done = task_done;
     return c;
 }
@@ -50,7 +49,7 @@ static struct cleaned *row_of(struct cleaner *c, struct slice name)
 
     if (row)
         return row;
-    row = heap_alloc(c->ps->heap, sizeof(*row) + name.len);
+    row = heap_alloc(c->store->heap, sizeof(*row) + name.len);
     row->name = slice_of(row + 1, name.len);
     memcpy(row->name.p, name.p, name.len);
     row->offset = -1;
@@ -60,14 +59,14 @@ static struct cleaned *row_of(struct cleaner *c, struct slice name)
 
 static void cleaner_tick_soon(struct cleaner *c)
 {
-    int64_t backoff = config_int(c->ps->disk->config, C_log_cleaner_backoff_ms);
+    int64_t backoff = config_int(c->store->disk->config, C_log_cleaner_backoff_ms);
 
-    if (c->ticking || c->stopped || c->busy || c->ending ||
-        !config_bool(c->ps->disk->config, C_log_cleaner_enable))
+    if (c->ticking || c->stopping || c->busy || c->ending ||
+        !config_bool(c->store->disk->config, C_log_cleaner_enable))
         return;
     c->ticking = true;
     backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
-    timer_set(c->ps->disk->loop, &c->timer, loop_now(c->ps->disk->loop) + backoff * NS_PER_MS);
+    timer_set(c->store->disk->loop, &c->timer, loop_now(c->store->disk->loop) + backoff * NS_PER_MS);
 }
 
 void cleaner_run(struct cleaner *c)
@@ -76,43 +75,46 @@ void cleaner_run(struct cleaner *c)
         cleaner_tick_soon(c);
 }
 
-void cleaner_found(struct cleaner *c, struct slice name, int64_t offset)
+void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset)
 {
     row_of(c, name)->offset = offset;
 }
 
-void cleaner_met(struct partitions *ps, struct partition *p)
+void cleaner_check(struct cleaner *c, const struct open_log *o)
 {
     struct cleaned *row;
 
-    if (!p->compacted)
+    if (!log_settings(o->log)->cleanup_compact)
         return;
-    row = row_of(ps->cleaner, SLICE(log_name(p->log)));
-    if (row->offset > log_end(p->log)) /* other records have followed a truncation, perhaps before a crash */
+    row = row_of(c, o->stored->name);
+    if (row->offset > log_end(o->log)) /* other records have followed a truncation, perhaps before a crash */
         row->offset = -1;
-    cleaner_tick_soon(ps->cleaner);
+    cleaner_tick_soon(c);
 }
 
-static bool can_clean(const struct partition *p, const struct cleaned *row)
+static bool is_due(struct cleaner *c, const struct open_log *o, struct clean_range *range)
 {
-    return p->compacted && !row->broken && !log_directory(p->log)->offline;
+    const struct cleaned *row = log_settings(o->log)->cleanup_compact ? row_of(c, o->stored->name) : NULL;
+    int64_t stable;
+
+    if (!row || row->broken || log_directory(o->log)->offline)
+        return false;
+    stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
+    return !clean_look(o->log, row->offset, stable, io_wall_ms(c->store->io), range) && range->due;
 }
 
 /* The dirtiest of those that are due; NULL: none is. */
-static struct partition *choose(struct cleaner *c, struct clean_range *range)
+static struct open_log *choose(struct cleaner *c, struct clean_range *range)
 {
-    struct partition *best = NULL;
-    struct clean_range look;
+    struct open_log *best = NULL, *o;
+    struct clean_range candidate;
+    uint32_t at = 0;
 
-    map_each (struct partition, p, &c->ps->loaded) {
-        struct cleaned *row = p->compacted ? row_of(c, SLICE(log_name(p->log))) : NULL;
-        if (row && can_clean(p, row) &&
-            !clean_look(p->log, row->offset, partition_last_stable(p), io_wall_ms(c->ps->io), &look) &&
-            look.due && (!best || look.ratio > range->ratio)) {
-            best = p;
-            *range = look;
+    while ((o = store_next_open(c->store, &at)))
+        if (is_due(c, o, &candidate) && (!best || candidate.ratio > range->ratio)) {
+            best = o;
+            *range = candidate;
         }
-    }
     return best;
 }
 
@@ -139,21 +141,21 @@ static uint64_t map_bytes(const struct disk_loop *disk)
 static void cleaner_tick(struct timer *t)
 {
     struct cleaner *c = container_of(t, struct cleaner, timer);
-    const struct config *config = c->ps->disk->config;
+    const struct config *config = c->store->disk->config;
     double rate = config_double(config, C_log_cleaner_io_max_bytes_per_second);
     struct clean_range range;
     struct clean *cleaning;
-    struct partition *p;
+    struct open_log *o;
 
     c->ticking = false;
-    p = choose(c, &range);
-    if (!p) {
+    o = choose(c, &range);
+    if (!o) {
         cleaner_tick_soon(c);
         return;
     }
-    c->busy = p;
+    c->busy = o;
     c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
-    cleaning = clean_new(p->log, &range, map_bytes(c->ps->disk), io_wall_ms(c->ps->io));
+    cleaning = clean_new(o->log, &range, map_bytes(c->store->disk), io_wall_ms(c->store->io));
     clean_tune(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor), step_bytes(config));
     clean_task_start(&c->task, cleaning);
 }
@@ -168,14 +170,17 @@ static void task_done(struct clean_task *t, enum err err)
         struct cleaned *row = row_of(c, SLICE(name));
         if (!err) {
             row->offset = t->reached;
-            c->ps->moved = true;
+            store_offsets_changed(c->store);
         } else if (err != E_CANCELED) {
             row->broken = err != E_FULL;
-            TRACE(c->ps->io, log_not_cleaned, name, err_text(err));
+            TRACE(c->store->io, log_not_cleaned, name, err_text(err));
         }
     }
     c->busy = NULL;
-    cleaner_tick_soon(c);
+    if (c->stopped)
+        loop_return(c->stopped);
+    else
+        cleaner_tick_soon(c);
 }
 
 static void task_end(struct cleaner *c)
@@ -185,47 +190,41 @@ static void task_end(struct cleaner *c)
     clean_task_stop(&c->task);
 }
 
-void cleaner_forget(struct partitions *ps, const struct stored_partition *r)
+void cleaner_forget(struct cleaner *c, const struct stored_partition *s)
 {
-    struct cleaner *c = ps->cleaner;
-
-    if (c->busy && c->busy == r->loaded)
+    if (c->busy && c->busy == s->open)
         task_end(c);
-    heap_free(ps->heap, map_remove(&c->rows, r->name));
+    heap_free(c->store->heap, map_remove(&c->rows, s->name));
 }
 
-void cleaner_checkpoint(const struct cleaner *c, int dir, struct checkpoint *cleaned)
+void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *cleaned)
 {
     map_each (struct cleaned, row, &c->rows) {
-        const struct stored_partition *r = map_get(&c->ps->stored, row->name);
-        enum log_dir_kind kind;
-        struct slice topic;
-        int32_t index;
-        if (r && r->dir == dir && row->offset >= 0 &&
-            log_dir_parse((const char *)r->name.p, &kind, &topic, &index))
-            checkpoint_set(cleaned, topic, index, row->offset);
+        const struct stored_partition *s = map_get(&c->store->partitions, row->name);
+
+        if (s && s->dir == dir && row->offset >= 0)
+            checkpoint_set(cleaned, s->topic, s->index, row->offset);
     }
 }
 
-void cleaner_stop(struct cleaner *c)
+void cleaner_stop(struct cleaner *c, struct msg *call)
 {
-    c->stopped = true;
+    c->stopping = true;
     timer_stop(&c->timer);
     if (c->busy)
         task_end(c);
-}
-
-bool cleaner_stopped(const struct cleaner *c)
-{
-    return c->stopped && !c->busy && !c->ending;
+    if (c->ending)
+        c->stopped = call;
+    else
+        loop_return(call);
 }
 
 void cleaner_drop(struct cleaner *c)
 {
     map_each (struct cleaned, row, &c->rows) {
         map_remove(&c->rows, row->name);
-        heap_free(c->ps->heap, row);
+        heap_free(c->store->heap, row);
     }
     map_drop(&c->rows);
-    heap_free(c->ps->heap, c);
+    heap_free(c->store->heap, c);
 }

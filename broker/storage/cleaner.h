@@ -1,19 +1,22 @@
-/* Compacts the partitions of one DISK loop, one log at a time. Every log.cleaner.backoff.ms it looks for logs
- * that are due, and cleans the dirtiest.
- * Loop:   the partitions' own. No timer runs before the loop has a compacted partition.
+/* Compacts the logs of one DISK loop, one at a time. Every log.cleaner.backoff.ms it looks for logs that are due, and cleans the
+ * dirtiest.
+ * Loop:   the store's. No timer runs before the loop has a compacted partition.
  * Memory: the map of one cleaning: this loop's share of log.cleaner.dedupe.buffer.size. */
 #pragma once
-#include "broker/replica/partitions.h"
+#include "broker/storage/store.h"
+#include "log/checkpoint.h"
 
-struct cleaner *cleaner_new(struct partitions *ps);
+struct cleaner;
+struct stored_partition;
+
+struct cleaner *cleaner_new(struct store *st);
+void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset); /* from the checkpoint */
 void cleaner_run(struct cleaner *c);
-/* The partition was loaded, got other settings, or lost the end of its log. It may be a compacted one. */
-void cleaner_met(struct partitions *ps, struct partition *p);
-/* The partition is about to be deleted: a cleaning of it ends now. */
-void cleaner_forget(struct partitions *ps, const struct stored_partition *r);
+/* The log was opened, got other settings, or was truncated. It may be a compacted one. */
+void cleaner_check(struct cleaner *c, const struct open_log *o);
+/* The partition's log is about to be deleted: a cleaning of it ends now. */
+void cleaner_forget(struct cleaner *c, const struct stored_partition *s);
 /* Adds the rows for one directory's cleaner-offset-checkpoint. */
-void cleaner_checkpoint(const struct cleaner *c, int dir, struct checkpoint *cleaned);
-void cleaner_found(struct cleaner *c, struct slice name, int64_t offset); /* a row that the start has read */
-void cleaner_stop(struct cleaner *c);
-bool cleaner_stopped(const struct cleaner *c);
+void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *cleaned);
+void cleaner_stop(struct cleaner *c, struct msg *call);
 void cleaner_drop(struct cleaner *c);

@@ -1,21 +1,34 @@
-#include "broker/storage/directory_moves.h"
-#include "broker/replica/partitions_internal.h"
+#include "broker/node/reports.h"
+#include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
 #include "log/whole_file.h"
 
 enum {
+    MOVE_BYTES = 1 << 20,
     RETRY_MS = 1000, /* after an error, such as a full disk */
     SYNC_BYTES = 16 << 20
 };
 
+/* The copy of a replica in its new directory. */
+struct directory_move {
+    struct list link; /* of all moves of the loop */
+    struct open_log *source;
+    struct log *log;
+    int dir;
+    uint32_t cuts;     /* log_cuts() of the replica when the copy was last compared with it */
+    int64_t unsynced;  /* bytes */
+    char *placeholder; /* its path; NULL: there is none yet */
+};
+
 struct directory_moves {
-    struct partitions *ps;
+    struct store *store;
     struct list all; /* struct directory_move */
     struct list found;
     struct msg step;
     bool stepping; /* `step` is on its way */
     struct timer timer;
-    bool stopped;
+    bool stopping;
+    struct msg *stopped;
 };
 
 /* An unfinished copy that was there when the broker started. */
@@ -27,18 +40,23 @@ struct found_copy {
 
 static void step_run(struct msg *msg);
 
+static const char *dir_path(const struct store *st, int dir)
+{
+    return st->dirs[dir].log_dir->path;
+}
+
 static void step_soon(struct directory_moves *m)
 {
-    if (m->stepping || m->stopped || list_empty(&m->all))
+    if (m->stepping || m->stopping || list_empty(&m->all))
         return;
     timer_stop(&m->timer);
     m->stepping = true;
-    loop_post(m->ps->disk->loop, &m->step, step_run);
+    loop_post(m->store->disk->loop, &m->step, step_run);
 }
 
 static void step_after(struct directory_moves *m, int64_t ns)
 {
-    timer_set(m->ps->disk->loop, &m->timer, loop_now(m->ps->disk->loop) + ns);
+    timer_set(m->store->disk->loop, &m->timer, loop_now(m->store->disk->loop) + ns);
 }
 
 static void timer_fired(struct timer *t)
@@ -47,43 +65,43 @@ static void timer_fired(struct timer *t)
 }
 
 /* Ends a move whose log was closed, deleted or abandoned. */
-static void move_free(struct partitions *ps, struct directory_move *m)
+static void move_free(struct store *st, struct directory_move *m)
 {
-    m->partition->move = NULL;
+    m->source->move = NULL;
     list_remove(&m->link);
-    heap_free(ps->heap, m->placeholder);
-    heap_free(ps->heap, m);
+    heap_free(st->heap, m->placeholder);
+    heap_free(st->heap, m);
 }
 
 /* Makes the -future directories in log.dirs[dir] durable. */
-static enum err names_sync(struct partitions *ps, int dir)
+static enum err names_sync(struct store *st, int dir)
 {
-    enum err err = dir_sync(ps->io, ps->dirs[dir]->path);
+    enum err err = dir_sync(st->io, dir_path(st, dir));
 
     if (!err || err == E_FULL || err == E_FILES)
         return err;
-    log_dir_fail(ps->env, ps->dirs[dir], err, "moving a replica");
+    log_dir_fail(st->env, st->dirs[dir].log_dir, err, "moving a replica");
     return E_KAFKA_STORAGE_ERROR;
 }
 
-static void placeholder_remove(struct partitions *ps, const struct directory_move *m)
+static void placeholder_remove(struct store *st, const struct directory_move *m)
 {
     if (m->placeholder)
-        (void)path_remove(ps->io, m->placeholder); /* if this fails, the next start finds it */
+        (void)path_remove(st->io, m->placeholder); /* if this fails, the next start finds it */
 }
 
 /* ---- one piece ---- */
 
-static enum err restart(struct partitions *ps, struct directory_move *m)
+static enum err restart(struct store *st, struct directory_move *m)
 {
-    return log_restart_at(m->log, log_start(m->partition->log), io_wall_ms(ps->io));
+    return log_restart_at(m->log, log_start(m->source->log), io_wall_ms(st->io));
 }
 
 /* Truncates the copy to the part that the replica still has. Both logs are equal up
  * to the first offset at which the records of a common epoch end in one of them. */
-static enum err copy_compare(struct partitions *ps, struct directory_move *m)
+static enum err copy_compare(struct store *st, struct directory_move *m)
 {
-    const struct log *log = m->partition->log;
+    const struct log *log = m->source->log;
 
     m->cuts = log_cuts(log);
     while (log_end(m->log) > log_start(m->log)) {
@@ -95,7 +113,7 @@ static enum err copy_compare(struct partitions *ps, struct directory_move *m)
         if (there.epoch == epoch && there.end >= log_end(m->log))
             return E_OK;
         if (epoch < 0 || there.epoch < 0 || to <= log_start(m->log))
-            return restart(ps, m);
+            return restart(st, m);
         err = log_truncate(m->log, to);
         if (err || there.epoch == epoch)
             return err;
@@ -106,7 +124,7 @@ static enum err copy_compare(struct partitions *ps, struct directory_move *m)
 /* Reads the replica's records from the copy's end on. Nothing is read if the offsets up to the log's end have no records any more. */
 static enum err piece_read(struct directory_move *m, int64_t max, struct bytes *bytes)
 {
-    struct log *log = m->partition->log;
+    struct log *log = m->source->log;
     struct log_limits limits = {.up_to = log_end(log), .max_bytes = (size_t)max, .min_one = true};
     struct log_range range;
     size_t got = 0;
@@ -119,19 +137,19 @@ static enum err piece_read(struct directory_move *m, int64_t max, struct bytes *
     return err;
 }
 
-static enum err piece_copy(struct partitions *ps, struct directory_move *m)
+static enum err piece_copy(struct store *st, struct directory_move *m)
 {
-    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(ps->io)};
+    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(st->io)};
     struct throttle_rate rate =
-        throttle_rate(ps->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
+        throttle_rate(st->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
     struct bytes bytes;
     enum err err;
 
-    bytes_init(&bytes, ps->heap);
+    bytes_init(&bytes, st->heap);
     /* A throttled move copies small pieces, so that the load on the disks is even. */
     err = piece_read(m, rate.bytes / 4 < MOVE_BYTES ? rate.bytes / 4 : MOVE_BYTES, &bytes);
     if (!err && bytes.len == 0)
-        return log_skip_to(m->log, log_end(m->partition->log), a.now_ms);
+        return log_skip_to(m->log, log_end(m->source->log), a.now_ms);
     if (!err) {
         a.bytes = batches_whole(bytes_slice(&bytes));
         err = log_begin_with(m->log, a.bytes, a.now_ms);
@@ -139,8 +157,8 @@ static enum err piece_copy(struct partitions *ps, struct directory_move *m)
     if (!err) {
         err = log_append(m->log, &a);
         m->unsynced += (int64_t)a.bytes.len;
-        throttle_add(&ps->disk->node->throttles->directories, &rate, (int64_t)a.bytes.len,
-                     loop_now(ps->disk->loop));
+        throttle_add(&st->disk->node->throttles->directories, &rate, (int64_t)a.bytes.len,
+                     loop_now(st->disk->loop));
     }
     bytes_drop(&bytes);
     if (!err && m->unsynced >= SYNC_BYTES) {
@@ -152,53 +170,47 @@ static enum err piece_copy(struct partitions *ps, struct directory_move *m)
 
 /* ---- the exchange ---- */
 
-static enum err placeholder_make(struct partitions *ps, struct directory_move *m)
+static enum err placeholder_make(struct store *st, struct directory_move *m)
 {
     enum err err;
 
     if (!m->placeholder) {
-        char *name = log_dir_name(ps->io, log_name(m->partition->log), "-future");
+        char *name = log_dir_name(st->io, log_name(m->source->log), "-future");
 
-        m->placeholder = path_join(ps->heap, ps->dirs[m->dir]->path, name);
-        heap_free(ps->heap, name);
+        m->placeholder = path_join(st->heap, dir_path(st, m->dir), name);
+        heap_free(st->heap, name);
     }
-    err = dir_make(ps->io, m->placeholder);
-    return err && err != E_EXISTS ? err : names_sync(ps, m->dir);
+    err = dir_make(st->io, m->placeholder);
+    return err && err != E_EXISTS ? err : names_sync(st, m->dir);
 }
 
 /* The copy is complete and replaces the replica's log. */
-static enum err move_finish(struct partitions *ps, struct directory_move *m)
+static enum err move_finish(struct store *st, struct directory_move *m)
 {
-    struct partition *p = m->partition;
-    struct stored_partition *r = stored_of(ps, p);
-    struct log *old = p->log;
+    struct open_log *o = m->source;
+    struct log *old = o->log;
+    const char *name = (const char *)o->stored->name.p;
     enum err err = log_start_set(m->log, log_start(old), log_start(old));
 
     if (!err)
         err = log_sync(&m->log, 1, LOG_SYNC_ALL);
     if (!err)
-        err = placeholder_make(ps, m);
+        err = placeholder_make(st, m);
     if (!err)
-        err = log_rename(m->log, log_name(old));
+        err = log_rename(m->log, name);
     if (err)
         return err;
-    cleaner_forget(ps, r);
-    p->log = m->log;
-    stored_take(ps, r);
-    r->dir = m->dir;
-    r->recovery_point = INT64_MAX; /* that directory's checkpoint may have one of an earlier copy */
-    stored_put(ps, r);
-    TRACE(ps->io, replica_moved, log_name(p->log), ps->dirs[m->dir]->path);
-    err = log_delete(old, io_wall_ms(ps->io));
-    placeholder_remove(ps, m);
-    move_free(ps, m);
+    store_replace_log(st, o, m->log, m->dir);
+    TRACE(st->io, replica_moved, name, dir_path(st, m->dir));
+    err = log_delete(old, io_wall_ms(st->io));
     if (err)
-        TRACE(ps->io, partition_not_deleted, (int)r->name.len, (const char *)r->name.p, err_text(err));
-    report_directory_chosen(ps->disk->node->directory_reports, &p->topic_id, p->index, &ps->dir_ids[r->dir]);
-    ps->moved = true;
-    maintenance_files(ps);
-    cleaner_met(ps, p);
-    partition_advance(ps, p);
+        TRACE(st->io, partition_not_deleted, (int)strlen(name), name, err_text(err));
+    placeholder_remove(st, m);
+    move_free(st, m);
+    report_directory_chosen(st->disk->node, (struct partition_id){o->topic_id, o->stored->index},
+                            store_dir_id(st, o));
+    maintenance_files_renamed(st->maintenance);
+    st->ops->log_synced(st->disk, o->user);
     return E_OK;
 }
 
@@ -207,46 +219,48 @@ static enum err move_finish(struct partitions *ps, struct directory_move *m)
 /* If the disk is full, the move is tried again later. After any other error, the replica stays in its directory. */
 static void move_failed(struct directory_moves *all, struct directory_move *m, enum err err)
 {
-    struct partitions *ps = all->ps;
+    struct store *st = all->store;
 
     if (err == E_FULL) {
         step_after(all, RETRY_MS * NS_PER_MS);
         return;
     }
-    TRACE(ps->io, replica_not_moved, log_name(m->partition->log), ps->dirs[m->dir]->path, err_text(err));
-    directory_move_cancel(ps, m->partition);
+    TRACE(st->io, replica_not_moved, log_name(m->source->log), dir_path(st, m->dir), err_text(err));
+    directory_move_cancel(st->moves, m->source);
 }
 
-static enum err move_step(struct partitions *ps, struct directory_move *m)
+static enum err move_step(struct store *st, struct directory_move *m)
 {
-    struct log *log = m->partition->log;
+    struct log *log = m->source->log;
     enum err err = E_OK;
 
     if (log_directory(log)->offline || log_directory(m->log)->offline)
         return E_KAFKA_STORAGE_ERROR;
     if (m->cuts != log_cuts(log))
-        err = copy_compare(ps, m);
+        err = copy_compare(st, m);
     if (!err && log_end(m->log) < log_start(log))
-        err = restart(ps, m);
+        err = restart(st, m);
     if (!err && log_end(m->log) < log_end(log))
-        err = piece_copy(ps, m);
+        err = piece_copy(st, m);
     if (!err && log_end(m->log) >= log_end(log))
-        err = move_finish(ps, m);
+        err = move_finish(st, m);
     return err;
 }
 
 static void step_run(struct msg *msg)
 {
     struct directory_moves *all = container_of(msg, struct directory_moves, step);
-    struct partitions *ps = all->ps;
+    struct store *st = all->store;
     struct throttle_rate rate =
-        throttle_rate(ps->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
-    int64_t wait = throttle_wait(&ps->disk->node->throttles->directories, &rate, loop_now(ps->disk->loop));
+        throttle_rate(st->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
+    int64_t wait = throttle_wait(&st->disk->node->throttles->directories, &rate, loop_now(st->disk->loop));
     struct directory_move *m = list_first(&all->all, struct directory_move, link);
     enum err err;
 
     all->stepping = false;
-    if (all->stopped || !m)
+    if (all->stopped)
+        loop_return(all->stopped);
+    if (all->stopping || !m)
         return;
     if (wait > 0) { /* at most RETRY_MS, because the rate may be raised meanwhile */
         step_after(all, wait < RETRY_MS * NS_PER_MS ? wait : RETRY_MS * NS_PER_MS);
@@ -254,64 +268,92 @@ static void step_run(struct msg *msg)
     }
     list_remove(&m->link); /* moves take turns */
     list_add(&all->all, &m->link);
-    err = move_step(ps, m);
+    err = move_step(st, m);
     if (err)
         move_failed(all, m, err);
     if (err != E_FULL)
         step_soon(all);
 }
 
-/* ---- begin and end ---- */
+/* ---- a move begins ---- */
 
-static enum err move_open(struct partitions *ps, struct partition *p, int dir, const char *name)
+static enum err move_open(struct store *st, struct open_log *o, int dir, const char *name)
 {
     struct log_start from = {.new_copy = true, .start = -1, .past = {.clean = true, .same_boot = true}};
     struct directory_move *m;
     struct log *log;
-    enum err err = log_open(ps->env, ps->dirs[dir], name, &p->topic_id, log_settings(p->log), &from, &log);
+    enum err err =
+        log_open(st->env, st->dirs[dir].log_dir, name, &o->topic_id, log_settings(o->log), &from, &log);
 
     if (err)
         return err;
-    m = heap_alloc(ps->heap, sizeof(*m));
-    *m = (struct directory_move){.partition = p, .log = log, .dir = dir, .cuts = log_cuts(p->log) - 1};
-    p->move = m;
-    list_add(&ps->moves->all, &m->link);
-    step_soon(ps->moves);
+    m = heap_alloc(st->heap, sizeof(*m));
+    *m = (struct directory_move){.source = o, .log = log, .dir = dir, .cuts = log_cuts(o->log) - 1};
+    o->move = m;
+    list_add(&st->moves->all, &m->link);
+    step_soon(st->moves);
     return E_OK;
 }
 
-enum err directory_move_begin(struct partitions *ps, struct partition *p, int dir)
+static enum err move_begin(struct store *st, struct open_log *o, int dir)
 {
     char *name;
     enum err err;
 
-    if (ps->dirs[dir]->offline)
+    if (store_dir_is_offline(st, dir))
         return E_KAFKA_STORAGE_ERROR;
-    if (p->move && p->move->dir == dir)
+    if (o->move && o->move->dir == dir)
         return E_OK;
-    directory_move_cancel(ps, p);
-    if (stored_of(ps, p)->dir == dir)
+    directory_move_cancel(st->moves, o);
+    if (o->stored->dir == dir)
         return E_OK;
-    name = log_dir_name(ps->io, log_name(p->log), "-future");
-    err = move_open(ps, p, dir, name);
-    heap_free(ps->heap, name);
+    name = log_dir_name(st->io, log_name(o->log), "-future");
+    err = move_open(st, o, dir, name);
+    heap_free(st->heap, name);
     if (!err)
-        err = log_skip_to(p->move->log, log_end(p->move->log),
-                          io_wall_ms(ps->io)); /* creates the copy's directory */
+        err = log_skip_to(o->move->log, log_end(o->move->log),
+                          io_wall_ms(st->io)); /* creates the copy's directory */
     if (!err)
-        err = names_sync(ps, dir);
+        err = names_sync(st, dir);
     if (err)
-        directory_move_cancel(ps, p);
+        directory_move_cancel(st->moves, o);
     return err;
 }
 
-void directory_move_found(struct partitions *ps, int dir, const char *name)
+enum err directory_move_request(struct store *st, const struct partition_id *id, int dir)
 {
-    struct found_copy *f = heap_alloc(ps->heap, sizeof(*f) + strlen(name) + 1);
+    const struct image_topic *topic = image_topic_by_id(st->disk->image, id->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
+    const struct stored_partition *s;
+    struct open_log *o;
+    bool is_replica;
+
+    if (!ip)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    if (store_dir_is_offline(st, dir))
+        return E_KAFKA_STORAGE_ERROR;
+    is_replica = ids_has(partition_replicas(ip), st->disk->node->id);
+    s = is_replica ? store_place(st, topic, id->index) : NULL;
+    /* A move out of a cordoned directory can be cancelled: the replica stays there. */
+    if (config_is_cordoned(st->disk->config, dir) && !(s && s->dir == dir && s->open && s->open->move))
+        return E_INVALID_REPLICA_ASSIGNMENT;
+    if (!is_replica) {
+        store_place_in(st, topic, id->index, dir);
+        return E_REPLICA_NOT_AVAILABLE;
+    }
+    o = s ? store_load(st, s) : NULL;
+    return o ? move_begin(st, o, dir) : E_KAFKA_STORAGE_ERROR;
+}
+
+/* ---- copies that the last process left ---- */
+
+void directory_move_found(struct directory_moves *all, int dir, const char *name)
+{
+    struct found_copy *f = heap_alloc(all->store->heap, sizeof(*f) + strlen(name) + 1);
 
     f->dir = dir;
     memcpy(f->name, name, strlen(name) + 1);
-    list_add(&ps->moves->found, &f->link);
+    list_add(&all->found, &f->link);
 }
 
 static struct slice found_replica(const struct found_copy *f)
@@ -319,20 +361,22 @@ static struct slice found_replica(const struct found_copy *f)
     return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
 }
 
-bool directory_move_take_back(struct partitions *ps, int dir, const char *name)
+bool directory_move_take_back(struct directory_moves *all, int dir, const char *name)
 {
-    list_each (it, &ps->moves->found) {
+    struct store *st = all->store;
+
+    list_each (it, &all->found) {
         const struct found_copy *f = container_of(it, struct found_copy, link);
         char *from, *to;
         enum err err;
 
         if (f->dir != dir || !slice_eq(found_replica(f), SLICE(name)))
             continue;
-        from = path_join(ps->heap, ps->dirs[dir]->path, name);
-        to = path_join(ps->heap, ps->dirs[dir]->path, f->name);
-        err = path_move(ps->io, from, to); /* replaces only an empty directory: the placeholder */
-        heap_free(ps->heap, from);
-        heap_free(ps->heap, to);
+        from = path_join(st->heap, dir_path(st, dir), name);
+        to = path_join(st->heap, dir_path(st, dir), f->name);
+        err = path_move(st->io, from, to); /* replaces only an empty directory: the placeholder */
+        heap_free(st->heap, from);
+        heap_free(st->heap, to);
         if (!err)
             return true;
     }
@@ -340,36 +384,36 @@ bool directory_move_take_back(struct partitions *ps, int dir, const char *name)
 }
 
 /* After a crash, a copy may be damaged. The move starts over with a new copy, and only then is the old one removed. */
-static void found_start_over(struct partitions *ps, const struct found_copy *f, struct partition *p)
+static void found_start_over(struct store *st, const struct found_copy *f, struct open_log *o)
 {
-    const char *dir = ps->dirs[f->dir]->path;
-    char *path = path_join(ps->heap, dir, f->name);
-    enum err err = p && !p->move ? directory_move_begin(ps, p, f->dir) : E_OK;
+    const char *dir = dir_path(st, f->dir);
+    char *path = path_join(st->heap, dir, f->name);
+    enum err err = o && !o->move ? move_begin(st, o, f->dir) : E_OK;
 
     if (err)
-        TRACE(ps->io, replica_not_moved, log_name(p->log), dir, err_text(err));
-    err = path_remove(ps->io, path);
+        TRACE(st->io, replica_not_moved, log_name(o->log), dir, err_text(err));
+    err = path_remove(st->io, path);
     if (err)
-        TRACE(ps->io, leftover_stays, dir, f->name, err_text(err));
-    heap_free(ps->heap, path);
+        TRACE(st->io, leftover_stays, dir, f->name, err_text(err));
+    heap_free(st->heap, path);
 }
 
 /* Continues a move that the last process began. If the replica can't
  * be loaded, an intact copy stays: the replica's directory may come back. */
-static void found_resume(struct partitions *ps, const struct found_copy *f)
+static void found_resume(struct store *st, const struct found_copy *f)
 {
-    struct stored_partition *r = map_get(&ps->stored, found_replica(f));
-    struct partition *p = r && r->dir != f->dir ? partition_of_name(ps, r) : NULL;
+    const struct stored_partition *s = map_get(&st->partitions, found_replica(f));
+    struct open_log *o = s && s->dir != f->dir ? store_load(st, s) : NULL;
     enum err err = E_KAFKA_STORAGE_ERROR;
 
-    if (!ps->past[f->dir].clean) {
-        found_start_over(ps, f, p);
+    if (!st->dirs[f->dir].past.clean) {
+        found_start_over(st, f, o);
         return;
     }
-    if (p && !p->move)
-        err = move_open(ps, p, f->dir, f->name);
+    if (o && !o->move)
+        err = move_open(st, o, f->dir, f->name);
     if (err)
-        TRACE(ps->io, copy_not_resumed, ps->dirs[f->dir]->path, f->name, err_text(err));
+        TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(err));
 }
 
 void directory_moves_run(struct directory_moves *m)
@@ -378,29 +422,47 @@ void directory_moves_run(struct directory_moves *m)
         struct found_copy *f = list_first(&m->found, struct found_copy, link);
 
         list_remove(&f->link);
-        if (!m->stopped)
-            found_resume(m->ps, f);
-        heap_free(m->ps->heap, f);
+        if (!m->stopping)
+            found_resume(m->store, f);
+        heap_free(m->store->heap, f);
     }
 }
 
-void directory_move_cancel(struct partitions *ps, struct partition *p)
+/* ---- for the store ---- */
+
+void directory_move_cancel(struct directory_moves *all, struct open_log *o)
 {
-    struct directory_move *m = p->move;
+    struct store *st = all->store;
+    struct directory_move *m = o->move;
 
     if (!m)
         return;
-    (void)log_delete(m->log, io_wall_ms(ps->io)); /* if this fails, the next start finds the copy */
-    placeholder_remove(ps, m);
-    move_free(ps, m);
-    maintenance_files(ps);
+    (void)log_delete(m->log, io_wall_ms(st->io)); /* if this fails, the next start finds the copy */
+    placeholder_remove(st, m);
+    move_free(st, m);
+    maintenance_files_renamed(st->maintenance);
 }
 
-struct directory_moves *directory_moves_new(struct partitions *ps)
+void directory_move_configure(struct open_log *o, const struct log_config *config)
 {
-    struct directory_moves *m = heap_alloc(ps->heap, sizeof(*m));
+    if (o->move)
+        log_configure(o->move->log, config);
+}
 
-    m->ps = ps;
+void directory_move_describe(const struct open_log *o, struct replica_location *out)
+{
+    if (!o->move)
+        return;
+    out->future_dir = o->move->dir;
+    out->future_size = log_size(o->move->log);
+    out->future_lag = log_end(o->log) - log_end(o->move->log);
+}
+
+struct directory_moves *directory_moves_new(struct store *st)
+{
+    struct directory_moves *m = heap_alloc(st->heap, sizeof(*m));
+
+    m->store = st;
     list_init(&m->all);
     list_init(&m->found);
     list_init(&m->timer.link);
@@ -408,34 +470,37 @@ struct directory_moves *directory_moves_new(struct partitions *ps)
     return m;
 }
 
-bool directory_move_close(struct partitions *ps, struct partition *p)
+int directory_move_close(struct directory_moves *all, struct open_log *o)
 {
-    struct directory_move *m = p->move;
-    enum err err = log_sync(&m->log, 1, LOG_SYNC_ALL);
+    struct directory_move *m = o->move;
+    int unclean_dir;
+    enum err err;
 
+    if (!m)
+        return -1;
+    err = log_sync(&m->log, 1, LOG_SYNC_ALL);
     if (err)
         log_abandon(m->log);
     else
         err = log_close(m->log);
     /* A placeholder is left if the disk was full. The next start sorts that out as it does after a crash. */
-    bool clean = !err && !m->placeholder;
-    move_free(ps, m);
-    return clean;
+    unclean_dir = err || m->placeholder ? m->dir : -1;
+    move_free(all->store, m);
+    return unclean_dir;
 }
 
-void directory_moves_stop(struct directory_moves *m)
+void directory_moves_stop(struct directory_moves *all, struct msg *call)
 {
-    m->stopped = true;
-    timer_stop(&m->timer);
-}
-
-bool directory_moves_stopped(const struct directory_moves *m)
-{
-    return !m->stepping;
+    all->stopping = true;
+    timer_stop(&all->timer);
+    if (all->stepping)
+        all->stopped = call;
+    else
+        loop_return(call);
 }
 
 void directory_moves_drop(struct directory_moves *m)
 {
     directory_moves_run(m);
-    heap_free(m->ps->heap, m);
+    heap_free(m->store->heap, m);
 }

@@ -15,38 +15,29 @@
  *         From before the response until the old log is deleted, <new> durably has a -future directory of the replica. It is
  *         the only record of the move. While the copy takes its final name, an empty one stands in for it: the placeholder. */
 #pragma once
-#include "broker/replica/partitions.h"
+#include "broker/storage/store.h"
 
-enum { MOVE_BYTES = 1 << 20 };
+/* Begins to move a replica to log.dirs[dir], and cancels an earlier move of it. If the replica is already there, it only cancels.
+ * E_REPLICA_NOT_AVAILABLE: this broker doesn't have the replica; if it gets it, it will create it in that directory.
+ * E_INVALID_REPLICA_ASSIGNMENT (the directory is cordoned), E_UNKNOWN_TOPIC_OR_PARTITION, E_KAFKA_STORAGE_ERROR */
+enum err directory_move_request(struct store *st, const struct partition_id *id, int dir);
+
+/* ---- for storage/ ---- */
 
 struct directory_moves;
-
-/* The copy of a replica in its new directory. */
-struct directory_move {
-    struct list link; /* of all moves of the loop */
-    struct partition *partition;
-    struct log *log;
-    int dir;
-    uint32_t cuts;     /* log_cuts() of the replica when the copy was last compared with it */
-    int64_t unsynced;  /* bytes */
-    char *placeholder; /* its path; NULL: there is none yet */
-};
-
-struct directory_moves *directory_moves_new(struct partitions *ps);
-/* Begins to move a loaded replica to log.dirs[dir], and cancels an earlier move of it. If the replica is already there,
- * it only cancels. E_KAFKA_STORAGE_ERROR: the directory is offline. */
-enum err directory_move_begin(struct partitions *ps, struct partition *p, int dir);
+struct directory_moves *directory_moves_new(struct store *st);
 /* Called at the start of the broker for each unfinished copy in a log directory. `name` is copied. */
-void directory_move_found(struct partitions *ps, int dir, const char *name);
+void directory_move_found(struct directory_moves *all, int dir, const char *name);
 /* Called at the start for a second log of a replica. Returns true if a crash kept it from replacing the first one. It is an
  * unfinished copy again then. */
-bool directory_move_take_back(struct partitions *ps, int dir, const char *name);
-void directory_moves_run(struct directory_moves *m); /* continues the moves that were found */
-/* Ends the partition's move, if there is one, and deletes the copy. */
-void directory_move_cancel(struct partitions *ps, struct partition *p);
-/* Closes the copy and keeps it for the next start. Returns false
- * if it couldn't: then its directory wasn't closed cleanly. */
-bool directory_move_close(struct partitions *ps, struct partition *p);
-void directory_moves_stop(struct directory_moves *m);
-bool directory_moves_stopped(const struct directory_moves *m); /* true: no step is in progress */
-void directory_moves_drop(struct directory_moves *m);
+bool directory_move_take_back(struct directory_moves *all, int dir, const char *name);
+void directory_moves_run(struct directory_moves *all); /* continues the moves that were found */
+void directory_moves_stop(struct directory_moves *all, struct msg *call);
+void directory_moves_drop(struct directory_moves *all);
+
+/* These do nothing if the log isn't being moved. */
+void directory_move_configure(struct open_log *o, const struct log_config *config);
+void directory_move_describe(const struct open_log *o, struct replica_location *out);
+void directory_move_cancel(struct directory_moves *all, struct open_log *o); /* deletes the copy */
+/* Closes the copy and keeps it for the next start. Returns its directory if that isn't clean now, else -1. */
+int directory_move_close(struct directory_moves *all, struct open_log *o);

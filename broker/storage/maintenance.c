@@ -1,268 +1,305 @@
-#include "broker/storage/maintenance.h"
-#include "base/check.h"
-#include "base/trace.h"
+#include "broker/storage/store_internal.h"
 
-enum { STEP_NS = 5 * NS_PER_MS };
-
-struct maintenance {
-    struct partitions *ps;
-    struct timer timer;
-    int64_t due;           /* loop time that the timer is set to; INT64_MAX: not set */
-    struct list to_flush;  /* partitions whose flush.ms runs */
-    int64_t flush_due;     /* loop time; INT64_MAX: there are none */
-    struct list to_retain; /* partitions with more segments to delete */
-    int64_t retain_due;
-    int64_t files_due;
-    struct msg step; /* continues the walk over all partitions */
-    bool stepping;
-    bool stopped;
-    void (*recovered)(void *arg);
-    void *arg;
-    uint32_t at; /* the walk's position in ps->stored */
+enum {
+    STEP_NS = 5 * NS_PER_MS,
+    STEP_PARTITIONS = 50,
+    FIRST_RETENTION_MS = 30000 /* Kafka's initial delay */
 };
 
-static void timer_for(struct maintenance *u, int64_t due)
+/* All times are loop times. INT64_MAX: nothing is due. */
+struct maintenance {
+    struct store *store;
+    struct loop *loop;
+    struct timer timer;
+    int64_t timer_due;
+    struct list to_flush; /* logs whose flush.ms runs */
+    int64_t flush_due;
+    struct list to_retain; /* logs with more segments to delete */
+    int64_t retention_due;
+    int64_t files_due;
+    /* A walk over all partitions, for retention or for the scan after a power cut. */
+    const struct walk *walk; /* NULL: none is under way */
+    struct msg step;
+    uint32_t at;
+    _Atomic int *unscanned; /* of all loops … */
+    int unscanned_here;     /* … and of this one. Partitions may come and go, so it is an estimate */
+    void (*scanned)(struct store *st);
+    bool stopping;
+    struct msg *stopped;
+};
+
+struct walk {
+    void (*each)(struct maintenance *m, const struct stored_partition *s);
+    void (*end)(struct maintenance *m);
+};
+
+static void timer_set_by(struct maintenance *m, int64_t due)
 {
-    if (u->stopped || due >= u->due)
+    if (m->stopping || due >= m->timer_due)
         return;
-    u->due = due;
-    timer_set(u->ps->disk->loop, &u->timer, due);
+    m->timer_due = due;
+    timer_set(m->loop, &m->timer, due);
 }
 
-static int64_t ms_from_now(const struct maintenance *u, int64_t ms)
+static int64_t ms_from_now(const struct maintenance *m, int64_t ms)
 {
-    return loop_now(u->ps->disk->loop) +
-           (ms < INT64_MAX / NS_PER_MS / 2 ? ms : INT64_MAX / NS_PER_MS / 2) * NS_PER_MS;
+    const int64_t most = INT64_MAX / NS_PER_MS / 2;
+
+    return loop_now(m->loop) + (ms < most ? ms : most) * NS_PER_MS;
+}
+
+void maintenance_add(struct open_log *o)
+{
+    list_init(&o->maintenance.to_flush);
+    list_init(&o->maintenance.to_retain);
+}
+
+void maintenance_forget(struct open_log *o)
+{
+    list_remove(&o->maintenance.to_flush);
+    list_remove(&o->maintenance.to_retain);
+}
+
+void maintenance_files_renamed(struct maintenance *m)
+{
+    m->files_due = loop_now(m->loop);
+    timer_set_by(m, m->files_due);
 }
 
 /* ---- flush.ms ---- */
 
-static void flush_later(struct maintenance *u, struct partition *p)
+static void flush_later(struct maintenance *m, struct open_log *o)
 {
-    int64_t due = log_sync_due(p->log), in = due - io_wall_ms(u->ps->io);
+    int64_t due = log_sync_due(o->log), in;
 
-    if (due == INT64_MAX || !list_empty(&p->to_flush))
+    if (due == INT64_MAX || !list_empty(&o->maintenance.to_flush))
         return;
-    list_add(&u->to_flush, &p->to_flush);
-    due = ms_from_now(u, in > 0 ? in : 0);
-    if (due < u->flush_due)
-        u->flush_due = due;
-    timer_for(u, due);
+    list_add(&m->to_flush, &o->maintenance.to_flush);
+    in = due - io_wall_ms(m->store->io);
+    due = ms_from_now(m, in > 0 ? in : 0);
+    if (due < m->flush_due)
+        m->flush_due = due;
+    timer_set_by(m, due);
 }
 
-void maintenance_appended(struct partitions *ps, struct partition *p)
+void maintenance_appended(struct maintenance *m, struct open_log *o)
 {
-    p->appended = true;
-    flush_later(ps->maintenance, p);
+    o->maintenance.appended = true;
+    flush_later(m, o);
 }
 
 /* Syncs logs whose flush.ms is over, with one flush. Those that it doesn't take are due in the next turn. */
-static void flush_round(struct maintenance *u)
+static void flush_due_logs(struct maintenance *m)
 {
-    int64_t now = io_wall_ms(u->ps->io);
-    struct partition *due[SYNC_MAX];
+    struct store *st = m->store;
+    int64_t now = io_wall_ms(st->io);
+    struct open_log *due[SYNC_MAX];
     struct log *logs[SYNC_MAX];
-    struct list round;
+    struct list waiting;
     int n = 0;
 
-    list_init(&round);
-    list_take(&round, &u->to_flush);
-    u->flush_due = INT64_MAX;
-    list_each_safe (it, &round) {
-        struct partition *p = container_of(it, struct partition, to_flush);
+    list_init(&waiting);
+    list_take(&waiting, &m->to_flush);
+    m->flush_due = INT64_MAX;
+    list_each_safe (it, &waiting) {
+        struct open_log *o = container_of(it, struct open_log, maintenance.to_flush);
 
         list_remove(it);
-        if (n == SYNC_MAX || log_sync_due(p->log) > now) {
-            flush_later(u, p);
+        if (n == SYNC_MAX || log_sync_due(o->log) > now) {
+            flush_later(m, o);
             continue;
         }
-        due[n] = p;
-        logs[n++] = p->log;
+        due[n] = o;
+        logs[n++] = o->log;
     }
     if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
-        TRACE(u->ps->io, sync_failed, n);
+        TRACE(st->io, sync_failed, n);
     for (int i = 0; i < n; i++)
-        partition_advance(u->ps, due[i]);
+        st->ops->log_synced(st->disk, due[i]->user);
+}
+
+/* ---- walking over all partitions ---- */
+
+static void walk_step(struct msg *msg)
+{
+    struct maintenance *m = container_of(msg, struct maintenance, step);
+    int64_t until = loop_spent(m->loop) + STEP_NS;
+    const struct walk *walk = m->walk;
+    const struct stored_partition *s = NULL;
+
+    if (m->stopping) {
+        m->walk = NULL;
+        loop_return(m->stopped);
+        return;
+    }
+    for (int i = 0; i < STEP_PARTITIONS && (s = map_next(&m->store->partitions, &m->at)); i++) {
+        walk->each(m, s);
+        if (loop_spent(m->loop) > until)
+            break;
+    }
+    if (s) {
+        loop_post(m->loop, msg, walk_step);
+        return;
+    }
+    m->walk = NULL;
+    walk->end(m);
+}
+
+static void walk_begin(struct maintenance *m, const struct walk *walk)
+{
+    ASSERT(!m->walk);
+    m->walk = walk;
+    m->at = 0;
+    loop_post(m->loop, &m->step, walk_step);
 }
 
 /* ---- retention ---- */
 
-enum err maintenance_retain(struct partitions *ps, struct partition *p)
+enum err maintenance_retain(struct maintenance *m, struct open_log *o)
 {
     int removed;
-    enum err err = log_retain(p->log, io_wall_ms(ps->io), p->rep.hw, &removed);
+    enum err err =
+        log_retain(o->log, io_wall_ms(m->store->io), m->store->ops->high_watermark(o->user), &removed);
 
-    list_remove(&p->to_retain);
+    list_remove(&o->maintenance.to_retain);
     if (removed == RETAIN_STEP)
-        list_add(&ps->maintenance->to_retain, &p->to_retain);
+        list_add(&m->to_retain, &o->maintenance.to_retain);
     if (removed > 0 || err)
-        maintenance_files(ps); /* which sets the timer for the next step, too */
+        maintenance_files_renamed(m); /* which sets the timer for the next step, too */
     return err;
 }
 
-static void retain_more(struct maintenance *u, struct partition *p)
+static void log_failure(const struct maintenance *m, const struct stored_partition *s, const char *why)
 {
-    enum err err = maintenance_retain(u->ps, p);
-
-    if (err)
-        TRACE(u->ps->io, retain_failed, (int)strlen(log_name(p->log)), log_name(p->log), err_text(err));
+    TRACE(m->store->io, retain_failed, (int)s->name.len, (const char *)s->name.p, why);
 }
 
-static void retain_one(struct maintenance *u, const struct stored_partition *r)
+static void retain_more(struct maintenance *m, struct open_log *o)
 {
-    struct partition *p = r->fresh && !r->loaded ? NULL : partition_of_name(u->ps, r);
+    enum err err = maintenance_retain(m, o);
+
+    if (err)
+        log_failure(m, o->stored, err_text(err));
+}
+
+static void retain_one(struct maintenance *m, const struct stored_partition *s)
+{
+    struct open_log *o = s->fresh ? NULL : store_load(m->store, s);
     enum err err;
 
-    if (!p)
+    if (!o)
         return;
-    err = maintenance_retain(u->ps, p);
+    err = maintenance_retain(m, o);
     if (!err) {
-        log_producers_expire(p->log, io_wall_ms(u->ps->io));
-        if (!p->appended)
-            err = log_rest(p->log);
+        log_producers_expire(o->log, io_wall_ms(m->store->io));
+        if (!o->maintenance.appended)
+            err = log_rest(o->log);
     }
-    p->appended = false;
+    o->maintenance.appended = false;
     if (err)
-        TRACE(u->ps->io, retain_failed, (int)r->name.len, (const char *)r->name.p, err_text(err));
+        log_failure(m, s, err_text(err));
 }
 
-/* One step of a walk over all partitions. Returns false if the walk has ended, or maintenance was stopped. */
-static bool walk_step(struct maintenance *u, msg_fn run,
-                      void (*each)(struct maintenance *, const struct stored_partition *))
+static void retention_ended(struct maintenance *m)
 {
-    int64_t until = loop_spent(u->ps->disk->loop) + STEP_NS;
-    const struct stored_partition *r = NULL;
+    m->retention_due = ms_from_now(m, config_int(m->store->disk->config, C_log_retention_check_interval_ms));
+    m->files_due = 0; /* files may be unused by now */
+    timer_set_by(m, loop_now(m->loop));
+}
 
-    u->stepping = false;
-    for (int i = 0; i < MAINTENANCE_STEP && !u->stopped && (r = map_next(&u->ps->stored, &u->at)); i++) {
-        each(u, r);
-        if (loop_spent(u->ps->disk->loop) > until)
-            break;
+static const struct walk RETENTION = {retain_one, retention_ended};
+
+/* ---- the scan after a power cut ---- */
+
+static void scan_one(struct maintenance *m, const struct stored_partition *s)
+{
+    struct open_log *o = store_load(m->store, s);
+
+    if (m->unscanned_here > 0) {
+        m->unscanned_here--;
+        atomic_fetch_sub(m->unscanned, 1);
     }
-    if (!r || u->stopped)
-        return false;
-    u->stepping = true;
-    loop_post(u->ps->disk->loop, &u->step, run);
-    return true;
+    if (o && log_rest(o->log) != E_OK)
+        log_failure(m, s, "its files could not be closed");
 }
 
-static void walk_begin(struct maintenance *u, msg_fn run)
+static void scan_ended(struct maintenance *m)
 {
-    ASSERT(!u->stepping);
-    u->at = 0;
-    u->stepping = true;
-    loop_post(u->ps->disk->loop, &u->step, run);
+    atomic_fetch_sub(m->unscanned, m->unscanned_here);
+    m->scanned(m->store);
+    timer_set_by(m, m->retention_due);
 }
 
-static void retain_step(struct msg *msg)
-{
-    struct maintenance *u = container_of(msg, struct maintenance, step);
+static const struct walk SCAN = {scan_one, scan_ended};
 
-    if (walk_step(u, retain_step, retain_one) || u->stopped)
-        return;
-    u->retain_due = ms_from_now(u, config_int(u->ps->disk->config, C_log_retention_check_interval_ms));
-    timer_for(u, u->retain_due);
-    u->files_due = 0; /* files may be unused by now */
-    timer_for(u, loop_now(u->ps->disk->loop));
+void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*scanned)(struct store *st))
+{
+    m->unscanned = unscanned;
+    m->scanned = scanned;
+    m->unscanned_here = (int)m->store->partitions.count;
+    atomic_fetch_add(unscanned, m->unscanned_here);
+    walk_begin(m, &SCAN);
 }
 
-static void maintenance_fire(struct timer *t)
-{
-    struct maintenance *u = container_of(t, struct maintenance, timer);
-    int64_t now = loop_now(u->ps->disk->loop);
+/* ---- the timer ---- */
 
-    u->due = INT64_MAX;
-    if (u->flush_due <= now)
-        flush_round(u);
-    if (!list_empty(&u->to_retain))
-        retain_more(u, list_first(&u->to_retain, struct partition, to_retain));
-    if (u->files_due <= now) {
-        int64_t wall = io_wall_ms(u->ps->io), next = log_env_due(u->ps->env, wall);
-        u->files_due = next == INT64_MAX ? INT64_MAX : ms_from_now(u, next > wall ? next - wall : 0);
+static void timer_fired(struct timer *t)
+{
+    struct maintenance *m = container_of(t, struct maintenance, timer);
+    int64_t now = loop_now(m->loop);
+
+    m->timer_due = INT64_MAX;
+    if (m->flush_due <= now)
+        flush_due_logs(m);
+    if (!list_empty(&m->to_retain))
+        retain_more(m, list_first(&m->to_retain, struct open_log, maintenance.to_retain));
+    if (m->files_due <= now) {
+        int64_t wall = io_wall_ms(m->store->io), next = log_env_due(m->store->env, wall);
+
+        m->files_due = next == INT64_MAX ? INT64_MAX : ms_from_now(m, next > wall ? next - wall : 0);
     }
-    if (u->retain_due <= now && !u->stepping) {
-        u->retain_due = INT64_MAX;
-        walk_begin(u, retain_step);
+    if (m->retention_due <= now && !m->walk) {
+        m->retention_due = INT64_MAX;
+        walk_begin(m, &RETENTION);
     }
-    timer_for(u, list_empty(&u->to_retain) ? u->flush_due : now);
-    timer_for(u, u->files_due);
-    timer_for(u, u->retain_due);
+    timer_set_by(m, list_empty(&m->to_retain) ? m->flush_due : now);
+    timer_set_by(m, m->files_due);
+    if (!m->walk) /* else the end of the walk sets it */
+        timer_set_by(m, m->retention_due);
 }
 
-struct maintenance *maintenance_new(struct partitions *ps)
+struct maintenance *maintenance_new(struct store *st)
 {
-    struct maintenance *u = heap_alloc(ps->heap, sizeof(*u));
+    struct maintenance *m = heap_alloc(st->heap, sizeof(*m));
 
-    u->ps = ps;
-    u->due = u->flush_due = u->retain_due = u->files_due = INT64_MAX;
-    list_init(&u->to_flush);
-    list_init(&u->to_retain);
-    list_init(&u->timer.link);
-    u->timer.fire = maintenance_fire;
-    return u;
+    m->store = st;
+    m->loop = st->disk->loop;
+    m->timer_due = m->flush_due = m->retention_due = m->files_due = INT64_MAX;
+    list_init(&m->to_flush);
+    list_init(&m->to_retain);
+    list_init(&m->timer.link);
+    m->timer.fire = timer_fired;
+    return m;
 }
 
-/* ---- recovery after a power cut: loading a partition scans it ---- */
-
-static void recover_one(struct maintenance *u, const struct stored_partition *r)
+void maintenance_run(struct maintenance *m)
 {
-    struct partition *p = partition_of_name(u->ps, r);
-
-    atomic_fetch_sub(&u->ps->disk->node->partitions_unscanned, 1);
-    if (p && log_rest(p->log) != E_OK)
-        TRACE(u->ps->io, retain_failed, (int)r->name.len, (const char *)r->name.p,
-              "its files could not be closed");
+    m->retention_due = ms_from_now(m, FIRST_RETENTION_MS);
+    maintenance_files_renamed(m); /* perhaps by the last process */
 }
 
-static void recover_step(struct msg *msg)
+void maintenance_stop(struct maintenance *m, struct msg *call)
 {
-    struct maintenance *u = container_of(msg, struct maintenance, step);
-
-    if (walk_step(u, recover_step, recover_one))
-        return;
-    if (!u->stopped)
-        u->recovered(u->arg);
-    if (u->retain_due != INT64_MAX)
-        timer_for(u, u->retain_due);
+    m->stopping = true;
+    timer_stop(&m->timer);
+    if (m->walk)
+        m->stopped = call;
+    else
+        loop_return(call);
 }
 
-void maintenance_recover(struct maintenance *u, void (*recovered)(void *arg), void *arg)
+void maintenance_drop(struct maintenance *m)
 {
-    u->recovered = recovered;
-    u->arg = arg;
-    atomic_fetch_add(&u->ps->disk->node->partitions_unscanned, (int)u->ps->stored.count);
-    walk_begin(u, recover_step);
-}
-
-void maintenance_run(struct maintenance *u)
-{
-    u->retain_due = ms_from_now(u, MAINTENANCE_FIRST_RETENTION_MS);
-    u->files_due = loop_now(u->ps->disk->loop);
-    timer_for(u, u->files_due);
-    timer_for(u, u->retain_due);
-}
-
-void maintenance_files(struct partitions *ps)
-{
-    struct maintenance *u = ps->maintenance;
-
-    u->files_due = loop_now(ps->disk->loop);
-    timer_for(u, u->files_due);
-}
-
-void maintenance_stop(struct maintenance *u)
-{
-    u->stopped = true;
-    timer_stop(&u->timer);
-}
-
-bool maintenance_stopped(const struct maintenance *u)
-{
-    return u->stopped && !u->stepping;
-}
-
-void maintenance_drop(struct maintenance *u)
-{
-    ASSERT(maintenance_stopped(u));
-    heap_free(u->ps->heap, u);
+    ASSERT(m->stopping && !m->walk);
+    heap_free(m->store->heap, m);
 }

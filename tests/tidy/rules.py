@@ -11,9 +11,18 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
           "quorum": ["base", "proto", "log", "metadata"], "broker": ["base", "proto", "log", "metadata", "quorum"],
           "tools": ["base", "proto", "log", "metadata", "quorum", "broker"],
           "tests": ["base", "proto", "log", "metadata", "quorum", "broker", "tools"]}
-# Inside broker/ a folder includes from itself and from those before it.
-BROKER_ORDER = ("config metrics node security net peer voters liveness controller registration storage replica step group "
-                "transaction coordinator monitor api server").split()
+# broker/ has two wings on one ground floor. A folder includes from itself and from those before it, but
+# neither wing includes the other.
+BROKER_PARTS = {
+    "ground floor": "config metrics node security net peer".split(),
+    "control plane": "voters liveness controller registration".split(),
+    "data plane": "storage replica step group transaction coordinator".split(),
+    "top floor": "monitor api server".split(),
+}
+BROKER_ORDER = [folder for folders in BROKER_PARTS.values() for folder in folders]
+BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for folder in folders}
+# Folders in which a struct's fields may be marked as one file's own.
+OWNED = ("quorum", "broker/replica", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
 TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata lab console".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
@@ -99,11 +108,16 @@ def check_broker_order(root, files):
             continue
         folder = p.split("/")[1]
         if folder not in BROKER_ORDER:
-            yield f"{p} lies in no folder of BROKER_ORDER"
+            yield f"{p} lies in no folder of BROKER_PARTS"
             continue
         for name in includes(root, p):
             to = name.split("/")[1] if name.startswith("broker/") else None
-            if to in BROKER_ORDER and BROKER_ORDER.index(to) > BROKER_ORDER.index(folder):
+            if to not in BROKER_ORDER:
+                continue
+            part, other = BROKER_PART_OF[folder], BROKER_PART_OF[to]
+            if {part, other} == {"control plane", "data plane"}:
+                yield f"{p} includes {name}: the {part} includes nothing of the {other}"
+            elif BROKER_ORDER.index(to) > BROKER_ORDER.index(folder):
                 yield f"{p} includes {name}: broker/{folder} stands below broker/{to}"
 
 
@@ -159,14 +173,15 @@ def check_node_calls(root, files):
 
 
 def check_owners(root, files):
-    """Only quorum/NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
-    folder = [p for p in sources(files) if p.startswith("quorum/")]
-    for header in folder:
+    """Only NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
+    for header in (p for p in sources(files) if os.path.dirname(p) in OWNED):
+        directory = os.path.dirname(header)
+        folder = [p for p in sources(files) if os.path.dirname(p) == directory]
         for module, section in re.findall(r"/\* ---- (\w+)\.c's own ---- \*/(.*?)\n};", read(root, header), re.S):
             names = "|".join(re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", re.sub(r"/\*.*?\*/", "", section, flags=re.S)))
             for p in folder:
                 used = re.findall(rf"(?:\.|->){module}(?:\.|->)({names})\b", read(root, p))
-                for name in sorted(set(used)) if p != f"quorum/{module}.c" else []:
+                for name in sorted(set(used)) if p != f"{directory}/{module}.c" else []:
                     yield f"{p} uses {name}, which belongs to {module}.c"
 
 

@@ -1,6 +1,6 @@
 /* `weir storage format`, also `weir format`: prepares the directories of a node, and names the first voters of the
  * quorum. */
-#include "broker/storage/initial_features.h"
+#include "broker/controller/initial_features.h"
 #include "log/dir.h"
 #include "metadata/features.h"
 #include "tools/cli/commands.h"

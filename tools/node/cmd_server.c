@@ -1,5 +1,6 @@
 /* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
  * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
+#include "broker/controller/initial_state.h"
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
 #include "broker/storage/log_dirs.h"
@@ -211,12 +212,16 @@ static void format_and_start(struct server *s)
 static void check(struct tool *t, const struct config *c, bool formats)
 {
     struct log_dirs log_dirs;
+    struct initial_state initial;
     enum err err = E_OK;
 
     if (!formats || storage_ready(t, c)) {
         err = log_dirs_open(&log_dirs, t->io, c);
-        if (!err)
+        if (!err) {
+            err = initial_state_read(t->io, log_dirs.metadata.path, &t->arena, &initial, log_dirs.why,
+                                     sizeof(log_dirs.why));
             log_dirs_drop(&log_dirs);
+        }
     }
     if (err && err != E_BUSY) {
         tool_fail(t, "%s (%s)", log_dirs.why, err_text(err));

@@ -1,5 +1,6 @@
 /* A partition takes the records of a transaction only if the transaction's coordinator knows that it has them. */
-#include "broker/replica/partitions.h"
+#include "broker/replica/partitions_internal.h"
+#include "broker/replica/verification.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"
@@ -124,11 +125,12 @@ static void disk_run(struct msg *msg)
     struct partition *p;
 
     a->topic = topic->id;
-    CHECK_OK(partition_find(disk->partitions, &topic->id, 0, &p));
+    CHECK_OK(partition_find(disk->partitions, &(struct partition_id){topic->id, 0}, &p));
     if (a->what == VERIFY)
         a->asks = partition_verify(disk->partitions, p, &a->wait);
     else
-        partition_verified(disk->partitions, &topic->id, 0, a->wait.question, a->answer);
+        partition_verified(disk->partitions, &(struct partition_id){topic->id, 0}, a->wait.question,
+                           a->answer);
     a->done = true;
 }
 
@@ -244,15 +246,16 @@ static void invent_producers(struct msg *msg)
 {
     struct at_partition *a = container_of(msg, struct at_partition, msg);
     struct partitions *ps = a->w->whole->node->disks->v[0]->partitions;
-    struct partition *p = partition_loaded(ps, &a->topic, 0);
+    struct partition *p = partition_loaded(ps, &(struct partition_id){a->topic, 0});
 
     for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
         struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
 
         CHECK(partition_verify(ps, p, &one.wait));
-        partition_verified(ps, &a->topic, 0, one.wait.question, E_INVALID_PRODUCER_ID_MAPPING);
+        partition_verified(ps, &(struct partition_id){a->topic, 0}, one.wait.question,
+                           E_INVALID_PRODUCER_ID_MAPPING);
     }
-    CHECK(ps->verifications_n <= VERIFICATIONS_MAX);
+    CHECK(verifications_count(ps) <= VERIFICATIONS_MAX);
     a->done = true;
 }
 
@@ -289,7 +292,7 @@ static void late_wait_begin(struct verification_wait *v, enum err err)
 {
     struct late_wait *l = container_of(v, struct late_wait, at.wait);
     struct disk_loop *disk = l->at.w->whole->node->disks->v[0];
-    struct partition *p = partition_loaded(disk->partitions, &l->at.topic, 0);
+    struct partition *p = partition_loaded(disk->partitions, &(struct partition_id){l->at.topic, 0});
 
     (void)err;
     CHECK(p != NULL);

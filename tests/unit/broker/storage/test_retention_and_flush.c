@@ -1,6 +1,6 @@
 /* Retention and flush.ms on a whole node, where they have much to do. */
 #include "base/trace.h"
-#include "broker/replica/partitions.h"
+#include "broker/replica/partitions_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { SEGMENTS = 5 * RETAIN_STEP };
@@ -128,7 +128,7 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
     CHECK_EQ(node_topic(w, "t", 3, NULL, 0), 0);
     for (int i = 0; i < 3; i++)
         CHECK_EQ(node_produce(w, "t", i, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
-    before = log_env_counters(ps->env)->reconfigurations;
+    before = log_env_counters(store_env(ps->store))->reconfigurations;
     in = node_in(w, 0, API_IncrementalAlterConfigs);
     PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
     in->resources.v[0].resource_type = CONFIG_TOPIC;
@@ -142,8 +142,8 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
     CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, -1, in))->responses.v[0].error_code,
              0);
     node_run(w, 100);
-    CHECK_EQ(log_env_counters(ps->env)->reconfigurations - before, 3);
+    CHECK_EQ(log_env_counters(store_env(ps->store))->reconfigurations - before, 3);
     map_each (struct partition, p, &ps->loaded)
-        CHECK(p->throttled_leader == (p->index == 1) && p->throttled_follower);
+        CHECK(p->throttled_leader == (p->id.index == 1) && p->throttled_follower);
     node_world_drop(w);
 }

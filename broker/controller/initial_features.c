@@ -1,4 +1,4 @@
-#include "broker/storage/initial_features.h"
+#include "broker/controller/initial_features.h"
 #include "log/whole_file.h"
 #include "metadata/image_check.h"
 #include "metadata/snapshot.h"

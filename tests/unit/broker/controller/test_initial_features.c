@@ -1,6 +1,6 @@
 #include "base/trace.h"
 #include "broker/controller/control.h"
-#include "broker/storage/initial_features.h"
+#include "broker/controller/initial_features.h"
 #include "metadata/features.h"
 #include "tests/check.h"
 #include "tests/sim/node/weir_node.h"

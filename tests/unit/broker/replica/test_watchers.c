@@ -1,21 +1,22 @@
-#include "broker/replica/partitions.h"
+#include "broker/replica/partitions_internal.h"
+#include "broker/replica/watchers.h"
 #include "tests/check.h"
 
 /* A fetch that names a partition many times watches it once, so that it doesn't slow down each append. */
-TEST(watcher, counts_an_append_once)
+TEST(watcher, watches_a_partition_once)
 {
     struct partition p = {0};
-    struct watcher w = {.need = 1000};
+    struct watcher w;
     struct watch watches[3];
 
-    list_init(&p.watchers);
-    watcher_init(&w, READS_REPLICATED, -1);
+    watchers_add(&p);
+    watcher_init(&w, NULL, READS_REPLICATED, -1, NULL);
     for (int i = 0; i < 3; i++)
         watcher_add(&w, &watches[i], &p);
-    partition_notify_consumers(&p, READS_REPLICATED, 100);
-    CHECK_EQ(w.need, 900);
+    CHECK(p.watchers.watches.next == &watches[0].of_partition &&
+          p.watchers.watches.prev == &watches[0].of_partition);
     watcher_clear(&w);
-    CHECK(list_empty(&p.watchers));
+    CHECK(list_empty(&p.watchers.watches));
 }
 
 /* A request may retry an old batch thousands of times. No wait for the high watermark searches for a place among the others. */
@@ -23,11 +24,12 @@ TEST(watcher, waits_for_the_high_watermark_stay_in_order_of_arrival)
 {
     struct partitions ps = {0};
     struct partition p = {.rep.role = ROLE_LEADER};
-    struct hw_wait fresh = {.last_offset = 9, .deadline = 1}, retry = {.last_offset = 3, .deadline = 1};
+    struct hw_wait fresh = {.last_offset = 9, .deadline = INT64_MAX},
+                   retry = {.last_offset = 3, .deadline = INT64_MAX};
 
-    list_init(&ps.waits);
-    list_init(&p.waits);
+    waits_init(&ps);
+    waits_add(&p);
     partition_wait(&ps, &p, &fresh);
     partition_wait(&ps, &p, &retry);
-    CHECK(p.waits.prev == &retry.link);
+    CHECK(p.waits.for_hw.prev == &retry.link);
 }

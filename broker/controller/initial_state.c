@@ -1,0 +1,27 @@
+#include "broker/controller/initial_state.h"
+#include "broker/controller/initial_features.h"
+#include "metadata/topic_name.h"
+#include <stdio.h>
+
+static bool is_damage(enum err err)
+{
+    return err == E_MALFORMED || err == E_CORRUPT_MESSAGE || err == E_TRUNCATED ||
+           err == E_UNSUPPORTED_VERSION || err == E_NOMEM;
+}
+
+enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
+                            char *why, size_t why_size)
+{
+    const char *file = "bootstrap.checkpoint";
+    enum err err = bootstrap_read(io, dir, a, &out->features, &out->users);
+
+    if (!err) {
+        file = METADATA_TOPIC
+            "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to say who "
+            "votes first,";
+        err = formatted_read(io, dir, &out->voters);
+    }
+    if (err)
+        snprintf(why, why_size, "%s: %s %s", dir, file, is_damage(err) ? "is damaged" : "can't be read");
+    return err;
+}

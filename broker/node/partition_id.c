@@ -1,0 +1,27 @@
+#include "broker/node/partition_id.h"
+#include <stdio.h>
+
+struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[PARTITION_NAME_SIZE])
+{
+    int len = topic.len < TOPIC_NAME_MAX ? (int)topic.len : TOPIC_NAME_MAX;
+
+    len = snprintf(buffer, PARTITION_NAME_SIZE, "%.*s-%d", len, (const char *)topic.p, index);
+    return slice_of(buffer, (size_t)len);
+}
+
+/* Neighbouring partitions go to neighbouring loops. */
+struct disk_loop *partition_loop(const struct node *node, struct slice topic, int32_t index)
+{
+    uint32_t hash = 2166136261u; /* FNV-1a */
+
+    for (size_t i = 0; i < topic.len; i++)
+        hash = (hash ^ topic.p[i]) * 16777619u;
+    return node->disks->v[((hash >> 8) + (uint32_t)index) % (uint32_t)node->disks->n];
+}
+
+enum err partition_led(const struct image_partition *ip, int32_t node_id)
+{
+    if (ip->leader == node_id || (ip->leader < 0 && ids_has(partition_replicas(ip), node_id)))
+        return E_OK;
+    return E_NOT_LEADER_OR_FOLLOWER;
+}

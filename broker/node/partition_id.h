@@ -1,0 +1,33 @@
+/* The identity of a partition: its topic's id and its index. Requests, replicas and reports all name a partition by it.
+ * The image has the topic's name, from which the partition's directory and its DISK loop follow. */
+#pragma once
+#include "broker/node/node.h"
+#include "metadata/topic_name.h"
+
+struct partition_id {
+    struct uuid topic_id;
+    int32_t index;
+};
+_Static_assert(sizeof(struct partition_id) == 20, "no padding, so that its bytes can be the key of a map");
+
+static inline struct partition_id partition_id_of(const struct image_topic *topic, int32_t index)
+{
+    return (struct partition_id){.topic_id = topic->id, .index = index};
+}
+
+static inline struct slice partition_id_key(const struct partition_id *id)
+{
+    return slice_of(id, sizeof(*id));
+}
+
+/* The name of the partition's directory, TOPIC-INDEX. The result lies in `buffer`, and a NUL follows it. */
+enum { PARTITION_NAME_SIZE = TOPIC_NAME_MAX + sizeof("-2147483648") + 1 };
+struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[PARTITION_NAME_SIZE]);
+
+/* The DISK loop that owns the partition. Every loop computes the same one. It depends on the topic's name, not on its id: when a
+ * topic is deleted and created again, one loop removes the old directory and then creates the new one. */
+struct disk_loop *partition_loop(const struct node *node, struct slice topic, int32_t index);
+
+/* E_NOT_LEADER_OR_FOLLOWER: by the image, another node has to be asked. E_OK also for a replica of this node that has no
+ * leader: its DISK loop knows whether a failed directory is the reason. */
+enum err partition_led(const struct image_partition *ip, int32_t node_id);

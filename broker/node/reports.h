@@ -1,0 +1,46 @@
+/* What the data plane reports to the control plane. A report is a message to an inbox of the node, so neither wing includes the
+ * other. registration/ receives the reports and takes them to the controller; the result comes back with a later image.
+ * Loop: any. The inboxes are set before the first DISK loop starts. */
+#pragma once
+#include "base/list.h"
+#include "broker/node/partition_id.h"
+
+/* The head of each report. */
+struct report {
+    struct msg call;
+    struct list link; /* for the receiver */
+    void *receiver;   /* that of the inbox */
+};
+
+/* ---- a leader proposes another ISR ---- */
+
+struct isr_member {
+    int32_t id;
+    int64_t epoch; /* of the broker that fetched; -1: the leader's own */
+};
+
+struct isr_change {
+    struct report report;
+    struct disk_loop *sender;
+    struct partition_id partition;
+    int32_t leader_epoch, partition_epoch;
+    bool refused; /* the result: the controller has rejected it, so no image will bring this ISR */
+    int32_t n;
+    struct isr_member isr[];
+};
+
+/* A call: `done` runs on the sender's loop when the controller has responded, or this broker stops. `change` is lent until then. */
+void report_isr_change(struct isr_change *change, msg_fn done);
+
+/* ---- log directories ---- */
+
+/* One way. The receiver frees it. */
+struct directory_report {
+    struct report report;
+    struct uuid dir;
+    bool failed;                   /* the directory is offline */
+    struct partition_id partition; /* unless `failed`: this broker keeps its replica in the directory */
+};
+
+void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
+void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */

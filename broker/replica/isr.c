@@ -1,0 +1,145 @@
+/* A leader notes how far each follower has fetched, and proposes another ISR to the controller when one lags or has caught up.
+ * replication.h has the rules. */
+#include "broker/node/reports.h"
+#include "broker/replica/partitions_internal.h"
+
+enum {
+    REFUSED_BACKOFF_MS = 500,
+    LOGGED_MAX = 20 /* shrinks, and expansions, that a loop logs one by one between two ticks */
+};
+
+/* ---- proposing ---- */
+
+static void proposal_returned(struct msg *call)
+{
+    struct isr_change *c = container_of(call, struct isr_change, report.call);
+    struct partitions *ps = c->sender->partitions;
+    struct partition *p = partition_loaded(ps, &c->partition);
+
+    if (p && c->refused && p->rep.leader_epoch == c->leader_epoch &&
+        p->rep.partition_epoch == c->partition_epoch) {
+        replication_refused(&p->rep);
+        p->isr.backoff_until = loop_now(ps->disk->loop) + REFUSED_BACKOFF_MS * NS_PER_MS;
+        partition_advance(ps, p);
+    }
+    heap_free(ps->heap, c);
+}
+
+/* A broker that restarts joins the ISRs of thousands of partitions at once. */
+static void proposal_log(struct partitions *ps, const struct partition *p, int size)
+{
+    int old_size = replication_isr_size(&p->rep);
+    int *count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
+
+    if (++*count <= LOGGED_MAX)
+        TRACE(ps->io, isr_proposed, log_name(p->log), size, old_size);
+    else
+        TRACE(ps->io, isr_proposed_quietly, log_name(p->log), size, old_size);
+}
+
+static void propose_if_due(struct partitions *ps, struct partition *p)
+{
+    struct isr_change *c;
+
+    if (ps->stopping || loop_now(ps->disk->loop) < p->isr.backoff_until ||
+        !replication_propose(&p->rep, partitions_now_ms(ps)))
+        return;
+    c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
+    c->sender = ps->disk;
+    c->partition = p->id;
+    c->leader_epoch = p->rep.leader_epoch;
+    c->partition_epoch = p->rep.partition_epoch;
+    c->isr[c->n++] = (struct isr_member){.id = p->rep.self, .epoch = -1};
+    for (int i = 0; i < p->rep.n; i++)
+        if (p->rep.followers[i].proposed)
+            c->isr[c->n++] =
+                (struct isr_member){.id = p->rep.followers[i].id, .epoch = p->rep.followers[i].broker_epoch};
+    proposal_log(ps, p, c->n);
+    report_isr_change(c, proposal_returned);
+}
+
+/* ---- followers that have stopped fetching cause no event, so a timer finds them ---- */
+
+static void tick(struct timer *t)
+{
+    struct partitions *ps = container_of(t, struct partitions, isr.timer);
+    bool leads = false;
+
+    map_each (struct partition, p, &ps->loaded) {
+        if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
+            continue;
+        leads = true;
+        propose_if_due(ps, p);
+    }
+    if (ps->isr.shrinks > LOGGED_MAX || ps->isr.expansions > LOGGED_MAX)
+        TRACE(ps->io, isr_proposed_many, ps->isr.shrinks, ps->isr.expansions, LOGGED_MAX);
+    ps->isr.shrinks = ps->isr.expansions = 0;
+    ps->isr.ticking = false;
+    if (leads)
+        isr_watch(ps);
+}
+
+void isr_init(struct partitions *ps)
+{
+    list_init(&ps->isr.timer.link);
+    ps->isr.timer.fire = tick;
+}
+
+void isr_watch(struct partitions *ps)
+{
+    int64_t lag_ms = config_int(ps->disk->config, C_replica_lag_time_max_ms);
+
+    if (ps->isr.ticking || ps->stopping)
+        return;
+    ps->isr.ticking = true;
+    timer_set(ps->disk->loop, &ps->isr.timer, loop_now(ps->disk->loop) + lag_ms / 2 * NS_PER_MS);
+}
+
+void isr_stop(struct partitions *ps)
+{
+    timer_stop(&ps->isr.timer);
+}
+
+/* ---- a fetch ---- */
+
+enum err partition_fetched(struct partitions *ps, struct partition *p, int32_t replica, int64_t broker_epoch,
+                           int64_t log_start, int64_t offset)
+{
+    struct replica *f = replication_follower(&p->rep, replica);
+
+    if (!f || broker_epoch < f->image_epoch)
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (replication_fetched(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
+        partition_hw_rose(ps, p);
+    waits_follower_fetched(p);
+    if (!f->in_isr)
+        propose_if_due(ps, p);
+    return E_OK;
+}
+
+bool partition_in_sync(const struct partition *p, int32_t replica)
+{
+    const struct replica *f = replication_follower(&p->rep, replica);
+
+    return f && f->in_isr;
+}
+
+int32_t partition_nearest(const struct partitions *ps, const struct partition *p, struct slice rack,
+                          int64_t offset)
+{
+    const struct image *image = ps->disk->image;
+    const struct image_broker *self = image_broker(image, p->rep.self);
+    const struct replica *best = NULL;
+
+    if (self && slice_eq(self->reg.rack, rack))
+        return p->rep.self;
+    for (int i = 0; i < p->rep.n; i++) {
+        const struct replica *f = &p->rep.followers[i];
+        const struct image_broker *b = image_broker(image, f->id);
+
+        if (b && f->in_isr && f->active && f->start >= 0 && f->start <= offset && f->end >= offset &&
+            slice_eq(b->reg.rack, rack) && (!best || f->end > best->end))
+            best = f;
+    }
+    return best ? best->id : p->rep.self;
+}

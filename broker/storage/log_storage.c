@@ -1,0 +1,149 @@
+#include "broker/storage/log_storage.h"
+#include "broker/storage/store_internal.h"
+
+struct log_storage {
+    struct node *node;
+    struct log_dirs *dirs;
+    struct checkpointer *checkpointer;
+    int64_t previous_epoch;
+    bool registered;
+    /* Recovery after a power cut. */
+    _Atomic int unscanned;
+    _Atomic int awaited; /* the DISK loops that still scan, and the registration */
+    struct msg recovered;
+};
+
+enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct image *image,
+                         struct log_storage **out)
+{
+    enum err err = log_dirs_match_metadata(dirs, image);
+    struct log_storage *s;
+
+    if (!err)
+        err = log_dirs_mark_running(dirs);
+    if (err)
+        return err;
+    s = heap_alloc(node->heap, sizeof(*s));
+    s->node = node;
+    s->dirs = dirs;
+    s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
+    s->awaited = 1;
+    *out = s;
+    return E_OK;
+}
+
+void log_storage_add_loop(struct log_storage *s, struct disk_loop *disk)
+{
+    disk->store = store_new(s, disk, s->dirs);
+    s->awaited++;
+}
+
+void log_storage_find_partitions(struct log_storage *s, const struct image *image)
+{
+    s->checkpointer = checkpointer_new(s->node, s->dirs);
+    log_dirs_find(s->dirs, s->node, image);
+}
+
+int64_t log_storage_previous_epoch(const struct log_storage *s)
+{
+    return s->previous_epoch;
+}
+
+/* ---- recovery after a power cut ---- */
+
+/* On the first DISK loop. */
+static void recovery_ended(struct msg *msg)
+{
+    struct log_storage *s = container_of(msg, struct log_storage, recovered);
+
+    if (log_dirs_mark_recovered(s->dirs) != E_OK)
+        TRACE(s->node->io, checkpoint_failed, "a log directory", s->dirs->why);
+    if (s->dirs->scanning)
+        TRACE(s->node->io, recovery_ends);
+    checkpointer_run(s->checkpointer);
+}
+
+static void recovery_count_down(struct log_storage *s)
+{
+    if (atomic_fetch_sub(&s->awaited, 1) == 1)
+        loop_post(s->node->disks->v[0]->loop, &s->recovered, recovery_ended);
+}
+
+static void loop_scanned(struct store *st)
+{
+    recovery_count_down(st->storage);
+}
+
+void log_storage_registered(struct log_storage *s)
+{
+    if (!s->registered)
+        recovery_count_down(s);
+    s->registered = true;
+}
+
+int log_storage_unscanned(const struct log_storage *s)
+{
+    return atomic_load(&s->unscanned);
+}
+
+void log_storage_run(struct disk_loop *disk)
+{
+    struct store *st = disk->store;
+    struct log_storage *s = st->storage;
+
+    maintenance_run(st->maintenance);
+    cleaner_run(st->cleaner);
+    directory_moves_run(st->moves);
+    if (log_dirs_must_recover(s->dirs))
+        maintenance_scan_all(st->maintenance, &s->unscanned, loop_scanned);
+    else if (disk->index == 0)
+        checkpointer_run(s->checkpointer);
+}
+
+/* ---- the stop ---- */
+
+void log_storage_stop(struct disk_loop *disk, struct msg *call)
+{
+    struct store *st = disk->store;
+    struct call_group *g = call_group_new(st->heap, disk->loop, call);
+
+    if (disk->index == 0)
+        checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
+    maintenance_stop(st->maintenance, call_group_add(g, NULL));
+    cleaner_stop(st->cleaner, call_group_add(g, NULL));
+    directory_moves_stop(st->moves, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+static bool is_clean(const struct log_storage *s, int dir)
+{
+    for (int i = 0; i < s->node->disks->n; i++)
+        if (!store_dir_is_clean(s->node->disks->v[i]->store, dir))
+            return false;
+    return true;
+}
+
+void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
+{
+    for (int i = 0; i < s->dirs->n; i++) {
+        const struct locked_dir *dir = &s->dirs->dirs[i];
+        enum err err;
+
+        if (dir->offline)
+            continue;
+        err = checkpointer_write_last(s->checkpointer, i);
+        if (!err && is_clean(s, i))
+            err = log_dir_clean(s->node->io, dir->path, broker_epoch > 0 ? broker_epoch : s->previous_epoch,
+                                s->node->incarnation);
+        if (err)
+            TRACE(s->node->io, checkpoint_failed, dir->path, err_text(err));
+    }
+}
+
+void log_storage_drop(struct log_storage *s)
+{
+    for (int i = 0; i < s->node->disks->n; i++)
+        store_drop(s->node->disks->v[i]->store);
+    checkpointer_drop(s->checkpointer);
+    heap_free(s->node->heap, s);
+}

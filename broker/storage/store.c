@@ -1,0 +1,706 @@
+#include "broker/config/topic_config.h"
+#include "broker/node/reports.h"
+#include "broker/storage/store_internal.h"
+#include "log/reserve.h"
+
+enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
+/* A segment takes only 200 bytes of memory, but also four inodes, and time at each start. */
+enum { MEMORY_PER_SEGMENT = 16384 };
+enum {
+    FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
+    INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */
+};
+
+static const char *name_of(const struct stored_partition *s)
+{
+    return (const char *)s->name.p;
+}
+
+static const char *path_of(const struct store *st, const struct stored_partition *s)
+{
+    return st->dirs[s->dir].log_dir->path;
+}
+
+/* ---- directories ---- */
+
+static void dir_failed_elsewhere(struct msg *msg)
+{
+    struct store_dir *dir = container_of(msg, struct store_dir, failure);
+
+    log_dir_fail(dir->store->env, dir->log_dir, E_KAFKA_STORAGE_ERROR, "another loop used it");
+}
+
+/* The first loop that notices the failure reports it to the controller and to all other loops. */
+static void dir_failed(void *arg, struct log_dir *failed)
+{
+    struct store *st = arg;
+    const struct disk_loops *disks = st->disk->node->disks;
+    int index = 0;
+
+    while (st->dirs[index].log_dir != failed)
+        index++;
+    if (!atomic_flag_test_and_set(&st->dirs[index].failure_known))
+        report_directory_failed(st->disk->node, st->dirs[index].id);
+    for (int i = 0; i < disks->n; i++) {
+        struct store_dir *dir = &disks->v[i]->store->dirs[index];
+
+        if (!atomic_flag_test_and_set(&dir->failure_known))
+            loop_post(disks->v[i]->loop, &dir->failure, dir_failed_elsewhere);
+    }
+    st->ops->dir_failed(st->disk, failed);
+}
+
+void store_dir_unlisted(struct store *st, int dir)
+{
+    st->dirs[dir].log_dir->offline = true;
+    atomic_flag_test_and_set(&st->dirs[dir].failure_known);
+    st->unlisted = true;
+}
+
+bool store_dir_is_offline(const struct store *st, int dir)
+{
+    return st->dirs[dir].log_dir->offline;
+}
+
+bool store_dir_is_clean(const struct store *st, int dir)
+{
+    map_each (struct stored_partition, s, &st->partitions) /* after a crash, opening a log scans it */
+        if (s->dir == dir && !s->fresh && !s->closed && !st->dirs[dir].past.clean)
+            return false;
+    return !st->dirs[dir].close_failed;
+}
+
+int store_named_dir(const struct store *st, const struct image_partition *ip)
+{
+    struct uuid id = partition_dir_of(ip, st->disk->node->id);
+
+    if (directory_reserved(&id))
+        return DIR_NOT_NAMED;
+    for (int i = 0; i < st->n_dirs; i++)
+        if (uuid_eq(st->dirs[i].id, id))
+            return i;
+    return DIR_MISSING;
+}
+
+/* Chooses the working directory that has the fewest partitions of this loop. Each loop begins its search at another
+ * directory, so that the first partitions of all loops don't end up in the same one. Cordoned directories are used only if
+ * all are cordoned: an operator may still have assigned the partition to this broker. */
+static int dir_choose(const struct store *st)
+{
+    const struct config *config = st->disk->config;
+    bool any_uncordoned = false;
+    int best = -1;
+
+    for (int i = 0; i < st->n_dirs; i++)
+        any_uncordoned |= !store_dir_is_offline(st, i) && !config_is_cordoned(config, i);
+    for (int i = 0; i < st->n_dirs; i++) {
+        int at = (st->disk->index + i) % st->n_dirs;
+
+        if (!store_dir_is_offline(st, at) && !(any_uncordoned && config_is_cordoned(config, at)) &&
+            (best < 0 || st->dirs[at].n_partitions < st->dirs[best].n_partitions))
+            best = at;
+    }
+    return best;
+}
+
+/* ---- in which directory a partition lies ---- */
+
+struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index)
+{
+    char name[PARTITION_NAME_SIZE];
+
+    return map_get(&st->partitions, partition_dir_name(topic, index, name));
+}
+
+static struct stored_partition *stored_add(struct store *st, int dir, struct slice name, size_t topic_len,
+                                           int32_t index)
+{
+    struct stored_partition *s = heap_alloc(st->heap, sizeof(*s) + name.len + 1);
+
+    memcpy(s + 1, name.p, name.len);
+    s->name = slice_of(s + 1, name.len);
+    s->topic = slice_of(s + 1, topic_len);
+    s->index = index;
+    s->dir = dir;
+    s->start = -1;
+    map_put(&st->partitions, s->name, s);
+    st->dirs[dir].n_partitions++;
+    return s;
+}
+
+static struct stored_partition *stored_add_fresh(struct store *st, int dir, struct slice topic, int32_t index)
+{
+    char name[PARTITION_NAME_SIZE];
+    struct stored_partition *s =
+        stored_add(st, dir, partition_dir_name(topic, index, name), topic.len, index);
+
+    s->fresh = true;
+    return s;
+}
+
+static void stored_forget(struct store *st, struct stored_partition *s)
+{
+    if (!s->fresh)
+        store_rows_are_stale(st);
+    map_remove(&st->partitions, s->name);
+    st->dirs[s->dir].n_partitions--;
+    heap_free(st->heap, s);
+}
+
+bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS])
+{
+    struct stored_partition *s;
+    enum log_dir_kind kind;
+    struct slice topic;
+    int32_t index;
+
+    if (map_get(&st->partitions, SLICE(name)) || !log_dir_parse(name, &kind, &topic, &index))
+        return false;
+    s = stored_add(st, dir, SLICE(name), topic.len, index);
+    s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
+    s->start = rows[ROWS_START];
+    s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
+    if (rows[ROWS_CLEANED] >= 0)
+        cleaner_set_cleaned(st->cleaner, s->name, rows[ROWS_CLEANED]);
+    return true;
+}
+
+/* For a replica whose log directory is gone, for example after a disk was replaced. If another broker leads the partition, the
+ * replica can be copied from there. Without a leader it stays offline, because the missing directory may have the only copy. */
+static bool is_led_elsewhere(const struct store *st, const struct image_partition *ip)
+{
+    return ip && ip->leader >= 0 && ip->leader != st->disk->node->id;
+}
+
+/* is_new: the partition has just been created, so no directory can have its records. */
+static struct stored_partition *place(struct store *st, const struct image_topic *topic, int32_t index,
+                                      bool is_new)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+    const struct image_partition *ip = image_partition(topic, index);
+    int dir;
+
+    if (s)
+        return s;
+    dir = ip ? store_named_dir(st, ip) : DIR_NOT_NAMED;
+    if (dir >= 0)
+        return stored_add_fresh(st, dir, topic->name, index);
+    if (!is_new && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
+        return NULL;
+    dir = dir_choose(st);
+    if (dir < 0)
+        return NULL;
+    report_directory_chosen(st->disk->node, partition_id_of(topic, index), st->dirs[dir].id);
+    return stored_add_fresh(st, dir, topic->name, index);
+}
+
+struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    return place(st, topic, index, false);
+}
+
+void store_place_new(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    if (st->n_dirs > 1)
+        place(st, topic, index, true);
+}
+
+void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+
+    if (s && !s->fresh)
+        return;
+    if (s)
+        stored_forget(st, s);
+    stored_add_fresh(st, dir, topic->name, index);
+}
+
+void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip)
+{
+    const struct stored_partition *s;
+
+    if (st->n_dirs == 1 || store_named_dir(st, ip) != DIR_NOT_NAMED)
+        return;
+    s = store_find(st, topic->name, partition_index(ip));
+    if (s)
+        report_directory_chosen(st->disk->node, partition_id_of(topic, s->index), st->dirs[s->dir].id);
+}
+
+bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    const struct stored_partition *s = store_place(st, topic, index);
+
+    return !s || store_dir_is_offline(st, s->dir);
+}
+
+/* ---- opening a log ---- */
+
+/* A topic without settings of its own costs nothing: its log borrows the loop's defaults. */
+static const struct log_config *settings_read(struct store *st, struct open_log *o)
+{
+    if (!topic_has_settings(st->disk->image, o->stored->topic))
+        return &st->defaults;
+    if (!o->own_config)
+        o->own_config = heap_alloc(st->heap, sizeof(*o->own_config));
+    topic_log_config(st->disk->config, st->disk->image, o->stored->topic, o->own_config);
+    return o->own_config;
+}
+
+/* new_copy: the checkpoint files may have the rows of an earlier replica with this name. */
+static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
+                           const struct log_config *config)
+{
+    struct stored_partition *s = o->stored;
+    struct log_start from = {.recovery_point = new_copy ? 0 : s->recovery_point,
+                             .new_copy = new_copy,
+                             .start = s->start,
+                             .hw = s->hw,
+                             .past = st->dirs[s->dir].past};
+    enum err err =
+        log_open(st->env, st->dirs[s->dir].log_dir, name_of(s), &o->topic_id, config, &from, &o->log);
+
+    if (!err && new_copy) /* it isn't known what the checkpoint file has */
+        s->recovery_point = INT64_MAX;
+    return err;
+}
+
+/* The directory belongs to another topic of the same name. It is renamed and left to the operator. This partition begins empty. */
+static enum err stray_set_aside(struct store *st, struct stored_partition *s)
+{
+    enum err err = log_dir_stray(st->io, path_of(st, s), name_of(s));
+
+    TRACE(st->io, partition_stray, path_of(st, s), name_of(s), err_text(err));
+    s->recovery_point = 0;
+    s->start = -1;
+    return err;
+}
+
+/* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark can't pass them
+ * before they are on disk. If they can't be synced, the partition isn't served, because consumers would miss these records. */
+static enum err recovered_sync(struct log *log)
+{
+    enum err err;
+
+    if (!log_settings(log)->durable || log_synced(log) == log_end(log))
+        return E_OK;
+    err = log_sync(&log, 1, LOG_SYNC_DATA);
+    if (err)
+        log_abandon(log);
+    return err;
+}
+
+static enum err log_load(struct store *st, struct open_log *o, const struct image_partition *ip)
+{
+    const struct log_config *config = settings_read(st, o);
+    /* A replica may have been here before, unless its partition is new. */
+    bool new_copy = o->stored->fresh && st->stale_rows > 0 && ip && ip->partition_epoch > 0;
+    enum err err = files_open(st, o, new_copy, config);
+
+    if (err == E_MALFORMED) {
+        err = stray_set_aside(st, o->stored);
+        if (!err)
+            err = files_open(st, o, true, config);
+    }
+    return err ? err : recovered_sync(o->log);
+}
+
+/* Its log is closed, deleted or abandoned. */
+static void open_log_free(struct store *st, struct open_log *o)
+{
+    ASSERT(!o->move);
+    maintenance_forget(o);
+    o->stored->open = NULL;
+    heap_free(st->heap, o->own_config);
+    heap_free(st->heap, o);
+}
+
+enum err store_open(struct store *st, const struct image_topic *topic, int32_t index, struct partition *user,
+                    struct open_log **out)
+{
+    struct stored_partition *s = store_place(st, topic, index);
+    struct open_log *o = NULL;
+    enum err err = E_KAFKA_STORAGE_ERROR;
+
+    if (s && !s->open) {
+        o = heap_alloc(st->heap, sizeof(*o));
+        *o = (struct open_log){.stored = s, .user = user, .topic_id = topic->id};
+        maintenance_add(o);
+        err = log_load(st, o, image_partition(topic, index));
+    }
+    if (err) {
+        TRACE(st->io, partition_not_loaded, (int)topic->name.len, (const char *)topic->name.p, index,
+              err_text(err));
+        if (o)
+            open_log_free(st, o);
+        return err_wire(err) == -1 ? E_KAFKA_STORAGE_ERROR : err;
+    }
+    s->open = *out = o;
+    s->fresh = false;
+    st->dirty = true;
+    cleaner_check(st->cleaner, o);
+    return E_OK;
+}
+
+struct open_log *store_load(struct store *st, const struct stored_partition *s)
+{
+    const struct image_topic *topic = image_topic_by_name(st->disk->image, s->topic);
+
+    if (!topic || !image_partition(topic, s->index) || st->ops->load(st->disk, topic, s->index) != E_OK)
+        return NULL;
+    return store_dir_is_offline(st, s->dir) ? NULL : s->open;
+}
+
+/* ---- an open log ---- */
+
+struct log *open_log_current(const struct open_log *o)
+{
+    return o->log;
+}
+
+int64_t open_log_checkpointed_hw(const struct open_log *o)
+{
+    return o->stored->hw;
+}
+
+struct uuid store_dir_id(const struct store *st, const struct open_log *o)
+{
+    return st->dirs[o->stored->dir].id;
+}
+
+void store_configure_defaults(struct store *st)
+{
+    topic_log_config(st->disk->config, st->disk->image, SLICE(""), &st->defaults);
+}
+
+void store_configure(struct store *st, struct open_log *o)
+{
+    const struct log_config *config = settings_read(st, o);
+
+    log_configure(o->log, config);
+    directory_move_configure(o, config);
+    cleaner_check(st->cleaner, o);
+}
+
+void store_appended(struct store *st, struct open_log *o)
+{
+    maintenance_appended(st->maintenance, o);
+}
+
+void store_truncated(struct store *st, struct open_log *o)
+{
+    cleaner_check(st->cleaner, o);
+    st->dirty = true;
+}
+
+void store_offsets_changed(struct store *st)
+{
+    st->dirty = true;
+}
+
+enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset)
+{
+    enum err err = log_start_set(o->log, offset, st->ops->high_watermark(o->user));
+
+    if (err)
+        return err;
+    st->dirty = true;
+    return maintenance_retain(st->maintenance, o);
+}
+
+void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir)
+{
+    struct stored_partition *s = o->stored;
+
+    cleaner_forget(st->cleaner, s);
+    o->log = copy;
+    st->dirs[s->dir].n_partitions--;
+    st->dirs[dir].n_partitions++;
+    s->dir = dir;
+    s->recovery_point = INT64_MAX; /* that directory's checkpoint may have one of an earlier copy */
+    st->dirty = true;
+    cleaner_check(st->cleaner, o);
+    st->ops->log_replaced(o->user);
+}
+
+/* Records behind the high watermark may be truncated, and others written in their place, while the checkpoint file still has this
+ * row. A start after a power cut has to scan them, so the row never covers them. */
+static int64_t recovery_row(const struct store *st, const struct open_log *o)
+{
+    int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
+
+    return recovered < hw ? recovered : hw;
+}
+
+void store_close(struct store *st, struct open_log *o)
+{
+    struct stored_partition *s = o->stored;
+    int unclean_dir = directory_move_close(st->moves, o);
+    enum err err;
+
+    if (unclean_dir >= 0)
+        st->dirs[unclean_dir].close_failed = true;
+    s->start = log_start(o->log);
+    s->recovery_point = recovery_row(st, o);
+    s->hw = st->ops->high_watermark(o->user);
+    s->closed = true;
+    err = log_sync(&o->log, 1, LOG_SYNC_ALL);
+    if (err) {
+        log_abandon(o->log);
+    } else {
+        s->recovery_point = recovery_row(st, o);
+        err = log_close(o->log);
+    }
+    if (err) {
+        st->dirs[s->dir].close_failed = true;
+        TRACE(st->io, partition_not_closed, (int)s->name.len, name_of(s), err_text(err));
+    }
+    open_log_free(st, o);
+}
+
+/* ---- a partition goes ---- */
+
+/* True if the directory belongs to another topic of the same name. */
+static bool is_of_other_topic(const struct store *st, const struct stored_partition *s, struct uuid topic_id)
+{
+    struct uuid id;
+
+    if (s->open)
+        return !uuid_eq(s->open->topic_id, topic_id);
+    return log_dir_topic_id(st->io, path_of(st, s), name_of(s), &id) == E_OK && !uuid_eq(id, topic_id);
+}
+
+void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+    struct open_log *o;
+    enum err err;
+
+    if (s && s->fresh) {
+        stored_forget(st, s);
+        return;
+    }
+    if (!s || is_of_other_topic(st, s, topic->id))
+        return;
+    o = s->open;
+    if (!o && store_open(st, topic, index, NULL, &o) != E_OK) /* only an open log can be deleted */
+        return;
+    cleaner_forget(st->cleaner, s);
+    directory_move_cancel(st->moves, o);
+    TRACE(st->io, partition_deleted, log_name(o->log));
+    err = log_delete_unsynced(o->log, io_wall_ms(st->io));
+    if (err)
+        TRACE(st->io, partition_not_deleted, (int)s->name.len, name_of(s), err_text(err));
+    open_log_free(st, o);
+    stored_forget(st, s);
+    maintenance_files_renamed(st->maintenance);
+}
+
+void store_sync_deletions(struct store *st)
+{
+    log_deletions_sync(st->env);
+}
+
+void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+    enum err err;
+
+    if (!s)
+        return;
+    cleaner_forget(st->cleaner, s);
+    if (s->open) {
+        directory_move_cancel(st->moves, s->open);
+        log_abandon(s->open->log);
+        open_log_free(st, s->open);
+    }
+    err = log_dir_stray(st->io, path_of(st, s), name_of(s));
+    if (err)
+        TRACE(st->io, partition_not_set_aside, path_of(st, s), name_of(s), err_text(err));
+    else
+        TRACE(st->io, partition_set_aside, path_of(st, s), name_of(s), path_of(st, s), name_of(s));
+    stored_forget(st, s);
+    st->dirty = true;
+}
+
+/* ---- the rows of the checkpoint files ---- */
+
+int64_t checkpoint_topic(const struct uuid *topic_id)
+{
+    uint64_t head = 0;
+
+    for (int i = 0; i < 8; i++)
+        head = head << 8 | topic_id->b[i];
+    return (int64_t)(head & INT64_MAX);
+}
+
+void store_rows_are_stale(struct store *st)
+{
+    /* The next checkpoint doesn't have these rows. The one after it knows whether the next one was saved. */
+    st->stale_rows = 2;
+    st->dirty = true;
+}
+
+bool store_take_dirty(struct store *st)
+{
+    bool dirty = st->dirty;
+
+    st->dirty = false;
+    return dirty;
+}
+
+/* If the partition isn't open, the image has its topic's id. */
+static void topic_row_add(const struct store *st, const struct stored_partition *s, struct checkpoint *topics)
+{
+    const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->disk->image, s->topic);
+
+    if (s->open || t)
+        checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
+}
+
+void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows)
+{
+    if (dir == 0 && st->stale_rows > 0)
+        st->stale_rows = saved ? st->stale_rows - 1 : 2;
+    map_each (struct stored_partition, s, &st->partitions) {
+        const struct open_log *o = s->open;
+        int64_t start = o ? log_start(o->log) : s->start, recovery;
+
+        if (s->fresh || (s->dir != dir && start <= 0))
+            continue;
+        /* Each directory also has the starts of partitions in other directories. So if a partition has moved, and a crash comes after
+         * its old directory's file was written and before its new one's, the records that were deleted stay deleted. */
+        if (start >= 0)
+            checkpoint_set(&rows[ROWS_START], s->topic, s->index, start);
+        topic_row_add(st, s, &rows[ROWS_TOPICS]);
+        if (s->dir != dir)
+            continue;
+        recovery = o ? recovery_row(st, o) : s->recovery_point;
+        /* The log has to know the larger of two recovery points: s has the one in the file, and this one will be saved soon. */
+        if (o && saved && s->recovery_point <= log_recovery_point(o->log))
+            log_checkpointed(o->log, recovery > s->recovery_point ? recovery : s->recovery_point);
+        if (saved || recovery > s->recovery_point)
+            s->recovery_point = recovery;
+        checkpoint_set(&rows[ROWS_RECOVERY], s->topic, s->index, recovery);
+        checkpoint_set(&rows[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
+    }
+    cleaner_add_rows(st->cleaner, dir, &rows[ROWS_CLEANED]);
+}
+
+/* ---- walking and describing ---- */
+
+struct open_log *store_next_open(const struct store *st, uint32_t *at)
+{
+    const struct stored_partition *s;
+
+    while ((s = map_next(&st->partitions, at)))
+        if (s->open)
+            return s->open;
+    return NULL;
+}
+
+bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out)
+{
+    const struct stored_partition *s = map_next(&st->partitions, at);
+
+    if (s)
+        *out = (struct stored_summary){.topic = s->topic,
+                                       .index = s->index,
+                                       .user = s->open ? s->open->user : NULL,
+                                       .start = s->start,
+                                       .hw = s->hw};
+    return s != NULL;
+}
+
+bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
+                  struct replica_location *out)
+{
+    const struct stored_partition *s = store_place(st, topic, index);
+
+    if (!s || store_dir_is_offline(st, s->dir) || (!s->fresh && !store_load(st, s)))
+        return false;
+    *out = (struct replica_location){.dir = s->dir, .future_dir = -1};
+    if (s->open) {
+        out->size = log_size(s->open->log);
+        directory_move_describe(s->open, out);
+    }
+    return true;
+}
+
+const struct log_env *store_env(const struct store *st)
+{
+    return st->env;
+}
+
+/* ---- beginning and end ---- */
+
+static struct log_env *env_new(struct store *st)
+{
+    const struct config *config = st->disk->node->config;
+    int64_t loops = config_int(config, C_num_io_threads);
+    int64_t files = io_files_max(st->io) / 4 / loops; /* a quarter of all descriptors is for logs */
+
+    files = files < FILES_PER_LOOP_MAX ? files : FILES_PER_LOOP_MAX;
+    return log_env_new(
+        &(struct log_env_config){.io = st->io,
+                                 .codecs = st->codecs,
+                                 .files_max = files < 3 ? 3 : (int)files,
+                                 .index_pages_max = INDEX_PAGES_PER_LOOP_MAX,
+                                 .producer_expiration_ms = config_int(config, C_producer_id_expiration_ms),
+                                 .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
+                                 .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
+                                 .in_steps = true,
+                                 .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
+                                 .failed = dir_failed,
+                                 .arg = st});
+}
+
+struct store *store_new(struct log_storage *storage, struct disk_loop *disk, const struct log_dirs *dirs)
+{
+    struct store *st = heap_alloc(disk->node->heap, sizeof(*st));
+    uint64_t seed;
+
+    *st = (struct store){.storage = storage, .disk = disk, .io = disk->node->io, .heap = disk->node->heap};
+    io_random(st->io, &seed, sizeof(seed));
+    map_init(&st->partitions, st->heap, seed);
+    st->codecs = codec_cache_new(st->heap);
+    st->env = env_new(st);
+    st->maintenance = maintenance_new(st);
+    st->cleaner = cleaner_new(st);
+    st->moves = directory_moves_new(st);
+    st->n_dirs = dirs->n;
+    st->dirs = heap_alloc(st->heap, (size_t)dirs->n * sizeof(*st->dirs));
+    for (int i = 0; i < dirs->n; i++) {
+        const struct locked_dir *dir = &dirs->dirs[i];
+
+        st->dirs[i] = (struct store_dir){.store = st,
+                                         .log_dir = log_env_dir(st->env, dir->path),
+                                         .past = dir->past,
+                                         .id = dir->meta.directory_id,
+                                         .failure_known = ATOMIC_FLAG_INIT};
+        if (dir->offline)
+            store_dir_unlisted(st, i);
+    }
+    return st;
+}
+
+void store_set_ops(struct store *st, const struct store_ops *ops)
+{
+    st->ops = ops;
+}
+
+void store_drop(struct store *st)
+{
+    map_each (struct stored_partition, s, &st->partitions) {
+        ASSERT(!s->open);
+        stored_forget(st, s);
+    }
+    map_drop(&st->partitions);
+    maintenance_drop(st->maintenance);
+    cleaner_drop(st->cleaner);
+    directory_moves_drop(st->moves);
+    log_env_drop(st->env);
+    codec_cache_drop(st->codecs);
+    heap_free(st->heap, st->dirs);
+    heap_free(st->heap, st);
+}

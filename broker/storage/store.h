@@ -1,0 +1,87 @@
+/* The logs of one DISK loop: in which directory each partition lies, and the logs that are open.
+ * The replicas (broker/replica) open logs, append to them and read them. The store does the rest in the background: flush.ms,
+ * retention, compaction, moves between directories, and checkpoints.
+ *
+ * Loop:   the DISK loop that owns the partitions.
+ * Memory: a partition that wasn't used since the start costs its name and three offsets. An open log that nobody uses costs
+ *         some hundred bytes and no file descriptor.
+ * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). */
+#pragma once
+#include "broker/node/partition_id.h"
+#include "log/log.h"
+
+enum { SYNC_MAX = 256 /* logs that one flush takes */ };
+
+struct store;
+struct open_log;
+struct partition; /* the user of an open log; the store only passes it back */
+
+/* What the store needs of the replicas. */
+struct store_ops {
+    /* Loads the partition unless it is loaded, which leads to store_open(). */
+    enum err (*load)(struct disk_loop *disk, const struct image_topic *topic, int32_t index);
+    int64_t (*high_watermark)(const struct partition *p);
+    void (*log_replaced)(struct partition *p); /* by its copy in another directory */
+    void (*log_synced)(struct disk_loop *disk, struct partition *p);
+    void (*dir_failed)(struct disk_loop *disk, const struct log_dir *dir);
+};
+void store_set_ops(struct store *st, const struct store_ops *ops);
+
+/* ---- open logs ---- */
+
+/* Opens a partition's log, with the settings of the loop's image. If the last process didn't close the log, this scans it. */
+enum err store_open(struct store *st, const struct image_topic *topic, int32_t index, struct partition *user,
+                    struct open_log **out);
+struct log *open_log_current(const struct open_log *o); /* valid until ops.log_replaced */
+int64_t open_log_checkpointed_hw(const struct open_log *o);
+struct uuid store_dir_id(const struct store *st, const struct open_log *o);
+
+/* Reads the settings for topics without their own. Each open log needs store_configure() afterwards. */
+void store_configure_defaults(struct store *st);
+void store_configure(struct store *st, struct open_log *o); /* the topic's settings may have changed */
+void store_appended(struct store *st, struct open_log *o);
+void store_truncated(struct store *st, struct open_log *o);
+void store_offsets_changed(struct store *st); /* a high watermark has: the next checkpoint is written */
+/* Moves the log's start up to `offset`, and deletes the segments before it. */
+enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
+void store_close(struct store *st, struct open_log *o); /* syncs it first; after log_storage_stop() */
+
+/* ---- partitions come and go ---- */
+
+/* Chooses the directory of a partition that has just been created, and reports it to the controller. */
+void store_place_new(struct store *st, const struct image_topic *topic, int32_t index);
+/* Reports the directory of a replica if it is fixed already and the image doesn't name it: AlterReplicaLogDirs has chosen it, or
+ * the replica's files are still there. */
+void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip);
+/* True if the partition's directory has failed or is missing. */
+bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t index);
+/* Deletes a partition, open or not, if it is here. Its directory is renamed now and removed later. */
+void store_delete(struct store *st, const struct image_topic *topic, int32_t index);
+void store_sync_deletions(struct store *st); /* makes all these renames durable */
+/* The same, but the renamed directory is left to the operator. */
+void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index);
+
+/* ---- for DescribeLogDirs and the monitor; `dir` is an index in log.dirs ---- */
+
+bool store_dir_is_offline(const struct store *st, int dir);
+
+struct replica_location {
+    int dir;
+    int64_t size;
+    int future_dir; /* to which it is being moved; -1: none */
+    int64_t future_size;
+    int64_t future_lag; /* in offsets */
+};
+/* Returns false if the replica is offline. One that was never used has no files yet, and size 0. */
+bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
+                  struct replica_location *out);
+
+struct stored_summary {
+    struct slice topic;
+    int32_t index;
+    const struct partition *user; /* NULL: it isn't loaded, and has the offsets below */
+    int64_t start, hw;
+};
+/* Walks over all partitions, from *at = 0 on. Partitions may come and go between two calls. Returns false at the end. */
+bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out);
+const struct log_env *store_env(const struct store *st); /* for its counters */

@@ -1,0 +1,105 @@
+/* What the files of storage/ share. All of them read these structs. Only store.c changes them, unless a field says otherwise. */
+#pragma once
+#include "base/call.h"
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/storage/checkpointer.h"
+#include "broker/storage/cleaner.h"
+#include "broker/storage/directory_moves.h"
+#include "broker/storage/maintenance.h"
+#include "broker/storage/store.h"
+#include "log/checkpoint.h"
+
+/* One of log.dirs, as one loop sees it. */
+struct store_dir {
+    struct store *store;
+    struct log_dir *log_dir;
+    struct log_dir_past past;
+    struct uuid id; /* zero: the directory couldn't be read at the start */
+    uint32_t n_partitions;
+    bool close_failed;
+    atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
+    struct msg failure;
+};
+
+/* A partition that has, or will have, a directory. */
+struct stored_partition {
+    struct slice name;  /* of its directory; a NUL follows */
+    struct slice topic; /* the beginning of `name` */
+    int32_t index;
+    int dir;                /* index in log.dirs */
+    bool fresh;             /* placed since this start and never opened: it has no directory */
+    bool closed;            /* by store_close() */
+    int64_t recovery_point; /* while it is open: as the checkpoint file has it */
+    int64_t start;
+    int64_t hw;
+    struct open_log *open; /* NULL: not loaded, and the offsets above are current */
+};
+
+struct open_log {
+    struct stored_partition *stored;
+    struct partition *user;
+    struct uuid topic_id;
+    struct log *log;
+    struct log_config *own_config;      /* NULL: the topic has no settings, store.defaults apply */
+    struct log_maintenance maintenance; /* maintenance.c changes it */
+    struct directory_move *move;        /* directory_moves.c changes it; NULL: there is none */
+};
+
+struct store {
+    struct log_storage *storage;
+    struct disk_loop *disk;
+    struct io *io;
+    struct heap *heap;
+    const struct store_ops *ops;
+    struct codec_cache *codecs;
+    struct log_env *env;
+    struct store_dir *dirs; /* as log.dirs */
+    int n_dirs;
+    bool unlisted;              /* store_dir_unlisted() was called */
+    struct log_config defaults; /* of topics without settings of their own */
+    struct map partitions;      /* name → struct stored_partition */
+    bool dirty;                 /* an offset in the checkpoint files may be out of date */
+    int stale_rows;             /* checkpoints to go until the files have no row of a replica that is gone */
+    struct maintenance *maintenance;
+    struct cleaner *cleaner;
+    struct directory_moves *moves;
+};
+
+struct store *store_new(struct log_storage *storage, struct disk_loop *disk, const struct log_dirs *dirs);
+void store_drop(struct store *st); /* after its loop has ended */
+
+/* ---- directories ---- */
+
+/* The directory that the metadata names for this node's replica, as an index in log.dirs. */
+enum { DIR_NOT_NAMED = -1, DIR_MISSING = -2 /* none of log.dirs has that id */ };
+int store_named_dir(const struct store *st, const struct image_partition *ip);
+/* The directory couldn't be read at the start, so it is offline. A partition that was found nowhere may lie there, and is
+ * created elsewhere only if it is newer than this start. Called before the loop's first image. */
+void store_dir_unlisted(struct store *st, int dir);
+/* After all logs were closed. False: the next start has to scan the directory. */
+bool store_dir_is_clean(const struct store *st, int dir);
+
+/* ---- partitions ---- */
+
+/* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
+bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
+struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
+/* Finds a partition. One that isn't here gets the directory that the metadata names, or else one that this broker chooses and reports.
+ * NULL: no directory works; or its directory is missing, and no other broker leads it, from which it could be copied. */
+struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
+/* Chooses the directory for a replica that this broker doesn't have yet. The choice is forgotten at a restart. */
+void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir);
+/* Has the replicas load a partition, if necessary. NULL: it can't be loaded, it is offline, or the metadata doesn't have it. */
+struct open_log *store_load(struct store *st, const struct stored_partition *s);
+struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next() */
+/* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */
+void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir);
+
+/* ---- checkpoints ---- */
+
+void store_rows_are_stale(struct store *st); /* the files may have rows of replicas that aren't here */
+/* Adds this loop's rows to a directory's ROWS_KINDS checkpoints. saved: those of the last call are in the files. */
+void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows);
+bool store_take_dirty(struct store *st);               /* true: a row may have changed since the last call */
+int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */

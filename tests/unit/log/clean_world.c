@@ -48,7 +48,7 @@ void clean_world_reopen(struct clean_world *w)
         w->checkpoint = -1;
 }
 
-void clean_world_upkeep(struct clean_world *w)
+void clean_world_maintenance(struct clean_world *w)
 {
     switch (test_random_below(&w->random, 3)) {
     case 0:
@@ -85,7 +85,7 @@ enum err clean_world_close(struct clean_world *w)
     return err;
 }
 
-static void draw(struct clean_world *w, int n, int keys, struct batch_record *v, char text[][32])
+static void generate_records(struct clean_world *w, int n, int keys, struct batch_record *v, char text[][32])
 {
     for (int i = 0; i < n; i++) {
         struct clean_world_record *r = &w->records[w->n + i];
@@ -108,9 +108,9 @@ enum err clean_world_append(struct clean_world *w, int n, int keys)
     struct bytes out;
 
     CHECK(n <= BATCH_RECORDS_MAX && w->n + n <= CLEAN_WORLD_RECORDS);
-    draw(w, n, keys, v, text);
+    generate_records(w, n, keys, v, text);
     batch_spec_init(&spec);
-    if (test_random_below(&w->random, 4) == 0) { /* the last batch of this one stays for ever */
+    if (test_random_below(&w->random, 4) == 0) { /* an idempotent producer: compaction keeps its last batch */
         spec.producer_id = 77;
         spec.producer_epoch = 0;
         spec.base_sequence = w->sequence;
@@ -158,14 +158,14 @@ enum err clean_world_clean(struct clean_world *w, uint64_t map_bytes)
     return err;
 }
 
-/* ---- judging ---- */
+/* ---- checks ---- */
 
 struct seen {
     int64_t last[CLEAN_WORLD_KEYS]; /* offset of the last record of each key that was read; -1: none */
-    int64_t next;                   /* no offset below it comes any more */
+    int64_t next;                   /* lowest offset that the next record may have */
 };
 
-static void see_record(struct clean_world *w, const struct record *r, struct seen *seen)
+static void check_record(struct clean_world *w, const struct record *r, struct seen *seen)
 {
     char text[32];
 
@@ -180,7 +180,7 @@ static void see_record(struct clean_world *w, const struct record *r, struct see
     seen->last[m->key] = r->offset;
 }
 
-/* Whether offset is the last of its key below `end`. */
+/* True if no later record below `end` has the same key as the record at `offset`. */
 static bool is_last(const struct clean_world *w, int64_t offset, int64_t end)
 {
     for (int64_t o = offset + 1; o < end; o++)
@@ -189,8 +189,8 @@ static bool is_last(const struct clean_world *w, int64_t offset, int64_t end)
     return true;
 }
 
-static void see_batch(struct clean_world *w, const struct batch_view *v, struct seen *seen, int64_t clean_to,
-                      bool *there)
+static void check_batch(struct clean_world *w, const struct batch_view *v, struct seen *seen,
+                        int64_t clean_to, bool *present)
 {
     struct record_iter it;
     struct record r;
@@ -199,8 +199,8 @@ static void see_batch(struct clean_world *w, const struct batch_view *v, struct 
     CHECK(batch_crc_ok(v) && v->base_offset >= seen->next);
     record_iter_open(&it, io_heap(w->io), w->codecs, v, 1 << 20);
     while (!(err = record_next(&it, &r))) {
-        see_record(w, &r, seen);
-        there[r.offset] = true;
+        check_record(w, &r, seen);
+        present[r.offset] = true;
         CHECK(r.offset >= clean_to || is_last(w, r.offset, clean_to));
     }
     record_iter_close(&it);
@@ -208,8 +208,8 @@ static void see_batch(struct clean_world *w, const struct batch_view *v, struct 
     seen->next = v->last_offset + 1;
 }
 
-static void see_range(struct clean_world *w, const struct log_range *range, struct seen *seen,
-                      int64_t clean_to, bool *there)
+static void check_range(struct clean_world *w, const struct log_range *range, struct seen *seen,
+                        int64_t clean_to, bool *present)
 {
     struct batch_view v;
     struct bytes all;
@@ -221,13 +221,13 @@ static void see_range(struct clean_world *w, const struct log_range *range, stru
     struct slice rest = bytes_slice(&all);
     while (rest.len > 0) {
         CHECK_OK(batch_next(&rest, &v));
-        see_batch(w, &v, seen, clean_to, there);
+        check_batch(w, &v, seen, clean_to, present);
     }
     bytes_drop(&all);
 }
 
-/* Its batches lie between its base and the next segment's, and its index points at them. */
-static void see_segment(struct clean_world *w, uint32_t i)
+/* Checks that the batches of segment i lie between its base offset and the next segment's, and that its index points to them. */
+static void check_segment(struct clean_world *w, uint32_t i)
 {
     struct segment *s = w->log->segments[i];
     struct segment_walk walk;
@@ -249,29 +249,29 @@ static void see_segment(struct clean_world *w, uint32_t i)
 
 void clean_world_check(struct clean_world *w, int64_t clean_to, int64_t whole_from)
 {
-    static bool there[CLEAN_WORLD_RECORDS];
+    static bool present[CLEAN_WORLD_RECORDS];
     struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1 << 20, .min_one = true};
     struct seen seen = {.next = 0};
     struct log_range range;
 
-    memset(there, 0, sizeof(there));
+    memset(present, 0, sizeof(present));
     for (int key = 0; key < CLEAN_WORLD_KEYS; key++)
         seen.last[key] = -1;
     CHECK_EQ(log_end(w->log), w->n);
     for (uint32_t i = 0; i < w->log->segments_n; i++)
-        see_segment(w, i);
+        check_segment(w, i);
     for (int64_t at = log_start(w->log); at < w->n; at = seen.next) {
         CHECK_OK(log_read(w->log, at, &limits, &range));
         if (range.len == 0)
-            break; /* nothing is left behind `at` */
-        see_range(w, &range, &seen, clean_to, there);
+            break; /* no records remain after `at` */
+        check_range(w, &range, &seen, clean_to, present);
         log_range_drop(&range);
         CHECK(seen.next > at);
     }
     for (int64_t o = log_start(w->log); o < w->n; o++) {
         bool last = is_last(w, o, w->n);
-        CHECK(there[o] || (!last && o < whole_from) || (last && w->records[o].value < 0 && o < whole_from));
+        CHECK(present[o] || (!last && o < whole_from) || (last && w->records[o].value < 0 && o < whole_from));
     }
     for (int key = 0; key < CLEAN_WORLD_KEYS; key++)
-        CHECK(seen.last[key] < 0 || is_last(w, seen.last[key], w->n)); /* nothing comes to life again */
+        CHECK(seen.last[key] < 0 || is_last(w, seen.last[key], w->n)); /* no old value reappears */
 }

@@ -20,7 +20,7 @@ static bool call(struct sweep *w, void (*fn)(struct sweep *w))
     return sim_call(w->sim, w->io, LOOP_DISK, run_step, &step);
 }
 
-/* One fault; false: `act` ended before it came. */
+/* Runs the case with a fault at file call `nth`. Returns false if `act` made fewer calls than that. */
 static bool run_one(const struct sweep_case *c, enum sim_fault fault, uint64_t seed, int64_t nth)
 {
     struct sweep w = {.seed = seed + (uint64_t)nth, .arg = c->arg, .err = E_OK};
@@ -31,13 +31,13 @@ static bool run_one(const struct sweep_case *c, enum sim_fault fault, uint64_t s
     int64_t calls = sim_file_calls(w.sim, NODE);
     sim_fail_at(w.sim, NODE, nth, fault);
     w.acted = call(&w, c->act);
-    bool met = !w.acted || sim_file_calls(w.sim, NODE) - calls >= nth;
+    bool triggered = !w.acted || sim_file_calls(w.sim, NODE) - calls >= nth;
     sim_fail_at(w.sim, NODE, 0, fault);
     if (!sim_up(w.sim, NODE))
         w.io = sim_node(w.sim, NODE);
     CHECK(call(&w, c->after));
     sim_drop(w.sim);
-    return met;
+    return triggered;
 }
 
 int sweep_run(const struct sweep_case *c, enum sim_fault fault, uint64_t seed)

@@ -1,18 +1,17 @@
-/* A storage operation under a fault at its 1st, 2nd, 3rd … file call, until it no longer makes that many.
- * For each: a new world, `before` in it, the fault armed, `act`, a restart if the node went down, `after`,
- * which judges what is on disk. `after` is told how it went: *acted is false where the node crashed inside
- * `act`. */
+/* Runs a storage operation repeatedly, injecting a fault at its first file call, then at its second, and so on. Each run uses a new
+ * simulator. It calls `before`, arms the fault, calls `act`, restarts the node if it crashed, and calls `after` to check what is on disk.
+ * `acted` is false if the node crashed inside `act`. */
 #pragma once
 #include "base/io.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 
 struct sweep {
-    struct io *io; /* of the running start */
+    struct io *io; /* of the current process */
     struct sim *sim;
     uint64_t seed;
     bool acted;
-    enum err err; /* what `act` left here */
+    enum err err; /* set by `act` */
     void *arg;
 };
 
@@ -23,5 +22,5 @@ struct sweep_case {
     void *arg;
 };
 
-/* How many faults were met. */
+/* Returns the number of runs in which the fault was triggered. */
 int sweep_run(const struct sweep_case *c, enum sim_fault fault, uint64_t seed);

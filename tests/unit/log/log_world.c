@@ -125,7 +125,7 @@ void world_batch(struct heap *h, int i, int64_t base, struct bytes *out)
     batch_build(NULL, &s, out);
 }
 
-/* What batch i does: data (or nothing) of a transaction, or its marker. The third producer's transactions are long. */
+/* The role of batch i: plain data, data of a transaction, or a transaction marker. Producer 3 has long transactions. */
 struct txn_step {
     int64_t producer; /* -1: none */
     bool marker, commit;
@@ -143,7 +143,7 @@ static struct txn_step txn_step(int i)
         .producer = producer[i % 10], .marker = i % 10 == 5 || i % 10 == 8, .commit = i / 10 % 3 == 1};
 }
 
-/* The marker that ended the transaction of batch i; -1: it is open. */
+/* Returns the index of the marker that ended the transaction of batch i, or -1 if the transaction is open. */
 static int txn_marker(const struct log_world *w, int i)
 {
     int64_t producer = txn_step(i).producer;
@@ -190,20 +190,20 @@ static void txn_batch(struct heap *h, int i, int64_t base, struct bytes *out)
     batch_base_offset_set(&v, base);
 }
 
-/* Producers that number their records have clocks that differ. */
+/* The timestamp of batch i. Idempotent producers have skewed clocks. */
 static int64_t time_of(const struct log_world *w, int i)
 {
     return world_time(i) + (w->idempotent ? (i % 7 == 3) * 95 - (i % 11 == 5) * 70 : 0);
 }
 
-/* The fourth producer is silent for long. */
-static int64_t numbering_producer(int i)
+/* The producer id of batch i. Producer 4 writes rarely. */
+static int64_t idempotent_producer(int i)
 {
     return i % 100 == 7 ? 4 : 1 + i * 7 % 3;
 }
 
-static void numbered_batch(const struct log_world *w, int i, int64_t base, int32_t sequence,
-                           struct bytes *out)
+static void idempotent_batch(const struct log_world *w, int i, int64_t base, int32_t sequence,
+                             struct bytes *out)
 {
     struct batch_record r[3];
     struct batch_spec s;
@@ -212,7 +212,7 @@ static void numbered_batch(const struct log_world *w, int i, int64_t base, int32
     for (int k = 0; k < 3; k++)
         r[k] = (struct batch_record){.timestamp = time_of(w, i), .value = slice_of(&i, sizeof i)};
     s.base_offset = base;
-    s.producer_id = numbering_producer(i);
+    s.producer_id = idempotent_producer(i);
     s.producer_epoch = 0;
     s.base_sequence = sequence;
     s.v = r;
@@ -228,7 +228,7 @@ static void batch_of(const struct log_world *w, struct heap *h, int i, int64_t b
     if (w->transactions)
         txn_batch(h, i, base, out);
     else if (w->idempotent)
-        numbered_batch(w, i, base, w->sequence[i], out);
+        idempotent_batch(w, i, base, w->sequence[i], out);
     else
         world_batch(h, i, base, out);
     CHECK_OK(batch_view(bytes_slice(out), &v));
@@ -244,7 +244,7 @@ static int producer_last(const struct log_world *w, int64_t producer)
 {
     int i = w->n - 1;
 
-    while (i >= 0 && numbering_producer(i) != producer)
+    while (i >= 0 && idempotent_producer(i) != producer)
         i--;
     return i;
 }
@@ -266,7 +266,7 @@ enum err world_append(struct log_world *w)
 
     CHECK(i < WORLD_BATCHES_MAX);
     a.leader_epoch = w->epoch[i] = WORLD_BATCHES_MAX * w->terms + i / 50;
-    w->sequence[i] = sequence_next(w, numbering_producer(i));
+    w->sequence[i] = sequence_next(w, idempotent_producer(i));
     batch_of(w, io_heap(w->io), i, 0, &b);
     a.bytes = bytes_slice(&b);
     w->base[i] = log_end(w->log);
@@ -301,7 +301,7 @@ void world_adopt_end(struct log_world *w)
     int64_t end = log_end(w->log);
 
     if (w->attempted == end && w->base[w->n] < end)
-        w->n++; /* appended, but never said so */
+        w->n++; /* the append reached the file but never returned success */
     while (w->n > 0 && w->base[w->n] > end)
         w->n--;
     CHECK_EQ(w->n == 0 ? 0 : w->base[w->n], end);
@@ -317,13 +317,13 @@ void world_verify_producers(struct log_world *w)
 
         if (last < 0 || w->base[last] < log_start(w->log))
             continue;
-        numbered_batch(w, last, 0, w->sequence[last], &b);
+        idempotent_batch(w, last, 0, w->sequence[last], &b);
         a.bytes = bytes_slice(&b);
         CHECK_OK(log_append(w->log, &a));
         CHECK(a.duplicate);
         CHECK_EQ(a.base_offset, w->base[last]);
         bytes_drop(&b);
-        numbered_batch(w, last, 0, sequence_next(w, producer) + 1, &b);
+        idempotent_batch(w, last, 0, sequence_next(w, producer) + 1, &b);
         a.bytes = bytes_slice(&b);
         CHECK_EQ(log_append(w->log, &a), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
         bytes_drop(&b);
@@ -351,7 +351,7 @@ static void verify_range(struct log_world *w, const struct log_range *r, int i)
     heap_free(h, got);
 }
 
-/* A reader of committed records that begins at batch i drops exactly what was aborted. */
+/* Checks that a read_committed consumer that fetches from batch i skips exactly the aborted batches. */
 static void verify_aborted(struct log_world *w, int i)
 {
     struct aborted_list aborted = {.heap = io_heap(w->io)};
@@ -393,7 +393,7 @@ void world_replicated(struct log_world *w, int64_t hw)
     first = first < log_start(w->log) ? log_start(w->log) : first;
     if (hw == log_end(w->log) && log_start(w->log) == 0)
         CHECK_EQ(stable, first);
-    else /* a restart may not know more for a while */
+    else /* after a restart the last stable offset may lag for a while */
         CHECK(stable <= first || log_start(w->log) > 0);
 }
 
@@ -415,7 +415,7 @@ static void verify_epochs(const struct log_world *w)
 /* The first batch in the log that isn't older than batch i. */
 static int first_at(const struct log_world *w, int i)
 {
-    int first = i > 20 ? i - 20 : 0; /* clocks don't differ by more */
+    int first = i > 20 ? i - 20 : 0; /* the clock skew spans at most 20 batches */
 
     while (w->base[first] < log_start(w->log) || time_of(w, first) < time_of(w, i) - 3)
         first++;

@@ -1,6 +1,5 @@
-/* A log directory with one log in it, as a broker keeps it, and a model: batch i is always the same records,
- * so what the log should hold is told by the offsets at which batches begin. All calls run inside sim_call()
- * on a DISK loop. */
+/* Test fixture: a log directory with one log, managed as a broker would, and a model of its content. Batch i always has the same records,
+ * so the model mainly stores the offset at which each batch begins. All calls run inside sim_call() on a DISK loop. */
 #pragma once
 #include "log/checkpoint.h"
 #include "log/log.h"
@@ -19,40 +18,39 @@ struct log_world {
     struct log_config config;
     struct log *log;
     int offline; /* how often a directory failed */
-    /* the model: outlives crashes */
+    /* The model, which survives crashes: */
     int n;
     int64_t base[WORLD_BATCHES_MAX + 1]; /* base[i + 1] is the end of batch i */
     int32_t epoch[WORLD_BATCHES_MAX];    /* the leader epoch of batch i */
-    int32_t terms;     /* count it up where batches may be lost: those in their place get a higher epoch */
-    int64_t attempted; /* the end that an append may have reached */
-    int64_t written;   /* acknowledged */
-    int64_t promised;  /* synced */
+    int32_t terms; /* increment whenever batches may be lost, so that their replacements get a higher epoch */
+    int64_t attempted; /* end offset of the last attempted append */
+    int64_t written;   /* end offset of the last successful append */
+    int64_t promised;  /* end offset at the last successful sync */
     bool transactions; /* three producers write in transactions, which overlap; some are aborted */
-    bool idempotent;   /* four producers number their records; their clocks differ */
-    int32_t sequence[WORLD_BATCHES_MAX]; /* then: of the first record of batch i */
-    int64_t hw;  /* the last stable offset was asked for with it; a start is told of it */
-    int damaged; /* so many batches from the first are whole, and then one isn't; 0: all are */
+    bool idempotent;   /* four idempotent producers with skewed clocks write the batches */
+    int32_t sequence[WORLD_BATCHES_MAX]; /* with `idempotent`: the base sequence of batch i */
+    int64_t hw;  /* the high watermark, as last passed to log_last_stable(); restored at startup */
+    int damaged; /* index of the damaged batch; 0: none */
 };
 
 void world_config(struct log_world *w); /* small segments, dense indexes */
-/* As a broker starts: reads how the last one ended, the checkpoints, opens the log. */
+/* Opens the log as a starting broker does, after reading the clean-shutdown marker and the recovery checkpoint. */
 enum err world_start(struct log_world *w, struct io *io);
-enum err world_stop(struct log_world *w); /* cleanly */
-void world_drop(struct log_world *w);     /* as it is */
+enum err world_stop(struct log_world *w); /* a clean shutdown */
+void world_drop(struct log_world *w);     /* frees everything without syncing */
 enum err world_checkpoint(struct log_world *w);
 void world_batch(struct heap *h, int i, int64_t base, struct bytes *out);
-int64_t world_time(int i);                  /* of all records of batch i */
+int64_t world_time(int i);                  /* the timestamp of all records in batch i */
 enum err world_append(struct log_world *w); /* the model's next batch */
 enum err world_sync(struct log_world *w, enum log_sync_how how);
-/* Every batch from the log's start to its end is the model's, found by each of its offsets and by its time.
- */
+/* Checks that every batch in the log equals the model's, and can be found by each of its offsets and by its timestamp. */
 void world_verify(struct log_world *w);
-/* With w->transactions: moves the high watermark. The last stable offset lets no open transaction be read. */
+/* With w->transactions: advances the high watermark, and checks that the last stable offset exposes no open transaction. */
 void world_replicated(struct log_world *w, int64_t hw);
-/* With w->idempotent: the last batch of each producer is known as a duplicate, and a gap after it is refused. */
+/* With w->idempotent: checks that resending each producer's last batch is detected as a duplicate, and that a sequence gap is rejected. */
 void world_verify_producers(struct log_world *w);
-/* The model ends where the log does: batches behind it never were. */
+/* Truncates the model to the log's end offset. */
 void world_adopt_end(struct log_world *w);
-/* The first record at or after that time, or with the largest timestamp. */
+/* Returns the first record at or after `timestamp`. With WORLD_LARGEST, returns the record with the largest timestamp. */
 enum { WORLD_LARGEST = -3 };
 struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to);

@@ -1,4 +1,4 @@
-/* .txnindex, and the last stable offset across starts. */
+/* Tests of the aborted-transaction index (.txnindex), and of the last stable offset across restarts. */
 #include "log/aborted.h"
 #include "log/marker.h"
 #include "tests/unit/log/log_world.h"
@@ -22,7 +22,7 @@ static void run_one(struct loop *loop, void *arg)
     r->fn(r);
 }
 
-/* With a log of transactions that was closed; fn starts it. */
+/* Runs `fn` with a fixture that writes transactions. `fn` must open the log. */
 static void run(void (*fn)(struct run *r))
 {
     struct run *r = calloc(1, sizeof *r);
@@ -37,14 +37,14 @@ static void run(void (*fn)(struct run *r))
     free(r);
 }
 
-static void begin(struct run *r, int batches)
+static void start_and_fill(struct run *r, int batches)
 {
     CHECK_OK(world_start(&r->w, r->io));
     for (int i = 0; i < batches; i++)
         CHECK_OK(world_append(&r->w));
 }
 
-/* version 0, producer 5, first offset 1000, marker 2000, last stable offset 1500 */
+/* A .txnindex row is encoded as in Kafka: version, producer id, first offset, marker offset, last stable offset. */
 TEST(aborted, golden_row)
 {
     const struct aborted a = {.producer_id = 5, .first = 1000, .last = 2000, .stable = 1500};
@@ -79,17 +79,17 @@ static void restart_with(struct run *r, const char *ending, bool put)
 
 static void wrong_or_missing(struct run *r)
 {
-    begin(r, 150);
+    start_and_fill(r, 150);
     CHECK_EQ(sim_file_size(r->sim, 1, FIRST_SEGMENT ".txnindex") % ABORTED_ROW, 0);
     restart_with(r, ".txnindex", true);
     CHECK_OK(world_stop(&r->w));
     CHECK_OK(path_remove(r->io, FIRST_SEGMENT ".txnindex"));
     CHECK_OK(world_start(&r->w, r->io));
-    restart_with(r, ".index", false); /* a segment without indexes gets all of them */
+    restart_with(r, ".index", false); /* a missing .index makes startup rebuild all indexes */
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A start makes the index of aborted transactions again where it is wrong, or missing with the others. */
+/* Startup rebuilds a .txnindex that is corrupt, or that is missing together with the offset index. */
 TEST(aborted, wrong_or_missing_index_is_rebuilt)
 {
     run(wrong_or_missing);
@@ -97,26 +97,26 @@ TEST(aborted, wrong_or_missing_index_is_rebuilt)
 
 static void damaged_later(struct run *r)
 {
-    begin(r, 150);
+    start_and_fill(r, 150);
     CHECK_OK(log_rest(r->w.log));
     CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", 0, 1));
     world_verify(&r->w);
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A reader that meets a row that is none has it made again. */
-TEST(aborted, damage_is_mended_when_it_is_read)
+/* If a read finds a corrupt row in .txnindex, the file is rebuilt. */
+TEST(aborted, corrupt_index_is_rebuilt_on_read)
 {
     run(damaged_later);
 }
 
-/* Two transactions begin with batches 0 and 1; 8 and 5 are their markers. */
+/* Two transactions begin with batches 0 and 1. Their markers are batches 8 and 5. */
 static void unreplicated(struct run *r)
 {
     struct log_world *w = &r->w;
     int64_t end;
 
-    begin(r, 10);
+    start_and_fill(r, 10);
     end = log_end(w->log);
     CHECK_EQ(log_last_stable(w->log, w->base[5]), 0);
     CHECK_EQ(log_last_stable(w->log, w->base[6]), 0);
@@ -130,13 +130,13 @@ static void unreplicated(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A transaction is open to readers until its marker is replicated, also when the broker was stopped and started in between. */
+/* A transaction holds back the last stable offset until its marker is replicated, even across a restart. */
 TEST(aborted, a_transaction_ends_when_its_marker_is_replicated)
 {
     run(unreplicated);
 }
 
-/* What a follower appends of `from`, several batches at a time. */
+/* Copies `from` to `to` as a follower would, several batches at a time. */
 static void copy(struct run *r, struct log *from, struct log *to)
 {
     struct log_range range;
@@ -161,13 +161,13 @@ static void copy(struct run *r, struct log *from, struct log *to)
     }
 }
 
-static void followed(struct run *r)
+static void replicate_to_follower(struct run *r)
 {
     const struct log_start from = {.start = -1};
     const struct uuid id = {{1, 2, 3}};
     struct log *leader, *follower;
 
-    begin(r, 150);
+    start_and_fill(r, 150);
     leader = r->w.log;
     CHECK_OK(log_open(r->w.env, r->w.dir, "events-1", &id, &r->w.config, &from, &follower));
     copy(r, leader, follower);
@@ -180,8 +180,8 @@ static void followed(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A follower knows the same last stable offset and the same aborted transactions as its leader, so it can lead at once. */
-TEST(aborted, followers_know_what_the_leader_knows)
+/* A follower has the same last stable offset and aborted transactions as its leader, so it can take over at once. */
+TEST(aborted, follower_has_the_same_transaction_state)
 {
-    run(followed);
+    run(replicate_to_follower);
 }

@@ -34,15 +34,14 @@ static void last_values(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Below the checkpoint the last record of each key is left and no other, everything behind it is whole, and a
- * restart changes nothing. */
+/* Compaction leaves only the last record of each key below the cleaner checkpoint, and all records above it. A restart changes nothing. */
 TEST(clean, last_value_of_each_key_is_left)
 {
     struct clean_world w;
     in_sim(1, last_values, &w);
 }
 
-static void tombstones_go(struct loop *loop, void *arg)
+static void expire_tombstones(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     struct clean_progress p[3];
@@ -70,11 +69,11 @@ static void tombstones_go(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Tombstones stay until delete.retention.ms after they were first cleaned, and go at the next cleaning. */
-TEST(clean, tombstones_stay_for_their_time)
+/* A tombstone is kept for delete.retention.ms after its first compaction. The next compaction then removes it. */
+TEST(clean, tombstones_are_kept_for_delete_retention_ms)
 {
     struct clean_world w;
-    in_sim(3, tombstones_go, &w);
+    in_sim(3, expire_tombstones, &w);
 }
 
 static void small_map(struct loop *loop, void *arg)
@@ -97,9 +96,8 @@ static void small_map(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Where the map is too small for all keys the log is cleaned in several rounds, each as far as the map goes.
- * */
-TEST(clean, small_map_takes_several_rounds)
+/* If the offset map is too small for all keys, the log is compacted in several passes, each as far as the map reaches. */
+TEST(clean, small_map_takes_several_passes)
 {
     struct clean_world w;
     in_sim(4, small_map, &w);
@@ -133,7 +131,7 @@ TEST(clean, map_smaller_than_a_batch_makes_progress)
     in_sim(5, too_small_map, &w);
 }
 
-static void reading_on(struct loop *loop, void *arg)
+static void read_during_compaction(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1 << 20, .min_one = true};
@@ -148,7 +146,7 @@ static void reading_on(struct loop *loop, void *arg)
     CHECK(range.len > 0 && range.len <= sizeof(before));
     CHECK_OK(file_read(range.file, range.at, before, range.len, &got));
     CHECK_OK(clean_world_clean(w, MAP_BYTES));
-    (void)log_env_due(w->env, w->now_ms + 100000); /* the old files are gone now */
+    (void)log_env_due(w->env, w->now_ms + 100000); /* deletes the old files */
     CHECK_OK(file_read(range.file, range.at, after, range.len, &got));
     CHECK(got == range.len && memcmp(before, after, got) == 0);
     log_range_drop(&range);
@@ -156,14 +154,14 @@ static void reading_on(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Who was reading a segment when it was replaced reads on in the old one. */
-TEST(clean, readers_keep_the_file_that_they_hold)
+/* A reader that holds a segment file can keep reading it after compaction has replaced the segment. */
+TEST(clean, reader_keeps_a_replaced_segment_file)
 {
     struct clean_world w;
-    in_sim(6, reading_on, &w);
+    in_sim(6, read_during_compaction, &w);
 }
 
-static void cut_under_it(struct loop *loop, void *arg)
+static void retention_during_compaction(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     struct clean_range range;
@@ -187,14 +185,14 @@ static void cut_under_it(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Segments that retention takes away under a cleaning end it, without harm. */
-TEST(clean, lost_segments_end_a_cleaning)
+/* If retention deletes segments during a compaction, the compaction is canceled and the log stays intact. */
+TEST(clean, retention_cancels_a_compaction)
 {
     struct clean_world w;
-    in_sim(7, cut_under_it, &w);
+    in_sim(7, retention_during_compaction, &w);
 }
 
-static void restarted_under_it(struct loop *loop, void *arg)
+static void reset_during_compaction(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     struct clean_range range;
@@ -217,11 +215,11 @@ static void restarted_under_it(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* A log that was emptied and filled again isn't cleaned by what was seen before. */
-TEST(clean, log_begun_anew_ends_a_cleaning)
+/* If the log is emptied and refilled during a compaction, the compaction is canceled, because its offset map is stale. */
+TEST(clean, log_reset_cancels_a_compaction)
 {
     struct clean_world w;
-    in_sim(8, restarted_under_it, &w);
+    in_sim(8, reset_during_compaction, &w);
 }
 
 static void damaged(struct loop *loop, void *arg)
@@ -245,8 +243,8 @@ static void damaged(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* A log with a damaged batch isn't compacted, which would hide that a record was lost; it is served as before. */
-TEST(clean, a_damaged_log_stays_as_it_is)
+/* A log with a damaged batch isn't compacted, because that would hide the loss of records. Its other batches stay readable. */
+TEST(clean, damaged_log_is_not_compacted)
 {
     struct clean_world w;
     in_sim(9, damaged, &w);
@@ -285,14 +283,14 @@ static void large_segment(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* Records that would take long to sync aren't compacted before a checkpoint has synced them. */
-TEST(clean, large_segments_wait_for_the_checkpoint)
+/* A large unsynced segment, which would be slow to sync, isn't compacted until the log has been synced. */
+TEST(clean, large_segments_are_compacted_only_after_a_sync)
 {
     struct clean_world w;
     in_sim(10, large_segment, &w);
 }
 
-static void random_life(struct loop *loop, void *arg)
+static void random_operations(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     int cleanings = 0;
@@ -322,22 +320,21 @@ static void random_life(struct loop *loop, void *arg)
 }
 
 static const uint64_t seeds[] = {11, 12, 13, 14, 15, 16, 17, 18};
-/* Whatever is appended, with whatever codec, cleaned with whatever map, closed and opened: what is read is
- * what a model that forgets nothing says must be there. */
-TEST_EACH(clean, equals_a_model_that_forgets_nothing, seeds)
+/* After random appends, compactions and restarts, with random codecs and map sizes, the log matches a model that keeps every record. */
+TEST_EACH(clean, random_operations_match_the_model, seeds)
 {
     struct clean_world w;
-    in_sim(*row, random_life, &w);
+    in_sim(*row, random_operations, &w);
 }
 
-/* ---- as messages ---- */
+/* ---- compaction as a task on the event loop ---- */
 
-struct turns {
+struct task_run {
     struct clean_task task;
     struct msg other;
     struct loop *loop;
     struct clean_world w;
-    int others; /* turns of another message while the cleaning went on */
+    int others; /* how often another message ran during the compaction */
     bool done;
     enum err err;
     int64_t began, ended;
@@ -345,7 +342,7 @@ struct turns {
 
 static void other_turn(struct msg *msg)
 {
-    struct turns *t = container_of(msg, struct turns, other);
+    struct task_run *t = container_of(msg, struct task_run, other);
 
     if (t->done)
         return;
@@ -355,7 +352,7 @@ static void other_turn(struct msg *msg)
 
 static void task_done(struct clean_task *task, enum err err)
 {
-    struct turns *t = container_of(task, struct turns, task);
+    struct task_run *t = container_of(task, struct task_run, task);
 
     t->done = true;
     t->err = err;
@@ -364,7 +361,7 @@ static void task_done(struct clean_task *task, enum err err)
 
 static void task_begin(struct loop *loop, void *arg)
 {
-    struct turns *t = arg;
+    struct task_run *t = arg;
     struct clean_range range;
 
     t->loop = loop;
@@ -381,7 +378,7 @@ static void task_begin(struct loop *loop, void *arg)
 
 static void task_end(struct loop *loop, void *arg)
 {
-    struct turns *t = arg;
+    struct task_run *t = arg;
 
     (void)loop;
     clean_world_check(&t->w, 0, t->task.reached);
@@ -390,14 +387,14 @@ static void task_end(struct loop *loop, void *arg)
 
 static bool is_done(void *arg)
 {
-    return ((struct turns *)arg)->done;
+    return ((struct task_run *)arg)->done;
 }
 
-/* Between two steps whatever else waits for the loop has its turn. */
-TEST(clean_task, others_have_their_turn_between_steps)
+/* The event loop runs other messages between the steps of a compaction. */
+TEST(clean_task, other_messages_run_between_steps)
 {
     struct sim *s = sim_new(21);
-    struct turns t = {.task.bytes_per_second = 1e300};
+    struct task_run t = {.task.bytes_per_second = 1e300};
 
     clean_world_init(&t.w, model, 21);
     t.w.io = sim_node(s, 1);
@@ -410,11 +407,11 @@ TEST(clean_task, others_have_their_turn_between_steps)
     sim_drop(s);
 }
 
-/* A rate keeps the cleaning from reading and writing faster. */
-TEST(clean_task, keeps_to_its_rate)
+/* A compaction reads and writes no faster than its bytes_per_second limit. */
+TEST(clean_task, io_is_throttled)
 {
     struct sim *s = sim_new(22);
-    struct turns t = {.task.bytes_per_second = 10000};
+    struct task_run t = {.task.bytes_per_second = 10000};
 
     clean_world_init(&t.w, model, 22);
     t.w.io = sim_node(s, 1);
@@ -429,7 +426,7 @@ TEST(clean_task, keeps_to_its_rate)
 
 static void task_stop(struct loop *loop, void *arg)
 {
-    struct turns *t = arg;
+    struct task_run *t = arg;
 
     (void)loop;
     clean_task_stop(&t->task);
@@ -439,11 +436,11 @@ static void task_stop(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(&t->w));
 }
 
-/* Stopped, it lets go of the log at once and says so later, once. */
-TEST(clean_task, stop_lets_go_at_once)
+/* clean_task_stop() releases the log immediately. The `done` callback runs later, with E_CANCELED. */
+TEST(clean_task, stop_releases_the_log_immediately)
 {
     struct sim *s = sim_new(23);
-    struct turns t = {.task.bytes_per_second = 10000};
+    struct task_run t = {.task.bytes_per_second = 10000};
 
     clean_world_init(&t.w, model, 23);
     t.w.io = sim_node(s, 1);

@@ -3,17 +3,17 @@
 #include <limits.h>
 #include <stdio.h>
 
-struct bench {
+struct fixture {
     struct heap *heap;
     struct codec_cache *codecs;
     struct clean_map map;
     struct producers producers;
     struct bytes in, out;
     struct clean_rules rules;
-    bool over; /* what clean_txns_meet() says of the batch */
+    bool over; /* stands in for the result of clean_txns_visit() */
 };
 
-static void bench_open(struct bench *b)
+static void fixture_open(struct fixture *b)
 {
     static const uint64_t key[2] = {1, 2};
 
@@ -35,7 +35,7 @@ static void bench_open(struct bench *b)
                                     .record_max = 1 << 20};
 }
 
-static void bench_close(struct bench *b)
+static void fixture_close(struct fixture *b)
 {
     clean_map_drop(&b->map);
     producers_drop(&b->producers);
@@ -46,9 +46,9 @@ static void bench_close(struct bench *b)
     heap_drop(b->heap);
 }
 
-/* A batch from words "key=value", "key" for a tombstone, "=value" for no key; timestamps 2000, 2001, … */
-static struct batch_view made(struct bench *b, int64_t base, int64_t producer, enum codec codec, int n,
-                              const char *const *words)
+/* Builds a batch from strings: "key=value", "key" for a tombstone, "=value" for a null key. Timestamps count up from 2000. */
+static struct batch_view make_batch(struct fixture *b, int64_t base, int64_t producer, enum codec codec,
+                                    int n, const char *const *words)
 {
     static const struct batch_header header = {.key = {(uint8_t *)"h", 1}, .value = {(uint8_t *)"", 0}};
     struct batch_record v[16];
@@ -82,13 +82,13 @@ static struct batch_view made(struct bench *b, int64_t base, int64_t producer, e
         __VA_ARGS__                                                                                          \
     }
 
-static void map_put(struct bench *b, const char *key, int64_t offset)
+static void map_put(struct fixture *b, const char *key, int64_t offset)
 {
     CHECK(clean_map_put(&b->map, SLICE(key), offset));
 }
 
-/* Cleans `in`; false: nothing is left. */
-static bool cleaned(struct bench *b, const struct batch_view *in, struct batch_view *out)
+/* Compacts `in` into `out`. Returns false if the whole batch was removed. */
+static bool compact_batch(struct fixture *b, const struct batch_view *in, struct batch_view *out)
 {
     struct clean_facts facts = {.over = b->over, .header_stays = clean_header_stays(&b->rules, in)};
     int32_t kept;
@@ -105,8 +105,8 @@ static bool cleaned(struct bench *b, const struct batch_view *in, struct batch_v
     return true;
 }
 
-/* "offset:key=value@timestamp+headers …" */
-static void check_records(struct bench *b, const struct batch_view *v, const char *want)
+/* Compares the records of `v` with `want`, which lists each as "offset:key=value@timestamp+header_count". */
+static void check_records(struct fixture *b, const struct batch_view *v, const char *want)
 {
     struct record_iter it;
     struct record r;
@@ -125,52 +125,52 @@ static void check_records(struct bench *b, const struct batch_view *v, const cha
 }
 
 static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
-/* Records whose key comes again later go, as do those without a key; the others keep offset, timestamp,
- * headers and the batch its codec. */
-TEST_EACH(clean_batch, superseded_records_go, codecs)
+/* Compaction removes superseded records and records without a key. The others keep their offset, timestamp and headers, and the batch keeps
+ * its codec. */
+TEST_EACH(clean_batch, superseded_records_are_removed, codecs)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in, out;
 
-    bench_open(&b);
+    fixture_open(&b);
     map_put(&b, "a", 12);
     map_put(&b, "b", 500);
     map_put(&b, "c", 13);
-    in = made(&b, 10, 7, *row, WORDS("a=0", "b=1", "a=2", "c=3", "=4", "d=5"));
-    CHECK(cleaned(&b, &in, &out));
+    in = make_batch(&b, 10, 7, *row, WORDS("a=0", "b=1", "a=2", "c=3", "=4", "d=5"));
+    CHECK(compact_batch(&b, &in, &out));
     CHECK_EQ(batch_codec(&out), *row);
     check_records(&b, &out, "12:a=2@2002+0 13:c=3@2003+1 15:d=5@2005+1");
     CHECK_EQ(out.max_timestamp, 2005);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A batch that loses nothing stays as it is, byte for byte, and so does one behind the part that the map
- * covers. */
+/* A batch is copied byte for byte if it loses no record, or if it lies beyond the range that the offset map covers. */
 TEST(clean_batch, untouched_batches_stay_byte_for_byte)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in, out;
 
-    bench_open(&b);
-    in = made(&b, 10, -1, CODEC_NONE, WORDS("a=0", "b=1"));
-    CHECK(cleaned(&b, &in, &out));
+    fixture_open(&b);
+    in = make_batch(&b, 10, -1, CODEC_NONE, WORDS("a=0", "b=1"));
+    CHECK(compact_batch(&b, &in, &out));
     CHECK(slice_eq(bytes_slice(&b.in), bytes_slice(&b.out)));
     map_put(&b, "a", 999);
-    in = made(&b, 1000, -1, CODEC_NONE, WORDS("a=0", "=1", "a"));
-    CHECK(cleaned(&b, &in, &out));
+    in = make_batch(&b, 1000, -1, CODEC_NONE, WORDS("a=0", "=1", "a"));
+    CHECK(compact_batch(&b, &in, &out));
     CHECK(slice_eq(bytes_slice(&b.in), bytes_slice(&b.out)));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A tombstone's horizon is set when it is first cleaned, doesn't move, and behind it the tombstone goes. */
-TEST(clean_batch, tombstones_go_behind_their_horizon)
+/* The first compaction of a tombstone sets its delete horizon. Later compactions keep that horizon, and remove the tombstone once it has
+ * passed. */
+TEST(clean_batch, tombstone_is_removed_at_its_delete_horizon)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in, once, twice;
 
-    bench_open(&b);
-    in = made(&b, 10, -1, CODEC_NONE, WORDS("a", "b=1"));
-    CHECK(cleaned(&b, &in, &once));
+    fixture_open(&b);
+    in = make_batch(&b, 10, -1, CODEC_NONE, WORDS("a", "b=1"));
+    CHECK(compact_batch(&b, &in, &once));
     CHECK(once.attributes & BATCH_DELETE_HORIZON);
     CHECK_EQ(once.base_timestamp, 50100);
     check_records(&b, &once, "10:a@2000+0 11:b=1@2001+1");
@@ -178,26 +178,26 @@ TEST(clean_batch, tombstones_go_behind_their_horizon)
     bytes_add(&b.in, once.p, once.len);
     CHECK_OK(batch_view(bytes_slice(&b.in), &in));
     b.rules.now_ms = 50099;
-    CHECK(cleaned(&b, &in, &twice));
+    CHECK(compact_batch(&b, &in, &twice));
     CHECK(slice_eq(bytes_slice(&b.in), bytes_slice(&b.out)));
     b.rules.now_ms = 50100;
-    CHECK(cleaned(&b, &in, &twice));
+    CHECK(compact_batch(&b, &in, &twice));
     check_records(&b, &twice, "11:b=1@2001+1");
     CHECK_EQ(twice.base_timestamp, 50100);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A batch of which nothing is left goes, but its header stays if it tells a live producer's last sequence or
- * where the cleaned part ends. */
-TEST(clean_batch, empty_batches_stay_where_they_are_needed)
+/* A batch that loses all records is removed. Its header is kept if it holds an active producer's last sequence or the last offset of the
+ * new segment. */
+TEST(clean_batch, empty_batch_keeps_its_header_if_needed)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in, out;
 
-    bench_open(&b);
+    fixture_open(&b);
     map_put(&b, "a", 500);
-    in = made(&b, 10, 7, CODEC_ZSTD, WORDS("a=0", "a=1"));
-    CHECK(!cleaned(&b, &in, &out));
+    in = make_batch(&b, 10, 7, CODEC_ZSTD, WORDS("a=0", "a=1"));
+    CHECK(!compact_batch(&b, &in, &out));
     struct producer_batch last = {.producer_id = 7,
                                   .epoch = 3,
                                   .base_sequence = 70,
@@ -206,37 +206,36 @@ TEST(clean_batch, empty_batches_stay_where_they_are_needed)
                                   .max_timestamp = 2001,
                                   .coordinator_epoch = -1};
     producers_apply(&b.producers, &last);
-    CHECK(cleaned(&b, &in, &out));
+    CHECK(compact_batch(&b, &in, &out));
     CHECK(out.len == BATCH_HEAD && out.count == 0 && out.max_timestamp == 2001);
     CHECK(out.base_timestamp == -1 && batch_codec(&out) == CODEC_NONE && out.last_offset_delta == 1);
-    in = made(&b, 20, -1, CODEC_NONE, WORDS("a=0", "a=1"));
-    CHECK(!cleaned(&b, &in, &out));
+    in = make_batch(&b, 20, -1, CODEC_NONE, WORDS("a=0", "a=1"));
+    CHECK(!compact_batch(&b, &in, &out));
     b.rules.upto = 22;
-    CHECK(cleaned(&b, &in, &out));
+    CHECK(compact_batch(&b, &in, &out));
     CHECK_EQ(out.count, 0);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* The first pass enters each key with its last offset, from the first dirty offset on, and says when it is
- * full. */
+/* The first pass maps each key to its last offset, starting at the first dirty offset. If the map fills up, it reports where it stopped. */
 TEST(clean_batch, map_takes_keys_from_the_dirty_part)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in;
     int64_t end;
 
-    bench_open(&b);
-    in = made(&b, 10, -1, CODEC_NONE, WORDS("a=0", "b=1", "=2", "b", "c=4"));
+    fixture_open(&b);
+    in = make_batch(&b, 10, -1, CODEC_NONE, WORDS("a=0", "b=1", "=2", "b", "c=4"));
     CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &end));
     CHECK_EQ(end, 15);
     CHECK_EQ(clean_map_get(&b.map, SLICE("a")), -1);
     CHECK_EQ(clean_map_get(&b.map, SLICE("b")), 13);
     CHECK_EQ(clean_map_get(&b.map, SLICE("c")), 14);
     b.map.n_max = 2;
-    in = made(&b, 20, -1, CODEC_NONE, WORDS("b=0", "d=1"));
+    in = make_batch(&b, 20, -1, CODEC_NONE, WORDS("b=0", "d=1"));
     CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &end));
     CHECK_EQ(end, 21);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
 /* Compaction copies headers as bytes, so it allocates no memory for each header. */
@@ -249,10 +248,10 @@ TEST(clean_batch, headers_are_copied_as_bytes)
     struct batch_builder builder;
     struct batch_spec spec;
     struct batch_view in, out;
-    struct bench b;
+    struct fixture b;
 
-    memset(headers, 0xff, sizeof(headers)); /* whoever looked would find no headers */
-    bench_open(&b);
+    memset(headers, 0xff, sizeof(headers)); /* invalid headers: parsing them would fail */
+    fixture_open(&b);
     batch_spec_init(&spec);
     spec.leader_epoch = 4;
     spec.sparse = true;
@@ -261,7 +260,7 @@ TEST(clean_batch, headers_are_copied_as_bytes)
     batch_builder_close(&builder, NULL);
     CHECK_OK(batch_view(bytes_slice(&b.in), &in));
     b.rules.delete_retention_ms = INT64_MAX;
-    CHECK(cleaned(&b, &in, &out) && out.base_timestamp == INT64_MAX);
+    CHECK(compact_batch(&b, &in, &out) && out.base_timestamp == INT64_MAX);
     CHECK(memcmp(out.p + out.len - sizeof(headers), headers, sizeof(headers)) == 0);
-    bench_close(&b);
+    fixture_close(&b);
 }

@@ -1,7 +1,7 @@
 #include "log/clean_choose.h"
 #include "tests/check.h"
 
-/* Four closed segments of 100 bytes and 10 offsets each, and the active one; times are 1000 a segment. */
+/* Four closed segments of 100 bytes and 10 offsets each, and the active one. Timestamps rise by 1000 per segment. */
 static const struct clean_segment five[] = {
     {.base = 0, .bytes = 100, .index_bytes = 24, .first_timestamp = 1000, .largest_timestamp = 1900},
     {.base = 10, .bytes = 100, .index_bytes = 24, .first_timestamp = 2000, .largest_timestamp = 2900},
@@ -33,7 +33,7 @@ TEST(clean_choose, all_but_the_active_segment_is_dirty_at_first)
     CHECK(r.from == 0 && r.upto == 40 && r.dirty_bytes == 400 && r.clean_bytes == 0 && r.ratio == 1 && r.due);
 }
 
-/* Behind the checkpoint it is dirty; it is due when more than min.cleanable.dirty.ratio of its bytes are. */
+/* The log is dirty from the cleaner checkpoint on. Compaction is due when the dirty share of bytes exceeds min.cleanable.dirty.ratio. */
 TEST(clean_choose, ratio_counts_from_the_checkpoint)
 {
     struct clean_view v = view();
@@ -44,7 +44,7 @@ TEST(clean_choose, ratio_counts_from_the_checkpoint)
     CHECK(r.from == 20 && r.clean_bytes == 200 && r.dirty_bytes == 200 && r.ratio == 0.5 && !r.due);
     c.min_cleanable_dirty_ratio = 0.49;
     CHECK(clean_range_of(&v, &c, 10000).due);
-    v.checkpoint = 15; /* within a segment, which is dirty then */
+    v.checkpoint = 15; /* inside a segment: the whole segment counts as dirty */
     r = clean_range_of(&v, &c, 10000);
     CHECK(r.from == 15 && r.clean_bytes == 100 && r.dirty_bytes == 300);
     v.checkpoint = 40;
@@ -52,8 +52,8 @@ TEST(clean_choose, ratio_counts_from_the_checkpoint)
     CHECK(r.from == 40 && r.upto == 40 && r.dirty_bytes == 0 && !r.due);
 }
 
-/* A checkpoint before the log's start or behind its end says nothing. */
-TEST(clean_choose, checkpoint_outside_of_the_log_is_not_believed)
+/* A cleaner checkpoint before the log's start or after its end is ignored. */
+TEST(clean_choose, checkpoint_outside_the_log_is_ignored)
 {
     struct clean_view v = view();
     struct log_config c = config();
@@ -65,8 +65,8 @@ TEST(clean_choose, checkpoint_outside_of_the_log_is_not_believed)
     CHECK_EQ(clean_range_of(&v, &c, 10000).from, 12);
 }
 
-/* What isn't stable yet isn't cleaned: the segment that holds the first unstable offset ends the range. */
-TEST(clean_choose, unstable_records_are_left_alone)
+/* The range to compact ends before the segment that contains the first unstable offset. */
+TEST(clean_choose, unstable_records_are_not_compacted)
 {
     struct clean_view v = view();
     struct log_config c = config();
@@ -80,8 +80,8 @@ TEST(clean_choose, unstable_records_are_left_alone)
     CHECK(!clean_range_of(&v, &c, 10000).due);
 }
 
-/* A replica's high watermark may stand still within the segment that is dirty from its middle on: there is nothing to do. */
-TEST(clean_choose, nothing_is_due_where_the_first_dirty_segment_is_unstable)
+/* No compaction is due if the cleaner checkpoint and the high watermark are in the same segment. */
+TEST(clean_choose, not_due_if_the_first_dirty_segment_is_unstable)
 {
     struct clean_view v = view();
     struct log_config c = config();
@@ -92,9 +92,8 @@ TEST(clean_choose, nothing_is_due_where_the_first_dirty_segment_is_unstable)
     CHECK(r.from == 15 && r.upto == 15 && r.dirty_bytes == 0 && !r.due);
 }
 
-/* Segments younger than min.compaction.lag.ms wait; one older than max.compaction.lag.ms makes the log due.
- * */
-TEST(clean_choose, lags_hold_back_and_push)
+/* Segments younger than min.compaction.lag.ms aren't compacted. A dirty segment older than max.compaction.lag.ms makes compaction due. */
+TEST(clean_choose, min_and_max_compaction_lag_apply)
 {
     struct clean_view v = view();
     struct log_config c = config();
@@ -112,8 +111,8 @@ TEST(clean_choose, lags_hold_back_and_push)
     CHECK(!clean_range_of(&v, &c, 5001).due);
 }
 
-/* Neighbours become one segment as long as bytes, index and offsets fit. */
-TEST(clean_choose, groups_keep_within_the_limits)
+/* Adjacent segments are merged as long as the result fits segment.bytes, segment.index.bytes and 2^31-1 offsets. */
+TEST(clean_choose, merged_segments_stay_within_the_limits)
 {
     struct clean_view v = view();
     struct log_config c = config();
@@ -135,8 +134,8 @@ TEST(clean_choose, groups_keep_within_the_limits)
     CHECK_EQ(clean_group(&v, &c, 0, 1LL << 40), 2);
 }
 
-/* One step replaces a whole group, so a group has a limited number of segments, however small they are. */
-TEST(clean_choose, a_group_has_few_segments)
+/* At most CLEAN_GROUP_MAX segments are merged into one, however small they are, because a single step replaces them all. */
+TEST(clean_choose, number_of_merged_segments_is_limited)
 {
     struct clean_segment tiny[2 * CLEAN_GROUP_MAX] = {{0}};
     struct clean_view v = {.segments = tiny, .n = 2 * CLEAN_GROUP_MAX, .log_end = 2 * CLEAN_GROUP_MAX};

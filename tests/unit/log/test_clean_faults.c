@@ -13,7 +13,7 @@ static void fill(struct sweep *s)
     CHECK_OK(clean_world_open(&w, s->io));
     CHECK_OK(clean_world_fill(&w, FIRST_FILL, CLEAN_WORLD_KEYS));
     CHECK_OK(clean_world_close(&w));
-    w.config.segment_bytes = 4000; /* so that two or three become one */
+    w.config.segment_bytes = 4000; /* so that compaction merges two or three segments */
 }
 
 static void open_clean_close(struct sweep *s)
@@ -43,8 +43,8 @@ static void check_and_clean_again(struct sweep *s)
 }
 
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
-/* Whatever fails during a compaction, at every file call: afterwards the last value of each key is there,
- * offsets rise, no record differs from what was appended, and it can be compacted and appended to. */
+/* After a fault at any file call of a compaction, the log still has the last value of each key, and its records are unchanged and in order.
+ * It can be compacted again and appended to. */
 TEST_EACH(clean_faults, swap_survives_a_fault_at_every_file_call, faults)
 {
     const struct sweep_case c = {.before = fill, .act = open_clean_close, .after = check_and_clean_again};

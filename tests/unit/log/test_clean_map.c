@@ -3,7 +3,7 @@
 
 static const uint64_t KEY[2] = {0x0706050403020100u, 0x0f0e0d0c0b0a0908u};
 
-/* The hash is SipHash-2-4 with 128 bits of output: the published vectors for 0, 1 and 15 bytes 00 01 02 … */
+/* siphash_128() matches the published SipHash-2-4-128 test vectors for inputs of 0, 1 and 15 bytes. */
 TEST(clean_map, hash_has_the_published_values)
 {
     uint8_t in[15];
@@ -19,7 +19,7 @@ TEST(clean_map, hash_has_the_published_values)
     CHECK(out[0] == 0x11a8b03399e99354u && out[1] == 0xd9c3cf970fec087eu);
 }
 
-/* The last offset of each key is kept, until the memory set aside is full: then known keys still go on. */
+/* The map stores the last offset of each key. When it is full it rejects new keys, but still updates existing ones. */
 TEST(clean_map, keeps_last_offsets_within_its_memory)
 {
     struct heap *h = heap_new(true);
@@ -42,8 +42,8 @@ TEST(clean_map, keeps_last_offsets_within_its_memory)
     heap_drop(h);
 }
 
-/* Asked for few keys it takes little memory, and has room for all of them. */
-TEST(clean_map, takes_no_more_than_the_keys_need)
+/* A map for few keys allocates little memory, and still holds all of them. */
+TEST(clean_map, memory_is_proportional_to_the_keys)
 {
     struct heap *h = heap_new(true);
     struct clean_map m;

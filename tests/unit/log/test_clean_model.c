@@ -1,17 +1,17 @@
 /* Random histories of a compacted log whose process and machine crash at any time. */
 #include "tests/unit/log/clean_world.h"
 
-enum { LIVES = 12, SMALL_MAP = 24 * 20, MAP_BYTES = 1 << 20 };
+enum { RUNS = 12, SMALL_MAP = 24 * 20, MAP_BYTES = 1 << 20 };
 
 static struct clean_world_record model[CLEAN_WORLD_RECORDS];
 
 struct history {
     struct clean_world w;
-    int64_t touched; /* no cleaning has come further */
+    int64_t compacted_to; /* no compaction has reached beyond this offset */
     int cleanings;
 };
 
-/* What a crash has taken was the end of the log, and was never synced. */
+/* Reopens the log after a crash, and checks that only unsynced records at its end were lost. */
 static void open_again(struct history *h)
 {
     struct clean_world *w = &h->w;
@@ -20,7 +20,7 @@ static void open_again(struct history *h)
     clean_world_reopen(w);
     p = producers_get(log_producers(w->log), 77);
     w->sequence = p ? producer_sequence_add(producer_last_sequence(p), 1) : 0;
-    clean_world_check(w, w->checkpoint, h->touched);
+    clean_world_check(w, w->checkpoint, h->compacted_to);
 }
 
 static void clean(struct history *h)
@@ -29,7 +29,7 @@ static void clean(struct history *h)
 
     CHECK_OK(clean_world_clean(&h->w, test_random_below(&h->w.random, 2) ? SMALL_MAP : MAP_BYTES));
     h->cleanings += h->w.checkpoint > before;
-    h->touched = h->touched > h->w.checkpoint ? h->touched : h->w.checkpoint;
+    h->compacted_to = h->compacted_to > h->w.checkpoint ? h->compacted_to : h->w.checkpoint;
 }
 
 static void step(struct history *h)
@@ -43,7 +43,7 @@ static void step(struct history *h)
     case 1:
     case 2:
     case 3:
-        clean_world_upkeep(w);
+        clean_world_maintenance(w);
         break;
     default:
         w->codec = (enum codec)test_random_below(&w->random, 5);
@@ -52,7 +52,7 @@ static void step(struct history *h)
     }
 }
 
-/* The crash comes in the midst of a cleaning. */
+/* Runs part of a compaction, so that the next crash interrupts it. */
 static void clean_partly(struct history *h)
 {
     struct clean_world *w = &h->w;
@@ -62,14 +62,14 @@ static void clean_partly(struct history *h)
     CHECK_OK(clean_look(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range));
     if (!range.due)
         return;
-    h->touched = h->touched > range.upto ? h->touched : range.upto;
+    h->compacted_to = h->compacted_to > range.upto ? h->compacted_to : range.upto;
     c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     clean_tune(c, 0.9, 1);
     for (uint64_t n = test_random_below(&w->random, 20); n > 0 && clean_step(c, w->now_ms) == E_BUSY; n--)
         ;
 }
 
-static void one_life(struct loop *loop, void *arg)
+static void run_until_crash(struct loop *loop, void *arg)
 {
     struct history *h = arg;
 
@@ -82,16 +82,16 @@ static void one_life(struct loop *loop, void *arg)
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8};
-/* The last value of each key is there after every crash, and what compaction has removed doesn't come back. */
-TEST_EACH(clean_model, histories, seeds)
+/* After every crash the log has the last value of each key, and no superseded record reappears. */
+TEST_EACH(clean_model, compacted_log_survives_random_crashes, seeds)
 {
     struct sim *sim = sim_new(*row);
     struct history h = {0};
 
     clean_world_init(&h.w, model, *row);
-    for (int life = 0; life < LIVES; life++) {
+    for (int run = 0; run < RUNS; run++) {
         h.w.io = sim_node(sim, 1);
-        CHECK(sim_call(sim, h.w.io, LOOP_DISK, one_life, &h));
+        CHECK(sim_call(sim, h.w.io, LOOP_DISK, run_until_crash, &h));
         h.w.same_boot = test_random_below(&h.w.random, 2);
         sim_crash(sim, 1, h.w.same_boot ? SIM_PROCESS : SIM_POWER);
     }

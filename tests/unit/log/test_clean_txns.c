@@ -9,7 +9,7 @@ enum { KEYS = 8, MAP_BYTES = 1 << 20 };
 
 struct txn_world {
     struct clean_world w;
-    int value[KEYS]; /* last committed; 0: none */
+    int value[KEYS]; /* last committed value of each key; 0: none */
     int n;           /* transactions so far; transaction i writes i */
     int16_t epoch;
 };
@@ -23,7 +23,7 @@ static void append(struct txn_world *t, struct bytes *batch)
     bytes_drop(batch);
 }
 
-static void data(struct txn_world *t, int key, int value)
+static void append_record(struct txn_world *t, int key, int value)
 {
     struct batch_record r = {
         .timestamp = t->w.now_ms, .key = slice_of(&key, sizeof key), .value = slice_of(&value, sizeof value)};
@@ -41,8 +41,8 @@ static void data(struct txn_world *t, int key, int value)
     append(t, &b);
 }
 
-/* One that writes two keys; the marker brings the next epoch. */
-static void transaction(struct txn_world *t, bool commit)
+/* Appends a transaction that writes two keys. Its marker bumps the producer epoch. */
+static void append_transaction(struct txn_world *t, bool commit)
 {
     struct marker m = {.producer_id = 9, .commit = commit};
     struct bytes b;
@@ -52,7 +52,7 @@ static void transaction(struct txn_world *t, bool commit)
     for (int i = 0; i < 2; i++) {
         int key = (t->n * 3 + i) % KEYS;
 
-        data(t, key, t->n);
+        append_record(t, key, t->n);
         if (commit)
             t->value[key] = t->n;
     }
@@ -67,7 +67,7 @@ struct found {
     int records, markers;
 };
 
-/* All that is left, as a consumer that reads committed records sees it, and the markers before `end`. */
+/* Reads the log as a read_committed consumer does, and counts the records and markers before `end`. */
 static struct found read_all(struct txn_world *t, int64_t end)
 {
     struct found f = {0};
@@ -133,7 +133,7 @@ static void in_sim(void (*fn)(struct loop *loop, void *arg))
     free(t);
 }
 
-static void many_rounds(struct loop *loop, void *arg)
+static void compact_repeatedly(struct loop *loop, void *arg)
 {
     struct txn_world *t = arg;
     int64_t size = 0;
@@ -142,7 +142,7 @@ static void many_rounds(struct loop *loop, void *arg)
     CHECK_OK(clean_world_open(&t->w, t->w.io));
     for (int round = 0; round < 12; round++) {
         for (int i = 0; i < 100; i++)
-            transaction(t, i % 3 != 0);
+            append_transaction(t, i % 3 != 0);
         t->w.now_ms += 2 * t->w.config.delete_retention_ms;
         clean_all(t);
         if (round == 3)
@@ -158,7 +158,7 @@ static void many_rounds(struct loop *loop, void *arg)
 /* Readers get the last committed value of each key, never an aborted one, and the log doesn't grow with the number of transactions. */
 TEST(clean_txns, transactions_leave_only_the_last_committed_values)
 {
-    in_sim(many_rounds);
+    in_sim(compact_repeatedly);
 }
 
 static void markers_stay(struct loop *loop, void *arg)
@@ -169,7 +169,7 @@ static void markers_stay(struct loop *loop, void *arg)
     (void)loop;
     CHECK_OK(clean_world_open(&t->w, t->w.io));
     for (int i = 0; i < 100; i++)
-        transaction(t, i % 2);
+        append_transaction(t, i % 2);
     for (int i = 0; i < 4; i++) {
         if (i == 3)
             t->w.now_ms += t->w.config.delete_retention_ms;
@@ -177,16 +177,16 @@ static void markers_stay(struct loop *loop, void *arg)
         f[i] = read_all(t, t->w.checkpoint);
     }
     CHECK(f[0].markers > 80 && f[0].records <= KEYS);
-    CHECK_EQ(f[1].markers, f[0].markers); /* their transactions have no records left: the time begins */
+    CHECK_EQ(f[1].markers, f[0].markers); /* their transactions are empty now: the delete horizon is set */
     CHECK_EQ(f[2].markers, f[0].markers);
     CHECK(f[3].markers <=
-          KEYS + (int)t->w.log->segments_n); /* one may be the last batch of a segment, which stays */
+          KEYS + (int)t->w.log->segments_n); /* the last batch of each segment is kept, and may be a marker */
     CHECK_EQ(f[3].records, f[0].records);
     CHECK_OK(clean_world_close(&t->w));
 }
 
-/* A marker stays for delete.retention.ms after the last record of its transaction went, and goes then. */
-TEST(clean_txns, markers_outlive_their_records_for_a_while)
+/* Compaction keeps a marker for delete.retention.ms after it removed the last record of its transaction, and then removes the marker. */
+TEST(clean_txns, markers_are_kept_for_delete_retention_ms)
 {
     in_sim(markers_stay);
 }

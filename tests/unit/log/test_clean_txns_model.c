@@ -4,9 +4,9 @@
 #include "tests/unit/log/clean_world.h"
 #include <stdlib.h>
 
-enum { LIVES = 12, OPS_MAX = 4000, KEYS = 12, PRODUCERS = 3, MAP_BYTES = 1 << 20, SMALL_MAP = 24 * 12 };
+enum { RUNS = 12, OPS_MAX = 4000, KEYS = 12, PRODUCERS = 3, MAP_BYTES = 1 << 20, SMALL_MAP = 24 * 12 };
 
-/* What lies at an offset: each batch has one record. */
+/* The model's entry for one offset. Each batch has one record. */
 struct op {
     int producer; /* 0: written without a transaction */
     int key;      /* -1: a marker */
@@ -21,7 +21,7 @@ struct history {
 
 /* ---- the model ---- */
 
-/* The marker that ends the transaction of the record at `o`; -1: it is open. */
+/* Returns the offset of the marker that ends the transaction of the record at `o`, or -1 if the transaction is open. */
 static int64_t marker_of(const struct history *h, int64_t o)
 {
     for (int64_t i = o + 1; i < h->w.n; i++)
@@ -106,7 +106,8 @@ static void write_some(struct history *h)
     }
 }
 
-static void batch_see(const struct batch_view *v, const struct aborted_list *aborted, int64_t newest[KEYS])
+static void collect_committed(const struct batch_view *v, const struct aborted_list *aborted,
+                              int64_t newest[KEYS])
 {
     struct record_iter it;
     struct record r;
@@ -127,7 +128,7 @@ static void batch_see(const struct batch_view *v, const struct aborted_list *abo
     }
 }
 
-/* What a consumer of committed records finds: the offset of the last record of each key. */
+/* Reads the log as a read_committed consumer does, and stores the offset of each key's last record in `newest`. */
 static void read_all(struct history *h, int64_t stable, int64_t newest[KEYS])
 {
     struct heap *heap = io_heap(h->w.io);
@@ -152,7 +153,7 @@ static void read_all(struct history *h, int64_t stable, int64_t newest[KEYS])
         got = all.len;
         CHECK_EQ(got, range.len);
         for (struct slice rest = bytes_slice(&all); !batch_next(&rest, &v); next = v.last_offset + 1)
-            batch_see(&v, &aborted, newest);
+            collect_committed(&v, &aborted, newest);
         bytes_drop(&all);
         log_range_drop(&range);
         heap_free(heap, aborted.v);
@@ -174,7 +175,7 @@ static void check(struct history *h)
         CHECK_EQ(newest[key], expected[key]);
 }
 
-/* ---- lives ---- */
+/* ---- runs between crashes ---- */
 
 static void open_again(struct history *h)
 {
@@ -184,7 +185,7 @@ static void open_again(struct history *h)
     check(h);
 }
 
-/* steps: after so many the crash comes. */
+/* Runs at most `steps` steps of a compaction. If it doesn't finish, the next crash interrupts it. */
 static void clean(struct history *h, uint64_t steps)
 {
     struct clean_world *w = &h->w;
@@ -218,14 +219,14 @@ static void step(struct history *h)
     case 1:
     case 2:
     case 3:
-        clean_world_upkeep(w);
+        clean_world_maintenance(w);
         break;
     default:
         write_some(h);
     }
 }
 
-static void one_life(struct loop *loop, void *arg)
+static void run_until_crash(struct loop *loop, void *arg)
 {
     struct history *h = arg;
 
@@ -237,16 +238,16 @@ static void one_life(struct loop *loop, void *arg)
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8};
-/* After every crash a consumer of committed records finds the last committed value of each key, and no aborted one. */
-TEST_EACH(clean_txns_model, histories, seeds)
+/* After every crash a read_committed consumer finds the last committed value of each key, and no aborted value. */
+TEST_EACH(clean_txns_model, committed_values_survive_random_crashes, seeds)
 {
     struct history *h = calloc(1, sizeof(*h));
     struct sim *sim = sim_new(*row);
 
     clean_world_init(&h->w, NULL, *row);
-    for (int life = 0; life < LIVES; life++) {
+    for (int run = 0; run < RUNS; run++) {
         h->w.io = sim_node(sim, 1);
-        CHECK(sim_call(sim, h->w.io, LOOP_DISK, one_life, h));
+        CHECK(sim_call(sim, h->w.io, LOOP_DISK, run_until_crash, h));
         h->w.same_boot = test_random_below(&h->w.random, 2);
         sim_crash(sim, 1, h->w.same_boot ? SIM_PROCESS : SIM_POWER);
     }

@@ -1,42 +1,42 @@
-/* What a disk damages costs what was damaged: readers of those records get E_CORRUPT_MESSAGE, and all else of the log, of its
- * partition and of its directory is served. */
+/* Disk corruption affects only the damaged batches. Reading them returns E_CORRUPT_MESSAGE, and the rest of the log and of its directory
+ * stays available. */
 #include "tests/unit/log/log_world.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { BATCHES = 34, BATCHES_MAX = BATCHES + 4, HEARD_MAX = 64, INDEX_BYTES = 1024 };
+enum { BATCHES = 34, BATCHES_MAX = BATCHES + 4, LINES_MAX = 64, INDEX_BYTES = 1024 };
 
 struct run {
     struct log_world w;
     struct sim *sim;
     struct io *io;
     void (*fn)(struct run *r);
-    char path[BATCHES_MAX][96]; /* where each batch lies … */
-    int64_t at[BATCHES_MAX];    /* … and from where to where */
+    char path[BATCHES_MAX][96]; /* the segment file of each batch */
+    int64_t at[BATCHES_MAX];    /* its start and end position in that file */
     int64_t end[BATCHES_MAX];
     int bad, bad_n;   /* the first damaged batch, and how many there are */
-    bool must_tell;   /* they aren't given to readers as if they were whole */
-    bool checkpoints; /* all is on disk, and the checkpoint says so */
-    char heard[HEARD_MAX][256];
-    int n_heard;
+    bool must_detect; /* log_read() must detect the damage */
+    bool checkpoints; /* sync the log and write the recovery checkpoint before the crash */
+    char lines[LINES_MAX][256];
+    int n_lines;
 };
 
-static void hear(void *arg, int node, struct slice line)
+static void capture_line(void *arg, int node, struct slice line)
 {
     struct run *r = arg;
 
     (void)node;
-    if (r->n_heard < HEARD_MAX)
-        (void)snprintf(r->heard[r->n_heard++], sizeof(r->heard[0]), "%.*s", (int)line.len, (char *)line.p);
+    if (r->n_lines < LINES_MAX)
+        (void)snprintf(r->lines[r->n_lines++], sizeof(r->lines[0]), "%.*s", (int)line.len, (char *)line.p);
 }
 
-/* How many lines say this. */
-static int heard(const struct run *r, const char *text)
+/* Returns how many captured log lines contain `text`. */
+static int count_lines(const struct run *r, const char *text)
 {
     int n = 0;
 
-    for (int i = 0; i < r->n_heard; i++)
-        n += strstr(r->heard[i], text) != NULL;
+    for (int i = 0; i < r->n_lines; i++)
+        n += strstr(r->lines[i], text) != NULL;
     return n;
 }
 
@@ -54,8 +54,8 @@ static void run_step(struct run *r, void (*fn)(struct run *r))
     CHECK(sim_call(r->sim, r->io, LOOP_DISK, run_one, r));
 }
 
-/* Where batches lie, as the log tells while they are whole. */
-static void places_find(struct run *r, int from)
+/* Records the file and position of each batch from `from` on. Call it before damaging them. */
+static void locate_batches(struct run *r, int from)
 {
     const struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1, .min_one = true};
     struct log_world *w = &r->w;
@@ -79,7 +79,7 @@ static void fill(struct run *r)
     CHECK_OK(world_start(&r->w, r->io));
     for (int i = 0; i < BATCHES; i++)
         CHECK_OK(world_append(&r->w));
-    places_find(r, 0);
+    locate_batches(r, 0);
 }
 
 static void fill_and_stop(struct run *r)
@@ -100,7 +100,7 @@ static struct run *run_new(void (*first)(struct run *r))
     r->sim = sim_new(1);
     r->io = sim_node(r->sim, 1);
     r->bad_n = 0;
-    sim_ear_set(r->sim, hear, r);
+    sim_ear_set(r->sim, capture_line, r);
     world_config(&r->w);
     if (first)
         run_step(r, first);
@@ -118,9 +118,9 @@ static void flip(struct run *r, int batch, int64_t at, uint8_t bits)
     CHECK_OK(sim_file_flip(r->sim, 1, r->path[batch], r->at[batch] + at, bits));
 }
 
-/* ---- what readers see ---- */
+/* ---- checking reads ---- */
 
-static void good_one(struct run *r, int i, const struct log_range *range)
+static void check_intact_batch(struct run *r, int i, const struct log_range *range)
 {
     struct bytes want;
     uint8_t *got;
@@ -132,8 +132,8 @@ static void good_one(struct run *r, int i, const struct log_range *range)
     got = heap_alloc(io_heap(r->io), want.len);
     CHECK_OK(file_read(range->file, range->at, got, want.len, &n));
     CHECK(n == want.len && range->len >= n);
-    CHECK(memcmp(got, want.p, 12) == 0 &&
-          memcmp(got + 16, want.p + 16, n - 16) == 0); /* an epoch has no checksum */
+    CHECK(memcmp(got, want.p, 12) == 0 && memcmp(got + 16, want.p + 16, n - 16) ==
+                                              0); /* skips the leader epoch, which the CRC doesn't cover */
     heap_free(io_heap(r->io), got);
     bytes_drop(&want);
 }
@@ -143,7 +143,7 @@ static bool is_bad(const struct run *r, int i)
     return i >= r->bad && i < r->bad + r->bad_n;
 }
 
-static void reads(struct run *r, int i, int64_t offset)
+static void check_read(struct run *r, int i, int64_t offset)
 {
     const struct log_limits limits = {.up_to = log_end(r->w.log), .max_bytes = 400, .min_one = true};
     struct log_range range;
@@ -151,17 +151,17 @@ static void reads(struct run *r, int i, int64_t offset)
 
     if (!is_bad(r, i)) {
         CHECK_OK(err);
-        good_one(r, i, &range);
-    } else if (r->must_tell || err) {
+        check_intact_batch(r, i, &range);
+    } else if (r->must_detect || err) {
         CHECK_EQ(err, E_CORRUPT_MESSAGE);
     } else {
-        CHECK_EQ(range.at, r->at[i]); /* the checksum is the reader's to see */
+        CHECK_EQ(range.at, r->at[i]); /* the consumer detects this damage by the CRC */
     }
     log_range_drop(&range);
 }
 
-/* All but the damaged batch is there, by each offset and by its time. */
-static void served(struct run *r)
+/* Checks that every undamaged batch can be found by each of its offsets and by its timestamp. */
+static void check_readable(struct run *r)
 {
     struct log_world *w = &r->w;
 
@@ -169,7 +169,7 @@ static void served(struct run *r)
         struct log_at at;
 
         for (int64_t o = w->base[i]; o < w->base[i + 1]; o++)
-            reads(r, i, o);
+            check_read(r, i, o);
         at = world_search(w->log, world_time(i), log_end(w->log));
         if (!is_bad(r, i))
             CHECK_EQ(at.offset, w->base[i]);
@@ -181,7 +181,7 @@ static void served(struct run *r)
 static void start_and_read(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
-    served(r);
+    check_readable(r);
     CHECK_OK(world_stop(&r->w));
 }
 
@@ -204,23 +204,23 @@ static const struct place places[] = {{0, "the first"},
                                       {BATCHES - 3, "in the last segment"},
                                       {BATCHES - 1, "the last"}};
 
-/* By offset, length, format or number of offsets a reader could be led astray. */
-static bool leads_astray(int at)
+/* True if header byte `at` belongs to the base offset, length, magic or last offset delta, which readers need to find batches. */
+static bool is_framing_byte(int at)
 {
     return at < 12 || at == BATCH_MAGIC_AT || (at >= 23 && at < 27);
 }
 
-/* One wrong bit anywhere in a batch's head costs that batch: readers of others, before and behind it, see nothing of it, and
- * after an orderly stop the log goes on where it ended. */
-TEST_EACH(damage, one_bit_of_a_head_costs_one_batch, places)
+/* A flipped bit anywhere in a batch header affects only that batch. The other batches stay readable, and after a clean shutdown the log
+ * keeps its end offset. */
+TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
 {
     for (int at = 0; at < BATCH_HEAD; at++)
-        for (int bit = 0; bit < (leads_astray(at) ? 8 : 1); bit++) {
+        for (int bit = 0; bit < (is_framing_byte(at) ? 8 : 1); bit++) {
             struct run *r = run_new(fill_and_stop);
 
             r->bad = row->batch;
-            r->bad_n = at < 12 || at >= 16; /* a wrong epoch is no harm to records */
-            r->must_tell = leads_astray(at);
+            r->bad_n = at < 12 || at >= 16; /* a wrong leader epoch doesn't harm the records */
+            r->must_detect = is_framing_byte(at);
             flip(r, row->batch, at, (uint8_t)(1 << bit));
             run_step(r, start_and_read);
             run_step(r, start_and_read);
@@ -230,46 +230,46 @@ TEST_EACH(damage, one_bit_of_a_head_costs_one_batch, places)
 
 static void read_again(struct run *r)
 {
-    served(r);
-    served(r);
+    check_readable(r);
+    check_readable(r);
 }
 
-/* The log says once what is damaged: the partition, the file, the position, and where readers can go on. */
-TEST(damage, it_is_said_once_and_where)
+/* Damage is logged once, with the partition, the file, the position, and the offset at which consumers can continue. */
+TEST(damage, is_logged_once_with_its_location)
 {
     struct run *r = run_new(fill);
     char line[300];
 
     r->bad = 5;
     r->bad_n = 1;
-    r->must_tell = true;
+    r->must_detect = true;
     flip(r, 5, BATCH_MAGIC_AT, 1);
     run_step(r, read_again);
     (void)snprintf(line, sizeof line, "%s: %s is damaged from position %d to %d", WORLD_LOG, r->path[5],
                    (int)r->at[5], (int)r->end[5]);
-    CHECK_EQ(heard(r, line), 1);
+    CHECK_EQ(count_lines(r, line), 1);
     (void)snprintf(line, sizeof line, "at offset %d and can continue at %d", (int)r->w.base[5],
                    (int)r->w.base[6]);
-    CHECK_EQ(heard(r, line), 1);
-    CHECK_EQ(heard(r, "damaged"), 1);
+    CHECK_EQ(count_lines(r, line), 1);
+    CHECK_EQ(count_lines(r, "damaged"), 1);
     run_step(r, drop);
     run_end(r);
 }
 
 /* ---- the last segment ---- */
 
-static void go_on(struct run *r)
+static void restart_and_append(struct run *r)
 {
     struct log_world *w = &r->w;
     char name[96];
 
     CHECK_OK(world_start(w, r->io));
     CHECK_EQ(log_end(w->log), w->base[BATCHES]);
-    served(r);
+    check_readable(r);
     (void)snprintf(name, sizeof name, WORLD_DIR "/" WORLD_LOG "/%020" PRId64 ".log", w->base[BATCHES]);
     CHECK_EQ(sim_file_size(r->sim, 1, name), 0);
     CHECK_OK(world_append(w));
-    places_find(r, BATCHES);
+    locate_batches(r, BATCHES);
     CHECK(sim_file_size(r->sim, 1, name) > 0);
     CHECK_OK(world_sync(w, LOG_SYNC_DATA));
     world_drop(w);
@@ -277,24 +277,24 @@ static void go_on(struct run *r)
 
 static const enum sim_crash crashes[] = {SIM_PROCESS, SIM_POWER};
 
-/* After an orderly stop nothing is cut: what is right behind the damage is served, new records begin a segment at the end that
- * was stored, and so it stays after a crash. */
-TEST_EACH(damage, an_orderly_stop_leaves_nothing_to_cut, crashes)
+/* After a clean shutdown, damage in the last segment doesn't truncate the log. Later batches stay readable, and new records go to a new
+ * segment at the stored end offset. This still holds after a crash. */
+TEST_EACH(damage, no_truncation_after_a_clean_shutdown, crashes)
 {
     for (int bad = BATCHES - 4; bad < BATCHES; bad++) {
         struct run *r = run_new(NULL);
         int64_t size;
 
         r->w.config.index_interval_bytes =
-            1 << 20; /* a start looks at the last segment from the last index row on */
+            1 << 20; /* startup scans the last segment from its last index entry on */
         run_step(r, fill_and_stop);
         size = sim_file_size(r->sim, 1, r->path[bad]);
         r->bad = bad;
         r->bad_n = 1;
-        r->must_tell = true;
+        r->must_detect = true;
         flip(r, bad, BATCH_MAGIC_AT, 1);
-        run_step(r, go_on);
-        CHECK_EQ(heard(r, "damaged"), 1);
+        run_step(r, restart_and_append);
+        CHECK_EQ(count_lines(r, "damaged"), 1);
         sim_crash(r->sim, 1, *row);
         r->io = sim_node(r->sim, 1);
         run_step(r, start_and_read);
@@ -312,8 +312,8 @@ static void end_missing(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* Where the last batches aren't readable, or the file ends too early, the end is the one that was stored. */
-TEST(damage, the_end_is_where_it_was_stored)
+/* If the last batches are unreadable or missing from the file, the log keeps its checkpointed end offset. */
+TEST(damage, log_keeps_its_checkpointed_end_offset)
 {
     struct run *r = run_new(fill_and_stop);
     uint8_t bytes[4096];
@@ -321,21 +321,21 @@ TEST(damage, the_end_is_where_it_was_stored)
 
     r->bad = BATCHES - 3;
     r->bad_n = 3;
-    r->must_tell = true;
+    r->must_detect = true;
     for (int i = r->bad; i < BATCHES; i++)
         flip(r, i, 9, 0x10);
-    run_step(r, go_on);
+    run_step(r, restart_and_append);
     run_end(r);
     r = run_new(fill_and_stop);
     CHECK_OK(sim_file_read(r->sim, 1, r->path[BATCHES - 1], 0, bytes, sizeof bytes, &len));
     CHECK_OK(sim_file_put(r->sim, 1, r->path[BATCHES - 1], bytes, (size_t)r->at[BATCHES - 1]));
     r->w.n--;
     run_step(r, end_missing);
-    CHECK_EQ(heard(r, "were on disk and are missing"), 1);
+    CHECK_EQ(count_lines(r, "were on disk and are missing"), 1);
     run_end(r);
 }
 
-static void go_on_without_checkpoint(struct run *r)
+static void restart_without_checkpoint(struct run *r)
 {
     struct log_world *w = &r->w;
 
@@ -345,18 +345,18 @@ static void go_on_without_checkpoint(struct run *r)
     w->n = r->bad;
     w->base[w->n] = log_end(w->log);
     CHECK_OK(world_append(w));
-    places_find(r, r->bad);
+    locate_batches(r, r->bad);
     CHECK_OK(world_stop(w));
 }
 
-/* If nothing in the last segment can be read, and the checkpoint is lost too, the log goes on in a new segment. */
-TEST(damage, a_log_goes_on_behind_an_unreadable_segment)
+/* If the last segment is unreadable and the checkpoint is lost too, the log continues in a new segment. */
+TEST(damage, log_continues_after_an_unreadable_segment)
 {
     struct run *r = run_new(fill_and_stop);
 
     for (r->bad = BATCHES; strcmp(r->path[r->bad - 1], r->path[BATCHES - 1]) == 0; r->bad--)
         flip(r, r->bad - 1, BATCH_MAGIC_AT, 1);
-    run_step(r, go_on_without_checkpoint);
+    run_step(r, restart_without_checkpoint);
     run_end(r);
 }
 
@@ -372,9 +372,9 @@ static void fill_and_sync(struct run *r)
     world_drop(&r->w);
 }
 
-/* A crash tears what was being written. What was on disk before, or whole batches follow, is damaged and no end: also in its
- * records, which the start checks there. */
-TEST_EACH(damage, a_crash_makes_it_no_end, crashes)
+/* Recovery after a crash doesn't truncate at a corrupt batch that was synced or is followed by valid batches. It reports the batch as
+ * damaged, whether the header or the records are corrupt. */
+TEST_EACH(damage, is_not_mistaken_for_a_torn_write, crashes)
 {
     static const int bytes[] = {BATCH_MAGIC_AT, BATCH_HEAD + 5};
 
@@ -385,28 +385,29 @@ TEST_EACH(damage, a_crash_makes_it_no_end, crashes)
         run_step(r, fill_and_sync);
         r->bad = BATCHES - 2;
         r->bad_n = 1;
-        r->must_tell = i < 2 || !r->checkpoints; /* then the scan looks at its records */
+        r->must_detect = i < 2 || !r->checkpoints; /* recovery checks the records only after the checkpoint */
         flip(r, r->bad, bytes[i / 2], 4);
         sim_crash(r->sim, 1, *row);
         r->io = sim_node(r->sim, 1);
         run_step(r, start_and_read);
-        CHECK_EQ(heard(r, "damaged"), 1);
+        CHECK_EQ(count_lines(r, "damaged"), 1);
         run_end(r);
     }
 }
 
-static void file_lose(struct run *r)
+static void remove_segment_file(struct run *r)
 {
     CHECK_OK(path_remove(r->io, r->path[r->bad]));
     CHECK_OK(dir_sync(r->io, WORLD_DIR "/" WORLD_LOG));
 }
 
 struct missing {
-    int batch; /* of the file that is gone */
+    int batch; /* a batch in the file to delete */
     bool checkpoints;
 };
 
-static const struct missing gone[] = {{0, false}, {14, false}, {BATCHES - 1, false}, {BATCHES - 1, true}};
+static const struct missing missing_files[] = {
+    {0, false}, {14, false}, {BATCHES - 1, false}, {BATCHES - 1, true}};
 
 static void start_without(struct run *r)
 {
@@ -421,7 +422,7 @@ static void start_without(struct run *r)
 
         if (strcmp(r->path[i], r->path[r->bad]) != 0) {
             CHECK_OK(err);
-            good_one(r, i, &range);
+            check_intact_batch(r, i, &range);
         }
         log_range_drop(&range);
     }
@@ -432,8 +433,8 @@ static void start_without(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A .log that is missing after a crash is said by name; the other segments are served, and the partition goes on. */
-TEST_EACH(damage, a_missing_file_is_said, gone)
+/* If a .log file is missing after a crash, its name is logged. The other segments stay readable, and the log accepts appends. */
+TEST_EACH(damage, missing_segment_file_is_logged, missing_files)
 {
     struct run *r = run_new(NULL);
 
@@ -442,23 +443,23 @@ TEST_EACH(damage, a_missing_file_is_said, gone)
     sim_crash(r->sim, 1, SIM_PROCESS);
     r->io = sim_node(r->sim, 1);
     r->bad = row->batch;
-    run_step(r, file_lose);
+    run_step(r, remove_segment_file);
     run_step(r, start_without);
-    CHECK_EQ(heard(r, strrchr(r->path[row->batch], '/') + 1), 1);
-    CHECK_EQ(heard(r, ".log is missing"), 1);
+    CHECK_EQ(count_lines(r, strrchr(r->path[row->batch], '/') + 1), 1);
+    CHECK_EQ(count_lines(r, ".log is missing"), 1);
     run_end(r);
 }
 
 /* ---- indexes ---- */
 
-static void start_and_look(struct run *r)
+static void start_retain_and_read(struct run *r)
 {
     int removed;
 
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_OK(log_retain(r->w.log, world_time(BATCHES), log_end(r->w.log), &removed));
     CHECK_EQ(removed, 0);
-    served(r);
+    check_readable(r);
     CHECK_OK(world_stop(&r->w));
 }
 
@@ -469,9 +470,8 @@ static void index_path(const struct run *r, int batch, const char *end, char pat
     (void)snprintf(path, 96, "%.*s%s", (int)(strlen(r->path[batch]) - strlen(".log")), r->path[batch], end);
 }
 
-/* A wrong bit in an index is never a wrong answer: offsets and times are found as ever, and retention takes nothing too
- * early. */
-TEST_EACH(damage, a_wrong_bit_of_an_index_is_no_wrong_answer, indexes)
+/* A flipped bit in an index never causes a wrong result: lookups by offset and time stay correct, and retention deletes nothing early. */
+TEST_EACH(damage, flipped_index_bit_causes_no_wrong_result, indexes)
 {
     struct run *r = run_new(fill_and_stop);
     uint8_t bytes[INDEX_BYTES];
@@ -486,13 +486,13 @@ TEST_EACH(damage, a_wrong_bit_of_an_index_is_no_wrong_answer, indexes)
         bytes[i / 8] ^= (uint8_t)(1 << i % 8);
         CHECK_OK(sim_file_put(r->sim, 1, path, bytes, len));
         bytes[i / 8] ^= (uint8_t)(1 << i % 8);
-        run_step(r, start_and_look);
+        run_step(r, start_retain_and_read);
     }
     run_end(r);
 }
 
-/* Nor is the index of another segment, which is replaced by a right one. */
-TEST_EACH(damage, a_swapped_index_is_made_again, indexes)
+/* If the index files of two segments are swapped, lookups stay correct and both indexes are rebuilt. */
+TEST_EACH(damage, swapped_indexes_are_rebuilt, indexes)
 {
     struct run *r = run_new(fill_and_stop);
     char path[2][96];
@@ -505,20 +505,20 @@ TEST_EACH(damage, a_swapped_index_is_made_again, indexes)
     }
     for (int i = 0; i < 2; i++)
         CHECK_OK(sim_file_put(r->sim, 1, path[i], bytes[!i], len[!i]));
-    run_step(r, start_and_look);
-    CHECK_EQ(heard(r, "which were missing or wrong"), 2);
+    run_step(r, start_retain_and_read);
+    CHECK_EQ(count_lines(r, "which were missing or wrong"), 2);
     for (int i = 0; i < 2; i++) {
         CHECK_OK(sim_file_read(r->sim, 1, path[i], 0, now, INDEX_BYTES, &n));
         CHECK(n == len[i] && memcmp(now, bytes[i], n) == 0);
     }
-    run_step(r, start_and_look);
-    CHECK_EQ(heard(r, "which were missing or wrong"), 2);
+    run_step(r, start_retain_and_read);
+    CHECK_EQ(count_lines(r, "which were missing or wrong"), 2);
     run_end(r);
 }
 
-/* ---- what else a log does ---- */
+/* ---- truncation, retention, partition.metadata ---- */
 
-static void cut_into(struct run *r)
+static void truncate_inside_damage(struct run *r)
 {
     struct log_world *w = &r->w;
 
@@ -528,23 +528,23 @@ static void cut_into(struct run *r)
     w->n = r->bad;
     r->bad_n = 0;
     CHECK_OK(world_append(w));
-    served(r);
+    check_readable(r);
     CHECK_OK(world_stop(w));
 }
 
-/* A cut that meets damage takes all of that, and the log goes on from there. */
-TEST(damage, a_cut_takes_it_along)
+/* Truncating at an offset inside a damaged batch removes the whole batch, and the log continues from there. */
+TEST(damage, truncation_removes_a_damaged_batch)
 {
     struct run *r = run_new(fill_and_stop);
 
     r->bad = 5;
     r->bad_n = 1;
     flip(r, 5, BATCH_MAGIC_AT, 1);
-    run_step(r, cut_into);
+    run_step(r, truncate_inside_damage);
     run_end(r);
 }
 
-static void cut_behind(struct run *r)
+static void truncate_after_damage(struct run *r)
 {
     struct log_world *w = &r->w;
 
@@ -553,12 +553,12 @@ static void cut_behind(struct run *r)
     CHECK_OK(log_truncate(w->log, w->base[w->n]));
     CHECK_EQ(log_end(w->log), w->base[w->n]);
     CHECK_OK(world_append(w));
-    served(r);
+    check_readable(r);
     CHECK_OK(world_stop(w));
 }
 
-/* A cut may find that the last batch it leaves is damaged. The log ends there all the same. */
-TEST(damage, a_cut_behind_it_ends_the_log_there)
+/* Truncating right after a damaged batch keeps that batch, and the log ends at the requested offset. */
+TEST(damage, truncation_after_a_damaged_batch_keeps_it)
 {
     enum { MAX_TIMESTAMP_AT = 35 };
     struct run *r = run_new(fill_and_stop);
@@ -566,7 +566,7 @@ TEST(damage, a_cut_behind_it_ends_the_log_there)
     r->bad = 5;
     r->bad_n = 1;
     flip(r, 5, MAX_TIMESTAMP_AT, 1);
-    run_step(r, cut_behind);
+    run_step(r, truncate_after_damage);
     run_end(r);
 }
 
@@ -583,8 +583,8 @@ static void retain_all(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A segment in which nothing is readable any more goes with its neighbours: it doesn't hold up retention. */
-TEST(damage, retention_goes_on)
+/* Retention deletes a completely unreadable segment together with its neighbours. */
+TEST(damage, unreadable_segment_does_not_block_retention)
 {
     struct run *r = run_new(fill_and_stop);
 
@@ -594,8 +594,8 @@ TEST(damage, retention_goes_on)
     run_end(r);
 }
 
-/* A damaged partition.metadata doesn't make its partition another topic's. */
-TEST(damage, a_topic_keeps_its_partition)
+/* A flipped bit in partition.metadata doesn't make the partition appear to belong to another topic. */
+TEST(damage, corrupt_partition_metadata_keeps_the_partition)
 {
     const char *path = WORLD_DIR "/" WORLD_LOG "/partition.metadata";
     struct run *r = run_new(fill_and_stop);
@@ -607,7 +607,7 @@ TEST(damage, a_topic_keeps_its_partition)
         CHECK_OK(sim_file_flip(r->sim, 1, path, (int64_t)i / 8, (uint8_t)(1 << i % 8)));
         run_step(r, i % 50 ? start_and_stop : start_and_read);
         CHECK_OK(sim_file_read(r->sim, 1, path, 0, now, sizeof now, &n));
-        if (n != len || memcmp(now, bytes, n) != 0) /* what it says is right */
+        if (n != len || memcmp(now, bytes, n) != 0) /* not rewritten, so it still names the right topic */
             CHECK_OK(sim_file_put(r->sim, 1, path, bytes, len));
     }
     run_end(r);

@@ -25,7 +25,7 @@ static void checkpoints(struct loop *loop, void *arg)
     CHECK_OK(dir_make(io, "d"));
     checkpoint_init(&c, io_heap(io), 1);
     checkpoint_init(&d, io_heap(io), 2);
-    CHECK_OK(checkpoint_load(&c, io, "d", CHECKPOINT_HW)); /* there is none: empty */
+    CHECK_OK(checkpoint_load(&c, io, "d", CHECKPOINT_HW)); /* a missing file counts as empty */
     checkpoint_set(&c, SLICE("a-b"), 3, 1200);
     checkpoint_set(&c, SLICE("x"), 0, 5);
     checkpoint_set(&c, SLICE("x"), 0, 7);
@@ -45,7 +45,7 @@ static void checkpoints(struct loop *loop, void *arg)
     checkpoint_drop(&d);
 }
 
-/* A checkpoint is Kafka's text, and comes back as it was; one that counts wrong is refused. */
+/* A checkpoint file is written in Kafka's text format and reads back unchanged. A file with a wrong row count is rejected. */
 TEST(log_dir, checkpoints_round_trip)
 {
     on_disk_loop(checkpoints);
@@ -83,7 +83,7 @@ static void small_files(struct loop *loop, void *arg)
     file_unref(lock);
 }
 
-/* meta.properties, the clean marker and the boot id say what was written, or that they are wrong. */
+/* meta.properties, the clean-shutdown marker and the boot id read back as written. A malformed meta.properties is rejected. */
 TEST(log_dir, small_files_round_trip)
 {
     on_disk_loop(small_files);
@@ -109,8 +109,8 @@ static const struct name_row names[] = {
     {"x-1a", false, LOG_DIR_LIVE, NULL, 0},
 };
 
-/* A directory's name says which partition it is and in which state, or nothing. */
-TEST_EACH(log_dir, names_are_told_apart, names)
+/* log_dir_parse() extracts the topic, partition and state from a directory name, and rejects other names. */
+TEST_EACH(log_dir, partition_directory_names_are_parsed, names)
 {
     enum log_dir_kind kind;
     struct slice topic;
@@ -140,8 +140,8 @@ static void long_name(struct loop *loop, void *arg)
     heap_free(io_heap(io), name);
 }
 
-/* The longest topic's directory is still known as deleted after a restart. */
-TEST(log_dir, long_names_are_cut_before_the_partition)
+/* The "-delete" name of a topic with the longest legal name fits into 255 bytes, and still parses as a deleted partition. */
+TEST(log_dir, long_topic_name_is_shortened_for_deletion)
 {
     on_disk_loop(long_name);
 }
@@ -170,7 +170,7 @@ static void fills_up(struct loop *loop, void *arg)
     sim_disk_limit(r->sim, 1, -1);
 }
 
-static void goes_on(struct loop *loop, void *arg)
+static void append_again(struct loop *loop, void *arg)
 {
     struct retry *r = arg;
 
@@ -181,8 +181,8 @@ static void goes_on(struct loop *loop, void *arg)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A full disk refuses appends by name, reads go on, and appends too once there is space. */
-TEST(log_dir, a_full_disk_ends_by_itself)
+/* On a full disk, appends fail with E_FULL and reads still work. Appends succeed again once there is free space. */
+TEST(log_dir, appends_resume_after_a_full_disk)
 {
     static struct retry r;
 
@@ -191,12 +191,12 @@ TEST(log_dir, a_full_disk_ends_by_itself)
     world_config(&r.w);
     CHECK(sim_call(r.sim, r.io, LOOP_DISK, fills_up, &r));
     (void)sim_run(r.sim, NULL, NULL, 2000000000);
-    CHECK(sim_call(r.sim, r.io, LOOP_DISK, goes_on, &r));
+    CHECK(sim_call(r.sim, r.io, LOOP_DISK, append_again, &r));
     sim_drop(r.sim);
 }
 
-/* … also when the wall clock was set back meanwhile. */
-TEST(log_dir, a_full_disk_ends_whatever_the_clock_says)
+/* Appends resume after a full disk even if the wall clock was set back in the meantime. */
+TEST(log_dir, appends_resume_although_the_clock_went_back)
 {
     static struct retry r;
 
@@ -206,6 +206,6 @@ TEST(log_dir, a_full_disk_ends_whatever_the_clock_says)
     CHECK(sim_call(r.sim, r.io, LOOP_DISK, fills_up, &r));
     sim_wall_jump(r.sim, 1, -3600000);
     (void)sim_run(r.sim, NULL, NULL, 2000000000);
-    CHECK(sim_call(r.sim, r.io, LOOP_DISK, goes_on, &r));
+    CHECK(sim_call(r.sim, r.io, LOOP_DISK, append_again, &r));
     sim_drop(r.sim);
 }

@@ -8,7 +8,7 @@ static void open_with(struct epochs *e, int n, const struct epoch_row *rows)
         CHECK(epochs_assign(e, rows[i].epoch, rows[i].start));
 }
 
-static void close_it(struct epochs *e)
+static void close_and_check_leaks(struct epochs *e)
 {
     epochs_drop(e);
     CHECK_EQ(heap_used(e->heap), 0);
@@ -30,7 +30,7 @@ static void check_rows(const struct epochs *e, uint32_t n, const struct epoch_ro
         __VA_ARGS__                                                                                          \
     }
 
-/* An epoch is entered once, at its first batch; the same again changes nothing. */
+/* A leader epoch is recorded with the offset of its first batch. Assigning it again changes nothing. */
 TEST(epochs, assign_keeps_the_first_offset_of_each_epoch)
 {
     struct epochs e;
@@ -38,11 +38,10 @@ TEST(epochs, assign_keeps_the_first_offset_of_each_epoch)
     CHECK(!epochs_assign(&e, 5, 25));
     check_rows(&e, ROWS({0, 0}, {2, 10}, {5, 20}));
     CHECK_EQ(epochs_latest(&e), 5);
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
-/* A new row drives out those that it contradicts: later epochs, and those that start where it does or behind.
- */
+/* A new entry removes the entries that conflict with it: later epochs, and epochs that start at or after its offset. */
 TEST(epochs, assign_drops_rows_that_contradict_it)
 {
     struct epochs e;
@@ -55,30 +54,30 @@ TEST(epochs, assign_drops_rows_that_contradict_it)
     check_rows(&e, ROWS({0, 0}, {3, 9}));
     CHECK(epochs_assign(&e, 3, 7));
     check_rows(&e, ROWS({0, 0}, {3, 7}));
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
 struct end_row {
-    int32_t asked, epoch;
+    int32_t requested, epoch;
     int64_t end;
 };
 static const struct end_row ends[] = {
     {-1, -1, -1}, {0, 0, 7},  {1, 1, 7},  {2, 2, 15}, {3, 2, 15},
     {4, 4, 40},   {5, 4, 40}, {6, 4, 40}, {7, 7, 99}, {8, -1, -1},
 };
-/* Where an epoch ended: Kafka's answer for each epoch known, between, before and after. */
+/* epochs_end_of() returns what Kafka's OffsetForLeaderEpoch returns, for known epochs and for those before, between and after them. */
 TEST_EACH(epochs, end_of_an_epoch, ends)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
-    struct epoch_end end = epochs_end_of(&e, row->asked, 99);
+    struct epoch_end end = epochs_end_of(&e, row->requested, 99);
     CHECK_EQ(end.epoch, row->epoch);
     CHECK_EQ(end.end, row->end);
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
-/* Without any epoch nothing is known, and nothing is allocated. */
-TEST(epochs, empty_history_knows_nothing)
+/* With no epochs recorded, every lookup returns -1 and no memory is allocated. */
+TEST(epochs, empty_history_returns_no_epoch)
 {
     struct epochs e;
     open_with(&e, 0, NULL);
@@ -87,10 +86,10 @@ TEST(epochs, empty_history_knows_nothing)
     CHECK_EQ(epochs_latest(&e), -1);
     CHECK(!epochs_cut_end(&e, 0) && !epochs_cut_start(&e, 10));
     CHECK_EQ(heap_used(e.heap), 0);
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
-/* Each offset belongs to the last epoch that began at it or before. */
+/* An offset belongs to the last epoch that starts at or before it. */
 TEST(epochs, epoch_of_an_offset)
 {
     struct epochs e;
@@ -100,11 +99,11 @@ TEST(epochs, epoch_of_an_offset)
     CHECK_EQ(epochs_at(&e, 14), 2);
     CHECK_EQ(epochs_at(&e, 15), 4);
     CHECK_EQ(epochs_at(&e, INT64_MAX), 4);
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
-/* A cut of the end takes the epochs that began there or later. */
-TEST(epochs, cut_of_the_end)
+/* Truncating the log's end removes the epochs that start at or after the new end. */
+TEST(epochs, truncating_the_end_removes_later_epochs)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
@@ -113,11 +112,11 @@ TEST(epochs, cut_of_the_end)
     check_rows(&e, ROWS({2, 7}, {4, 15}));
     CHECK(epochs_cut_end(&e, 0));
     CHECK_EQ(e.n, 0);
-    close_it(&e);
+    close_and_check_leaks(&e);
 }
 
-/* A cut of the start keeps the epoch of the first record that is left, from there on. */
-TEST(epochs, cut_of_the_start)
+/* Advancing the log start offset removes older epochs. The epoch of the first remaining record then starts at that offset. */
+TEST(epochs, advancing_the_start_removes_older_epochs)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
@@ -129,5 +128,5 @@ TEST(epochs, cut_of_the_start)
     check_rows(&e, ROWS({4, 15}, {7, 40}));
     CHECK(epochs_cut_start(&e, 100));
     check_rows(&e, ROWS({7, 100}));
-    close_it(&e);
+    close_and_check_leaks(&e);
 }

@@ -1,7 +1,7 @@
 #include "log/epochs.h"
 #include "tests/unit/log/fault_sweep.h"
 
-static struct epochs made(struct io *io, int n)
+static struct epochs make_epochs(struct io *io, int n)
 {
     struct epochs e;
 
@@ -13,7 +13,7 @@ static struct epochs made(struct io *io, int n)
 
 static void save_two(struct sweep *w)
 {
-    struct epochs e = made(w->io, 2);
+    struct epochs e = make_epochs(w->io, 2);
 
     CHECK_OK(dir_make(w->io, "t-0"));
     CHECK_OK(dir_sync(w->io, "."));
@@ -23,13 +23,13 @@ static void save_two(struct sweep *w)
 
 static void save_three(struct sweep *w)
 {
-    struct epochs e = made(w->io, 3);
+    struct epochs e = make_epochs(w->io, 3);
 
     w->err = epochs_save(&e, w->io, "t-0", true);
     epochs_drop(&e);
 }
 
-static void two_or_three(struct sweep *w)
+static void check_old_or_new(struct sweep *w)
 {
     struct epochs e;
 
@@ -45,21 +45,21 @@ static void two_or_three(struct sweep *w)
 }
 
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
-/* Whatever fails while the file is replaced, at every file call: it holds the old rows or the new ones, the
- * new ones if the call said so, and can be saved again. */
-TEST_EACH(epochs_file, replaced_whole_or_not_at_all, faults)
+/* After a fault at any file call of a save, the file has either the old or the new entries, and the new ones if the save succeeded. It can
+ * be saved again. */
+TEST_EACH(epochs_file, save_is_atomic, faults)
 {
-    const struct sweep_case c = {.before = save_two, .act = save_three, .after = two_or_three};
+    const struct sweep_case c = {.before = save_two, .act = save_three, .after = check_old_or_new};
 
     for (uint64_t seed = 0; seed < 20; seed++)
         CHECK(sweep_run(&c, *row, seed * 100) >= 4);
 }
 
-/* A file of a hundred epochs, none, and then Kafka's own text. */
-static void text_is_kafkas(struct loop *loop, void *arg)
+/* Loads a missing file, then saves three epochs and compares the text. */
+static void check_file_format(struct loop *loop, void *arg)
 {
     struct io *io = arg;
-    struct epochs e = made(io, 3);
+    struct epochs e = make_epochs(io, 3);
     char text[100];
     size_t got;
     struct file *f;
@@ -68,7 +68,7 @@ static void text_is_kafkas(struct loop *loop, void *arg)
     CHECK_EQ(epochs_load(&e, io, "none"), E_NOENT);
     CHECK_EQ(e.n, 0);
     epochs_drop(&e);
-    e = made(io, 3);
+    e = make_epochs(io, 3);
     CHECK_OK(dir_make(io, "t-0"));
     CHECK_OK(epochs_save(&e, io, "t-0", true));
     CHECK_OK(file_open(io, "t-0/leader-epoch-checkpoint", 0, &f));
@@ -78,35 +78,35 @@ static void text_is_kafkas(struct loop *loop, void *arg)
     epochs_drop(&e);
 }
 
-/* The file has Kafka's text: version, count, a line an epoch. */
-TEST(epochs_file, text_is_that_of_kafka)
+/* leader-epoch-checkpoint has Kafka's format: the version, the count, and one line per epoch. */
+TEST(epochs_file, file_has_kafkas_format)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
-    CHECK(sim_call(s, io, LOOP_DISK, text_is_kafkas, io));
+    CHECK(sim_call(s, io, LOOP_DISK, check_file_format, io));
     sim_drop(s);
 }
 
-static const char *const wrong[] = {"",
-                                    "1\n0\n",
-                                    "0\n",
-                                    "0\n1\n",
-                                    "0\n2\n0 0\n",
-                                    "0\n1\n0 0",
-                                    "x",
-                                    "0\n-1\n",
-                                    "0\n1\n0 0\n1 1\n",
-                                    "0\n1\n0  0\n",
-                                    "0\n1\n9999999999 0\n",
-                                    "0\n1\n1 99999999999999999999\n"};
-struct wrong_call {
+static const char *const malformed[] = {"",
+                                        "1\n0\n",
+                                        "0\n",
+                                        "0\n1\n",
+                                        "0\n2\n0 0\n",
+                                        "0\n1\n0 0",
+                                        "x",
+                                        "0\n-1\n",
+                                        "0\n1\n0 0\n1 1\n",
+                                        "0\n1\n0  0\n",
+                                        "0\n1\n9999999999 0\n",
+                                        "0\n1\n1 99999999999999999999\n"};
+struct load_result {
     struct io *io;
     enum err err;
     uint32_t n;
 };
-static void load_wrong(struct loop *loop, void *arg)
+static void load_malformed(struct loop *loop, void *arg)
 {
-    struct wrong_call *c = arg;
+    struct load_result *c = arg;
     struct epochs e;
 
     (void)loop;
@@ -116,13 +116,13 @@ static void load_wrong(struct loop *loop, void *arg)
     epochs_drop(&e);
 }
 
-/* A file that isn't one is refused as a whole. */
-TEST_EACH(epochs_file, malformed_text_is_refused, wrong)
+/* Loading a malformed file fails with E_MALFORMED and yields no entries. */
+TEST_EACH(epochs_file, malformed_text_is_refused, malformed)
 {
     struct sim *s = sim_new(1);
-    struct wrong_call c = {.io = sim_node(s, 1), .err = E_OK};
+    struct load_result c = {.io = sim_node(s, 1), .err = E_OK};
     CHECK_OK(sim_file_put(s, 1, "t-0/leader-epoch-checkpoint", *row, strlen(*row)));
-    CHECK(sim_call(s, c.io, LOOP_DISK, load_wrong, &c));
+    CHECK(sim_call(s, c.io, LOOP_DISK, load_malformed, &c));
     CHECK_EQ(c.err, E_MALFORMED);
     CHECK_EQ(c.n, 0);
     sim_drop(s);

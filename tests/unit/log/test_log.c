@@ -1,4 +1,4 @@
-/* One log on the simulator: what it promises while nothing fails. */
+/* Tests of one log on the simulator, without disk faults. */
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -49,14 +49,13 @@ static void appends_read_back(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* Every batch can be read from each of its offsets and found by its time, across rolled segments, and with
- * more segments than descriptors. */
-TEST(log, what_was_appended_is_read_from_every_offset)
+/* Every batch can be read from each of its offsets and found by its timestamp, even if the log has more segments than file descriptors. */
+TEST(log, batches_are_readable_from_every_offset)
 {
     on_disk_loop(appends_read_back, NULL);
 }
 
-static void empty_costs_nothing(struct run *r)
+static void directory_on_first_append(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_EQ(log_end(r->w.log), 0);
@@ -66,10 +65,10 @@ static void empty_costs_nothing(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A partition's directory appears with its first append. */
+/* A partition's directory is only created by its first append. */
 TEST(log, an_empty_log_has_no_directory)
 {
-    on_disk_loop(empty_costs_nothing, NULL);
+    on_disk_loop(directory_on_first_append, NULL);
 }
 
 static void clean_restart(struct run *r)
@@ -86,13 +85,13 @@ static void clean_restart(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* After a clean stop nothing is scanned, and the log goes on where it was. */
+/* After a clean shutdown, startup scans nothing and the log continues at the same offset. */
 TEST(log, a_clean_restart_scans_nothing)
 {
     on_disk_loop(clean_restart, NULL);
 }
 
-static void indexes_come_back(struct run *r)
+static void rebuild_missing_indexes(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     append_n(&r->w, 60);
@@ -106,10 +105,10 @@ static void indexes_come_back(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* Indexes that are missing are made again when the log is opened. */
+/* Missing indexes are rebuilt when the log is opened. */
 TEST(log, missing_indexes_are_rebuilt)
 {
-    on_disk_loop(indexes_come_back, NULL);
+    on_disk_loop(rebuild_missing_indexes, NULL);
 }
 
 static void truncates(struct run *r)
@@ -131,8 +130,8 @@ static void truncates(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A truncated log ends at the batch it was cut to, and goes on from there. */
-TEST(log, truncation_cuts_at_a_batch)
+/* After a truncation the log ends at the given batch boundary, and appends continue from there. */
+TEST(log, appends_continue_after_a_truncation)
 {
     on_disk_loop(truncates, NULL);
 }
@@ -172,14 +171,13 @@ static void retains(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* Retention removes old segments by size, by log start and by time, and offsets go on though all records
- * went. */
+/* Retention deletes old segments by size, by log start offset and by time. The end offset is kept even if all records are deleted. */
 TEST(log, retention_removes_whole_segments)
 {
     on_disk_loop(retains, short_retention);
 }
 
-static void rests(struct run *r)
+static void close_when_idle(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     append_n(&r->w, 40);
@@ -193,15 +191,15 @@ static void rests(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A log that nobody uses gives back every descriptor, and goes on when it is used. */
-TEST(log, a_log_at_rest_has_no_descriptor)
+/* An idle log closes all its file descriptors, and reopens them when it is used again. */
+TEST(log, idle_log_has_no_file_descriptor)
 {
-    on_disk_loop(rests, NULL);
+    on_disk_loop(close_when_idle, NULL);
 }
 
 enum { MANY = 1000 };
 
-static void many_at_rest(struct run *r)
+static void many_idle_logs(struct run *r)
 {
     struct log_start from = {.start = -1, .past = {.same_boot = true}};
     struct uuid id = {{9}};
@@ -229,10 +227,10 @@ static void many_at_rest(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A log at rest is a few hundred bytes. */
-TEST(log, a_log_at_rest_is_small)
+/* An idle log uses only a few hundred bytes of memory. */
+TEST(log, idle_log_uses_little_memory)
 {
-    on_disk_loop(many_at_rest, NULL);
+    on_disk_loop(many_idle_logs, NULL);
 }
 
 static void up_to_is_kept(struct run *r)
@@ -271,7 +269,7 @@ static void up_to_is_kept(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A read never passes the high watermark, and ends at a batch there. */
+/* A read returns only whole batches below `up_to`, the high watermark. */
 TEST(log, reads_end_at_up_to)
 {
     on_disk_loop(up_to_is_kept, NULL);
@@ -306,9 +304,8 @@ static void replicas_append(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A replica's append keeps offsets and epochs, splits at segments, and refuses what overlaps or is damaged.
- */
-TEST(log, a_replica_takes_batches_as_they_are)
+/* A follower's append keeps the leader's offsets and epochs, and rolls segments as needed. It rejects overlapping or corrupt batches. */
+TEST(log, follower_appends_batches_unchanged)
 {
     on_disk_loop(replicas_append, NULL);
 }
@@ -347,7 +344,7 @@ static void idempotent(struct run *r)
 
     CHECK_EQ(log_append(w->log, &old), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     CHECK_EQ(log_end(w->log), 14);
-    /* unclean: the window comes back from the log */
+    /* after an unclean shutdown, the producer's last batches are recovered from the log */
     world_drop(w);
     CHECK_OK(world_start(w, r->io));
     struct log_append again = {.now_ms = 10, .bytes = bytes_slice(&b[3])};
@@ -359,7 +356,7 @@ static void idempotent(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A repeated batch of an idempotent producer answers with its first offsets, after a crash too. */
+/* If an idempotent producer resends a batch, the append returns the original offsets, even after a crash. */
 TEST(log, duplicates_keep_their_offsets)
 {
     on_disk_loop(idempotent, NULL);
@@ -414,7 +411,7 @@ static void transactions(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* An open transaction holds the stable limit until its marker, after a crash too. */
+/* An open transaction holds back the last stable offset until its marker is appended, even after a crash. */
 TEST(log, markers_end_transactions)
 {
     on_disk_loop(transactions, NULL);
@@ -448,8 +445,7 @@ static void rolls_by_time(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* Segments are rolled by the records' time; what preallocation left is cut off by the roll or the recovery.
- */
+/* Segments roll when the record timestamps span segment.ms. A roll or a recovery trims the unused preallocated space. */
 TEST(log, segments_roll_by_time)
 {
     on_disk_loop(rolls_by_time, by_time);
@@ -476,7 +472,7 @@ static void group_commit(struct run *r)
         CHECK_OK(log_append(logs[i], &a));
         CHECK(a.flush_due);
     }
-    CHECK(log_env_files_open(r->w.env) >= GROUP); /* unsynced ones of durable topics aren't closed */
+    CHECK(log_env_files_open(r->w.env) >= GROUP); /* unsynced files of durable topics stay open */
     CHECK_OK(log_sync(logs, GROUP, LOG_SYNC_DATA));
     for (int i = 0; i < GROUP; i++)
         CHECK(log_synced(logs[i]) == log_end(logs[i]) && log_recovery_point(logs[i]) == 0);
@@ -486,7 +482,7 @@ static void group_commit(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* One flush syncs many logs, and until then none of their files is closed. */
+/* One log_sync() call syncs many logs. With log.durable, their files stay open until then. */
 TEST(log, many_logs_share_a_flush)
 {
     on_disk_loop(group_commit, NULL);
@@ -508,25 +504,26 @@ static bool is_limited_to(struct run *r, int64_t offset)
 static void checkpoint_too_high(struct run *r)
 {
     struct log_world *w = &r->w;
-    int64_t cut;
+    int64_t truncated_to;
 
     CHECK_OK(world_start(w, r->io));
     append_n(w, 30);
     CHECK_OK(world_sync(w, LOG_SYNC_ALL));
     CHECK_OK(world_checkpoint(w));
-    cut = w->base[10];
-    CHECK_OK(log_truncate(w->log, cut));
+    truncated_to = w->base[10];
+    CHECK_OK(log_truncate(w->log, truncated_to));
     w->n = 10;
-    CHECK(!is_limited_to(r, cut));
+    CHECK(!is_limited_to(r, truncated_to));
     append_n(w, 1);
-    CHECK(is_limited_to(r, cut));
+    CHECK(is_limited_to(r, truncated_to));
     CHECK_OK(world_sync(w, LOG_SYNC_ALL));
     CHECK_OK(world_checkpoint(w));
-    CHECK(!is_limited_to(r, cut));
+    CHECK(!is_limited_to(r, truncated_to));
     CHECK_OK(world_stop(w));
 }
 
-/* While the checkpoint has a recovery point that new records don't deserve, the name of an empty file says where a start scans from. */
+/* After a truncation the checkpointed recovery point is too high. The next append creates an empty .recovery file, named after the offset
+ * from which startup must scan. The next checkpoint deletes it. */
 TEST(log, a_file_limits_a_recovery_point_that_is_too_high)
 {
     on_disk_loop(checkpoint_too_high, NULL);

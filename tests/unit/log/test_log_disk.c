@@ -1,4 +1,4 @@
-/* What a log asks of its disk, and what it does when a sync fails. */
+/* Tests of how often a log syncs, and of what it does when a sync fails. */
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -10,8 +10,8 @@ struct run {
     struct io *io;
     void (*fn)(struct run *r);
     int64_t *calls;
-    int64_t latest; /* the offset of the largest time */
-    int more;       /* batches before it */
+    int64_t latest; /* offset of the record with the largest timestamp */
+    int more;       /* per-test parameter: a number of batches, or the file call to fail */
 };
 
 static void run_one(struct loop *loop, void *arg)
@@ -22,7 +22,7 @@ static void run_one(struct loop *loop, void *arg)
     r->fn(r);
 }
 
-/* A sync takes SYNC_NS, everything else next to nothing. */
+/* Creates a simulator in which a sync takes SYNC_NS and all other calls take almost no time. */
 static struct run *run_new(uint64_t seed)
 {
     struct sim_options o = sim_plain(seed);
@@ -61,7 +61,7 @@ static void first_append(struct run *r)
     CHECK_OK(world_append(&r->w));
     CHECK_EQ(syncs(r, before), 0);
     CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
-    CHECK_EQ(syncs(r, before), 3); /* the files together, the names in the directory, its own */
+    CHECK_EQ(syncs(r, before), 3); /* the files, the partition directory, its parent */
     before = sim_now(r->sim);
     CHECK_OK(world_append(&r->w));
     CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
@@ -69,7 +69,7 @@ static void first_append(struct run *r)
     world_drop(&r->w);
 }
 
-static void id_is_there(struct run *r)
+static void check_id_and_epochs(struct run *r)
 {
     struct uuid id;
 
@@ -80,9 +80,8 @@ static void id_is_there(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* The first append of a partition waits for no disk. With its first sync partition.metadata and the epochs are durable
- * too, whatever else a power cut takes. */
-TEST(log_disk, a_partition_begins_without_a_sync)
+/* The first append to a partition doesn't sync. The first sync also makes partition.metadata and the leader epochs survive a power cut. */
+TEST(log_disk, first_append_does_not_sync)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct run *r = run_new(seed);
@@ -90,7 +89,7 @@ TEST(log_disk, a_partition_begins_without_a_sync)
         run_step(r, first_append);
         sim_crash(r->sim, 1, SIM_POWER);
         r->io = sim_node(r->sim, 1);
-        run_step(r, id_is_there);
+        run_step(r, check_id_and_epochs);
         run_end(r);
     }
 }
@@ -114,13 +113,13 @@ static void many_epochs(struct run *r)
     world_drop(w);
 }
 
-static void scan_costs_nothing(struct run *r)
+static void recover_without_syncs(struct run *r)
 {
     int64_t before = sim_now(r->sim);
 
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_EQ(log_epochs(r->w.log)->n, 60);
-    CHECK(syncs(r, before) <= 2); /* of the directory around it: the world's start */
+    CHECK(syncs(r, before) <= 2); /* world_start() itself syncs directories */
     CHECK_OK(world_stop(&r->w));
 }
 
@@ -128,16 +127,16 @@ static void without_epochs(struct run *r)
 {
     run_step(r, many_epochs);
     CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/" EPOCHS_FILE, "0\n0\n", 4));
-    run_step(r, scan_costs_nothing);
+    run_step(r, recover_without_syncs);
 }
 
-/* A scan that meets many epochs writes their file once, if it says anything else, and doesn't wait for that. */
+/* A recovery that finds many leader epochs writes their file at most once, and doesn't sync it. */
 TEST(log_disk, epochs_are_written_once_by_a_recovery)
 {
     struct run *r = run_new(1);
 
     run_step(r, many_epochs);
-    run_step(r, scan_costs_nothing);
+    run_step(r, recover_without_syncs);
     run_end(r);
     r = run_new(2);
     without_epochs(r);
@@ -162,7 +161,7 @@ static void no_epoch(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A batch without a leader epoch, or with a damaged one, is stored and recovered as any other. */
+/* A batch whose leader epoch is -1 is stored and recovered like any other. */
 TEST(log_disk, a_batch_without_an_epoch_is_recovered)
 {
     struct run *r = run_new(1);
@@ -203,7 +202,7 @@ static void wide_gaps(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A leader's offsets may jump by more than a segment can span, but not so far that later ones would overflow. */
+/* A follower accepts an offset gap wider than a segment can span, but rejects offsets so high that later ones would overflow. */
 TEST(log_disk, offsets_of_a_leader_may_jump)
 {
     struct run *r = run_new(1);
@@ -214,7 +213,7 @@ TEST(log_disk, offsets_of_a_leader_may_jump)
 
 enum { IDEMPOTENT = 8 };
 
-/* Batches of one record of one producer; where each lies in the segment is told. */
+/* Appends single-record batches of one idempotent producer, and stores their file positions in `at`. */
 static void idempotent(struct run *r, int64_t at[IDEMPOTENT])
 {
     struct log_world *w = &r->w;
@@ -244,7 +243,7 @@ static void idempotent(struct run *r, int64_t at[IDEMPOTENT])
     CHECK_OK(world_stop(w));
 }
 
-static void cut_damaged(struct run *r)
+static void truncate_damaged(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_EQ(log_end(r->w.log), IDEMPOTENT);
@@ -258,9 +257,8 @@ static void make_idempotent(struct run *r)
     idempotent(r, r->calls);
 }
 
-/* Bit rot in the head of an old batch, which nothing scans: producers are told from those that make sense, when a cut has
- * them told anew, and the node goes on. */
-TEST(log_disk, a_damaged_head_says_nothing_of_producers)
+/* A truncation rebuilds the producer state from the log. It skips old batches with corrupt headers, and succeeds. */
+TEST(log_disk, producer_rebuild_skips_corrupt_headers)
 {
     const char *segment = WORLD_DIR "/" WORLD_LOG "/00000000000000000000.log";
     struct run *r = run_new(1);
@@ -268,9 +266,9 @@ TEST(log_disk, a_damaged_head_says_nothing_of_producers)
 
     r->calls = at;
     run_step(r, make_idempotent);
-    CHECK_OK(sim_file_flip(r->sim, 1, segment, at[4] + 7, 4)); /* offset 0 */
-    CHECK_OK(sim_file_flip(r->sim, 1, segment, at[2], 0x40));  /* 2^62 and more */
-    run_step(r, cut_damaged);
+    CHECK_OK(sim_file_flip(r->sim, 1, segment, at[4] + 7, 4)); /* the base offset becomes 0 */
+    CHECK_OK(sim_file_flip(r->sim, 1, segment, at[2], 0x40));  /* the base offset exceeds 2^62 */
+    run_step(r, truncate_damaged);
     run_end(r);
 }
 
@@ -295,8 +293,8 @@ static void rolls_never(struct run *r)
     CHECK_EQ(rolls(r), 1);
 }
 
-/* On a compacted topic a segment is active for max.compaction.lag.ms at most, if that is less than segment.ms; on others
- * that setting means nothing, and a jitter larger than it doesn't roll at each append. */
+/* On a compacted topic, segments roll after max.compaction.lag.ms if that is less than segment.ms. Other topics ignore that setting. Jitter
+ * doesn't cause a roll at each append. */
 TEST(log_disk, compacted_segments_roll_by_the_lag)
 {
     for (int i = 0; i < 3; i++) {
@@ -313,7 +311,7 @@ TEST(log_disk, compacted_segments_roll_by_the_lag)
 
 /* ---- a sync that fails ---- */
 
-static void sync_fails_once(struct run *r, int nth, bool cuts)
+static void sync_fails_once(struct run *r, int nth, bool truncates)
 {
     struct log_world *w = &r->w;
     struct log_append a = {.now_ms = 1};
@@ -334,12 +332,12 @@ static void sync_fails_once(struct run *r, int nth, bool cuts)
     CHECK_EQ(world_sync(w, LOG_SYNC_ALL), E_KAFKA_STORAGE_ERROR);
     CHECK_EQ(log_append(w->log, &a), E_KAFKA_STORAGE_ERROR);
     CHECK_EQ(log_truncate(w->log, 0), E_KAFKA_STORAGE_ERROR);
-    CHECK_EQ(sim_file_calls(r->sim, 1), calls); /* the disk isn't asked again */
+    CHECK_EQ(sim_file_calls(r->sim, 1), calls); /* no further file calls */
     CHECK(log_synced(w->log) == w->base[6]);
-    if (cuts)
+    if (truncates)
         log_cut_unsynced(w->log);
     calls = sim_file_calls(r->sim, 1);
-    CHECK_EQ(log_close(w->log), E_OK); /* frees it; what the disk holds is for the next start to find out */
+    CHECK_EQ(log_close(w->log), E_OK); /* only frees the log; the next startup recovers it */
     CHECK_EQ(sim_file_calls(r->sim, 1), calls);
     w->log = NULL;
     world_drop(w);
@@ -368,8 +366,8 @@ static void after_the_failure(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A failed sync means that pages may be gone: nothing is synced or written there again by this process, although the disk
- * would say that all is well. What was promised before is there, also after a power cut. */
+/* After a failed sync the kernel may have dropped pages, so the process never writes or syncs in that directory again. Records that were
+ * synced earlier survive, even a power cut. */
 TEST(log_disk, a_failed_sync_is_final)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
@@ -383,12 +381,12 @@ TEST(log_disk, a_failed_sync_is_final)
     }
 }
 
-static void fails_and_cuts(struct run *r)
+static void fail_and_truncate(struct run *r)
 {
     sync_fails_once(r, 1, true);
 }
 
-static void goes_on(struct run *r)
+static void restart_and_append(struct run *r)
 {
     struct log_world *w = &r->w;
 
@@ -400,7 +398,7 @@ static void goes_on(struct run *r)
     CHECK_OK(world_sync(w, LOG_SYNC_DATA));
 }
 
-static void all_is_there(struct run *r)
+static void check_all_batches(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_EQ(log_end(r->w.log), r->w.base[7]);
@@ -408,27 +406,27 @@ static void all_is_there(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* What the page cache shows of a sync that failed is cut before the process ends, so the next one doesn't count on it: all that
- * it promises is there after a power cut. */
-TEST(log_disk, the_next_process_goes_on_behind_what_was_synced)
+/* After a failed sync, the unsynced records are truncated before the process exits. The next process therefore doesn't rely on data that is
+ * only in the page cache, and everything it syncs survives a power cut. */
+TEST(log_disk, unsynced_records_are_truncated_after_a_failed_sync)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct run *r = run_new(seed);
 
-        run_step(r, fails_and_cuts);
+        run_step(r, fail_and_truncate);
         sim_crash(r->sim, 1, SIM_PROCESS);
         r->io = sim_node(r->sim, 1);
-        run_step(r, goes_on);
+        run_step(r, restart_and_append);
         sim_crash(r->sim, 1, SIM_POWER);
         r->io = sim_node(r->sim, 1);
-        run_step(r, all_is_there);
+        run_step(r, check_all_batches);
         run_end(r);
     }
 }
 
 enum { MANY = 40 };
 
-/* *calls: which file call of the flush fails, then how many there were. */
+/* Syncs more logs than there are descriptors. *calls is the file call to fail (0: none), and returns the number of calls made. */
 static void few_descriptors(struct run *r, int64_t *calls)
 {
     struct log_start from = {.start = -1, .past = {.same_boot = true}};
@@ -473,9 +471,9 @@ static void sync_many(int64_t *calls)
     run_end(r);
 }
 
-/* A file that was closed and opened again knows nothing of a sync that failed before: a group of more files than there are
- * descriptors takes its fate from those that met it. */
-TEST(log_disk, a_failed_sync_is_no_other_descriptors_matter)
+/* If any file call fails while more logs are synced than there are descriptors, log_sync() fails and the directory goes offline. Reopening
+ * a file must not hide the error. */
+TEST(log_disk, sync_error_is_not_lost_when_files_are_reopened)
 {
     int64_t calls = 0;
 
@@ -502,17 +500,17 @@ enum { LATEST_BATCH = 100 };
 static void latest_time_first(struct run *r)
 {
     r->w.config.segment_bytes = 1 << 20;
-    r->w.config.index_interval_bytes = 1000; /* its row is made by the stop */
+    r->w.config.index_interval_bytes = 1000; /* so that only the shutdown writes the last time index entry */
     CHECK_OK(world_start(&r->w, r->io));
     for (int i = 41; i < 60 + r->more; i++)
         append_batch(r, i);
-    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL)); /* the files are there */
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL)); /* creates the index files */
     r->latest = log_end(r->w.log);
     append_batch(r, LATEST_BATCH);
     CHECK_OK(world_stop(&r->w));
 }
 
-static void earlier_times_behind(struct run *r)
+static void append_earlier_times(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     for (int i = 0; i < 40; i++)
@@ -532,15 +530,15 @@ static void latest_time_found(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* The largest time of a segment is known after a stop, a clock that went back, and a power cut. */
-TEST(log_disk, the_stops_time_row_is_durable)
+/* A segment's largest timestamp is still found after a clean shutdown, appends with earlier timestamps, and a power cut. */
+TEST(log_disk, time_index_entry_written_at_shutdown_is_durable)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct run *r = run_new(seed);
 
         r->more = (int)seed;
         run_step(r, latest_time_first);
-        run_step(r, earlier_times_behind);
+        run_step(r, append_earlier_times);
         sim_crash(r->sim, 1, SIM_POWER);
         r->io = sim_node(r->sim, 1);
         run_step(r, latest_time_found);
@@ -555,22 +553,22 @@ static void latest_time_in_a_row(struct run *r)
     CHECK_OK(world_start(&r->w, r->io));
     r->latest = log_end(r->w.log);
     append_batch(r, LATEST_BATCH);
-    for (int i = 0; i < r->more; i++) /* an index row or two */
+    for (int i = 0; i < r->more; i++) /* enough for one or two index entries */
         append_batch(r, i);
     CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
     CHECK_OK(world_checkpoint(&r->w));
     world_drop(&r->w);
 }
 
-static void started_for_nothing(struct run *r)
+static void start_without_writing(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     world_drop(&r->w);
 }
 
-/* A start after a crash of the process makes index rows anew that were synced. A power cut may then leave an index row
- * and take the time row that came with it: the largest time is still known, by the batches' headers. */
-TEST(log_disk, a_lost_time_row_is_no_lost_time)
+/* Recovery after a process crash rewrites index entries that had been synced. If a power cut then keeps an offset entry and loses its time
+ * entry, the largest timestamp is still found from the batch headers. */
+TEST(log_disk, largest_timestamp_survives_a_lost_time_index_entry)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {
         struct run *r = run_new(seed);
@@ -579,7 +577,7 @@ TEST(log_disk, a_lost_time_row_is_no_lost_time)
         run_step(r, latest_time_in_a_row);
         sim_crash(r->sim, 1, SIM_PROCESS);
         r->io = sim_node(r->sim, 1);
-        run_step(r, started_for_nothing);
+        run_step(r, start_without_writing);
         sim_crash(r->sim, 1, SIM_POWER);
         r->io = sim_node(r->sim, 1);
         run_step(r, latest_time_found);
@@ -616,9 +614,9 @@ static void find_all(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* If a full disk refuses to rename an old segment, no part of that segment stays behind: a start would take it for a gap in
- * the log, and drop all newer records. */
-TEST(log_disk, old_segments_leave_a_full_disk_as_a_whole)
+/* If a full disk makes the rename of an old segment fail, no part of that segment is left over. Otherwise startup would see a gap in the
+ * log and drop all newer records. */
+TEST(log_disk, retention_on_a_full_disk_leaves_no_gap)
 {
     for (int nth = 1; nth < 40; nth++) {
         struct run *r = run_new(30);

@@ -1,9 +1,7 @@
-/* Crashes of the process and of the power, EIO and a full disk at each file call of each operation, and a
- * restart.
- *
- * After a crash of the power the log ends no earlier than what was synced, after one of the process no
- * earlier than what was appended; never later than what was tried. What it holds is the model's, index and
- * time lookups included, and the next append gets the next offset. */
+/* Injects a process crash, a power cut, EIO or a full disk at each file call of each log operation, and then restarts.
+ * 
+ * After a power cut the log has at least the synced records, and after a process crash at least the appended ones. It never has more than
+ * was attempted. Its content and its lookups match the model, and the next append gets the next offset. */
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
@@ -30,9 +28,9 @@ struct fault_run {
     enum op op;
     enum sim_fault fault;
     bool transactions;
-    int64_t cut;  /* truncation: the log may end here */
-    int64_t anew; /* restart_at */
-    bool gone;    /* deleted */
+    int64_t truncated_to;   /* offset passed to log_truncate(); -1: none */
+    int64_t restart_offset; /* offset passed to log_restart_at(); -1: none */
+    bool deleted;           /* log_delete() was called */
 };
 
 static void fault_before(struct sweep *s)
@@ -46,7 +44,7 @@ static void fault_before(struct sweep *s)
     r->transactions = r->w.transactions = transactions;
     r->op = op;
     r->fault = fault;
-    r->cut = r->anew = -1;
+    r->truncated_to = r->restart_offset = -1;
     world_config(&r->w);
     CHECK_OK(world_start(&r->w, s->io));
     if (op == OP_FIRST_APPEND)
@@ -90,18 +88,18 @@ static enum err act_one(struct fault_run *r, struct io *io)
         err = world_sync(w, LOG_SYNC_ALL);
         return err ? err : world_checkpoint(w);
     case OP_TRUNCATE:
-        r->cut = w->base[18];
-        w->promised = r->cut < w->promised ? r->cut : w->promised;
-        w->written = r->cut;
-        return log_truncate(w->log, r->cut);
+        r->truncated_to = w->base[18];
+        w->promised = r->truncated_to < w->promised ? r->truncated_to : w->promised;
+        w->written = r->truncated_to;
+        return log_truncate(w->log, r->truncated_to);
     case OP_RETAIN:
         w->config.retention_bytes = 3000;
         return log_retain(w->log, 5000, log_end(w->log), &removed);
     case OP_RESTART_AT:
-        r->anew = 1000;
+        r->restart_offset = 1000;
         return log_restart_at(w->log, 1000, 5000);
     case OP_DELETE:
-        r->gone = true;
+        r->deleted = true;
         err = log_delete(w->log, 5000);
         w->log = NULL;
         (void)log_env_due(w->env, 100000);
@@ -126,8 +124,8 @@ static void fault_act(struct sweep *s)
     s->err = act_one(r, s->io);
 }
 
-/* A fault that the log saw: the directory is offline, or full and working again. */
-static void alive_judge(struct sweep *s, struct fault_run *r)
+/* Checks a log that survived the fault. An offline directory rejects appends, and a full one can still be searched. */
+static void check_before_restart(struct sweep *s, struct fault_run *r)
 {
     struct log_world *w = &r->w;
 
@@ -143,25 +141,26 @@ static void alive_judge(struct sweep *s, struct fault_run *r)
     }
 }
 
-static void anew_judge(struct sweep *s, struct fault_run *r)
+static void check_after_restart(struct sweep *s, struct fault_run *r)
 {
     struct log_world *w = &r->w;
 
-    if (r->anew >= 0 && log_end(w->log) == r->anew) {
-        CHECK_EQ(log_start(w->log), r->anew);
+    if (r->restart_offset >= 0 && log_end(w->log) == r->restart_offset) {
+        CHECK_EQ(log_start(w->log), r->restart_offset);
         return;
     }
-    if (r->gone && log_end(w->log) == 0)
+    if (r->deleted && log_end(w->log) == 0)
         return;
-    if (r->anew < 0 && !r->gone) {
+    if (r->restart_offset < 0 && !r->deleted) {
         bool process = r->fault == SIM_CRASH_PROCESS || s->acted;
 
         CHECK(log_end(w->log) >= w->promised);
         CHECK(!process || r->op == OP_DELETE || log_end(w->log) >= w->written);
         CHECK(log_end(w->log) <= w->attempted);
-        CHECK(r->cut < 0 || !s->acted || s->err || log_end(w->log) == r->cut);
+        CHECK(r->truncated_to < 0 || !s->acted || s->err || log_end(w->log) == r->truncated_to);
     }
-    if (r->anew >= 0 || r->gone) { /* cut off in the middle: a shorter log, right as far as it goes */
+    if (r->restart_offset >= 0 ||
+        r->deleted) { /* an interrupted operation leaves a shorter but correct log */
         if (log_end(w->log) > log_start(w->log))
             while (w->n > 0 && w->base[w->n] > log_end(w->log))
                 w->n--;
@@ -184,13 +183,13 @@ static void fault_after(struct sweep *s)
 
     if (s->acted && !(r->op == OP_STOP)) {
         if (r->op != OP_RECOVER || w->log)
-            alive_judge(s, r);
+            check_before_restart(s, r);
         world_drop(w);
     } else if (s->acted && w->log) {
         world_drop(w);
     }
     CHECK_OK(world_start(w, s->io));
-    anew_judge(s, r);
+    check_after_restart(s, r);
     CHECK_OK(world_stop(w));
     CHECK_OK(world_start(w, s->io));
     CHECK_EQ(log_env_counters(w->env)->recovered_bytes, 0);
@@ -200,7 +199,7 @@ static void fault_after(struct sweep *s)
 struct fault_row {
     enum op op;
     enum sim_fault fault;
-    int least; /* faults that must have been met, so that a row that tests nothing fails */
+    int min_faults; /* a row that triggers fewer faults fails, because it tests too little */
 };
 
 static const struct fault_row rows[] = {
@@ -250,20 +249,20 @@ static void sweep_row(const struct fault_row *row, bool transactions)
     for (uint64_t seed = 0; seed < 2; seed++) {
         int n = sweep_run(&c, row->fault, seed * 1000 + 1);
 
-        if (n < row->least)
-            test_fail(__FILE__, __LINE__, "only %d faults were met", n);
+        if (n < row->min_faults)
+            test_fail(__FILE__, __LINE__, "only %d faults were triggered", n);
     }
     free(r);
 }
 
-/* Whatever call a fault hits, nothing synced is lost, no offset is used twice, and indexes are right. */
-TEST_EACH(log_faults, sweep, rows)
+/* After a fault at any file call, no synced record is lost, no offset is used twice, and the indexes are correct. */
+TEST_EACH(log_faults, log_survives_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, false);
 }
 
-/* The same with transactions: what was aborted is known of each batch that is left, and of no other. */
-TEST_EACH(log_faults, sweep_transactions, rows)
+/* After a fault at any file call, the log lists the aborted transactions of exactly the batches that remain. */
+TEST_EACH(log_faults, transactions_survive_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, true);
 }

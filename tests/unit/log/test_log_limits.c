@@ -55,7 +55,7 @@ static void append(struct log_world *w, int64_t producer_id, int64_t timestamp)
         append_to(w->log, (struct one){.producer_id = producer_id, .timestamp = timestamp, .value_len = 1}));
 }
 
-static void invent_producers(struct loop *loop, void *arg)
+static void use_many_producer_ids(struct loop *loop, void *arg)
 {
     struct log_world *w = arg;
 
@@ -70,13 +70,13 @@ static void invent_producers(struct loop *loop, void *arg)
     CHECK_OK(world_stop(w));
 }
 
-/* The logs of a loop keep their producers within a limit, by forgetting those that wrote longest ago. */
-TEST(log_limits, invented_producers_take_limited_memory)
+/* The logs of an event loop share a memory limit for producer state. Beyond it, they evict the producers that have been idle longest. */
+TEST(log_limits, producer_state_takes_limited_memory)
 {
-    in_world(invent_producers);
+    in_world(use_many_producer_ids);
 }
 
-/* One partition has a limited number of producers, also when it is recovered, and keeps those with an open transaction. */
+/* A partition's producer table has a limited size. Producers with an open transaction are never evicted. */
 TEST(log_limits, a_partition_has_limited_producers)
 {
     struct heap *h = heap_new(true);
@@ -113,8 +113,8 @@ static void search_in_steps(struct loop *loop, void *arg)
     CHECK_OK(world_stop(w));
 }
 
-/* A search that must read the headers of a whole segment goes in steps. */
-TEST(log_limits, a_long_search_goes_in_steps)
+/* A timestamp search that must read all batch headers of a segment is split into several steps. */
+TEST(log_limits, long_search_is_split_into_steps)
 {
     in_world(search_in_steps);
 }
@@ -123,7 +123,7 @@ TEST(log_limits, a_long_search_goes_in_steps)
 
 enum { MINUTE_MS = 60000 };
 
-/* The timestamps jump, so that each batch is too late for the last one's segment if segment.ms is short. */
+/* Appends n batches with timestamps 10 ms apart, so that each one rolls a segment if segment.ms is shorter. */
 static void append_jumping(struct log *log, int n, struct one one)
 {
     one.producer_id = -1;
@@ -168,7 +168,7 @@ static void roll_each_batch(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Tiny segments are made as the settings say, until the log has many. Batches are still accepted then, also from a leader. */
+/* Settings that cause tiny segments are obeyed until the log has LOG_SEGMENTS_MANY. Then rolls are delayed, but appends still succeed. */
 TEST_EACH(log_limits, a_log_has_limited_tiny_segments, TINY)
 {
     tiny = row;
@@ -197,13 +197,14 @@ static void roll_by_age_and_size(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Each segment beyond the limit lasts a minute or a MiB longer. Retention deletes them, and then the settings apply again. */
+/* Beyond the segment limit, each new segment must be a minute older or a MiB larger than the last before it rolls. Once retention has
+ * deleted the segments, the topic's settings apply again. */
 TEST(log_limits, a_log_with_many_segments_still_rolls)
 {
     in_world(roll_by_age_and_size);
 }
 
-static void crowd_the_loop(struct loop *loop, void *arg)
+static void exhaust_segment_limit(struct loop *loop, void *arg)
 {
     struct log_world *w = arg;
 
@@ -222,10 +223,10 @@ static void crowd_the_loop(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* The logs of a loop share a limit. While one log has used it up, each other one still gets a few segments. */
+/* The logs of an event loop share a segment limit. If one log has used it up, every other log can still have a few segments. */
 TEST(log_limits, a_loop_has_limited_tiny_segments)
 {
-    in_world(crowd_the_loop);
+    in_world(exhaust_segment_limit);
 }
 
 static void roll_with_many_producers(struct loop *loop, void *arg)
@@ -243,8 +244,8 @@ static void roll_with_many_producers(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* A roll writes all producers to a snapshot. Tiny batches don't cause a large one each. */
-TEST(log_limits, large_snapshots_are_rare)
+/* Each roll writes a producer snapshot, so a log with many producers delays its rolls. */
+TEST(log_limits, many_producers_delay_rolls)
 {
     in_world(roll_with_many_producers);
 }
@@ -283,8 +284,8 @@ static void delete_with_a_long_delay(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Only a limited number of files wait for file.delete.delay.ms. */
-TEST(log_limits, limited_files_wait_for_their_deletion)
+/* At most REMOVALS_MAX files wait for file.delete.delay.ms. Further files are deleted without the delay. */
+TEST(log_limits, pending_file_deletions_are_limited)
 {
     in_world(delete_with_a_long_delay);
 }
@@ -351,7 +352,8 @@ static void open_transactions(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* A partition has limited open transactions. Those that are open go on and end, and a follower takes any number. */
+/* At its limit of open transactions a partition rejects new ones from clients. Open ones can continue and end, and a follower accepts any
+ * number. */
 TEST(log_limits, a_partition_has_limited_open_transactions)
 {
     in_world(open_transactions);
@@ -377,7 +379,7 @@ static void open_transactions_everywhere(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* The open transactions of a loop's logs fit into the producers' memory. Each log may still open a few. */
+/* The logs of an event loop share a limit on open transactions, derived from the producer memory limit. Each log can always open a few. */
 TEST(log_limits, a_loop_has_limited_open_transactions)
 {
     in_world(open_transactions_everywhere);

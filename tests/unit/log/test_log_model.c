@@ -1,5 +1,5 @@
-/* Random histories: appends, syncs, checkpoints, cuts, rests, clean stops and both crashes, against the
- * model; and the files themselves, byte for byte. */
+/* Compares a log with its model over random appends, syncs, checkpoints, truncations, idle periods, shutdowns and crashes. Also checks the
+ * file formats byte for byte. */
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -8,11 +8,11 @@ struct history {
     struct sim *sim;
     struct io *io;
     struct test_random rnd;
-    int64_t start; /* where retention has left it */
-    int64_t least; /* what the last crash left */
+    int64_t start;   /* log start offset before the last restart */
+    int64_t min_end; /* the log must reach this offset after the last crash */
 };
 
-static void do_cut(struct log_world *w, struct test_random *rnd)
+static void do_truncate(struct log_world *w, struct test_random *rnd)
 {
     int first = 0, i;
 
@@ -53,7 +53,7 @@ static void do_step(struct history *h)
         CHECK_OK(world_checkpoint(w));
         break;
     case 2:
-        do_cut(w, &h->rnd);
+        do_truncate(w, &h->rnd);
         break;
     case 3:
         CHECK_OK(log_rest(w->log));
@@ -72,13 +72,13 @@ static void do_step(struct history *h)
     }
 }
 
-static void one_life(struct loop *loop, void *arg)
+static void run_until_crash(struct loop *loop, void *arg)
 {
     struct history *h = arg;
 
     (void)loop;
     CHECK_OK(world_start(&h->w, h->io));
-    CHECK(log_end(h->w.log) >= h->least && log_end(h->w.log) <= h->w.attempted);
+    CHECK(log_end(h->w.log) >= h->min_end && log_end(h->w.log) <= h->w.attempted);
     CHECK(log_start(h->w.log) <= h->start);
     h->w.terms++;
     world_adopt_end(&h->w);
@@ -93,7 +93,7 @@ static void one_life(struct loop *loop, void *arg)
         CHECK_OK(world_stop(&h->w));
 }
 
-static void live(uint64_t seed, bool transactions, bool idempotent, bool compacted)
+static void run_history(uint64_t seed, bool transactions, bool idempotent, bool compacted)
 {
     struct history *h = calloc(1, sizeof *h);
 
@@ -103,48 +103,47 @@ static void live(uint64_t seed, bool transactions, bool idempotent, bool compact
     h->w.transactions = transactions;
     h->w.idempotent = idempotent;
     h->w.config.cleanup_compact = compacted;
-    for (int life = 0; life < 20; life++) {
+    for (int run = 0; run < 20; run++) {
         bool power = test_random_below(&h->rnd, 2);
 
         h->io = sim_node(h->sim, 1);
-        CHECK(sim_call(h->sim, h->io, LOOP_DISK, one_life, h));
-        h->least = power ? h->w.promised : h->w.written;
+        CHECK(sim_call(h->sim, h->io, LOOP_DISK, run_until_crash, h));
+        h->min_end = power ? h->w.promised : h->w.written;
         sim_crash(h->sim, 1, power ? SIM_POWER : SIM_PROCESS);
     }
     sim_drop(h->sim);
     free(h);
 }
 
-/* Those above 8 have found defects of recovery. */
+/* The seeds above 8 once found bugs in recovery. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 62, 1271, 1925, 2067};
 
-/* Through twenty lives with crashes of the process and of the power the log holds what the model says. */
-TEST_EACH(log_model, histories, seeds)
+/* The log matches the model through twenty process crashes and power cuts. */
+TEST_EACH(log_model, log_survives_random_crashes, seeds)
 {
-    live(*row, false, false, false);
+    run_history(*row, false, false, false);
 }
 
-/* Through such lives readers of committed records see no open transaction and drop exactly those that were aborted. */
+/* Across random crashes, read_committed consumers see no open transaction and skip exactly the aborted ones. */
 TEST_EACH(log_model, histories_of_transactions, seeds)
 {
-    live(*row, true, false, false);
+    run_history(*row, true, false, false);
 }
 
-/* Through such lives a batch that is sent again is never appended twice. */
+/* Across random crashes, a batch that an idempotent producer resends is never appended twice. */
 TEST_EACH(log_model, histories_of_idempotent_producers, seeds)
 {
-    live(*row, false, true, false);
+    run_history(*row, false, true, false);
 }
 
-/* A compacted log may have gaps. Nevertheless a power cut takes only its last records, none in the middle. */
+/* Although a compacted log may have offset gaps, a power cut loses only its last records, never any in the middle. */
 TEST_EACH(log_model, histories_of_compacted_logs, seeds)
 {
-    live(*row, false, false, true);
+    run_history(*row, false, false, true);
 }
 
-/*  .log: two batches of one record, offsets 0 and 1, epoch 3, producer none, timestamps 1000 and 2000
- *        (log/segment.h and proto/batch.h have the fields); index.interval.bytes is 0, so that each batch
- * behind the first has a row .index: offset 1 at position 70 .timeindex: timestamp 2000 at offset 1 */
+/* The expected .log file: two single-record batches with offsets 0 and 1, epoch 3, no producer, and timestamps 1000 and 2000.
+ * index.interval.bytes is 0, so the second batch is indexed: offset 1 at position 70, timestamp 2000 at offset 1. */
 static const char golden_log[] =
     "00000000000000000000003a0000000302716a618900000000000000000000000003e800000000000003e8ffffffffffffff"
     "ffffffffffffff0000000110000000026b0276000000000000000001"
@@ -191,7 +190,7 @@ static void golden_write(struct loop *loop, void *arg)
     CHECK_OK(world_stop(&h->w));
 }
 
-/* A segment made of fixed records is these bytes. */
+/* Appending two fixed records produces exactly the expected .log, .index, .timeindex and leader-epoch-checkpoint files. */
 TEST(log_model, golden_files)
 {
     struct history *h = calloc(1, sizeof *h);

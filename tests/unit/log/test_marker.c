@@ -1,4 +1,4 @@
-/* Markers of transactions: Kafka's bytes, and nothing else is taken for one. */
+/* Tests of encoding and decoding transaction markers. */
 #include "log/marker.h"
 #include "proto/bigend.h"
 #include "tests/check.h"
@@ -22,7 +22,7 @@ static struct marker marker_of(bool commit)
         .producer_id = 4711, .producer_epoch = 3, .coordinator_epoch = 7, .commit = commit};
 }
 
-/* A marker has the bytes that Kafka writes, and is read back. */
+/* A transaction marker is encoded exactly as Kafka encodes it, and decodes to the same values. */
 TEST(marker, is_written_as_kafka_does)
 {
     struct heap *h = heap_new(true);
@@ -51,8 +51,8 @@ TEST(marker, is_written_as_kafka_does)
     heap_drop(h);
 }
 
-/* Control batches of other kinds, which the quorum writes, end no transaction. */
-TEST(marker, other_control_batches_are_none)
+/* marker_read() rejects control batches of other types, such as those of the metadata quorum. */
+TEST(marker, other_control_batches_are_not_markers)
 {
     struct heap *h = heap_new(true);
     struct marker m = marker_of(true);
@@ -61,7 +61,7 @@ TEST(marker, other_control_batches_are_none)
 
     bytes_init(&b, h);
     marker_build(&m, NOW, &b);
-    put_be16(b.p + BATCH_HEAD + 7, 2); /* a new leader */
+    put_be16(b.p + BATCH_HEAD + 7, 2); /* control type 2: leader change */
     CHECK_OK(batch_view(bytes_slice(&b), &v));
     CHECK(!marker_read(&v, &m));
     bytes_drop(&b);

@@ -2,27 +2,28 @@
 #include "log/producers.h"
 #include "tests/check.h"
 
-struct bench {
+struct fixture {
     struct heap *heap;
     struct producers p;
     int64_t end;
 };
 
-static void bench_open(struct bench *b)
+static void fixture_open(struct fixture *b)
 {
     b->heap = heap_new(true);
     producers_init(&b->p, b->heap, 7);
     b->end = 0;
 }
 
-static void bench_close(struct bench *b)
+static void fixture_close(struct fixture *b)
 {
     producers_drop(&b->p);
     CHECK_EQ(heap_used(b->heap), 0);
     heap_drop(b->heap);
 }
 
-static struct producer_batch batch_of(struct bench *b, int64_t id, int16_t epoch, int32_t sequence, int32_t n)
+static struct producer_batch batch_of(struct fixture *b, int64_t id, int16_t epoch, int32_t sequence,
+                                      int32_t n)
 {
     return (struct producer_batch){.producer_id = id,
                                    .epoch = epoch,
@@ -33,14 +34,14 @@ static struct producer_batch batch_of(struct bench *b, int64_t id, int16_t epoch
                                    .coordinator_epoch = -1};
 }
 
-static void write_batch(struct bench *b, const struct producer_batch *batch)
+static void write_batch(struct fixture *b, const struct producer_batch *batch)
 {
     producers_apply(&b->p, batch);
     b->end = batch->last_offset + 1;
 }
 
-/* Asks, and appends if it may be. */
-static enum err produce(struct bench *b, int64_t id, int16_t epoch, int32_t sequence, int32_t n)
+/* Checks a batch, and applies it if the check passes. */
+static enum err produce(struct fixture *b, int64_t id, int16_t epoch, int32_t sequence, int32_t n)
 {
     struct producer_past past;
     struct producer_batch batch = batch_of(b, id, epoch, sequence, n);
@@ -51,25 +52,25 @@ static enum err produce(struct bench *b, int64_t id, int16_t epoch, int32_t sequ
     return err;
 }
 
-/* A producer that nobody knows may begin at any sequence; from then on each batch follows the one before. */
-TEST(producers, unknown_producer_begins_anywhere_and_goes_on_in_order)
+/* An unknown producer may start at any sequence. After that, each batch must continue the previous one. */
+TEST(producers, unknown_producer_may_start_at_any_sequence)
 {
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     CHECK_OK(produce(&b, 1, 0, 40, 3));
     CHECK_OK(produce(&b, 1, 0, 43, 1));
     CHECK_EQ(produce(&b, 1, 0, 45, 1), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     CHECK_EQ(produce(&b, 1, 0, 39, 1), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     CHECK_OK(produce(&b, 1, 0, 44, 1));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* Any of the last five batches sent again is told apart and answered with its first offset and timestamp. */
+/* Resending any of a producer's last five batches is detected as a duplicate, and returns the original offsets and timestamp. */
 TEST(producers, last_five_batches_are_known_as_duplicates)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     for (int i = 0; i < 6; i++)
         CHECK_OK(produce(&b, 9, 2, i * 10, 10));
     for (int i = 1; i < 6; i++) {
@@ -80,16 +81,16 @@ TEST(producers, last_five_batches_are_known_as_duplicates)
         CHECK_EQ(past.timestamp, 1000 + i * 10);
     }
     CHECK_EQ(produce(&b, 9, 2, 0, 10), E_OUT_OF_ORDER_SEQUENCE_NUMBER); /* the sixth last is forgotten */
-    CHECK_EQ(produce(&b, 9, 2, 50, 9), E_OUT_OF_ORDER_SEQUENCE_NUMBER); /* part of one isn't that one */
-    bench_close(&b);
+    CHECK_EQ(produce(&b, 9, 2, 50, 9),
+             E_OUT_OF_ORDER_SEQUENCE_NUMBER); /* a partial overlap isn't a duplicate */
+    fixture_close(&b);
 }
 
-/* An older epoch is fenced off, a newer one begins at sequence 0 and forgets the duplicates of the old one.
- */
+/* An older producer epoch is fenced. A newer epoch must start at sequence 0, and clears the batches kept for duplicate detection. */
 TEST(producers, epochs_fence_and_begin_at_zero)
 {
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     CHECK_OK(produce(&b, 5, 3, 0, 2));
     CHECK_EQ(produce(&b, 5, 2, 2, 1), E_INVALID_PRODUCER_EPOCH);
     CHECK_EQ(produce(&b, 5, 4, 2, 1), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
@@ -97,14 +98,14 @@ TEST(producers, epochs_fence_and_begin_at_zero)
     CHECK_EQ(producers_get(&b.p, 5)->n, 1);
     CHECK_EQ(produce(&b, 5, 3, 0, 2), E_INVALID_PRODUCER_EPOCH);
     CHECK_EQ(produce(&b, 5, 4, 0, 2), E_DUPLICATE_SEQUENCE_NUMBER);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* After sequence 2^31-1 comes 0, also within a batch. */
+/* Sequence numbers wrap from 2^31-1 to 0, even within a batch. */
 TEST(producers, sequences_wrap_at_the_largest_int32)
 {
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     CHECK_OK(produce(&b, 5, 0, INT32_MAX - 1, 2));
     CHECK_EQ(produce(&b, 5, 0, 1, 1), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     CHECK_OK(produce(&b, 5, 0, 0, 1));
@@ -114,15 +115,16 @@ TEST(producers, sequences_wrap_at_the_largest_int32)
     CHECK_OK(produce(&b, 6, 0, 3, 1));
     CHECK_EQ(producer_sequence_sub(2, 4), INT32_MAX - 1);
     CHECK_EQ(producer_sequence_add(-1, 4), -1);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A follower takes what its leader wrote, whatever the sequences; a coordinator's batches have none. */
-TEST(producers, leader_is_believed_and_coordinators_have_no_sequences)
+/* A follower accepts the leader's batches whatever their sequences. A coordinator's batches need no sequence, but their epoch is
+ * checked. */
+TEST(producers, leader_and_coordinator_batches_skip_sequence_checks)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     CHECK_OK(produce(&b, 5, 3, 0, 2));
     struct producer_batch odd = batch_of(&b, 5, 2, 77, 1);
     CHECK_OK(producers_check(&b.p, &odd, FROM_LEADER, &past));
@@ -132,15 +134,15 @@ TEST(producers, leader_is_believed_and_coordinators_have_no_sequences)
     CHECK_EQ(producer_last_sequence(producers_get(&b.p, 5)), -1);
     ours.epoch = 2;
     CHECK_EQ(producers_check(&b.p, &ours, FROM_COORDINATOR, &past), E_INVALID_PRODUCER_EPOCH);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A transaction is open from its first batch to its marker, whose coordinator fences older ones. */
+/* A transaction is open from its first batch to its marker. After that, markers with an older coordinator epoch are rejected. */
 TEST(producers, transaction_opens_with_data_and_ends_with_its_marker)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     struct producer_batch data = batch_of(&b, 5, 1, 0, 4);
     data.transactional = true;
     CHECK_OK(producers_check(&b.p, &data, FROM_CLIENT, &past));
@@ -157,16 +159,16 @@ TEST(producers, transaction_opens_with_data_and_ends_with_its_marker)
     CHECK_EQ(producer_last_sequence(producers_get(&b.p, 5)), 3);
     marker.coordinator_epoch = 7;
     CHECK_EQ(producers_check(&b.p, &marker, FROM_COORDINATOR, &past), E_TRANSACTION_COORDINATOR_FENCED);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* Transaction version 2: the marker brings the producer's next epoch, so an older marker that arrives late can't end the next
- * transaction. Where the producer isn't known, every marker is taken. */
+/* With transaction version 2 a marker must bump the producer epoch, so that a delayed marker can't end the next transaction. Any marker is
+ * accepted for an unknown producer. */
 TEST(producers, marker_of_version_2_has_a_greater_epoch)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     struct producer_batch data = batch_of(&b, 5, 3, 0, 1);
     data.transactional = true;
     write_batch(&b, &data);
@@ -180,16 +182,16 @@ TEST(producers, marker_of_version_2_has_a_greater_epoch)
     CHECK_OK(producers_check(&b.p, &marker, FROM_COORDINATOR, &past));
     marker.producer_id = 6;
     CHECK_OK(producers_check(&b.p, &marker, FROM_COORDINATOR, &past));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* Transaction version 2: who sends a marker again, because the first answer was lost, is told that it was written, unless the producer's
- * next transaction is open by then. */
-TEST(producers, marker_of_version_2_may_come_twice)
+/* With transaction version 2 a coordinator may resend a marker after a lost response. The marker is accepted unless the producer's next
+ * transaction has begun. */
+TEST(producers, marker_of_version_2_may_be_resent)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     struct producer_batch marker = batch_of(&b, 5, 4, -1, 1);
     marker.control = marker.transactional = true;
     marker.transaction_version = 2;
@@ -199,15 +201,15 @@ TEST(producers, marker_of_version_2_may_come_twice)
     data.transactional = true;
     write_batch(&b, &data);
     CHECK_EQ(producers_check(&b.p, &marker, FROM_COORDINATOR, &past), E_INVALID_PRODUCER_EPOCH);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* Transaction version 2: a transaction begins at sequence 0, also where the producer isn't known. */
+/* With transaction version 2, even an unknown producer must start its transaction at sequence 0. */
 TEST(producers, unknown_producer_of_version_2_begins_at_zero)
 {
-    struct bench b;
+    struct fixture b;
     struct producer_past past;
-    bench_open(&b);
+    fixture_open(&b);
     struct producer_batch data = batch_of(&b, 5, 3, 7, 1);
     data.transactional = true;
     CHECK_OK(producers_check(&b.p, &data, FROM_CLIENT, &past));
@@ -215,14 +217,14 @@ TEST(producers, unknown_producer_of_version_2_begins_at_zero)
     CHECK_EQ(producers_check(&b.p, &data, FROM_CLIENT, &past), E_OUT_OF_ORDER_SEQUENCE_NUMBER);
     data.base_sequence = 0;
     CHECK_OK(producers_check(&b.p, &data, FROM_CLIENT, &past));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A producer is forgotten once it has been silent for the expiration, unless its transaction is open. */
-TEST(producers, silent_producers_expire_but_not_inside_a_transaction)
+/* A producer expires after being idle for the expiration time, unless it has an open transaction. */
+TEST(producers, idle_producers_expire_unless_in_a_transaction)
 {
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     for (int i = 0; i < 100; i++)
         CHECK_OK(produce(&b, i, 0, 0, 1)); /* timestamps 1000 … 1099 */
     struct producer_batch open = batch_of(&b, 1000, 0, 0, 1);
@@ -235,15 +237,14 @@ TEST(producers, silent_producers_expire_but_not_inside_a_transaction)
     CHECK_EQ(producers_expire(&b.p, 1 << 30, 500), 51);
     CHECK_EQ(b.p.n, 1);
     CHECK_EQ(b.p.end, b.end);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* Compaction keeps the batch that alone tells a live producer's last sequence, or its epoch after a marker.
- */
+/* Compaction must keep the batch with an active producer's last sequence, or the marker with its current epoch. */
 TEST(producers, compaction_needs_the_last_batch_of_a_live_producer)
 {
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     CHECK_OK(produce(&b, 5, 1, 0, 4));
     CHECK_OK(produce(&b, 5, 1, 4, 4));
     CHECK(!producers_need(&b.p, 5, 1, 3, false));
@@ -254,7 +255,7 @@ TEST(producers, compaction_needs_the_last_batch_of_a_live_producer)
     write_batch(&b, &marker);
     CHECK(producers_need(&b.p, 5, 2, 8, true));
     CHECK(!producers_need(&b.p, 5, 1, 7, false));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
 /* The model: every batch that each producer ever wrote, searched in the simplest way. */
@@ -295,7 +296,7 @@ static enum err model_check(const struct model *m, const struct model_batch *b, 
     return (uint32_t)b->first == want ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
-static struct model_batch model_draw(const struct model *m, struct test_random *r)
+static struct model_batch model_random_batch(const struct model *m, struct test_random *r)
 {
     int id = (int)test_random_below(r, MODEL_IDS);
     const struct model_batch *last = model_last(m, id, (int)test_random_below(r, 7));
@@ -323,30 +324,30 @@ static struct model_batch model_draw(const struct model *m, struct test_random *
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4};
-/* Whatever producers send in whatever order, every answer equals that of a model which forgets nothing. */
-TEST_EACH(producers, answers_equal_those_of_a_simple_model, seeds)
+/* For random batches, producers_check() returns the same result as a simple model that keeps every batch. */
+TEST_EACH(producers, checks_match_a_simple_model, seeds)
 {
     static struct model m;
     struct test_random r;
     struct producer_past past;
-    struct bench b;
-    bench_open(&b);
+    struct fixture b;
+    fixture_open(&b);
     test_random_init(&r, *row);
     for (int i = 0; i < 20000 && m.n < MODEL_BATCHES; i++) {
         int64_t at = -1;
-        struct model_batch draw = model_draw(&m, &r);
-        struct producer_batch batch = batch_of(&b, draw.id, draw.epoch, draw.first, draw.n);
-        enum err want = model_check(&m, &draw, &at);
+        struct model_batch next = model_random_batch(&m, &r);
+        struct producer_batch batch = batch_of(&b, next.id, next.epoch, next.first, next.n);
+        enum err want = model_check(&m, &next, &at);
         enum err got = producers_check(&b.p, &batch, FROM_CLIENT, &past);
         CHECK_STR(err_name(got), err_name(want));
         if (got == E_DUPLICATE_SEQUENCE_NUMBER)
             CHECK_EQ(past.last_offset - past.offset_delta, at);
         if (got)
             continue;
-        draw.at = b.end;
-        m.done[m.n++] = draw;
+        next.at = b.end;
+        m.done[m.n++] = next;
         write_batch(&b, &batch);
     }
     CHECK(m.n > 1000);
-    bench_close(&b);
+    fixture_close(&b);
 }

@@ -12,8 +12,8 @@ static struct producer_batch batch_at(int64_t id, int64_t base, int32_t sequence
                                    .coordinator_epoch = -1};
 }
 
-/* Producers 0 … n-1, one batch of ten each. */
-static struct producers made(struct io *io, int n)
+/* Creates producers 0 to n-1, each with one batch of ten records. */
+static struct producers make_producers(struct io *io, int n)
 {
     struct producers p;
 
@@ -25,7 +25,7 @@ static struct producers made(struct io *io, int n)
     return p;
 }
 
-static bool holds(const struct producers *p, int n)
+static bool has_producers(const struct producers *p, int n)
 {
     bool ok = p->n == (uint32_t)n;
 
@@ -37,7 +37,7 @@ static bool holds(const struct producers *p, int n)
     return ok;
 }
 
-/* The bytes are Kafka's, field for field, and reading them back gives the same producers. */
+/* A producer snapshot is encoded in Kafka's format and decodes to the same producers. A corrupt or truncated one is rejected. */
 TEST(snapshot_files, golden_bytes)
 {
     static const uint8_t golden[] = {
@@ -64,7 +64,7 @@ TEST(snapshot_files, golden_bytes)
         CHECK_EQ(out.p[at], golden[at]);
     CHECK_OK(snapshot_decode(&q, bytes_slice(&out)));
     CHECK(memcmp(producers_get(&p, 77), producers_get(&q, 77), sizeof(struct producer)) == 0);
-    for (size_t at = 0; at < out.len; at++) { /* no bit may change, no byte be missing */
+    for (size_t at = 0; at < out.len; at++) { /* corrupt each byte, and truncate at each length */
         out.p[at] ^= 4;
         CHECK(snapshot_decode(&q, bytes_slice(&out)) != E_OK);
         out.p[at] ^= 4;
@@ -78,7 +78,7 @@ TEST(snapshot_files, golden_bytes)
 
 static void write_first(struct sweep *w)
 {
-    struct producers p = made(w->io, 3);
+    struct producers p = make_producers(w->io, 3);
 
     CHECK_OK(dir_make(w->io, "t-0"));
     CHECK_OK(dir_sync(w->io, "."));
@@ -88,32 +88,32 @@ static void write_first(struct sweep *w)
 
 static void write_second(struct sweep *w)
 {
-    struct producers p = made(w->io, 5);
+    struct producers p = make_producers(w->io, 5);
 
     w->err = snapshot_write(&p, w->io, "t-0", true);
     CHECK_EQ(p.snapshot, w->err ? 0 : 50);
     producers_drop(&p);
 }
 
-static void first_or_second(struct sweep *w)
+static void check_first_or_second(struct sweep *w)
 {
     struct producers p;
 
     producers_init(&p, io_heap(w->io), 1);
     CHECK_OK(snapshot_reload(&p, w->io, "t-0", 0, 1000, 0, 1000));
     CHECK(p.end == 50 || (p.end == 30 && (!w->acted || w->err)));
-    CHECK(holds(&p, (int)p.end / 10));
+    CHECK(has_producers(&p, (int)p.end / 10));
     producers_drop(&p);
     write_second(w);
     CHECK_OK(w->err);
 }
 
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
-/* Whatever fails while a snapshot is written, at every file call: the newest whole one is loaded, which is
- * this one if the write said so, else the one before, and it can be written again. */
+/* After a fault at any file call of a snapshot write, the newest complete snapshot is loaded. That is the new one if the write succeeded.
+ * The write can be repeated. */
 TEST_EACH(snapshot_files, a_torn_file_falls_back_to_the_one_before, faults)
 {
-    const struct sweep_case c = {.before = write_first, .act = write_second, .after = first_or_second};
+    const struct sweep_case c = {.before = write_first, .act = write_second, .after = check_first_or_second};
 
     for (uint64_t seed = 0; seed < 20; seed++)
         CHECK(sweep_run(&c, *row, seed * 100) >= 3);
@@ -129,7 +129,7 @@ static void in_sim(void (*fn)(struct loop *loop, void *arg))
 
 static void write_at(struct io *io, int n)
 {
-    struct producers p = made(io, n);
+    struct producers p = make_producers(io, n);
     CHECK_OK(snapshot_write(&p, io, "t-0", false));
     CHECK_OK(snapshot_write(&p, io, "t-0", false));
     producers_drop(&p);
@@ -151,7 +151,7 @@ static void check_list(struct io *io, int n, const int64_t *offsets)
         __VA_ARGS__                                                                                          \
     }
 
-static void reload_after_cuts(struct loop *loop, void *arg)
+static void reload_after_truncations(struct loop *loop, void *arg)
 {
     struct io *io = arg;
     struct producers p;
@@ -162,21 +162,21 @@ static void reload_after_cuts(struct loop *loop, void *arg)
     for (int n = 1; n <= 5; n++)
         write_at(io, n);
     check_list(io, OFFSETS(10, 20, 30, 40, 50));
-    CHECK_OK(snapshot_reload(&p, io, "t-0", 10, 45, 0, 1000)); /* cut at 45, begins at 10 */
-    CHECK(p.end == 40 && p.snapshot == 40 && holds(&p, 4));
+    CHECK_OK(snapshot_reload(&p, io, "t-0", 10, 45, 0, 1000)); /* the log spans offsets 10 to 45 */
+    CHECK(p.end == 40 && p.snapshot == 40 && has_producers(&p, 4));
     check_list(io, OFFSETS(20, 30, 40));
     CHECK_OK(snapshot_reload(&p, io, "t-0", 10, 20, 0x0102030405 + 500, 500));
     CHECK(p.end == 20 && p.n == 0); /* all expired */
     CHECK_OK(snapshot_reload(&p, io, "t-0", 20, 30, 0, 1000));
-    CHECK(p.end == 20 && p.n == 0 && p.snapshot == 0); /* none is left: from the log's start */
+    CHECK(p.end == 20 && p.n == 0 && p.snapshot == 0); /* no snapshot is left: replay from the log's start */
     check_list(io, 0, NULL);
     producers_drop(&p);
 }
 
-/* After a cut of the log at either end, what lies outside is gone and the newest within is loaded. */
-TEST(snapshot_files, reload_removes_what_lies_outside_the_log)
+/* A reload deletes the snapshots outside the log's offset range, and loads the newest remaining one. */
+TEST(snapshot_files, reload_deletes_snapshots_outside_the_log)
 {
-    in_sim(reload_after_cuts);
+    in_sim(reload_after_truncations);
 }
 
 static void strays(struct loop *loop, void *arg)
@@ -197,8 +197,8 @@ static void strays(struct loop *loop, void *arg)
     check_list(io, OFFSETS(60));
 }
 
-/* Snapshots that begin no segment go, but for the newest past all of them, which a clean shutdown left. */
-TEST(snapshot_files, strays_go_but_for_the_newest)
+/* Snapshots that match no segment's base offset are deleted, except the newest one after the last base, which a clean shutdown wrote. */
+TEST(snapshot_files, stray_snapshots_are_deleted_except_the_newest)
 {
     in_sim(strays);
 }

@@ -1,4 +1,4 @@
-/* What a crash tears and what rots are told apart, at every place of a batch. */
+/* Checks that tail_torn() distinguishes a torn write from corruption, at every position in a batch. */
 #include "log/torn.h"
 #include "metadata/batches.h"
 #include "tests/check.h"
@@ -11,12 +11,12 @@ struct torn_world {
     struct sim *sim;
     struct io *io;
     struct bytes log;
-    size_t at[BATCHES + 1]; /* where each begins */
-    size_t from;            /* looks from that batch on */
+    size_t at[BATCHES + 1]; /* file position of each batch */
+    size_t from;            /* index of the batch to examine */
     bool torn;
 };
 
-static void look_run(struct loop *loop, void *arg)
+static void run_tail_torn(struct loop *loop, void *arg)
 {
     struct torn_world *w = arg;
     struct file *f;
@@ -28,11 +28,11 @@ static void look_run(struct loop *loop, void *arg)
     file_unref(f);
 }
 
-/* As the file would be found if it had these bytes. */
+/* Writes these bytes to the file, and returns whether tail_torn() considers the batch torn. */
 static bool torn(struct torn_world *w, const uint8_t *p, size_t len)
 {
     CHECK_OK(sim_file_put(w->sim, 1, "log", p, len));
-    CHECK(sim_call(w->sim, w->io, LOOP_DISK, look_run, w));
+    CHECK(sim_call(w->sim, w->io, LOOP_DISK, run_tail_torn, w));
     return w->torn;
 }
 
@@ -64,8 +64,8 @@ static void world_drop(struct torn_world *w)
     sim_drop(w->sim);
 }
 
-/* A file that ends inside a batch was torn. */
-TEST(torn, a_file_that_ends_too_early)
+/* If the file ends inside a batch, the batch counts as a torn write. */
+TEST(torn, truncated_batch_is_torn)
 {
     struct torn_world w;
 
@@ -75,8 +75,8 @@ TEST(torn, a_file_that_ends_too_early)
     world_drop(&w);
 }
 
-/* A batch of which a sector was lost was torn, whatever is behind it. */
-TEST(torn, a_sector_that_was_lost)
+/* A batch with a zeroed sector counts as a torn write, even if valid batches follow it. */
+TEST(torn, batch_with_a_zeroed_sector_is_torn)
 {
     struct torn_world w;
     int lost = 0;
@@ -97,8 +97,8 @@ TEST(torn, a_sector_that_was_lost)
     world_drop(&w);
 }
 
-/* One wrong byte, wherever it is but in the fields that no checksum covers, is rot: in the length too, if batches follow. */
-TEST(torn, a_byte_that_rotted)
+/* A flipped bit in a batch that other batches follow counts as corruption, not as a torn write, even in the length field. */
+TEST(torn, flipped_bit_is_not_torn)
 {
     struct torn_world w;
 
@@ -112,8 +112,8 @@ TEST(torn, a_byte_that_rotted)
     world_drop(&w);
 }
 
-/* So is a wrong byte of the very last batch, if its length is right. */
-TEST(torn, a_byte_of_the_last_batch)
+/* A flipped bit in the last batch counts as corruption, not as a torn write, if the length field is intact. */
+TEST(torn, flipped_bit_in_the_last_batch_is_not_torn)
 {
     struct torn_world w;
 

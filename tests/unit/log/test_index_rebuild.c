@@ -1,5 +1,5 @@
-/* Indexes that a start makes again in segments which no later scan looks at: no crash leaves a wrong one there, because it
- * would be believed for good. */
+/* Tests of rebuilding the indexes of old segments at startup. A crash must not leave a wrong index there, because no later recovery scans
+ * these segments. */
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
@@ -7,13 +7,13 @@
 
 enum { BATCHES = 240, OLDER = 2, FILES = 2 * OLDER, INDEX_BYTES = 4096 };
 
-struct mend_run {
+struct rebuild_run {
     struct log_world w;
     char paths[FILES][128]; /* both indexes of the oldest segments */
-    uint8_t was[FILES][INDEX_BYTES];
+    uint8_t original[FILES][INDEX_BYTES];
     size_t len[FILES];
     int n;
-    bool missing; /* they are lost; else the newest segment is damaged */
+    bool missing; /* true: delete these indexes; false: damage the newest segment */
 };
 
 static bool is_index(const char *path)
@@ -23,7 +23,7 @@ static bool is_index(const char *path)
 
 static void find_older(void *arg, const char *path, bool is_dir, int64_t size)
 {
-    struct mend_run *r = arg;
+    struct rebuild_run *r = arg;
 
     if (!is_dir && is_index(path) && r->n < FILES) {
         CHECK(size > 512 && size <= INDEX_BYTES && strlen(path) < sizeof(r->paths[0]));
@@ -35,14 +35,14 @@ static void last_log(void *arg, const char *path, bool is_dir, int64_t size)
 {
     (void)size;
     if (!is_dir && strstr(path, ".log"))
-        (void)snprintf(arg, sizeof(((struct mend_run *)0)->paths[0]), "%s", path);
+        (void)snprintf(arg, sizeof(((struct rebuild_run *)0)->paths[0]), "%s", path);
 }
 
-static void hurt(struct sweep *s, struct mend_run *r)
+static void damage_files(struct sweep *s, struct rebuild_run *r)
 {
     char newest[sizeof(r->paths[0])] = "";
 
-    if (!r->missing) { /* its last batch isn't one any more */
+    if (!r->missing) { /* corrupt the magic byte of the last batch */
         struct bytes b;
         world_batch(io_heap(s->io), r->w.n - 1, 0, &b);
         sim_files(s->sim, 1, "/", last_log, newest);
@@ -57,12 +57,12 @@ static void hurt(struct sweep *s, struct mend_run *r)
     CHECK_OK(dir_sync(s->io, WORLD_DIR "/" WORLD_LOG));
 }
 
-static void mend_before(struct sweep *s)
+static void rebuild_before(struct sweep *s)
 {
-    struct mend_run *r = s->arg;
+    struct rebuild_run *r = s->arg;
     bool missing = r->missing;
 
-    *r = (struct mend_run){.missing = missing};
+    *r = (struct rebuild_run){.missing = missing};
     world_config(&r->w);
     r->w.config.segment_bytes = 24000;
     r->w.config.index_interval_bytes = 60;
@@ -73,13 +73,13 @@ static void mend_before(struct sweep *s)
     sim_files(s->sim, 1, "/", find_older, r);
     CHECK_EQ(r->n, FILES);
     for (int i = 0; i < FILES; i++)
-        CHECK_OK(sim_file_read(s->sim, 1, r->paths[i], 0, r->was[i], INDEX_BYTES, &r->len[i]));
-    hurt(s, r);
+        CHECK_OK(sim_file_read(s->sim, 1, r->paths[i], 0, r->original[i], INDEX_BYTES, &r->len[i]));
+    damage_files(s, r);
 }
 
-static void mend_act(struct sweep *s)
+static void rebuild_act(struct sweep *s)
 {
-    struct mend_run *r = s->arg;
+    struct rebuild_run *r = s->arg;
     struct log_world *w = &r->w;
 
     CHECK_OK(world_start(w, s->io));
@@ -89,10 +89,10 @@ static void mend_act(struct sweep *s)
     CHECK_OK(world_checkpoint(w));
 }
 
-static void mend_after(struct sweep *s)
+static void rebuild_after(struct sweep *s)
 {
-    struct mend_run *r = s->arg;
-    uint8_t is[INDEX_BYTES];
+    struct rebuild_run *r = s->arg;
+    uint8_t actual[INDEX_BYTES];
     size_t len;
 
     if (s->acted) {
@@ -101,35 +101,35 @@ static void mend_after(struct sweep *s)
     }
     CHECK_OK(world_start(&r->w, s->io));
     for (int i = 0; i < FILES; i++) {
-        CHECK_OK(sim_file_read(s->sim, 1, r->paths[i], 0, is, INDEX_BYTES, &len));
-        if (len != r->len[i] || memcmp(is, r->was[i], len) != 0)
-            test_fail(__FILE__, __LINE__, "%s isn't what it was", r->paths[i]);
+        CHECK_OK(sim_file_read(s->sim, 1, r->paths[i], 0, actual, INDEX_BYTES, &len));
+        if (len != r->len[i] || memcmp(actual, r->original[i], len) != 0)
+            test_fail(__FILE__, __LINE__, "%s differs from the original", r->paths[i]);
     }
     world_adopt_end(&r->w);
     world_verify(&r->w);
     CHECK_OK(world_stop(&r->w));
 }
 
-static void crash_everywhere(bool missing, int least)
+static void crash_everywhere(bool missing, int min_faults)
 {
-    struct mend_run *r = calloc(1, sizeof(*r));
-    struct sweep_case c = {.before = mend_before, .act = mend_act, .after = mend_after, .arg = r};
+    struct rebuild_run *r = calloc(1, sizeof(*r));
+    struct sweep_case c = {.before = rebuild_before, .act = rebuild_act, .after = rebuild_after, .arg = r};
 
     r->missing = missing;
     int n = sweep_run(&c, SIM_CRASH_POWER, 1);
-    if (n < least)
-        test_fail(__FILE__, __LINE__, "only %d faults were met", n);
+    if (n < min_faults)
+        test_fail(__FILE__, __LINE__, "only %d faults were triggered", n);
     free(r);
 }
 
-/* Indexes that were missing are whole after a power cut at any moment of the start that makes them and of what follows. */
-TEST(index_mend, power_cuts_leave_no_wrong_index_where_one_was_missing)
+/* If the power fails at any point during or after the rebuild of missing indexes, they are correct after the next startup. */
+TEST(index_mend, missing_indexes_are_rebuilt_despite_power_cuts)
 {
     crash_everywhere(true, 20);
 }
 
-/* A damaged newest segment after a clean stop: the indexes of those before it stay as they are, whenever the power goes. */
-TEST(index_mend, power_cuts_leave_older_indexes_alone_where_the_newest_segment_is_damaged)
+/* If the newest segment is damaged after a clean shutdown, the indexes of older segments stay unchanged, whenever the power fails. */
+TEST(index_mend, damaged_newest_segment_leaves_older_indexes_unchanged)
 {
     crash_everywhere(false, 10);
 }

@@ -14,7 +14,7 @@ void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW])
     put_be64(row + 26, (uint64_t)a->stable);
 }
 
-/* false: it is no row. */
+/* Returns false if the row is invalid. */
 static bool row_decode(const uint8_t row[ABORTED_ROW], struct aborted *a)
 {
     *a = (struct aborted){.producer_id = (int64_t)get_be64(row + 2),
@@ -37,7 +37,7 @@ static enum err rows_load(struct segment *s)
     return err;
 }
 
-static enum err rows_keep(struct segment *s, uint32_t n)
+static enum err rows_truncate(struct segment *s, uint32_t n)
 {
     struct file *file;
     enum err err = segment_file(s, SEGMENT_ABORTED, &file);
@@ -65,16 +65,16 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
         return err;
     err = file_write(file, (int64_t)s->aborted_n * ABORTED_ROW, &bytes, 1);
     if (err) {
-        enum err cut = rows_keep(s, s->aborted_n);
+        enum err undo_err = rows_truncate(s, s->aborted_n);
 
-        return cut ? cut : err;
+        return undo_err ? undo_err : err;
     }
     s->aborted_n++;
     s->unsynced |= 1 << SEGMENT_ABORTED;
     return E_OK;
 }
 
-/* A page of rows from number i on. */
+/* The rows that one read returns. */
 struct rows {
     uint32_t n;
     struct aborted v[PAGE_ROWS];
@@ -98,7 +98,7 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
     return err;
 }
 
-/* The first row whose marker is at `offset` or later. */
+/* Finds the index of the first row whose marker is at or after `offset`. */
 static enum err row_from(struct segment *s, int64_t offset, uint32_t *out)
 {
     uint32_t low = 0, high = s->aborted_n;
@@ -119,7 +119,7 @@ static enum err row_from(struct segment *s, int64_t offset, uint32_t *out)
     return E_OK;
 }
 
-enum err aborted_cut(struct segment *s, int64_t offset)
+enum err aborted_truncate(struct segment *s, int64_t offset)
 {
     uint32_t n;
     enum err err = rows_load(s);
@@ -129,7 +129,7 @@ enum err aborted_cut(struct segment *s, int64_t offset)
     err = offset <= s->base ? E_OK : row_from(s, offset, &n);
     if (offset <= s->base)
         n = 0;
-    return err || n == s->aborted_n ? err : rows_keep(s, n);
+    return err || n == s->aborted_n ? err : rows_truncate(s, n);
 }
 
 enum err aborted_check(struct segment *s, int64_t end)

@@ -22,11 +22,12 @@
 enum { ABORTED_ROW = 34 };
 
 void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW]);
-/* On an error there is no such row. */
+/* Appends a row. On an error nothing is added. */
 enum err aborted_add(struct segment *s, const struct aborted *a);
 /* Removes the rows of markers at `offset` or later. */
-enum err aborted_cut(struct segment *s, int64_t offset);
-/* E_MALFORMED: some row can't be of this segment, which ends at `end`. */
+enum err aborted_truncate(struct segment *s, int64_t offset);
+/* Validates all rows. E_MALFORMED: a row can't belong to this segment, which ends at offset `end`. */
 enum err aborted_check(struct segment *s, int64_t end);
-/* Adds those with records in [from, upto) whose markers are in this segment. *more: later segments may have some, too. */
+/* Adds to `out` the aborted transactions that have records in [from, upto) and their marker in this segment. Sets *more if later segments
+ * must be searched too. */
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more);

@@ -13,11 +13,11 @@ enum { GROUP_MAX = 32 };
 
 struct group {
     int n;
-    bool aborts; /* it is the marker of an aborted transaction, alone */
+    bool aborts; /* the group is a single abort marker */
     size_t len;
     int64_t next; /* offset after the last batch */
     struct batch_view views[GROUP_MAX];
-    struct segment_batch notes[GROUP_MAX];
+    struct segment_batch index_info[GROUP_MAX];
     struct slice slices[2 * GROUP_MAX];
     uint8_t heads[GROUP_MAX][BATCH_HEAD];
 };
@@ -42,7 +42,7 @@ void producer_batch_of(const struct batch_view *v, struct producer_batch *b)
     }
 }
 
-/* True once a minute. */
+/* Rate-limits a warning: returns true at most once a minute. */
 static bool warning_due(const struct log_env *env, int64_t *warned_ms)
 {
     enum { QUIET_MS = 60000 };
@@ -55,13 +55,14 @@ static bool warning_due(const struct log_env *env, int64_t *warned_ms)
 
 /* ---- roll ---- */
 
-/* Settings and timestamps are the clients' own, and could make each batch a segment with four files. So a log with many segments rolls only
- * when its active segment has some size, or some age by the node's clock. Both grow by a step with each further segment, up to Kafka's
- * defaults. The number of segments then grows with the square root of bytes and of time, and retention is late by a small part of its time. */
+/* Clients control the settings and timestamps, and could make each batch a segment with four files. So a log with many segments rolls only
+ * when its active segment has a minimum size, or a minimum age by the node's clock. Both minimums grow by a step with each further segment,
+ * up to Kafka's defaults. The number of segments then grows with the square root of bytes and of time, and retention is delayed by only a
+ * small fraction of its period. */
 enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
 enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
 
-/* 0: the topic's settings apply as they are. */
+/* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
 static int64_t roll_steps(const struct log *log)
 {
     const struct log_env *env = log->env;
@@ -74,7 +75,7 @@ static int64_t roll_steps(const struct log *log)
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }
 
-/* The settings ask for a roll, before the active segment grows to `bytes`. False: it is put off. */
+/* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the roll must be delayed. */
 static bool may_roll(const struct log *log, int64_t bytes, int64_t now_ms)
 {
     int64_t steps = roll_steps(log), age_ms = now_ms - log->active_ms;
@@ -87,8 +88,8 @@ static bool may_roll(const struct log *log, int64_t bytes, int64_t now_ms)
     return false;
 }
 
-/* The active segment isn't compacted. So on a compacted topic it may only be active for as long as a record may stay
- * uncompacted. A jitter that isn't shorter is ignored, or each append would roll. */
+/* Returns the age at which the active segment rolls. It is never compacted, so on a compacted topic max.compaction.lag.ms limits its age
+ * too. A jitter of that length or more is ignored, or each append would roll. */
 static int64_t active_ms_max(const struct log *log)
 {
     const struct log_config *c = log->config;
@@ -116,7 +117,7 @@ static bool indexes_full(const struct log *log, const struct segment *s)
            (s->index_n >= bytes / INDEX_ROW || s->time_n + 1 >= bytes / TIME_ROW) && s->size > 0;
 }
 
-/* The settings say that `len` more bytes don't fit. */
+/* True if `len` more bytes would exceed segment.bytes and a roll is allowed. */
 static bool roll_by_size(const struct log *log, size_t len, int64_t now_ms)
 {
     int64_t bytes = log_active(log)->size + (int64_t)len;
@@ -151,9 +152,9 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
     return E_OK;
 }
 
-/* The empty file says where the log goes on after a restart. A power cut may take records of the old segment and leave the new one. The
- * next start notices the gap and drops what follows it. But it can't notice that the first segment is missing, so that one's name is
- * synced before there is a second one. */
+/* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
+ * keep the new one. Recovery detects that gap and drops what follows it. It can't detect a missing first segment, so the directory is
+ * synced before the second segment is created. */
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 {
     struct segment *old = log_active(log), *fresh;
@@ -163,8 +164,8 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 
     if (old && old->size == 0 && old->base == base)
         return E_OK;
-    if (!log->made)
-        err = log_make(log);
+    if (!log->dir_exists)
+        err = log_create_dir(log);
     if (!err && old)
         err = segment_finish(old);
     if (!err && old && log->segments_n == 1)
@@ -184,7 +185,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     if (old)
         segment_files_close(old);
     log_segment_push(log, fresh);
-    log->names_loose = true;
+    log->names_dirty = true;
     log->active_ms = now_ms;
     if (log->config->segment_jitter_ms > 0) {
         uint64_t random;
@@ -229,7 +230,7 @@ static void group_add(struct group *g, const struct batch_view *v)
     g->slices[2 * g->n] = slice_of(head, BATCH_HEAD);
     g->slices[2 * g->n + 1] = slice_of(v->p + BATCH_HEAD, v->len - BATCH_HEAD);
     g->views[g->n] = *v;
-    g->notes[g->n] = (struct segment_batch){v->last_offset, v->max_timestamp, v->len};
+    g->index_info[g->n] = (struct segment_batch){v->last_offset, v->max_timestamp, v->len};
     g->n++;
     g->len += v->len;
     g->next = v->last_offset + 1;
@@ -295,8 +296,8 @@ static enum err abort_write(struct log *log, const struct group *g, bool *added)
     return err ? log_failed(log, err, "noting an aborted transaction") : E_OK;
 }
 
-/* Returns a number of producers. Halving all tables that have more than that forgets at least `excess` producers, if any number does. */
-static int64_t producers_kept(struct log_env *env, int64_t excess)
+/* Returns a table size such that halving all larger producer tables evicts at least `excess` producers, if that is possible. */
+static int64_t eviction_threshold(struct log_env *env, int64_t excess)
 {
     int64_t halves[32] = {0}; /* by the highest bit of a table's size */
     int bit = 31;
@@ -311,15 +312,15 @@ static int64_t producers_kept(struct log_env *env, int64_t excess)
     return ((int64_t)1 << bit) - 1;
 }
 
-/* How many producers all logs of the loop may have; 0: any. */
+/* The limit on producers for all logs of the loop; 0: no limit. */
 static int64_t producers_max(const struct log_env *env)
 {
-    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* a table has room to grow */
+    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* includes a table's spare capacity */
 
     return env->config.producers_bytes_max / PRODUCER_BYTES;
 }
 
-/* Called for each new producer. From time to time it counts those of all logs, and halves the largest tables if there are too many. */
+/* Called for each new producer. Periodically counts the producers of all logs, and halves the largest tables if there are too many. */
 static void producers_limit(struct log_env *env)
 {
     enum { ADDED_MAX = 16384 };
@@ -332,14 +333,14 @@ static void producers_limit(struct log_env *env)
         all += container_of(it, struct log, link)->producers.n;
     if (all <= max)
         return;
-    int64_t kept = producers_kept(env, all - max);
+    int64_t kept = eviction_threshold(env, all - max);
     list_each (it, &env->logs) {
         struct log *log = container_of(it, struct log, link);
 
         if (all <= max || log->producers.n <= kept)
             continue;
         all -= log->producers.n;
-        producers_forget_older_half(&log->producers);
+        producers_evict_older_half(&log->producers);
         all += log->producers.n;
     }
     TRACE(env->io, log_producers_forgotten, (long long)kept);
@@ -352,22 +353,22 @@ static enum err group_write(struct log *log, struct group *g)
 
     if (g->views[0].leader_epoch >= 0 &&
         epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset)) {
-        err = log_epochs_keep(log);
+        err = log_epochs_save(log);
         if (err) {
-            (void)epochs_cut_end(&log->epochs, log->end);
+            (void)epochs_truncate_end(&log->epochs, log->end);
             return log_failed(log, err, "saving a leader epoch");
         }
     }
     err = abort_write(log, g, &aborted);
     if (!err)
-        err = segment_append(log_active(log), g->slices, 2 * g->n, g->notes, g->n);
+        err = segment_append(log_active(log), g->slices, 2 * g->n, g->index_info, g->n);
     if (err && aborted) {
-        enum err cut = aborted_cut(log_active(log), g->views[0].base_offset);
+        enum err undo_err = aborted_truncate(log_active(log), g->views[0].base_offset);
 
-        err = cut ? log_failed(log, cut, "appending") : err;
+        err = undo_err ? log_failed(log, undo_err, "appending") : err;
     }
     if (err) {
-        (void)epochs_cut_end(&log->epochs, log->end);
+        (void)epochs_truncate_end(&log->epochs, log->end);
         return err;
     }
     for (int i = 0; i < g->n; i++) {
@@ -381,14 +382,14 @@ static enum err group_write(struct log *log, struct group *g)
         if (log->producers.n > had)
             producers_limit(log->env);
     }
-    producers_reach(&log->producers, g->next);
+    producers_advance(&log->producers, g->next);
     return E_OK;
 }
 
 /* ---- checks ---- */
 
-/* A producer with an open transaction can't be forgotten, so the number of those is limited instead. Each log may have a few, whatever
- * the others have. */
+/* Limits the number of open transactions, because their producers can't be evicted. Each log may always have a few, even if the shared
+ * limit is reached. */
 static enum err transaction_admit(struct log *log, const struct producer_batch *b)
 {
     struct log_env *env = log->env;
@@ -404,7 +405,7 @@ static enum err transaction_admit(struct log *log, const struct producer_batch *
     return E_NOT_ENOUGH_REPLICAS;
 }
 
-/* Refuses an append before anything is changed. *past: the earlier batch, if this one is a duplicate. */
+/* Validates an append before anything is changed. For a duplicate, *past receives the original batch. */
 static enum err append_admit(struct log *log, const struct log_append *a, struct producer_past *past)
 {
     struct slice rest = a->bytes;
@@ -415,7 +416,7 @@ static enum err append_admit(struct log *log, const struct log_append *a, struct
         return E_KAFKA_STORAGE_ERROR;
     if (log_still_full(log, a->now_ms))
         return E_FULL;
-    err = log_room(log, a->bytes.len, a->now_ms);
+    err = log_check_space(log, a->bytes.len, a->now_ms);
     if (err)
         return err;
     if (a->origin == LOG_FROM_LEADER)
@@ -441,7 +442,7 @@ static enum err append_admit(struct log *log, const struct log_append *a, struct
     return err;
 }
 
-static void append_counted(struct log *log, struct log_append *a, const struct group *g)
+static void append_account(struct log *log, struct log_append *a, const struct group *g)
 {
     if (!log_unsynced(log))
         log->unsynced_ms = a->now_ms;
@@ -489,7 +490,7 @@ enum err log_append(struct log *log, struct log_append *a)
             break;
         if (a->base_offset < 0)
             a->base_offset = g.views[0].base_offset;
-        append_counted(log, a, &g);
+        append_account(log, a, &g);
     }
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;

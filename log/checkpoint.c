@@ -69,7 +69,7 @@ int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t p
     return row ? row->offset : -1;
 }
 
-/* The next line without its end; false: there is none. */
+/* Returns the next line, NUL-terminated in place, or false at the end of the text. */
 static bool line_next(char **at, char *end, char **line)
 {
     char *stop;

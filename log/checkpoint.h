@@ -18,7 +18,7 @@
 #define CHECKPOINT_CLEANER   "cleaner-offset-checkpoint"
 #define CHECKPOINT_TOPICS    "weir-topic-checkpoint"
 
-/* All of a directory, in the order in which they are written. */
+/* The checkpoint files of a log directory, in the order in which they are written. */
 enum { ROWS_RECOVERY, ROWS_START, ROWS_HW, ROWS_CLEANED, ROWS_TOPICS, ROWS_KINDS };
 extern const char *const checkpoint_names[ROWS_KINDS];
 
@@ -31,7 +31,7 @@ void checkpoint_drop(struct checkpoint *c);
 void checkpoint_set(struct checkpoint *c, struct slice topic, int32_t partition, int64_t offset);
 void checkpoint_remove(struct checkpoint *c, struct slice topic, int32_t partition);
 int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t partition); /* -1: no row */
-/* E_MALFORMED: the file isn't one; rows before the bad line are kept. E_OK where there is no file. */
+/* A missing file is not an error. E_MALFORMED: the file has a bad line; the rows before it are kept. */
 enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, const char *name);
-/* On disk when it returns, or the old one stays. */
+/* Replaces the file atomically and syncs it. */
 enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *dir, const char *name);

@@ -22,9 +22,9 @@ enum { RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
 
 enum { STEP_BYTES_MIN = 4096, SHORT_BYTES = 2 * CLEAN_STEP_BYTES };
 
-/* A batch that is too much work for a step. The walk has passed it, and the next step begins with its result. */
+/* A batch that is too slow to process within a step. The walk has moved past it, and the next step begins with its result. */
 struct long_batch {
-    struct batch_view view; /* of a copy; p is NULL: there is none */
+    struct batch_view view; /* points to a copy of the batch; p is NULL: none */
     struct clean_facts facts;
     enum err err;
 };
@@ -37,22 +37,22 @@ struct clean {
     struct clean_txns txns;
     struct clean_progress progress;
     enum phase phase;
-    uint32_t cuts;      /* of the log when it began */
-    int64_t base;       /* the segment being read … */
-    int64_t at;         /* … and where in its file … */
-    int64_t next;       /* … and offsets */
-    int64_t map_end;    /* keys below are in the map */
-    int64_t group_base; /* the first segment of the group … */
-    int64_t group_end;  /* … and the one after it */
+    uint32_t truncations; /* the log's truncation count when the compaction began */
+    int64_t base;         /* base offset of the segment being read */
+    int64_t at;           /* read position in its file */
+    int64_t next;         /* offset expected at that position */
+    int64_t map_end;      /* the map covers the dirty offsets below this one */
+    int64_t group_base;   /* base offset of the group's first segment */
+    int64_t group_end;    /* base offset of the segment after the group */
     int64_t step_bytes;
-    struct segment *fresh; /* their copy; NULL between groups */
+    struct segment *fresh; /* the group's compacted copy; NULL between groups */
     struct bytes out;
     struct heap *heap;
     struct loop *short_on; /* NULL: steps have no time limit */
     struct long_batch long_batch;
 };
 
-/* ---- before ---- */
+/* ---- choosing the range ---- */
 
 /* Estimates the size of the index from index.interval.bytes, because counting its rows would need a file descriptor. */
 static enum err segment_of(struct segment *s, bool times, struct clean_segment *out)
@@ -70,7 +70,7 @@ static enum err segment_of(struct segment *s, bool times, struct clean_segment *
     return err;
 }
 
-/* `view` as the choice wants it; the caller frees its segments. */
+/* Builds the summary of the log for clean_choose.h. Free it with view_drop(). */
 static enum err view_of(struct log *log, bool times, struct clean_view *view)
 {
     struct clean_segment *v = heap_alloc(log->env->heap, (log->segments_n + 1) * sizeof(*v));
@@ -88,11 +88,11 @@ static void view_drop(struct log *log, struct clean_view *view)
     heap_free(log->env->heap, (void *)(uintptr_t)view->segments);
 }
 
-/* Compaction ends here if much of the log isn't on disk yet. Rule 4 would otherwise need a long sync, which would hold up the loop. At the
- * next checkpoint, the log is synced in any case. */
+/* Returns the offset at which compaction must stop. If much of the log is unsynced, that is the synced part, because rule 4 would otherwise
+ * need a long sync that blocks the loop. The next checkpoint syncs the rest anyway. */
 static int64_t settled_end(struct log *log, int64_t stable_end)
 {
-    int64_t settled = log->settled < log->synced ? log->settled : log->synced;
+    int64_t settled = log->synced_stable < log->synced ? log->synced_stable : log->synced;
     struct file *large;
 
     if (!log_unsynced(log) || log_large_unsynced(log, &large, 1) == 0)
@@ -135,7 +135,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
     c->log = log;
     c->heap = log->env->heap;
     c->range = *range;
-    c->cuts = log->cuts;
+    c->truncations = log->truncations;
     c->base = s->base;
     c->map_end = range->from;
     c->step_bytes = CLEAN_STEP_BYTES;
@@ -195,16 +195,16 @@ static enum err copy_records(struct clean *c, struct codec_cache *codecs, const 
     return err;
 }
 
-static enum err work_on(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
-                        struct clean_facts facts)
+static enum err process_batch(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
+                              struct clean_facts facts)
 {
     return c->phase == MAP ? map_records(c, codecs, v) : copy_records(c, codecs, v, facts);
 }
 
-/* Works on the batch, or puts it aside for clean_long_batch(). */
-static enum err work_or_put_aside(struct clean *c, const struct batch_view *v, struct clean_facts facts)
+/* Processes the batch, or copies it for clean_long_batch() if it is too slow for this step. */
+static enum err process_or_defer(struct clean *c, const struct batch_view *v, struct clean_facts facts)
 {
-    enum err err = work_on(c, c->rules.codecs, v, facts);
+    enum err err = process_batch(c, c->rules.codecs, v, facts);
 
     if (err != E_BUSY)
         return err;
@@ -222,36 +222,35 @@ void clean_long_batch(struct clean *c, struct codec_cache *codecs)
 {
     struct long_batch *b = &c->long_batch;
 
-    b->err = work_on(c, codecs, &b->view, b->facts);
+    b->err = process_batch(c, codecs, &b->view, b->facts);
     heap_free(c->heap, b->view.p);
     b->view.p = NULL;
 }
 
 /* The segment with exactly this base; NULL: it was deleted. */
-static struct segment *segment_based(const struct clean *c, int64_t base)
+static struct segment *segment_with_base(const struct clean *c, int64_t base)
 {
     struct segment *s = log_segment_at(c->log, base);
     return s && s->base == base ? s : NULL;
 }
 
-static int64_t base_behind(const struct clean *c, const struct segment *s)
+static int64_t next_base(const struct clean *c, const struct segment *s)
 {
     return log_segment_end(c->log, log_segment_number(c->log, s));
 }
 
-/* Which transactions with records in this segment were aborted. */
-static enum err txns_look(struct clean *c, const struct segment *s)
+/* Loads the aborted transactions that have records in this segment. */
+static enum err load_aborted(struct clean *c, const struct segment *s)
 {
     enum err err;
 
     c->txns.aborted.n = 0;
-    err = log_aborted(c->log, s->base, base_behind(c, s), &c->txns.aborted);
-    clean_txns_ready(&c->txns);
+    err = log_aborted(c->log, s->base, next_base(c, s), &c->txns.aborted);
+    clean_txns_sort(&c->txns);
     return err;
 }
 
-/* Batches of one segment from c->at on, until `each` says so, about a step's bytes are read, or it ends:
- * E_EOF. */
+/* Calls `each` for the segment's batches from c->at on, until it fails or about step_bytes are read. Returns E_EOF at the segment's end. */
 static enum err walk(struct clean *c, struct segment *s,
                      enum err (*each)(struct clean *c, const struct batch_view *v))
 {
@@ -262,7 +261,7 @@ static enum err walk(struct clean *c, struct segment *s,
 
     c->long_batch.err = E_OK;
     if (!err && c->at == 0)
-        err = txns_look(c, s);
+        err = load_aborted(c, s);
     if (!err)
         err = segment_walk_open(&w, s, (size_t)c->step_bytes);
     if (err)
@@ -275,8 +274,8 @@ static enum err walk(struct clean *c, struct segment *s,
         err = segment_walk_batch(&w, &v);
         if (!err)
             err = each(c, &v);
-        else if (err == E_CORRUPT_MESSAGE && segment_walk_pass(&w) == E_OK)
-            err = E_CORRUPT_MESSAGE; /* the place has been logged */
+        else if (err == E_CORRUPT_MESSAGE && segment_walk_skip_damage(&w) == E_OK)
+            err = E_CORRUPT_MESSAGE; /* segment_walk_skip_damage() has logged the damage */
         if (!err) {
             c->at = w.at;
             c->next = w.next;
@@ -308,14 +307,14 @@ static enum err map_batch(struct clean *c, const struct batch_view *v)
     if (v->last_offset < c->range.from)
         return E_OK;
     if (!clean_txns_aborted(&c->txns, v))
-        return work_or_put_aside(c, v, (struct clean_facts){0});
+        return process_or_defer(c, v, (struct clean_facts){0});
     c->map_end = v->last_offset + 1;
     return E_OK;
 }
 
 static enum err map_step(struct clean *c)
 {
-    struct segment *s = segment_based(c, c->base);
+    struct segment *s = segment_with_base(c, c->base);
 
     if (!s)
         return E_CANCELED;
@@ -326,7 +325,7 @@ static enum err map_step(struct clean *c)
     }
     if (err != E_EOF)
         return err;
-    c->base = base_behind(c, s);
+    c->base = next_base(c, s);
     c->at = 0;
     c->map_end = c->base;
     if (c->base >= c->range.upto)
@@ -340,7 +339,7 @@ static enum err group_begin(struct clean *c)
 {
     struct clean_view view;
     enum err err = view_of(c->log, false, &view);
-    uint32_t first = log_segment_number(c->log, segment_based(c, c->base));
+    uint32_t first = log_segment_number(c->log, segment_with_base(c, c->base));
 
     if (!err)
         err = clean_swap_begin(c->log, c->base, &c->fresh);
@@ -357,10 +356,10 @@ static enum err group_begin(struct clean *c)
 
 static enum err copy_batch(struct clean *c, const struct batch_view *v)
 {
-    struct clean_facts facts = {.over = clean_txns_meet(&c->txns, v),
+    struct clean_facts facts = {.obsolete = clean_txns_visit(&c->txns, v),
                                 .header_stays = clean_header_stays(&c->rules, v)};
 
-    return work_or_put_aside(c, v, facts);
+    return process_or_defer(c, v, facts);
 }
 
 static enum err append_out(struct clean *c)
@@ -386,19 +385,19 @@ static enum err append_out(struct clean *c)
 
 static enum err group_end(struct clean *c, int64_t now_ms)
 {
-    struct segment *first = segment_based(c, c->group_base), *behind = segment_based(c, c->group_end);
+    struct segment *first = segment_with_base(c, c->group_base), *after = segment_with_base(c, c->group_end);
 
-    if (!first || !behind)
+    if (!first || !after)
         return E_CANCELED;
     uint32_t at = log_segment_number(c->log, first);
     struct segment *fresh = c->fresh;
-    c->fresh = NULL; /* it is the log's, or gone */
-    return clean_swap(c->log, at, log_segment_number(c->log, behind) - at, fresh, now_ms);
+    c->fresh = NULL; /* clean_swap() takes ownership */
+    return clean_swap(c->log, at, log_segment_number(c->log, after) - at, fresh, now_ms);
 }
 
 static enum err copy_step(struct clean *c, int64_t now_ms)
 {
-    struct segment *s = segment_based(c, c->base);
+    struct segment *s = segment_with_base(c, c->base);
     enum err err = E_OK;
 
     if (!s)
@@ -412,7 +411,7 @@ static enum err copy_step(struct clean *c, int64_t now_ms)
     enum err appended = append_out(c);
     if (appended || err != E_EOF)
         return appended;
-    c->base = base_behind(c, s);
+    c->base = next_base(c, s);
     c->at = 0;
     if (c->base >= c->group_end)
         err = group_end(c, now_ms);
@@ -423,7 +422,7 @@ static enum err copy_step(struct clean *c, int64_t now_ms)
     return err;
 }
 
-/* Returns a problem of this log as it is. A disk error is the directory's. */
+/* Returns errors that concern only this compaction unchanged. Passes disk errors to log_failed(). */
 static enum err step_failed(struct clean *c, enum err err)
 {
     switch (err) {
@@ -446,7 +445,7 @@ enum err clean_step(struct clean *c, int64_t now_ms)
     ASSERT(!clean_has_long_batch(c));
     if (c->short_on)
         codec_short_begin(c->rules.codecs, c->short_on, SHORT_BYTES);
-    if (c->cuts != c->log->cuts)
+    if (c->truncations != c->log->truncations)
         err = E_CANCELED;
     else
         err = c->phase == SYNC ? sync_step(c) : c->phase == MAP ? map_step(c) : copy_step(c, now_ms);
@@ -474,7 +473,7 @@ const struct clean_progress *clean_progress(const struct clean *c)
 void clean_leave_log(struct clean *c)
 {
     if (c->fresh)
-        (void)!clean_swap_discard(c->fresh); /* a .cleaned that couldn't be removed goes at the next start */
+        (void)!clean_swap_discard(c->fresh); /* if this fails, the next startup deletes the .cleaned files */
     c->fresh = NULL;
     c->log = NULL;
 }

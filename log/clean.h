@@ -6,9 +6,9 @@
  *
  * Readers that hold a replaced segment's file can finish reading it.
  *
- * Loop:   the log's. A log has one cleaning at a time, which is ended before the log is closed or deleted.
+ * Loop:   the log's. A log has one compaction at a time, which must end before the log is closed or deleted.
  * Memory: the map (24 bytes a key, at most `map_bytes`), one step's bytes, one batch uncompressed.
- * Order:  clean_new(), clean_step() until it isn't E_BUSY, clean_reached() to the checkpoint, clean_drop(). */
+ * Order:  clean_new(), clean_step() until it isn't E_BUSY, checkpoint clean_reached(), clean_drop(). */
 #pragma once
 #include "log/clean_choose.h"
 
@@ -31,26 +31,26 @@ enum err clean_look(struct log *log, int64_t checkpoint, int64_t stable_end, int
                     struct clean_range *out);
 
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms);
-/* How full its map of keys may get (0 to 1; above 0.9 it is 0.9), and how much one step reads. */
+/* Sets the maximum load factor of the offset map (capped at 0.9) and the bytes that one step reads. */
 void clean_tune(struct clean *c, double map_load, int64_t step_bytes);
-/* Reads about CLEAN_STEP_BYTES more, where clean_tune() didn't say otherwise.
+/* Runs one step, which reads about CLEAN_STEP_BYTES, or the amount set by clean_tune().
  * E_BUSY         there is more to do
  * E_OK           done
- * E_CANCELED     the log lost segments meanwhile (retention, a cut): begin anew; what was swapped stays
- *                cleaned
+ * E_CANCELED     retention or a truncation removed segments: start again. Segments already replaced stay compacted
  * E_NOMEM        a record is too large: this log can't be cleaned
  * E_CORRUPT_MESSAGE   a batch is damaged: this log can't be cleaned
  * E_FULL         no space for the copy: try again later
  * else           the directory is offline */
 enum err clean_step(struct clean *c, int64_t now_ms);
-/* Makes each further step short work on this loop (codec.h). A step then stops at a batch that is too slow, and clean_has_long_batch()
- * returns true. In that case call clean_long_batch() before the next step. It may run on any thread, and doesn't touch the log. */
+/* Limits the time that each further step may take on this loop (codec.h). A step then stops at a batch that is too slow to process, and
+ * clean_has_long_batch() returns true. In that case call clean_long_batch() before the next step. It may run on any thread, and doesn't
+ * touch the log. */
 void clean_short_steps(struct clean *c, struct loop *loop);
 bool clean_has_long_batch(const struct clean *c);
 void clean_long_batch(struct clean *c, struct codec_cache *codecs);
-/* Ends the cleaning, so that the log may be closed while clean_long_batch() still runs. Only clean_drop() may follow. */
+/* Detaches the compaction from its log, so that the log may be closed while clean_long_batch() still runs. Only clean_drop() may follow. */
 void clean_leave_log(struct clean *c);
-/* The log is clean below this offset once clean_step() said E_OK. */
+/* The offset below which the log is compacted. Valid once clean_step() has returned E_OK. */
 int64_t clean_reached(const struct clean *c);
 const struct clean_progress *clean_progress(const struct clean *c);
-void clean_drop(struct clean *c); /* at any time; removes a copy that wasn't finished */
+void clean_drop(struct clean *c); /* allowed at any time; deletes an unfinished copy */

@@ -27,7 +27,8 @@ static bool horizon_passed(const struct clean_rules *rules, const struct batch_v
     return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
 }
 
-static bool stays(const struct clean_rules *rules, const struct batch_view *v, const struct record *r)
+static bool record_is_kept(const struct clean_rules *rules, const struct batch_view *v,
+                           const struct record *r)
 {
     if (v->attributes & BATCH_CONTROL || r->offset >= rules->map_end)
         return true;
@@ -38,10 +39,10 @@ static bool stays(const struct clean_rules *rules, const struct batch_view *v, c
 
 struct survey {
     int32_t stay;
-    bool tombstones; /* among those that stay, if the whole batch is in the map */
+    bool tombstones; /* a kept record is a tombstone, and the map covers the whole batch */
 };
 
-static enum err look(const struct clean_rules *rules, const struct batch_view *v, struct survey *s)
+static enum err survey_records(const struct clean_rules *rules, const struct batch_view *v, struct survey *s)
 {
     struct record_iter it;
     struct record r;
@@ -52,7 +53,7 @@ static enum err look(const struct clean_rules *rules, const struct batch_view *v
         return E_BUSY;
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
-        if (stays(rules, v, &r)) {
+        if (record_is_kept(rules, v, &r)) {
             s->stay++;
             s->tombstones |= !r.value.p && v->last_offset < rules->map_end;
         }
@@ -60,7 +61,7 @@ static enum err look(const struct clean_rules *rules, const struct batch_view *v
     return err == E_EOF ? E_OK : err;
 }
 
-/* What the batch keeps, whichever records it loses. */
+/* Copies the header fields that compaction never changes into a batch spec. */
 static void spec_of(const struct batch_view *v, struct batch_spec *s)
 {
     batch_spec_init(s);
@@ -94,7 +95,7 @@ static enum err rewrite(const struct clean_rules *rules, const struct batch_view
     batch_builder_open(&builder, &spec, out);
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
-        if (stays(rules, v, &r))
+        if (record_is_kept(rules, v, &r))
             batch_builder_copy(&builder, &r);
     record_iter_close(&it);
     if (err == E_EOF)
@@ -115,16 +116,16 @@ bool clean_header_stays(const struct clean_rules *rules, const struct batch_view
                                                  v->last_offset, v->attributes & BATCH_CONTROL);
 }
 
-/* A marker that its producer needs stays whole, so that its epochs are known. */
+/* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
 static enum err clean_marker(const struct clean_rules *rules, const struct batch_view *v,
                              struct clean_facts facts, struct bytes *out, int32_t *records)
 {
     const struct survey horizon = {.stay = v->count, .tombstones = true};
-    bool gone = facts.over && (v->count == 0 || horizon_passed(rules, v)) && !facts.header_stays;
+    bool removed = facts.obsolete && (v->count == 0 || horizon_passed(rules, v)) && !facts.header_stays;
 
-    if (facts.over && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
+    if (facts.obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
         return rewrite(rules, v, &horizon, out);
-    if (gone)
+    if (removed)
         *records = 0;
     else
         bytes_add(out, v->p, v->len);
@@ -140,12 +141,12 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
     *records = v->count;
     if (v->attributes & BATCH_CONTROL)
         return clean_marker(rules, v, facts, out, records);
-    if (!facts.over && v->base_offset >= rules->map_end) {
+    if (!facts.obsolete && v->base_offset >= rules->map_end) {
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
-    if (!facts.over)
-        err = look(rules, v, &s);
+    if (!facts.obsolete)
+        err = survey_records(rules, v, &s);
     if (err)
         return err;
     *records = s.stay;

@@ -25,25 +25,26 @@ struct clean_rules {
     struct codec_cache *codecs;
     const struct clean_map *map;
     const struct producers *producers;
-    int64_t map_end; /* the map knows every key from the first dirty offset up to here */
+    int64_t map_end; /* the map covers the dirty offsets below this one */
     int64_t upto;    /* where the new segment ends */
     int64_t now_ms;
     int64_t delete_retention_ms;
-    size_t record_max; /* a larger one, uncompressed, is E_NOMEM */
+    size_t record_max; /* a record that is larger when uncompressed gives E_NOMEM */
 };
 
 /* Facts about a batch that depend on the log's producers and transactions. The log's loop finds them first, so that clean_batch() can run
  * on another thread. */
 struct clean_facts {
-    bool over; /* clean_txns_meet(): it was aborted, or is a marker that is no longer needed */
+    bool obsolete; /* from clean_txns_visit(): aborted data, or a marker that is no longer needed */
     bool header_stays;
 };
 bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v);
 
-/* Adds what is left to `out`; *records counts those that stay. E_BUSY: it isn't short work (codec.h), and nothing was added. */
+/* Appends the compacted batch to `out`, and sets *records to the number kept. E_BUSY: the batch exceeds the step's time limit (codec.h),
+ * and nothing was added. */
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, struct clean_facts facts,
                      struct bytes *out, int32_t *records);
-/* Enters the keys from `from` on. *end: the offset after the batch, or that of the first key for which the map has no room.
- * After E_BUSY it may be repeated. */
+/* Adds the batch's keys from offset `from` on to the map. Sets *end to the offset after the batch, or to that of the first key that didn't
+ * fit. After E_BUSY the call may be repeated. */
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);

@@ -1,7 +1,7 @@
 #include "log/clean_choose.h"
 #include "base/check.h"
 
-/* The first dirty offset. A checkpoint outside of the log says nothing: all of it may be dirty. */
+/* Returns the first dirty offset. A checkpoint outside the log is ignored, and the whole log counts as dirty. */
 static int64_t dirty_from(const struct clean_view *v)
 {
     return v->checkpoint < v->log_start || v->checkpoint > v->log_end ? v->log_start : v->checkpoint;

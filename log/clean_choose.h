@@ -7,7 +7,7 @@
 #pragma once
 #include "log/log.h"
 
-/* A segment as the choice sees it. Offsets are of the log, times are Kafka's milliseconds, -1: no record. */
+/* The properties of a segment that decide about compaction. Timestamps are in milliseconds; -1: it has no record. */
 struct clean_segment {
     int64_t base;
     int64_t bytes;
@@ -16,7 +16,7 @@ struct clean_segment {
     int64_t largest_timestamp;
 };
 
-/* In the order of offsets; the last segment is active. */
+/* A summary of a log. Its segments are sorted by offset, and the last one is active. */
 struct clean_view {
     const struct clean_segment *segments;
     uint32_t n;
@@ -37,8 +37,8 @@ struct clean_range {
 };
 
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms);
-/* How many segments from `first` on become one. Together they must be within segment.bytes, segment.index.bytes and
- * 2^31-1 offsets, and none may begin at `upto` or later. At least one, and at most CLEAN_GROUP_MAX, because one step renames
- * the files of all. */
+/* Returns how many segments from `first` on are merged into one. Together they must be within segment.bytes, segment.index.bytes and 2^31-1
+ * offsets, and none may begin at `upto` or later. The result is at least 1, and at most CLEAN_GROUP_MAX because one step renames all their
+ * files. */
 enum { CLEAN_GROUP_MAX = 64 };
 uint32_t clean_group(const struct clean_view *v, const struct log_config *c, uint32_t first, int64_t upto);

@@ -71,7 +71,7 @@ void clean_map_drop(struct clean_map *m)
     *m = (struct clean_map){.heap = m->heap};
 }
 
-/* The key's slot, or the free one where it belongs: there is always a free one. */
+/* Returns the key's slot, or the free slot where it belongs. The map always has a free slot. */
 static struct clean_slot *slot_of(const struct clean_map *m, const uint64_t hash[2])
 {
     uint64_t at = (uint64_t)((unsigned __int128)hash[0] * m->n_slots >> 64);

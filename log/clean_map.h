@@ -22,15 +22,14 @@ struct clean_map {
     uint64_t key[2];
     uint64_t n_slots;
     uint64_t n;
-    uint64_t n_max; /* full at 9 of 10 */
+    uint64_t n_max; /* the map is full at 90% of its slots */
 };
 
-/* Room for `keys` keys if they fit into `bytes`, else for as many as do, at least one. key: from io_random.
- */
+/* Allocates a map for `keys` keys, or for as many as fit into `bytes` (at least one). `key` is the random key of the hash. */
 void clean_map_open(struct clean_map *m, struct heap *h, uint64_t keys, uint64_t bytes,
                     const uint64_t key[2]);
 void clean_map_drop(struct clean_map *m);
-/* The key keeps its highest offset. false: full, and the key isn't there. */
+/* Stores the offset unless the key has a higher one. Returns false if the key is new and the map is full. */
 bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset);
-int64_t clean_map_get(const struct clean_map *m, struct slice key); /* -1: not there */
+int64_t clean_map_get(const struct clean_map *m, struct slice key); /* -1: not found */
 void siphash_128(const uint64_t key[2], struct slice in, uint64_t out[2]);

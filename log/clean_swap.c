@@ -60,7 +60,7 @@ static enum err sync_files(struct segment *s)
     return err;
 }
 
-/* Steps 1 and 2. The .log file is made even if no record stayed, because a start looks for it. */
+/* Steps 1 and 2. The .log file is created even if it is empty, because recovery looks for it. */
 static enum err prepare(struct log *log, struct segment *fresh)
 {
     struct file *f;
@@ -88,7 +88,7 @@ static enum err drop_old(struct log *log, struct segment **old, uint32_t n, int6
             err = snapshot_remove(log->env->io, path, old[i]->base);
         if (!err)
             err = log_segment_drop(log, old[i], now_ms);
-        if (err) /* those that are left go when a start finishes the swap */
+        if (err) /* the next startup finishes the swap and deletes the remaining files */
             segment_free(old[i]);
     }
     heap_free(log->env->heap, path);
@@ -102,9 +102,9 @@ enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment 
 
     ASSERT(n > 0 && first + n < log->segments_n && log->segments[first]->base == fresh->base);
     if (err) {
-        enum err undone = clean_swap_discard(fresh);
-        if (undone) /* a .swap may be left, which a start would finish */
-            log_dir_fail(log->env, log->dir, undone, "undoing a compaction");
+        enum err undo_err = clean_swap_discard(fresh);
+        if (undo_err) /* a .swap file may remain, and the next startup would swap it in */
+            log_dir_fail(log->env, log->dir, undo_err, "undoing a compaction");
         return err;
     }
     struct segment **old = heap_alloc(h, n * sizeof(struct segment *));
@@ -123,7 +123,7 @@ enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment 
     return err;
 }
 
-/* ---- at a start ---- */
+/* ---- recovery at startup ---- */
 
 struct names {
     struct arena arena;
@@ -168,7 +168,7 @@ static enum err remove_name(struct io *io, const char *dir, const char *name)
     return err == E_NOENT ? E_OK : err;
 }
 
-/* Renames a file to its name without ".swap"; fine if it isn't there. */
+/* Removes ".swap" from a file's name. A missing file is no error. */
 static enum err unswap(struct io *io, const char *dir, const char *name)
 {
     struct heap *h = io_heap(io);
@@ -214,8 +214,8 @@ static bool is_segment_file(const char *name)
     return ends_with(name, ".log") || ends_with(name, "index");
 }
 
-/* Finishes one swap. The .log is renamed last: until then the next start finds it and begins again. */
-static enum err finish(struct io *io, const char *dir, const struct names *l, const char *swap)
+/* Finishes one swap. The .log is renamed last, so that the next startup repeats the swap if this one is interrupted. */
+static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap)
 {
     int64_t base, end, at;
     enum err err = E_OK;
@@ -236,7 +236,7 @@ static enum err finish(struct io *io, const char *dir, const struct names *l, co
 
 /* Removes indexes that still end in ".swap" though their .log doesn't, because of a crash in between. They are
  * rebuilt. */
-static enum err remove_left(struct io *io, const char *dir, const struct names *l)
+static enum err remove_orphan_indexes(struct io *io, const char *dir, const struct names *l)
 {
     enum err err = E_OK;
 
@@ -261,11 +261,11 @@ enum err clean_swap_recover(struct io *io, const char *path)
         }
     for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".log.swap")) {
-            err = finish(io, path, &l, l.v[i]);
+            err = finish_swap(io, path, &l, l.v[i]);
             found = true;
         }
     if (!err)
-        err = remove_left(io, path, &l);
+        err = remove_orphan_indexes(io, path, &l);
     if (!err && found)
         err = dir_sync(io, path);
     arena_drop(&l.arena);

@@ -14,14 +14,13 @@
 #pragma once
 #include "log/segment.h"
 
-/* A segment for step 1, without a file; what an earlier try may have left under its names is removed. */
+/* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
-/* Steps 1 to 4: `fresh`, which has all of its bytes, replaces n segments from `first` on, and belongs to the log
- * then. An error in steps 1 and 2 leaves the log as it was; `fresh` is freed and its files are removed. After a later
- * error the next start must finish the swap, so the directory goes offline. */
+/* Steps 1 to 4: the fully written segment `fresh` replaces n segments from `first` on, and the log takes ownership of it. An error in steps
+ * 1 and 2 leaves the log unchanged; `fresh` is freed and its files are removed. After a later error the next startup must finish the swap,
+ * so the directory goes offline. */
 enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment *fresh, int64_t now_ms);
-/* Gives up a segment that isn't finished: removes its files and frees it. */
+/* Deletes the files of an unfinished segment and frees it. */
 enum err clean_swap_discard(struct segment *fresh);
-/* At a start, before the segments in the directory `path` are listed: removes what was being written,
- * finishes what was being swapped. Doing it again changes nothing. */
+/* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent. */
 enum err clean_swap_recover(struct io *io, const char *path);

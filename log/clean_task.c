@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/time.h"
 
-static void over(struct clean_task *t, enum err err)
+static void finish(struct clean_task *t, enum err err)
 {
     t->err = err;
     t->reached = clean_reached(t->clean);
@@ -61,12 +61,12 @@ static void step(struct msg *msg)
                 loop_post(t->loop, &t->msg, step);
             return;
         }
-        over(t, err);
+        finish(t, err);
     }
-    t->done(t, t->err); /* may free t: last touch */
+    t->done(t, t->err); /* may free t, so t must not be used after this */
 }
 
-static void waited(struct timer *timer)
+static void throttle_expired(struct timer *timer)
 {
     struct clean_task *t = container_of(timer, struct clean_task, timer);
 
@@ -84,7 +84,7 @@ void clean_task_start(struct clean_task *t, struct clean *clean)
     t->bytes = 0;
     t->free_at = 0;
     t->waiting = false;
-    t->timer = (struct timer){.fire = waited};
+    t->timer = (struct timer){.fire = throttle_expired};
     list_init(&t->timer.link);
     loop_post(t->loop, &t->msg, step);
 }
@@ -99,7 +99,7 @@ void clean_task_stop(struct clean_task *t)
         t->err = E_CANCELED;
         return;
     }
-    over(t, E_CANCELED);
+    finish(t, E_CANCELED);
     if (t->waiting) {
         t->waiting = false;
         timer_stop(&t->timer);

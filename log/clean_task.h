@@ -17,20 +17,20 @@ struct clean_task {
     struct io *io;
     struct unpacker *unpacker; /* NULL: steps have no time limit */
     struct unpack_job job;
-    struct clean *lent;  /* to the unpacker; NULL: it has no job */
-    struct clean *clean; /* NULL once it is over */
+    struct clean *lent;  /* the compaction while the unpacker works on it; otherwise NULL */
+    struct clean *clean; /* NULL once it has ended */
     double bytes_per_second;
     int64_t bytes;   /* read and written so far */
     int64_t free_at; /* loop time at which the rate allows the next step */
-    int64_t reached; /* for the checkpoint, if it ended with E_OK */
+    int64_t reached; /* the new cleaner checkpoint, if it ended with E_OK */
     struct clean_progress progress;
     enum err err;
     bool waiting; /* for the timer */
     void (*done)(struct clean_task *t, enum err err);
 };
 
-/* Takes `clean`. loop, io, unpacker, bytes_per_second and done are set before. */
+/* Starts the task, which takes ownership of `clean`. Set loop, io, unpacker, bytes_per_second and done first. */
 void clean_task_start(struct clean_task *t, struct clean *clean);
-/* Ends at once, so the log may be closed when this returns; done comes later with E_CANCELED. Fine when it is
- * over already. */
+/* Cancels the compaction, so the log may be closed when this returns. `done` is called later with E_CANCELED. Does nothing if the
+ * compaction has already ended. */
 void clean_task_stop(struct clean_task *t);

@@ -9,7 +9,7 @@ void clean_txns_init(struct clean_txns *t, struct heap *h)
 void clean_txns_drop(struct clean_txns *t)
 {
     vector_drop(t->aborted.heap, &t->aborted);
-    vector_drop(t->aborted.heap, &t->met);
+    vector_drop(t->aborted.heap, &t->open);
 }
 
 static int by_producer(const void *a, const void *b)
@@ -21,7 +21,7 @@ static int by_producer(const void *a, const void *b)
     return (x->first > y->first) - (x->first < y->first);
 }
 
-void clean_txns_ready(struct clean_txns *t)
+void clean_txns_sort(struct clean_txns *t)
 {
     if (t->aborted.n > 1)
         qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), by_producer);
@@ -34,7 +34,7 @@ bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
 
     if (!(v->attributes & BATCH_TRANSACTIONAL) || v->attributes & BATCH_CONTROL)
         return false;
-    while (low < high) { /* the last one that begins at or before it */
+    while (low < high) { /* find the last transaction that begins at or before the batch */
         int mid = low + (high - low) / 2;
 
         if (by_producer(&t->aborted.v[mid], &batch) <= 0)
@@ -46,29 +46,29 @@ bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
            t->aborted.v[low - 1].last > v->base_offset;
 }
 
-static int met_at(const struct clean_txns *t, int64_t producer_id)
+static int open_index(const struct clean_txns *t, int64_t producer_id)
 {
     int i = 0;
 
-    while (i < t->met.n && t->met.v[i] != producer_id)
+    while (i < t->open.n && t->open.v[i] != producer_id)
         i++;
     return i;
 }
 
-bool clean_txns_meet(struct clean_txns *t, const struct batch_view *v)
+bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v)
 {
     int at;
 
     if (!(v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) || v->producer_id < 0)
         return false;
-    at = met_at(t, v->producer_id);
+    at = open_index(t, v->producer_id);
     if (v->attributes & BATCH_CONTROL) {
-        if (at == t->met.n)
+        if (at == t->open.n)
             return true;
-        t->met.v[at] = t->met.v[--t->met.n];
+        t->open.v[at] = t->open.v[--t->open.n];
         return false;
     }
-    if (at == t->met.n)
-        *vector_add(t->aborted.heap, &t->met) = v->producer_id;
+    if (at == t->open.n)
+        *vector_add(t->aborted.heap, &t->open) = v->producer_id;
     return clean_txns_aborted(t, v);
 }

@@ -1,9 +1,9 @@
-/* Tells compaction which batches belong to aborted transactions, and which markers aren't needed any more.
+/* Determines for compaction which batches belong to aborted transactions, and which markers aren't needed any more.
  * Compaction passes it each batch, from the log's start on.
  *
  *  - Records of aborted transactions are removed, wherever they are. All of them lie below the last stable
  *    offset, where each transaction has ended. So a compacted segment needs no .txnindex.
- *  - A marker has served when the log has no batch of its transaction in front of it any more. The marker
+ *  - A marker is obsolete when the log no longer has any batch of its transaction. The marker
  *    then gets a delete horizon, as a tombstone does, and is removed after that time. So a consumer that has
  *    read the records still has time to read the marker.
  *
@@ -14,13 +14,14 @@
 #include "log/log.h"
 
 struct clean_txns {
-    struct aborted_list aborted; /* that have records in the segment being read */
-    VECTOR(int64_t) met;         /* producers with a batch since their last marker */
+    struct aborted_list aborted; /* those with records in the segment being read */
+    VECTOR(int64_t) open;        /* ids of the producers with a batch since their last marker */
 };
 
 void clean_txns_init(struct clean_txns *t, struct heap *h);
 void clean_txns_drop(struct clean_txns *t);
-void clean_txns_ready(struct clean_txns *t); /* t->aborted has been filled for the next segment */
-bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v); /* its records are removed */
-/* The next batch of the walk. true: it is one of an aborted transaction, or a marker that has served. */
-bool clean_txns_meet(struct clean_txns *t, const struct batch_view *v);
+void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for the next segment */
+bool clean_txns_aborted(const struct clean_txns *t,
+                        const struct batch_view *v); /* true: an aborted data batch */
+/* Call for each batch in order. Returns true for a batch of an aborted transaction, and for an obsolete marker. */
+bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v);

@@ -3,7 +3,7 @@
 #include "log/log_internal.h"
 #include "proto/bigend.h"
 
-enum { LOOK_BYTES = 65536 };
+enum { READ_BYTES = 65536 };
 
 const struct damage *damage_at(const struct segment *s, int64_t at)
 {
@@ -23,7 +23,7 @@ const struct damage *damage_of(const struct segment *s, int64_t offset)
     return d;
 }
 
-int64_t damage_behind(const struct segment *s, int64_t at)
+int64_t damage_next(const struct segment *s, int64_t at)
 {
     int64_t first = s->size;
 
@@ -44,17 +44,17 @@ void damage_forget(struct segment *s)
 }
 
 /* Reads in pieces, because a damaged length may be a gigabyte. */
-enum err segment_batch_whole(const struct segment_walk *w, int64_t at, const struct batch_view *v,
-                             bool *whole)
+enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const struct batch_view *v,
+                                 bool *whole)
 {
     int64_t end = at + (int64_t)v->len;
-    uint8_t *buf = heap_alloc(w->s->log->env->heap, LOOK_BYTES);
+    uint8_t *buf = heap_alloc(w->s->log->env->heap, READ_BYTES);
     uint32_t crc = 0;
     size_t got = 1;
     enum err err = E_OK;
 
     for (at += BATCH_CRC_FROM; at < end && got > 0 && !err; at += (int64_t)got) {
-        err = file_read(w->file, at, buf, end - at < LOOK_BYTES ? (size_t)(end - at) : LOOK_BYTES, &got);
+        err = file_read(w->file, at, buf, end - at < READ_BYTES ? (size_t)(end - at) : READ_BYTES, &got);
         if (!err)
             crc = crc32c(crc, buf, got);
     }
@@ -63,28 +63,28 @@ enum err segment_batch_whole(const struct segment_walk *w, int64_t at, const str
     return err;
 }
 
-/* Could these bytes be the header of a batch that follows? */
+/* True if these bytes could be the header of a later batch of this segment. */
 static bool could_follow(const struct segment_walk *w, struct slice bytes, int64_t at, struct batch_view *v)
 {
     return bytes.len >= BATCH_HEAD && bytes.p[BATCH_MAGIC_AT] == 2 && !batch_head(bytes, v) &&
            v->base_offset >= w->next && v->last_offset < w->end && (int64_t)v->len <= w->s->size - at;
 }
 
-/* The first valid batch after w->at; the segment's end if there is none. */
-static enum err right_find(const struct segment_walk *w, int64_t *at, struct batch_view *v, bool *found)
+/* Searches for the first valid batch after w->at. If there is none, *at is the segment's size. */
+static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, struct batch_view *v, bool *found)
 {
-    uint8_t *buf = heap_alloc(w->s->log->env->heap, LOOK_BYTES);
-    size_t got = LOOK_BYTES;
+    uint8_t *buf = heap_alloc(w->s->log->env->heap, READ_BYTES);
+    size_t got = READ_BYTES;
     enum err err = E_OK;
 
     *found = false;
-    for (int64_t from = w->at + 1; !err && !*found && got == LOOK_BYTES;
-         from += LOOK_BYTES - BATCH_HEAD + 1) {
-        err = file_read(w->file, from, buf, LOOK_BYTES, &got);
+    for (int64_t from = w->at + 1; !err && !*found && got == READ_BYTES;
+         from += READ_BYTES - BATCH_HEAD + 1) {
+        err = file_read(w->file, from, buf, READ_BYTES, &got);
         for (size_t i = 0; !err && !*found && i + BATCH_HEAD <= got; i++) {
             *at = from + (int64_t)i;
             if (could_follow(w, slice_of(buf + i, got - i), *at, v))
-                err = segment_batch_whole(w, *at, v, found);
+                err = segment_batch_check_crc(w, *at, v, found);
         }
     }
     heap_free(w->s->log->env->heap, buf);
@@ -93,10 +93,10 @@ static enum err right_find(const struct segment_walk *w, int64_t *at, struct bat
     return err;
 }
 
-/* The offset after a damaged end of the segment. */
+/* Returns the end offset of a damaged part that extends to the end of the segment. */
 static int64_t offsets_end(const struct segment_walk *w)
 {
-    int64_t end = w->behind >= 0 ? w->behind : w->s->log->opening->recovery_point;
+    int64_t end = w->next_base >= 0 ? w->next_base : w->s->log->opening->recovery_point;
 
     return end > w->next ? end : w->next;
 }
@@ -114,7 +114,7 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
     *out = damage_at(s, w->at);
     if (*out)
         return E_OK;
-    err = right_find(w, &end, &v, &found);
+    err = find_valid_batch(w, &end, &v, &found);
     if (err)
         return err;
     d = heap_alloc(s->log->env->heap, sizeof *d);

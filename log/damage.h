@@ -9,19 +9,19 @@
 #include "log/segment.h"
 
 struct damage {
-    struct damage *next; /* the newest found first */
-    int64_t at, end;     /* its bytes of .log */
-    int64_t first, last; /* its offsets; last < first: none, it lies between two batches */
+    struct damage *next; /* list, most recently found first */
+    int64_t at, end;     /* byte range in the .log file */
+    int64_t first, last; /* offset range; last < first: the damage lies between two batches */
 };
 
 const struct damage *damage_at(const struct segment *s, int64_t at); /* the part that begins there; or NULL */
-/* The part with that offset; or NULL. */
+/* Returns the damaged part that contains `offset`, or NULL. */
 const struct damage *damage_of(const struct segment *s, int64_t offset);
-int64_t damage_behind(const struct segment *s,
-                      int64_t at); /* where the next part begins, or the segment's size */
-/* The damaged part at w->at. A new one is logged and remembered. */
+int64_t damage_next(const struct segment *s,
+                    int64_t at); /* start of the next damaged part, or the segment's size */
+/* Returns the damaged part at w->at. If it is new, finds its end, logs it and remembers it. */
 enum err damage_find(const struct segment_walk *w, const struct damage **out);
 void damage_forget(struct segment *s);
-/* Does the checksum in that head agree with the batch at `at`? */
-enum err segment_batch_whole(const struct segment_walk *w, int64_t at, const struct batch_view *v,
-                             bool *whole);
+/* Sets *whole if the batch at position `at` matches the CRC in its header `v`. */
+enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const struct batch_view *v,
+                                 bool *whole);

@@ -25,7 +25,7 @@ static enum err small_read(struct io *io, const char *dir, const char *name, str
     return err;
 }
 
-/* E_MALFORMED: the file isn't in the format of properties, or doesn't have that version. */
+/* Reads a properties file. E_MALFORMED: it can't be parsed, or its version isn't `version`. */
 static enum err properties_read(struct io *io, const char *dir, const char *name, const char *version,
                                 struct arena *a, struct properties *out)
 {
@@ -114,7 +114,7 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out)
     return err;
 }
 
-/* ---- how the last process left it ---- */
+/* ---- clean-shutdown marker and boot id ---- */
 
 static void boot_text(struct io *io, char out[33])
 {
@@ -164,11 +164,11 @@ enum err log_dir_running(struct io *io, const char *dir, const struct log_dir_pa
     if (err && err != E_NOENT)
         return err;
     if (!past->same_boot) {
-        err = whole_file_replace(io, dir, BOOT_FILE, SLICE(boot)); /* syncs the names in the directory too */
+        err = whole_file_replace(io, dir, BOOT_FILE, SLICE(boot)); /* also syncs the directory */
         if (err != E_FULL)
-            return err; /* without room another boot's id stays: the next start reads more than it needs to */
+            return err; /* on a full disk the old boot id stays, which only makes the next recovery longer */
     }
-    return dir_sync(io, dir); /* the marker may be gone without its removal being durable */
+    return dir_sync(io, dir); /* even if the marker was missing: its removal may not be durable yet */
 }
 
 enum err log_dir_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation)
@@ -254,19 +254,20 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg
     return dir_list(io, dir, dir_listed, &l);
 }
 
-/* If the result is too long for a file name, the topic is cut, as in Kafka. */
+/* If the result is too long for a file name, the topic is shortened, as in Kafka. */
 enum { NAME_BYTES_MAX = 255 };
 char *log_dir_name(struct io *io, const char *name, const char *ending)
 {
     const char *partition = strrchr(name, '-');
     size_t topic = (size_t)(partition - name);
-    size_t room = NAME_BYTES_MAX - strlen(partition) - strlen(".") - 2 * sizeof(struct uuid) - strlen(ending);
+    size_t topic_max =
+        NAME_BYTES_MAX - strlen(partition) - strlen(".") - 2 * sizeof(struct uuid) - strlen(ending);
     struct bytes to;
     uint8_t id[sizeof(struct uuid)];
 
     io_random(io, id, sizeof id);
     bytes_init(&to, io_heap(io));
-    bytes_printf(&to, "%.*s%s.", (int)(topic < room ? topic : room), name, partition);
+    bytes_printf(&to, "%.*s%s.", (int)(topic < topic_max ? topic : topic_max), name, partition);
     for (size_t i = 0; i < sizeof id; i++)
         bytes_printf(&to, "%02x", id[i]);
     bytes_printf(&to, "%s", ending);

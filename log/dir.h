@@ -16,10 +16,10 @@
  * The files weir-* are ours. Kafka ignores them.
  *
  * Loop: a `struct log_dir` belongs to one DISK loop. Loops that share a directory have one each. The loop
- *       that meets a failure tells the others (log_env.failed), and they call log_dir_fail(). The functions
+ *       that detects a failure notifies the others (log_env.failed), and they call log_dir_fail(). The functions
  *       that take a path keep no state. */
 #pragma once
-/* For a directory that is read-only. The unit of the package may write to /var/lib/weir alone. */
+/* Advice in the error message for a read-only directory. The packaged systemd unit may only write to /var/lib/weir. */
 #define SERVICE_WRITES_ADVICE                                                                                \
     "systemd lets a service write there if `systemctl edit weir` says: [Service], ReadWritePaths=DIRECTORY"
 #include "base/io.h"
@@ -27,13 +27,13 @@
 
 struct log_dir {
     char *path;
-    bool offline;            /* sticky: everything in it answers E_KAFKA_STORAGE_ERROR */
-    enum err why;            /* … because of this */
-    bool deletions_unsynced; /* log_delete_unsynced() has renamed a log, which isn't durable yet */
+    bool offline;            /* permanent: all its logs return E_KAFKA_STORAGE_ERROR */
+    enum err why;            /* the error that took it offline */
+    bool deletions_unsynced; /* log_delete_unsynced() has renamed a log, and the rename isn't synced yet */
     bool full;               /* the disk is full: appends get E_FULL until there is space */
-    int64_t full_retry_ms;   /* wall clock: until then nothing is tried */
-    int64_t room;            /* bytes that may be appended … */
-    int64_t room_until_ms;   /* … until then without looking at the disk again */
+    int64_t full_retry_ms;   /* wall clock: no append is attempted before this time */
+    int64_t budget;          /* bytes that may be appended without checking the free space again */
+    int64_t budget_until_ms; /* when that budget expires */
 };
 
 /* meta.properties. E_NOENT: the directory isn't formatted; E_MALFORMED: a line is missing or wrong. */
@@ -52,29 +52,29 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out); /* E_B
 
 /* How the last process left this directory. Read once at the start, before anything is written. */
 struct log_dir_past {
-    bool clean;     /* nothing needs a scan */
+    bool clean;     /* it shut down cleanly, so no recovery is needed */
     bool same_boot; /* the page cache outlived the process */
-    /* Of the process that stopped cleanly. It may have registered without hearing of its epoch. */
-    int64_t broker_epoch;    /* the last that it knew; -1: none */
+    /* The next two are set after a clean shutdown. That process may have registered without learning its broker epoch. */
+    int64_t broker_epoch;    /* its last known epoch; -1: none */
     struct uuid incarnation; /* zero: not written */
 };
 enum err log_dir_past_read(struct io *io, const char *dir, struct log_dir_past *out);
-/* Removes the clean marker, writes the boot id if `past` shows another one: durable. */
+/* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_running(struct io *io, const char *dir, const struct log_dir_past *past);
-/* after all logs are closed */
+/* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);
 
 enum log_dir_kind { LOG_DIR_LIVE, LOG_DIR_DELETE, LOG_DIR_STRAY, LOG_DIR_FUTURE };
-/* topic lies in `name` and lives as long. */
+/* `topic` points into `name`. */
 typedef void (*log_dir_cb)(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                            int32_t partition);
-/* Every partition directory, in name order, none opened. */
+/* Calls `each` for every partition directory, in name order, without opening it. */
 enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg);
-/* false: not a partition's name. */
+/* Returns false if `name` isn't the name of a partition directory. */
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition);
-/* "t-0" -> "t-0.<hex>-delete", -stray or -future. Names have 255 bytes at most, so a long one is cut. The caller
- * frees it. */
+/* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255 bytes. The caller frees the
+ * result. */
 char *log_dir_name(struct io *io, const char *name, const char *ending);
 enum err log_dir_stray(struct io *io, const char *dir, const char *name); /* renames to <name>.<uuid>-stray */
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name,
-                          struct uuid *out); /* partition.metadata */
+                          struct uuid *out); /* reads partition.metadata */

@@ -34,7 +34,7 @@ void log_env_drop(struct log_env *env)
 {
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
     ASSERT(env->segments_n == 0 && env->transactions_n == 0);
-    /* The next start removes what is left, when it opens the log or the directory. */
+    /* Drop the pending removals. The next startup deletes those files when it opens the log or the directory. */
     list_each_safe (it, &env->removals)
         removal_free(env, container_of(it, struct log_removal, link));
     for (int i = 0; i < env->dirs.n; i++) {
@@ -91,39 +91,38 @@ enum err log_failed(struct log *log, enum err err, const char *doing)
     return E_KAFKA_STORAGE_ERROR;
 }
 
-enum { LOOK_MS = 1000, LOOK_SHARE = 16 };
+enum { SPACE_CHECK_MS = 1000, BUDGET_DIVISOR = 16 };
 
-/* Is the wait still on? If it ends later than wait_ms from now, the wall clock was set back since, and it counts as
- * over. */
-static bool within(int64_t now_ms, int64_t until_ms, int64_t wait_ms)
+/* True if `until_ms` is still in the future. If it is more than wait_ms away, the wall clock was set back, and the wait counts as over. */
+static bool still_waiting(int64_t now_ms, int64_t until_ms, int64_t wait_ms)
 {
     return now_ms < until_ms && until_ms - now_ms <= wait_ms;
 }
 
 bool log_still_full(const struct log *log, int64_t now_ms)
 {
-    return log->dir->full && within(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
+    return log->dir->full && still_waiting(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
 }
 
-/* Other loops and processes write to the disk too. So a loop takes only a small part of the free space before it
- * looks again. */
-enum err log_room(struct log *log, size_t bytes, int64_t now_ms)
+/* Other loops and processes write to the disk too. So a loop uses only a small part of the free space before it checks again. */
+enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
 {
     struct log_dir *dir = log->dir;
     int64_t keep = log->env->config.keep_free, bytes_free, all;
 
     if (keep == 0)
         return E_OK;
-    if (!dir->full && (int64_t)bytes <= dir->room && within(now_ms, dir->room_until_ms, LOOK_MS)) {
-        dir->room -= (int64_t)bytes;
+    if (!dir->full && (int64_t)bytes <= dir->budget &&
+        still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS)) {
+        dir->budget -= (int64_t)bytes;
         return E_OK;
     }
     if (path_space(log->env->io, dir->path, &bytes_free, &all))
-        return E_OK; /* the write will tell */
+        return E_OK; /* free space unknown: the write itself will fail if the disk is full */
     if (bytes_free - keep < (int64_t)bytes)
         return log_failed(log, E_FULL, "appending");
-    dir->room = (bytes_free - keep - (int64_t)bytes) / LOOK_SHARE;
-    dir->room_until_ms = now_ms + LOOK_MS;
+    dir->budget = (bytes_free - keep - (int64_t)bytes) / BUDGET_DIVISOR;
+    dir->budget_until_ms = now_ms + SPACE_CHECK_MS;
     return E_OK;
 }
 
@@ -179,7 +178,7 @@ static void file_found(void *arg, const char *name, bool is_dir)
     removal_add(e->env, &e->dir->link, (struct log_removal){.due_ms = e->dir->due_ms, .path = path});
 }
 
-/* Deletes a file, or puts the files of a directory before it in the list. What can't be removed now is found again by the next start. */
+/* Deletes a file. For a directory, first queues its files ahead of it. The next startup retries any removal that fails. */
 static void removal_run(struct log_env *env, struct log_removal *r)
 {
     enum err err;
@@ -197,7 +196,7 @@ static void removal_run(struct log_env *env, struct log_removal *r)
 
 int64_t log_env_due(struct log_env *env, int64_t now_ms)
 {
-    /* A step grows with a long list, so that deletion keeps up with any clients. */
+    /* The step size grows with the backlog, so that deletion keeps up with any load. */
     int64_t left = REMOVE_STEP + env->removals_n / REMOVALS_MAX * REMOVE_STEP, next;
     struct log_removal *r;
 
@@ -209,7 +208,7 @@ int64_t log_env_due(struct log_env *env, int64_t now_ms)
         removal_run(env, r);
         left -= 1 + (env->removals_n - had) / LISTED_PER_REMOVAL;
     }
-    files_rest(env, now_ms - FILE_IDLE_MS);
+    files_close_idle(env, now_ms - FILE_IDLE_MS);
     next = r ? r->due_ms : INT64_MAX;
     if (env->files_n > 0 && now_ms + FILE_IDLE_MS < next)
         next = now_ms + FILE_IDLE_MS;

@@ -39,7 +39,7 @@ bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start)
     return true;
 }
 
-bool epochs_cut_end(struct epochs *e, int64_t end)
+bool epochs_truncate_end(struct epochs *e, int64_t end)
 {
     int had = e->n;
 
@@ -49,16 +49,16 @@ bool epochs_cut_end(struct epochs *e, int64_t end)
     return e->n != had;
 }
 
-bool epochs_cut_start(struct epochs *e, int64_t start)
+bool epochs_truncate_start(struct epochs *e, int64_t start)
 {
-    int gone = 0; /* rows at or before `start` */
+    int n_before = 0; /* rows at or before `start` */
 
-    while (gone < e->n && e->v[gone].start <= start)
-        gone++;
-    if (gone == 0 || (gone == 1 && e->v[0].start == start))
+    while (n_before < e->n && e->v[n_before].start <= start)
+        n_before++;
+    if (n_before == 0 || (n_before == 1 && e->v[0].start == start))
         return false;
-    e->v[gone - 1].start = start;
-    vector_remove(e, 0, gone - 1);
+    e->v[n_before - 1].start = start;
+    vector_remove(e, 0, n_before - 1);
     invariant(e);
     return true;
 }
@@ -68,8 +68,8 @@ int32_t epochs_latest(const struct epochs *e)
     return e->n ? e->v[e->n - 1].epoch : -1;
 }
 
-/* How many rows have an epoch, or an offset, up to `key`. */
-static int upto(const struct epochs *e, int64_t key, bool by_epoch)
+/* Counts the rows whose epoch (or start offset, unless by_epoch) is <= `key`. */
+static int count_up_to(const struct epochs *e, int64_t key, bool by_epoch)
 {
     int lo = 0, hi = e->n;
 
@@ -86,7 +86,7 @@ static int upto(const struct epochs *e, int64_t key, bool by_epoch)
 
 int32_t epochs_at(const struct epochs *e, int64_t offset)
 {
-    int n = upto(e, offset, false);
+    int n = count_up_to(e, offset, false);
     return n ? e->v[n - 1].epoch : -1;
 }
 
@@ -96,7 +96,7 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
         return (struct epoch_end){.epoch = -1, .end = -1};
     if (epoch == epochs_latest(e))
         return (struct epoch_end){.epoch = epoch, .end = log_end};
-    int n = upto(e, epoch, true);
+    int n = count_up_to(e, epoch, true);
     return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 

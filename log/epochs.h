@@ -10,7 +10,7 @@
  * Memory: a log without epochs allocates nothing; 16 bytes a row.
  * Always: epochs and start offsets rise strictly from row to row, none is negative.
  *
- * A new epoch is saved before its first batch is written. When the log is cut, the file may be saved later. So
+ * A new epoch is saved before its first batch is written. After a truncation, the file may be saved later. So
  * after a crash the file may have rows for offsets that the log doesn't have. Opening the log removes them. A
  * power cut may tear a file that wasn't synced. If the file is missing or damaged, opening the log rebuilds it:
  * it calls epochs_assign() for each batch. */
@@ -30,7 +30,7 @@ struct epochs {
     VECTOR(struct epoch_row);
 };
 
-/* -1, -1: not known. */
+/* Both fields are -1 if the epoch is unknown. */
 struct epoch_end {
     int32_t epoch;
     int64_t end;
@@ -39,24 +39,21 @@ struct epoch_end {
 void epochs_init(struct epochs *e, struct heap *h);
 void epochs_drop(struct epochs *e);
 
-/* The first batch of `epoch` is at `start`. Removes rows that contradict this. false: it was known, and nothing must
- * be saved. */
+/* Records that `epoch` begins at offset `start`, and removes conflicting rows. Returns false if nothing changed. */
 bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start);
-/* Rows that start at `end` or later go (the log was cut there). false: nothing changed. */
-bool epochs_cut_end(struct epochs *e, int64_t end);
-/* The log begins at `start` now: of the rows at or before it the last stays and starts there. */
-bool epochs_cut_start(struct epochs *e, int64_t start);
+/* Removes the rows that start at or after `end`, the log's end after a truncation. Returns false if nothing changed. */
+bool epochs_truncate_end(struct epochs *e, int64_t end);
+/* Removes the epochs that end at or before the new log start offset `start`. The first remaining epoch then begins there. */
+bool epochs_truncate_start(struct epochs *e, int64_t start);
 
 int32_t epochs_latest(const struct epochs *e);             /* -1: none */
 int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at that offset; -1: before all */
-/* OffsetForLeaderEpoch: the largest known epoch that is not larger, and where it ended; that of the latest
- * epoch is `log_end`. An epoch older than all: itself, and the start of the first known one. A later one than
- * all: unknown. */
+/* The result of OffsetForLeaderEpoch: the largest known epoch <= `epoch`, and its end offset. The latest epoch ends at `log_end`. An epoch
+ * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
-/* Loads what the file says. E_NOENT: there is none; E_MALFORMED: it isn't one. `e` is empty after any error.
- */
+/* Loads the file. Returns E_NOENT if it is missing and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
 enum err epochs_load(struct epochs *e, struct io *io, const char *dir);
-/* Replaces the file: whole or not at all. sync: on disk when it returns; else a power cut may also leave it torn
- * (E_MALFORMED, never other rows) or missing, until the caller has synced it and its directory. */
+/* Replaces the file atomically. Without `sync`, a power cut may leave it missing or malformed (but never with wrong rows) until the caller
+ * has synced it and its directory. */
 enum err epochs_save(const struct epochs *e, struct io *io, const char *dir, bool sync);

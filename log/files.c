@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define MENDED ".tmp" /* ends the names of indexes that are being rebuilt; a start removes them */
+#define REBUILD_SUFFIX ".tmp" /* of indexes that are being rebuilt; startup deletes such files */
 
 char *segment_path(const struct segment *s, enum segment_file kind, const char *suffix)
 {
@@ -40,8 +40,8 @@ static bool files_closable(const struct log_file *f)
     return !(f->segment->log->config->durable && f->segment->unsynced & 1 << f->kind);
 }
 
-/* Closes files until the limit holds again, but none of `keep`, which is in use. Writing a tail opens files, which
- * must not trim again. */
+/* Closes files until at most files_max are open, except those of `keep`, which is in use. Flushing buffered index rows opens files, and
+ * must not re-enter this function. */
 static void files_trim(struct log_env *env, const struct segment *keep)
 {
     if (env->trimming)
@@ -54,7 +54,7 @@ static void files_trim(struct log_env *env, const struct segment *keep)
         if (f->segment == keep || !files_closable(f))
             continue;
         if (f->segment->tail) {
-            segment_rest(f->segment);
+            segment_release_files(f->segment);
             it = env->files.next;
         } else {
             files_close(f);
@@ -63,7 +63,7 @@ static void files_trim(struct log_env *env, const struct segment *keep)
     env->trimming = false;
 }
 
-void files_rest(struct log_env *env, int64_t unused_since_ms)
+void files_close_idle(struct log_env *env, int64_t unused_since_ms)
 {
     for (struct list *it = env->files.next; it != &env->files;) {
         struct log_file *f = container_of(it, struct log_file, link);
@@ -73,7 +73,7 @@ void files_rest(struct log_env *env, int64_t unused_since_ms)
         it = it->next;
         if (!files_closable(f))
             continue;
-        segment_rest(f->segment);
+        segment_release_files(f->segment);
         it = env->files.next;
     }
 }
@@ -94,13 +94,14 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
         return E_OK;
     }
     path = segment_path(s, kind,
-                        s->mending && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME) ? MENDED : s->suffix);
+                        s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME) ? REBUILD_SUFFIX
+                                                                                         : s->suffix);
     err = file_open(env->io, path, FILE_WRITE, &file);
     if (err == E_NOENT) {
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
-        s->log->names_loose = true;
+        s->log->names_dirty = true;
     }
-    /* The process may open fewer files than at its start. */
+    /* The process has run out of descriptors: lower files_max and retry. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES && !env->trimming) {
         env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
         files_trim(env, s);
@@ -143,19 +144,19 @@ enum err segment_rename(struct segment *s, const char *suffix)
     }
     if (!err)
         s->suffix = suffix;
-    s->log->names_loose = true;
+    s->log->names_dirty = true;
     return err;
 }
 
-enum err segment_indexes_place(struct segment *s)
+enum err segment_indexes_install(struct segment *s)
 {
     struct log_env *env = s->log->env;
     enum err err = E_OK;
 
-    ASSERT(s->mending && s->finished);
+    ASSERT(s->rebuilding && s->finished);
     for (int i = SEGMENT_INDEX; i <= SEGMENT_TIME && !err; i++) {
         enum segment_file kind = (enum segment_file)i;
-        char *from = segment_path(s, kind, MENDED), *to = segment_path(s, kind, s->suffix);
+        char *from = segment_path(s, kind, REBUILD_SUFFIX), *to = segment_path(s, kind, s->suffix);
         struct file *file;
 
         err = segment_file(s, kind, &file);
@@ -166,8 +167,8 @@ enum err segment_indexes_place(struct segment *s)
         heap_free(env->heap, from);
         heap_free(env->heap, to);
     }
-    s->mending = false;
-    s->log->names_loose = true;
+    s->rebuilding = false;
+    s->log->names_dirty = true;
     return err;
 }
 

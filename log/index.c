@@ -82,7 +82,7 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
     return E_OK;
 }
 
-/* The bytes of row i, which is in the file. */
+/* Returns the bytes of row i, which must be in the file and not in the tail. */
 static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, const uint8_t **out)
 {
     uint32_t number = i / page_rows(kind);
@@ -156,7 +156,7 @@ enum err time_get(struct segment *s, uint32_t i, struct time_row *out)
     return err;
 }
 
-/* Narrows the search to one page or the tail where the last search suggests it. */
+/* Narrows the binary search to the tail or to the most recently used page, if `offset` lies in one of them. */
 static void floor_guess(const struct segment *s, int64_t offset, uint32_t *low, uint32_t *high)
 {
     const struct index_page *page = s->pages;
@@ -252,7 +252,7 @@ enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
     return E_OK;
 }
 
-/* How many leading rows have offsets below the given one. Time rows rise in offset too. */
+/* Counts the leading rows whose offset is below `offset`. The time index is sorted by offset too. */
 static enum err rows_below(struct segment *s, enum segment_file kind, int64_t offset, uint32_t *n)
 {
     uint32_t low = 0, high = kind == SEGMENT_INDEX ? s->index_n : s->time_n;
@@ -274,7 +274,7 @@ static enum err rows_below(struct segment *s, enum segment_file kind, int64_t of
     return E_OK;
 }
 
-enum err index_cut(struct segment *s, int64_t offset)
+enum err index_truncate(struct segment *s, int64_t offset)
 {
     struct file *file;
     uint32_t index_n = 0, time_n = 0;
@@ -300,7 +300,7 @@ enum err index_cut(struct segment *s, int64_t offset)
     s->index_n = index_n;
     s->time_n = time_n;
     s->unsynced |= 1 << SEGMENT_INDEX | 1 << SEGMENT_TIME;
-    heap_free(s->log->env->heap, s->tail); /* it remembers the last time row */
+    heap_free(s->log->env->heap, s->tail); /* its time_last is stale now */
     s->tail = NULL;
     return E_OK;
 }

@@ -23,12 +23,12 @@ static struct segment *segment_of(struct log *log, int64_t base)
     return s && s->base == base ? s : NULL;
 }
 
-/* A .recovery file replaces a recovery point that is too high. After a clean stop the checkpoint is right. */
+/* Handles a .recovery file, which lowers a recovery point that is too high. After a clean shutdown the checkpoint is correct. */
 static void limit_listed(struct listing *l, const char *name, int64_t offset)
 {
     struct log_start *from = l->log->opening;
 
-    if (l->log->limit < INT64_MAX) { /* names come in order, so it is a larger one */
+    if (l->log->limit < INT64_MAX) { /* names are sorted, so this second file has a larger offset */
         bytes_add(&l->remove, name, strlen(name) + 1);
         return;
     }
@@ -37,8 +37,8 @@ static void limit_listed(struct listing *l, const char *name, int64_t offset)
         from->recovery_point = offset;
 }
 
-/* Names come in order, so bases rise. */
-static void listed(void *arg, const char *name, bool is_dir)
+/* Handles one directory entry. Names are sorted, so segments are added in order of base offset. */
+static void segment_listed(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
     struct segment *s;
@@ -62,28 +62,28 @@ static void listed(void *arg, const char *name, bool is_dir)
     s->index_n = INDEX_UNKNOWN;
     s->last_end = -1;
     s->max_timestamp = INT64_MIN;
-    s->no_index = true; /* until both were listed */
+    s->no_index = true; /* cleared once both index files are found */
     log_segment_push(l->log, s);
 }
 
 struct index_listing {
     struct listing *l;
     uint8_t *seen;
-    int64_t missing; /* base of the last segment whose .log isn't there, though it should be; -1: none */
+    int64_t missing; /* base offset of the last segment whose .log is missing; -1: none */
 };
 
 /* Reports an index without a .log. A .log is created before its indexes, and deleted or renamed before them. So
  * something else has removed it. After a power cut that is certain only below the recovery point. */
-static void log_lacks(struct index_listing *x, const char *name, int64_t base)
+static void report_missing_log(struct index_listing *x, const char *name, int64_t base)
 {
     const struct log *log = x->l->log;
     const struct log_start *from = log->opening;
-    const struct bytes *gone = &x->l->remove;
+    const struct bytes *removed = &x->l->remove;
     char file[BASE_DIGITS + sizeof ".log.deleted"];
 
     (void)snprintf(file, sizeof file, "%.*s.log.deleted", BASE_DIGITS, name);
     if (log->promised || base == x->missing ||
-        (gone->len > 0 && memmem(gone->p, gone->len, file, sizeof file)) ||
+        (removed->len > 0 && memmem(removed->p, removed->len, file, sizeof file)) ||
         !(from->past.clean || from->past.same_boot || base < from->recovery_point))
         return;
     x->missing = base;
@@ -109,7 +109,7 @@ static void index_listed(void *arg, const char *name, bool is_dir)
         x->seen[log_segment_number(x->l->log, s)] |= time ? 2 : 1;
         return;
     }
-    log_lacks(x, name, base);
+    report_missing_log(x, name, base);
     bytes_add(&x->l->remove, name, strlen(name) + 1);
 }
 
@@ -137,7 +137,7 @@ enum err log_directory_load(struct log *log, const char *path, bool *missing)
     enum err err;
 
     bytes_init(&l.remove, log->env->heap);
-    err = dir_list(log->env->io, path, listed, &l);
+    err = dir_list(log->env->io, path, segment_listed, &l);
     if (!err) {
         x.seen = heap_alloc(log->env->heap, log->segments_n + 1);
         err = dir_list(log->env->io, path, index_listed, &x);

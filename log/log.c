@@ -1,15 +1,15 @@
-/* One partition's log: opens and closes it, and answers questions about its offsets and settings. append.c,
- * sync.c, read.c, cut.c and recover.c do the rest.
+/* One partition's log: opens and closes it, and has the accessors for its offsets and settings. append.c,
+ * sync.c, read.c, truncate.c and recover.c do the rest.
  *
  * What holds after every call, unless the log's directory has failed (log_check):
  *  1. start <= end.
  *  2. recovered <= synced <= end.
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
  *     `start`. Only the last segment grows.
- *  4. The active segment's base <= end, and end is behind its last batch.
+ *  4. The active segment's base <= end, and end is after its last batch.
  *  5. Offsets in a segment fit its index: end - base of the active one <= 2^31.
  *  6. The producers' state includes every batch up to the end.
- *  7. No leader epoch starts at or behind the end, unless the log is empty.
+ *  7. No leader epoch starts at or after the end, unless the log is empty.
  *  8. A log without segments has no bytes, and its directory need not exist. */
 #include "log/log.h"
 #include "base/check.h"
@@ -46,7 +46,7 @@ void log_check(const struct log *log)
 {
     const struct segment *s = log_active(log);
 
-    if (log->dir->offline) /* it only returns errors, and may have stopped halfway */
+    if (log->dir->offline) /* an operation may have failed halfway, and the log only returns errors now */
         return;
     ASSERT(log->start <= log->end);
     ASSERT(log->recovered <= log->synced && log->synced <= log->end);
@@ -73,10 +73,10 @@ void log_segments_splice(struct log *log, uint32_t first, uint32_t n, struct seg
     uint32_t count = log->segments_n - n + fresh_n;
 
     ASSERT(first + n <= log->segments_n);
-    if (count > log->segments_room) {
-        log->segments_room = count < 4 ? count : count + count / 2;
+    if (count > log->segments_capacity) {
+        log->segments_capacity = count < 4 ? count : count + count / 2;
         log->segments =
-            heap_resize(log->env->heap, log->segments, log->segments_room * sizeof(struct segment *));
+            heap_resize(log->env->heap, log->segments, log->segments_capacity * sizeof(struct segment *));
     }
     if (log->segments_n > first + n)
         memmove(log->segments + first + fresh_n, log->segments + first + n,
@@ -91,8 +91,8 @@ void log_segment_push(struct log *log, struct segment *s)
     log_segments_splice(log, log->segments_n, 0, &s, 1);
 }
 
-/* How many begin at or before the offset. */
-static uint32_t segments_to(const struct log *log, int64_t offset)
+/* Counts the segments whose base offset is <= `offset`. */
+static uint32_t count_segments_up_to(const struct log *log, int64_t offset)
 {
     uint32_t low = 0, high = log->segments_n;
 
@@ -118,14 +118,14 @@ enum err log_names_sync(struct log *log)
 
 struct segment *log_segment_at(const struct log *log, int64_t offset)
 {
-    uint32_t n = segments_to(log, offset);
+    uint32_t n = count_segments_up_to(log, offset);
 
     return n > 0 ? log->segments[n - 1] : NULL;
 }
 
 uint32_t log_segment_number(const struct log *log, const struct segment *s)
 {
-    uint32_t n = segments_to(log, s->base);
+    uint32_t n = count_segments_up_to(log, s->base);
 
     ASSERT(n > 0 && log->segments[n - 1] == s);
     return n - 1;
@@ -138,7 +138,7 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 
 /* ---- open and close ---- */
 
-/* The file is on disk after the log's first sync. Before that, nothing in the directory was promised. */
+/* Writes partition.metadata without syncing. The log's first sync includes it, and nothing has to be durable before that. */
 static enum err metadata_write(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
@@ -150,13 +150,13 @@ static enum err metadata_write(struct log *log, const char *path)
     uuid_text(log->topic_id, id);
     bytes_printf(&text, "version: 0\ntopic_id: %s", id);
     err = whole_file_write(log->env->io, name, bytes_slice(&text), false);
-    log->id_loose = true;
+    log->id_dirty = true;
     bytes_drop(&text);
     heap_free(log->env->heap, name);
     return err;
 }
 
-enum err log_make(struct log *log)
+enum err log_create_dir(struct log *log)
 {
     char *path = log_path(log);
     enum err err = dir_make(log->env->io, path);
@@ -166,13 +166,13 @@ enum err log_make(struct log *log)
     if (!err && !uuid_is_zero(log->topic_id))
         err = metadata_write(log, path);
     heap_free(log->env->heap, path);
-    log->made = !err;
-    log->names_loose = true;
-    log->parent_loose = true;
+    log->dir_exists = !err;
+    log->names_dirty = true;
+    log->parent_dirty = true;
     return err;
 }
 
-/* The ids of two topics have next to nothing in common: one that differs in a single character is damaged. */
+/* Two random topic ids have almost nothing in common, so an id that differs in a single character is a damaged copy. */
 static bool id_damaged(struct uuid a, struct uuid b)
 {
     char one[UUID_TEXT_LEN + 1], other[UUID_TEXT_LEN + 1];
@@ -187,7 +187,7 @@ static bool id_damaged(struct uuid a, struct uuid b)
 
 /* Checks partition.metadata. E_MALFORMED: it names another topic. A damaged, incomplete or missing file is written
  * again. */
-static enum err metadata_agree(struct log *log)
+static enum err metadata_verify(struct log *log)
 {
     struct uuid found;
     char *path;
@@ -202,20 +202,20 @@ static enum err metadata_agree(struct log *log)
     path = log_path(log);
     err = metadata_write(log, path);
     heap_free(log->env->heap, path);
-    log->names_loose = true;
+    log->names_dirty = true;
     return err;
 }
 
-/* If the log has one segment, a torn file is soon rebuilt from the batches' headers, so it is synced with the log.
- * With more segments that would take long. So it is synced now, which happens only for a new epoch. */
-enum err log_epochs_keep(struct log *log)
+/* With one segment, a torn epochs file is quickly rebuilt from the batch headers, so it is only synced with the log. With more segments a
+ * rebuild would be slow, so the file is synced now. That happens only when the epochs change. */
+enum err log_epochs_save(struct log *log)
 {
     bool now = log->segments_n > 1;
     char *path = log_path(log);
     enum err err = epochs_save(&log->epochs, log->env->io, path, now);
 
     if (!now)
-        log->epochs_loose = log->names_loose = true;
+        log->epochs_dirty = log->names_dirty = true;
     heap_free(log->env->heap, path);
     return err;
 }
@@ -254,13 +254,13 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
     log->limit = INT64_MAX;
     log->promised = from->promised;
     log->opening = &start;
-    log->end = INT64_MAX; /* until it is known */
+    log->end = INT64_MAX; /* until recovery has found the end */
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
     log->producers.open_sum = &env->transactions_n;
     log->active_ms = io_wall_ms(env->io);
-    err = log_recover(log, &start, metadata_agree);
+    err = log_recover(log, &start, metadata_verify);
     if (err) {
         if (err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
             err = log_failed(log, err, "opening a log");
@@ -299,7 +299,7 @@ enum err log_rest(struct log *log)
 {
     for (uint32_t i = 0; i < log->segments_n; i++)
         if (!(log->config->durable && log->segments[i]->unsynced))
-            segment_rest(log->segments[i]);
+            segment_release_files(log->segments[i]);
     return log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
@@ -309,7 +309,7 @@ void log_configure(struct log *log, const struct log_config *config)
     log->config = config;
 }
 
-/* ---- facts ---- */
+/* ---- accessors ---- */
 
 int64_t log_start(const struct log *log)
 {
@@ -331,7 +331,7 @@ int64_t log_recovery_point(const struct log *log)
     return log->recovered;
 }
 
-/* ---- a recovery point that doesn't count ---- */
+/* ---- the .recovery file, which overrides a recovery point that is too high ---- */
 
 static char *limit_path(const struct log *log)
 {
@@ -357,7 +357,7 @@ static enum err limit_write(struct log *log)
 {
     struct file *file;
     char *path;
-    enum err err = log->made ? E_OK : log_make(log);
+    enum err err = log->dir_exists ? E_OK : log_create_dir(log);
 
     if (!err)
         err = limit_remove(log);
@@ -395,7 +395,7 @@ void log_checkpointed(struct log *log, int64_t recovery_point)
 
 uint32_t log_cuts(const struct log *log)
 {
-    return log->cuts;
+    return log->truncations;
 }
 
 int64_t log_size(const struct log *log)

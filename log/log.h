@@ -1,12 +1,12 @@
 /* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files).
  * Loop:   a DISK loop: a log belongs to the loop of its log_env; every call may wait for the disk and is done
- *         when it returns. Nothing here keeps a timer: the owner calls what is due (log_env_due).
- * Memory: a log at rest is a few hundred bytes and no descriptor. log_append() borrows its bytes for the
- *         call; log_read() lends a counted file and copies nothing.
+ *         when it returns. Nothing here keeps a timer: the owner calls log_env_due().
+ * Memory: an idle log uses a few hundred bytes and no descriptor. log_append() borrows its bytes for the
+ *         call; log_read() returns a reference to a file and copies nothing.
  * Order:  offsets rise; an append is all or nothing to readers in this process.
- * Always: start <= end; recovered <= synced <= end; after a failure that sticks, the whole log directory
- *         answers E_KAFKA_STORAGE_ERROR; a full disk answers E_FULL, keeps what is there, and ends by itself;
- *         damaged data answers E_CORRUPT_MESSAGE where it lies, and all else is served.
+ * Always: start <= end; recovered <= synced <= end; after an I/O error, every log of that directory
+ *         returns E_KAFKA_STORAGE_ERROR. On a full disk appends return E_FULL until there is space, and no data is lost.
+ *         Reading damaged data returns E_CORRUPT_MESSAGE, and all other data stays readable.
  */
 #pragma once
 #include "base/vector.h"
@@ -18,21 +18,21 @@
 struct log;
 struct log_env;
 
-/* ---- one for each DISK loop ---- */
+/* ---- the environment that all logs of one DISK loop share ---- */
 struct log_env_config {
     struct io *io;
     struct codec_cache *codecs;
-    int files_max;       /* open descriptors kept; at least 3 */
+    int files_max;       /* limit of open descriptors; at least SEGMENT_FILES */
     int index_pages_max; /* cached index pages of 4 KB */
     int64_t producer_expiration_ms;
-    /* For the producers of all its logs. Beyond it, the logs with the most producers forget the older half. 0: no limit. */
+    /* Memory limit for the producer state of all logs. Beyond it, the logs with the most producers evict the older half. 0: no limit. */
     int64_t producers_bytes_max;
-    /* For all its logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
+    /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
     bool in_steps;     /* log_retain() and log_env_due() do only a short step's work in one call */
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
-    int64_t keep_free; /* bytes of the disk that appends leave free, else E_FULL; 0: none */
-    /* A directory has failed for good; called once for each. May be NULL. */
+    int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
+    /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
     void *arg;
 };
@@ -41,17 +41,19 @@ struct log_counters {
         reconfigurations;
 };
 struct log_env *log_env_new(const struct log_env_config *config);
-void log_env_drop(struct log_env *env);                             /* all its logs are closed */
-struct log_dir *log_env_dir(struct log_env *env, const char *path); /* the same one for the same path */
-/* Takes the directory offline and logs `why` and `what`, the operation that failed. E_KAFKA_STORAGE_ERROR: another loop has logged it. */
+void log_env_drop(struct log_env *env); /* close all its logs first */
+struct log_dir *log_env_dir(struct log_env *env,
+                            const char *path); /* returns the same object for the same path */
+/* Takes the directory offline, and logs the error `why` and the failed operation `what`. If `why` is E_KAFKA_STORAGE_ERROR, another loop
+ * has already logged it. */
 void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);
 const struct log_counters *log_env_counters(const struct log_env *env);
-/* Closes files that were unused for a while and deletes those that are due. Returns the wall time of the next call, which is now or
- * earlier if a step has left work; INT64_MAX: none. */
+/* Closes idle files and deletes the files whose delay has expired. Returns the wall time at which to call it again: now or earlier if work
+ * is left, INT64_MAX if nothing is pending. */
 int64_t log_env_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);
 
-/* ---- settings: Kafka's names and defaults; lent, one for many logs ---- */
+/* ---- topic settings, with Kafka's names and defaults; many logs may borrow the same struct ---- */
 struct log_config {
     int32_t segment_bytes;
     int32_t segment_index_bytes;
@@ -77,7 +79,7 @@ struct log_config {
     bool cleanup_compact;
     bool append_time; /* message.timestamp.type */
     bool preallocate;
-    bool durable; /* log.durable, ours: acknowledged means on disk */
+    bool durable; /* log.durable (weir only): sync before acknowledging */
 };
 void log_config_init(struct log_config *c); /* Kafka's defaults */
 
@@ -87,18 +89,19 @@ struct log_start {
     bool new_copy; /* the checkpoint may still have the recovery point of another copy of this partition */
     int64_t start; /* log start offset from its checkpoint; -1: the first segment's */
     int64_t hw;    /* high watermark from its checkpoint; markers after it may not be replicated */
-    /* Other nodes rely on what was synced: only an incomplete last append may be cut, and the log must reach
-     * `synced`. */
+    /* If `promised` is set, other nodes rely on the synced records. Recovery may then only truncate an incomplete last append, and the log
+     * must reach the offset `synced`. */
     bool promised;
     int64_t synced;
     struct log_dir_past past;
 };
-/* Loads the log at dir->path/name, or makes an empty one, which costs no directory until its first append.
- * clean: nothing is scanned. Same boot: from the last index row or the recovery point, whichever is earlier.
- * Else from the recovery point. Only an incomplete last append is cut. Damaged batches are logged and stay where they are, and new
+/* Opens the log at dir->path/name. If it doesn't exist, it is empty, and its first append creates the directory.
+ * After a clean shutdown nothing is scanned. After a process crash the scan starts at the last index row or the recovery point,
+ * whichever is earlier. After a reboot it starts at the recovery point.
+ * Only an incomplete last append is truncated. Damaged batches are logged and stay where they are, and new
  * records go to a new segment. Missing or wrong indexes are rebuilt.
  * E_CORRUPT_MESSAGE      promised, and a batch is damaged: the log line says where; the directory stays online
- * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is cut
+ * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
  * E_MALFORMED            partition.metadata names another topic: *out stays NULL
  * E_FULL                 no space for what recovery has to write
  * E_KAFKA_STORAGE_ERROR  the directory is offline now */
@@ -106,29 +109,29 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
                   const struct log_config *config, const struct log_start *from, struct log **out);
 /* Syncs everything and writes a producer snapshot, unless the directory is offline; frees the log. */
 enum err log_close(struct log *log);
-void log_abandon(struct log *log); /* frees it as it is */
-/* Call it after a failed sync: cuts what was appended since the last successful one. The page cache would still show it to the next
- * process, which can't know that it isn't on disk. */
+void log_abandon(struct log *log); /* frees the log without syncing */
+/* Call it after a failed sync. Truncates the records appended since the last successful sync, because the next process would read them from
+ * the page cache without knowing that they aren't on disk. */
 void log_cut_unsynced(struct log *log);
 /* Renames the directory at once, durably; its files are deleted after file.delete.delay.ms. Frees the log. */
 enum err log_delete(struct log *log, int64_t now_ms);
-/* The same for many logs, with one sync: the deletions are durable after log_deletions_sync(). Call that before other work of the loop,
- * and before a log with one of these names is made. An I/O error in it takes the directory offline. */
+/* Like log_delete(), but many deletions share one sync, in log_deletions_sync(). Call that before the loop does other work, and before
+ * creating a log with one of these names. An I/O error in it takes the directory offline. */
 enum err log_delete_unsynced(struct log *log, int64_t now_ms);
 void log_deletions_sync(struct log_env *env);
 /* Gives the log's directory another name, durably. E_FULL: try again. E_EXISTS: there is another directory of that name. */
 enum err log_rename(struct log *log, const char *name);
-void log_configure(struct log *log, const struct log_config *config); /* from now on */
+void log_configure(struct log *log, const struct log_config *config); /* switches to new settings */
 /* Closes files and frees buffers of a log that nobody uses. */
 enum err log_rest(struct log *log);
 
-/* ---- facts ---- */
+/* ---- accessors ---- */
 int64_t log_start(const struct log *log);
 int64_t log_end(const struct log *log);
 int64_t log_synced(const struct log *log); /* records before it are on disk */
 /* For the checkpoint: everything before it is on disk, also the indexes. */
 int64_t log_recovery_point(const struct log *log);
-/* The checkpoint has this recovery point now, or a smaller one. */
+/* Notifies the log that the checkpoint file now has this recovery point, or a smaller one. */
 void log_checkpointed(struct log *log, int64_t recovery_point);
 uint32_t log_cuts(const struct log *log); /* how often it was truncated or restarted at another offset */
 int64_t log_size(const struct log *log);  /* bytes of its .log files */
@@ -155,22 +158,22 @@ struct log_append {
     enum log_origin origin;
     int32_t leader_epoch; /* assigned to them; not used FROM_LEADER */
     int64_t now_ms;       /* wall clock */
-    /* For a marker: the value in WriteTxnMarkers, 0 in versions without the field. For a client's transactional
-     * batch: 2 if its producer gets a new epoch for each transaction. producers_check() has the rules. */
+    /* For a marker: the value in WriteTxnMarkers, 0 in versions without the field. For a client's transactional batch: 2 if its producer
+     * gets a new epoch for each transaction. producers_check() has the rules. */
     int8_t transaction_version;
-    /* out */
+    /* results */
     int64_t base_offset;
     int64_t last_offset;
     int64_t max_timestamp;
-    bool duplicate; /* it was appended before; the offsets are of that time */
+    bool duplicate; /* a resent batch; the offsets are those of the original */
     bool flush_due; /* flush.messages or log.durable: sync before it is acknowledged */
 };
 /* E_OK                  appended (or a duplicate, which changes nothing)
  * E_RECORD_LIST_TOO_LARGE   more than segment.bytes from a client
  * E_OUT_OF_ORDER_SEQUENCE_NUMBER, E_INVALID_PRODUCER_EPOCH, E_INVALID_TXN_STATE,
- * E_TRANSACTION_COORDINATOR_FENCED   as producers_check() says
+ * E_TRANSACTION_COORDINATOR_FENCED   see producers_check()
  * E_NOT_ENOUGH_REPLICAS a client's batch would open a transaction, and too many are open; producers try again
- * E_CORRUPT_MESSAGE     FROM_LEADER: not whole batches, a wrong CRC; what came before it stays appended
+ * E_CORRUPT_MESSAGE     FROM_LEADER: an incomplete batch or a wrong CRC; earlier batches stay appended
  * E_OFFSET_OUT_OF_RANGE FROM_LEADER: begins before the log's end
  * E_FULL                nothing was appended; try again
  * E_KAFKA_STORAGE_ERROR the directory is offline */
@@ -178,13 +181,14 @@ enum err log_append(struct log *log, struct log_append *a);
 
 /* ---- flush ---- */
 enum log_sync_how {
-    LOG_SYNC_DATA, /* what was acknowledged: records only */
-    LOG_SYNC_ALL   /* indexes, producers' snapshot: the recovery point moves to the end */
+    LOG_SYNC_DATA, /* only the records */
+    LOG_SYNC_ALL   /* also the indexes; advances the recovery point to the log's end */
 };
-/* Syncs many logs at the price of one. If a sync fails, that log's directory goes offline; the other logs are synced. Returns the first
+/* Syncs many logs together. If a sync fails, that log's directory goes offline, and the other logs are still synced. Returns the first
  * error. */
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
-/* The files that log_sync() would take long for. Call file_write_back() for them on another loop first. The caller unrefs them. */
+/* Returns up to `max` large unsynced files, which would make log_sync() slow. Call file_write_back() for them on another loop first. The
+ * caller unrefs them. */
 int log_large_unsynced(struct log *log, struct file **v, int max);
 /* When flush.ms requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
@@ -193,31 +197,31 @@ int64_t log_sync_due(const struct log *log);
 struct aborted_list {
     struct heap *heap;
     VECTOR(struct aborted);
-    uint32_t rows_read; /* to find them */
+    uint32_t rows_read; /* .txnindex rows read by the search */
 };
 struct log_limits {
     int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */
-    size_t max_bytes; /* the last batch may be cut by it */
-    bool min_one;     /* the first batch is given whole, whatever max_bytes is */
-    /* Gets the aborted transactions that have records in the range, and perhaps some that begin soon after it. The
-     * caller frees v. NULL: not wanted. */
+    size_t max_bytes; /* may end the range inside a batch */
+    bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
+    /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
+     * frees aborted->v. */
     struct aborted_list *aborted;
 };
 struct log_range {
-    struct file *file; /* counted: the caller's to unref; NULL when len is 0 */
+    struct file *file; /* the caller must unref it; NULL if len is 0 */
     int64_t at;
     size_t len;
-    int64_t base_offset; /* of the first batch … */
-    size_t first_len;    /* … and all its bytes, however many of them `len` takes */
+    int64_t base_offset; /* of the first batch */
+    size_t first_len;    /* full size of the first batch, which may exceed `len` */
 };
-/* Finds the batch with `offset`, or the next one, and what follows it in the same segment, up to known damage.
+/* Returns the file range from the batch with `offset`, or the next batch, up to the segment's end or a known damaged part.
  * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
  * for the reader to check. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
 
-/* ---- time ---- */
+/* ---- search by timestamp ---- */
 struct log_at {
     int64_t offset; /* -1: none */
     int64_t timestamp;
@@ -228,37 +232,37 @@ struct log_search {
     int64_t timestamp;
     bool largest; /* find the largest timestamp, and ignore `timestamp` */
     int64_t up_to;
-    struct loop *short_on; /* each call is short work on this loop (codec.h); NULL: one call does all */
+    struct loop *short_on; /* each call has a time limit on this loop (codec.h); NULL: no limit */
     struct log_at found;
-    struct log_range batch; /* a batch that is too much work for one call; file is NULL: none */
+    struct log_range batch; /* a batch too slow to search within the limit; file is NULL: none */
 
     enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
     int64_t start;        /* the log's start offset */
     int64_t from;         /* the batches below this offset have been searched */
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
-    bool damaged;         /* a batch with that time in its header is damaged */
+    bool damaged;         /* a batch with a matching timestamp was damaged */
 };
 /* E_BUSY: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
 enum err log_search(struct log *log, struct log_search *s);
 /* Reads s->batch, searches it and drops it. On any DISK loop: it doesn't touch the log. */
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);
 
-/* ---- cut ---- */
-/* Cuts the log at `offset`, or at the start of the batch or damage that contains it. Durable when it returns. Not below log_start(); see
- * log_restart_at(). */
+/* ---- truncation and retention ---- */
+/* Durably truncates the log at `offset`, or at the start of the batch or damaged part that contains it. `offset` must not be below
+ * log_start(); use log_restart_at() for that. */
 enum err log_truncate(struct log *log, int64_t offset);
 /* Deletes all records; the next append is at `offset`. */
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
 /* Call it before batches are appended FROM_LEADER. After DeleteRecords the leader's log may start within its first batch; an empty log
  * then begins where that batch does. */
 enum err log_begin_with(struct log *log, struct slice batches, int64_t now_ms);
-/* The next append is at `offset`. For a copy of a log whose last offsets have no records any more. */
+/* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* DeleteRecords: hides everything before `offset`; log_retain() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An
  * offset before the log's start changes nothing. */
 enum err log_start_set(struct log *log, int64_t offset, int64_t up_to);
-/* Deletes segments by time, size and log start, but none that reaches past up_to. *removed: how many. With `in_steps` they are
- * RETAIN_STEP at most; if it was that many, call it again. */
+/* Deletes segments by time, size and log start offset, but none that reaches past up_to. Sets *removed to their number. With `in_steps`,
+ * one call deletes at most RETAIN_STEP; if it deleted that many, call it again. */
 enum { RETAIN_STEP = 16 };
 enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed);
 /* Forgets producers that expired (producer.id.expiration.ms). */

@@ -7,8 +7,7 @@
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */
 #define OFFSET_MAX (INT64_MAX / 2)
 
-/* An open descriptor. The least recently used is closed when there are more than files_max; one with unsynced
- * bytes of a durable topic isn't. */
+/* An open segment file. Beyond files_max, the least recently used one is closed, unless it has unsynced data of a durable topic. */
 struct log_file {
     struct list link;
     struct segment *segment;
@@ -17,10 +16,10 @@ struct log_file {
     int64_t used_ms;
 };
 
-/* 4 KB of an index as read: whole rows. */
+/* A cached page of an index file. It holds only whole rows. */
 struct index_page {
     struct list link;        /* env->pages, least recently used first */
-    struct index_page *next; /* of the segment's, most recently used first */
+    struct index_page *next; /* next page of the same segment, most recently used first */
     struct segment *segment;
     enum segment_file kind;
     uint32_t number;
@@ -44,15 +43,15 @@ struct log_env {
     int64_t now_ms;    /* the wall clock, as of the last call */
     struct list files; /* least recently used first */
     int files_n;
-    bool trimming;     /* closing descriptors, which may open others */
-    struct list pages; /* of index.c, likewise */
+    bool trimming;     /* files_trim() is running; prevents recursion */
+    struct list pages; /* cached index pages, least recently used first */
     int pages_n;
     struct list removals; /* by due_ms */
     int64_t removals_n;
     struct list logs;
     int64_t segments_n;      /* of all logs */
     int64_t transactions_n;  /* open ones, of all logs */
-    int64_t producers_added; /* since all were last counted */
+    int64_t producers_added; /* new producers since producers_limit() last counted them */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;
@@ -67,26 +66,26 @@ struct log {
     const struct log_config *config;
     struct segment **segments; /* by base; the last is the active one; none before the first append */
     uint32_t segments_n;
-    uint32_t segments_room;
+    uint32_t segments_capacity;
     int64_t start;
     int64_t end;
     int64_t synced;
     int64_t recovered;
-    int64_t settled;      /* the last stable offset when it was last synced */
-    int64_t checkpointed; /* the recovery point that the checkpoint has, or may have */
-    int64_t limit;        /* of the .recovery file; INT64_MAX: there is none */
-    int64_t unsynced_ms;  /* when the oldest unsynced append came */
-    int64_t active_ms;    /* when the active segment was made, as far as known */
+    int64_t synced_stable; /* the last stable offset when it was last synced */
+    int64_t checkpointed;  /* the recovery point that the checkpoint has, or may have */
+    int64_t limit;         /* offset in the name of the .recovery file; INT64_MAX: no such file */
+    int64_t unsynced_ms;   /* time of the oldest unsynced append */
+    int64_t active_ms;     /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
     enum err sync_err;         /* the result of the sync in progress */
-    uint32_t cuts;             /* truncations and restarts so far: a cleaning that began before one ends */
-    bool made;                 /* the directory is there */
+    uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
+    bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */
-    struct log_start *opening; /* NULL: it is open */
-    bool names_loose;          /* the names of its files aren't durable yet */
-    bool parent_loose;         /* its own name isn't durable yet */
-    bool id_loose;             /* partition.metadata isn't durable yet … */
-    bool epochs_loose;         /* … nor is the epochs' file */
+    struct log_start *opening; /* set only while the log is being opened */
+    bool names_dirty;          /* the partition directory needs a sync */
+    bool parent_dirty;         /* its parent directory needs a sync */
+    bool id_dirty;             /* partition.metadata needs a sync */
+    bool epochs_dirty;         /* leader-epoch-checkpoint needs a sync */
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;
@@ -101,12 +100,12 @@ static inline bool log_unsynced(const struct log *log)
     return log->synced < log->end;
 }
 char *log_path(const struct log *log);    /* dir/name; the caller frees it */
-enum err log_names_sync(struct log *log); /* makes the names of its files durable */
+enum err log_names_sync(struct log *log); /* syncs the partition directory */
 struct segment *log_segment_at(const struct log *log,
                                int64_t offset); /* the last with base <= offset; or NULL */
 uint32_t log_segment_number(const struct log *log, const struct segment *s);
 int64_t log_segment_end(const struct log *log, uint32_t i); /* base of the next, or the log's end */
-/* `fresh` takes the place of n segments from `first` on; the old ones are the caller's. */
+/* Replaces n segments from `first` on with `fresh`. The caller frees the old ones. */
 void log_segments_splice(struct log *log, uint32_t first, uint32_t n, struct segment *const *fresh,
                          uint32_t fresh_n);
 /* The limits of append.c. */
@@ -123,49 +122,48 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
  * point after the log's end. Then a start would assume that new records before that point had been synced. The
  * .recovery file prevents that. E_FULL: try again. */
 enum err recovery_limit(struct log *log);
-/* Renamed to .deleted, removed at now + file.delete.delay.ms (delay 0: at once); frees the segment. */
+/* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms); /* takes the path */
-/* When a file that is given up now may be deleted: after file.delete.delay.ms, or at once if the disk is nearly full or
- * REMOVALS_MAX files wait already. */
+/* Returns when a file that is discarded now may be deleted: after file.delete.delay.ms, or at once if the disk is nearly full or
+ * REMOVALS_MAX files are already waiting. */
 enum { REMOVALS_MAX = 8192 };
 int64_t log_removal_ms(const struct log *log, int64_t now_ms);
 /* Returns true if the directory was full a moment ago. Then no append is tried. */
 bool log_still_full(const struct log *log, int64_t now_ms);
-/* E_FULL: these bytes more would leave less than keep_free. */
-enum err log_room(struct log *log, size_t bytes, int64_t now_ms);
-/* Handles the error of a file operation. If the disk is full, the directory is marked so. Other errors take it
- * offline, but not damaged data, which is E_CORRUPT_MESSAGE. Returns what a caller of log.h gets. */
+/* Returns E_FULL if appending `bytes` would leave less than keep_free on the disk. */
+enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms);
+/* Handles the error of a file operation, and returns the error for the caller of log.h. A full disk marks the directory as full. Damaged
+ * data gives E_CORRUPT_MESSAGE. Any other error takes the directory offline. */
 enum err log_failed(struct log *log, enum err err, const char *doing);
 void log_check(const struct log *log); /* the invariants of log.c */
 /* Saves the epochs after a change, before the first batch of a new epoch is written. */
-enum err log_epochs_keep(struct log *log);
+enum err log_epochs_save(struct log *log);
 enum { BASE_DIGITS = 20 }; /* of the offset in a file's name */
 #define METADATA_FILE "partition.metadata"
 #define LIMIT_SUFFIX  ".recovery"
 void log_segment_push(struct log *log, struct segment *s);
-enum err log_make(struct log *log); /* the directory, for the first append */
-/* listing.c: finds the segments and their sizes, and removes leftovers of a crash. *missing: a segment has no .log
- * any more. */
+enum err log_create_dir(struct log *log); /* creates the partition directory for the first append */
+/* listing.c: finds the segments and their sizes, and removes leftovers of a crash. Sets *missing if a segment's .log is missing. */
 enum err log_directory_load(struct log *log, const char *path, bool *missing);
-/* recover.c. `agree` is called if the directory exists, after leftovers of a crash were removed and before segments
- * are read. */
-enum err log_recover(struct log *log, const struct log_start *from, enum err (*agree)(struct log *log));
-/* Rebuilds the producers from the newest snapshot and the batches after it. Writes the .txnindex rows of markers from
- * `doubt` on again. */
-enum err log_producers_rebuild(struct log *log, int64_t doubt);
+/* recover.c: recovers the log from its files. If the directory exists, `verify` is called after leftovers of a crash are removed and before
+ * segments are read. */
+enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log));
+/* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
+ * `rewrite_from` on. */
+enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
 enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
-/* A control batch must be in memory as a whole, because its marker is read. */
+/* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
 void producer_batch_of(const struct batch_view *v, struct producer_batch *b);
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);
-/* Closes segments whose files weren't used since then. */
-void files_rest(struct log_env *env, int64_t unused_since_ms);
+/* Closes the segments whose files haven't been used since `unused_since_ms`. */
+void files_close_idle(struct log_env *env, int64_t unused_since_ms);
 
 /* ---- index.c: rows of a segment's two indexes ---- */
-enum err index_rows_load(struct segment *s); /* how many there are, from the files' sizes */
+enum err index_rows_load(struct segment *s); /* computes the row counts from the file sizes */
 struct index_row {
     int64_t offset;
     int64_t at;
@@ -182,15 +180,15 @@ struct segment_tail {
     struct index_row index[INDEX_TAIL_MAX];
     struct time_row time[INDEX_TAIL_MAX];
 };
-/* The last row with offset <= the wanted one; {base, 0} before the first. */
+/* Finds the last index row whose offset is <= `offset`. Returns {base, 0} if there is none. */
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
-/* All batches that begin before `at` end below *offset. The index gives it, so it may be higher than necessary.
- * INT64_MAX: the index has no such row. */
+/* Sets *offset to an upper bound for the offsets of all batches that begin before position `at`. The bound comes from the index, so it may
+ * be higher than necessary. INT64_MAX: no index row follows. */
 enum err index_bound(struct segment *s, int64_t at, int64_t *offset);
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
-/* The last row with a timestamp <= the wanted one; {-1, base} before the first. */
+/* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out);
-enum err time_row_add(struct segment *s);              /* if max_timestamp rose since the last row */
-enum err index_cut(struct segment *s, int64_t offset); /* rows of offsets >= offset go */
+enum err time_row_add(struct segment *s); /* adds a row if max_timestamp has risen since the last one */
+enum err index_truncate(struct segment *s, int64_t offset); /* removes the rows from `offset` on */
 void index_pages_drop(struct segment *s);

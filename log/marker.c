@@ -28,7 +28,7 @@ bool marker_read(const struct batch_view *v, struct marker *m)
 
     if (!(v->attributes & BATCH_CONTROL) || batch_codec(v) != CODEC_NONE)
         return false;
-    record_iter_open(&it, NULL, NULL, v, v->len); /* in place: nothing is allocated, nothing to close */
+    record_iter_open(&it, NULL, NULL, v, v->len); /* uncompressed, so the iterator needs no close */
     if (record_next(&it, &r) || r.key.len < KEY || r.value.len < VALUE || r.key.p[2] || r.key.p[3] > 1)
         return false;
     *m = (struct marker){.producer_id = v->producer_id,

@@ -16,5 +16,5 @@ struct marker {
 
 /* Adds the batch to `out`. */
 void marker_build(const struct marker *m, int64_t now_ms, struct bytes *out);
-/* false: this control batch ends no transaction, or compaction has emptied it. The whole batch is in memory. */
+/* Returns false if the batch isn't a transaction marker, or if compaction has emptied it. The whole batch must be in memory. */
 bool marker_read(const struct batch_view *v, struct marker *m);

@@ -43,7 +43,7 @@ void producers_drop(struct producers *p)
     producers_clear(p, 0);
 }
 
-/* The place of `id` in the index, or the free place for it. The index is never full. */
+/* Returns the index slot of `id`, or the free slot where it belongs. The index is never full. */
 static uint32_t slot_of(const struct producers *p, int64_t id)
 {
     uint32_t at = (uint32_t)map_hash(p->seed, slice_of(&id, sizeof(id))) & p->index_mask;
@@ -63,16 +63,16 @@ static void index_rebuild(struct producers *p)
 /* Most partitions have one producer or none, so the table begins small. A large one grows by half. */
 static void grow(struct producers *p)
 {
-    uint32_t places = 2;
+    uint32_t slots = 2;
 
-    p->room = p->room < 2 ? p->room + 1 : p->room + (p->room + 1) / 2;
-    p->rows = heap_resize(p->heap, p->rows, p->room * sizeof(*p->rows));
-    while (places < p->room + p->room / 3 + 1)
-        places *= 2;
-    if (places != p->index_mask + 1 || !p->index) {
+    p->capacity = p->capacity < 2 ? p->capacity + 1 : p->capacity + (p->capacity + 1) / 2;
+    p->rows = heap_resize(p->heap, p->rows, p->capacity * sizeof(*p->rows));
+    while (slots < p->capacity + p->capacity / 3 + 1)
+        slots *= 2;
+    if (slots != p->index_mask + 1 || !p->index) {
         heap_free(p->heap, p->index);
-        p->index = heap_alloc(p->heap, places * sizeof(*p->index));
-        p->index_mask = places - 1;
+        p->index = heap_alloc(p->heap, slots * sizeof(*p->index));
+        p->index_mask = slots - 1;
         index_rebuild(p);
     }
 }
@@ -92,17 +92,17 @@ static int by_offset(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Gives back the memory of rows that are gone. */
+/* Shrinks the table to its first `left` rows, and rebuilds the index. */
 static void shrink(struct producers *p, uint32_t left)
 {
-    p->n = p->room = left;
+    p->n = p->capacity = left;
     heap_free(p->heap, p->index);
     p->index = NULL;
     grow(p);
 }
 
 /* Age is measured by offset, because clients choose the timestamps. The median is estimated from a sample. */
-void producers_forget_older_half(struct producers *p)
+void producers_evict_older_half(struct producers *p)
 {
     enum { SAMPLE = 63 };
     int64_t sample[SAMPLE];
@@ -127,9 +127,9 @@ static struct producer *find_or_add(struct producers *p, int64_t id)
     ASSERT(id >= 0);
     if (r)
         return r;
-    if (p->n == p->room && p->n >= PRODUCERS_MAX)
-        producers_forget_older_half(p);
-    if (p->n == p->room)
+    if (p->n == p->capacity && p->n >= PRODUCERS_MAX)
+        producers_evict_older_half(p);
+    if (p->n == p->capacity)
         grow(p);
     r = &p->rows[p->n];
     *r = (struct producer){
@@ -166,9 +166,9 @@ static enum err check_sequence(const struct producer *r, const struct producer_b
     return b->base_sequence == next ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
-/* True for a late marker of transaction version 2 that would end the producer's next transaction. Epochs end
- * at INT16_MAX. */
-static bool is_of_last_transaction(const struct producer *r, const struct producer_batch *b)
+/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. Epoch INT16_MAX is exempt, because it
+ * can't be bumped. */
+static bool is_stale_marker(const struct producer *r, const struct producer_batch *b)
 {
     return b->control && b->transaction_version >= 2 && b->epoch == r->epoch && r->txn_first >= 0 &&
            b->epoch != INT16_MAX;
@@ -178,7 +178,7 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
                          enum producer_origin origin, struct producer_past *past)
 {
     const struct producer *r = find(p, b->producer_id);
-    const struct producer_past *twin;
+    const struct producer_past *duplicate;
     enum err err = E_OK;
 
     if (origin == FROM_CLIENT && b->epoch < -1)
@@ -186,15 +186,15 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
     if (origin == FROM_LEADER)
         return E_OK;
     if (!r) {
-        bool begins_late =
+        bool nonzero_start =
             origin == FROM_CLIENT && b->transactional && b->transaction_version >= 2 && b->base_sequence != 0;
-        return begins_late ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
+        return nonzero_start ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
     }
-    if (origin == FROM_CLIENT && !b->control && (twin = duplicate_of(r, b))) {
-        *past = *twin;
+    if (origin == FROM_CLIENT && !b->control && (duplicate = duplicate_of(r, b))) {
+        *past = *duplicate;
         return E_DUPLICATE_SEQUENCE_NUMBER;
     }
-    if (b->epoch < r->epoch || is_of_last_transaction(r, b))
+    if (b->epoch < r->epoch || is_stale_marker(r, b))
         return E_INVALID_PRODUCER_EPOCH;
     if (b->control)
         return b->coordinator_epoch < r->coordinator_epoch ? E_TRANSACTION_COORDINATOR_FENCED : E_OK;
@@ -214,7 +214,7 @@ static void invariant(const struct producer *r)
 
 /* ---- the last stable offset ---- */
 
-/* The first one in `unstable` that begins at `first` or later. */
+/* Returns the index of the first unstable transaction that begins at or after offset `first`. */
 static uint32_t unstable_at(const struct producers *p, int64_t first)
 {
     uint32_t low = p->unstable_from, high = p->unstable_n;
@@ -237,8 +237,8 @@ static struct unstable *unstable_get(const struct producers *p, int64_t first)
     return at < p->unstable_n && p->unstable[at].first == first ? &p->unstable[at] : NULL;
 }
 
-/* Makes room for one more. First removes transactions whose markers are replicated: many may have gathered after one
- * that stays open. */
+/* Makes space for one more unstable transaction. First removes those whose markers are replicated, because many can accumulate after a
+ * transaction that stays open. */
 static void unstable_grow(struct producers *p)
 {
     uint32_t left = 0;
@@ -248,10 +248,10 @@ static void unstable_grow(struct producers *p)
             p->unstable[left++] = p->unstable[i];
     p->unstable_from = 0;
     p->unstable_n = left;
-    if (left < p->unstable_room / 2)
+    if (left < p->unstable_capacity / 2)
         return;
-    p->unstable_room = p->unstable_room ? 2 * p->unstable_room : 2;
-    p->unstable = heap_resize(p->heap, p->unstable, p->unstable_room * sizeof(*p->unstable));
+    p->unstable_capacity = p->unstable_capacity ? 2 * p->unstable_capacity : 2;
+    p->unstable = heap_resize(p->heap, p->unstable, p->unstable_capacity * sizeof(*p->unstable));
 }
 
 void producers_unstable_put(struct producers *p, int64_t first, int64_t marker)
@@ -260,7 +260,7 @@ void producers_unstable_put(struct producers *p, int64_t first, int64_t marker)
 
     if (unstable_get(p, first))
         return;
-    if (p->unstable_n == p->unstable_room)
+    if (p->unstable_n == p->unstable_capacity)
         unstable_grow(p);
     at = unstable_at(p, first);
     memmove(p->unstable + at + 1, p->unstable + at, (p->unstable_n - at) * sizeof(*p->unstable));
@@ -350,7 +350,7 @@ void producers_apply(struct producers *p, const struct producer_batch *b)
     invariant(r);
 }
 
-void producers_reach(struct producers *p, int64_t end)
+void producers_advance(struct producers *p, int64_t end)
 {
     ASSERT(end >= p->end);
     p->end = end;

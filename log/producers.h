@@ -17,7 +17,7 @@
  *
  * Loop:   the log's own.
  * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms. Clients can invent
- *         ids, so a table of PRODUCERS_MAX or more forgets its older half instead of growing. No batch is refused for that.
+ *         ids, so a table of PRODUCERS_MAX or more evicts its older half instead of growing. No batch is refused for that.
  * Order:  producers_check(), write the batch, producers_apply(). producers_check() changes nothing, and
  *         producers_apply() can't fail.
  * Always: producer ids are distinct. The stored batches of a producer have its current epoch and are sorted by
@@ -38,9 +38,9 @@ struct producer_batch {
     int16_t epoch;
     bool transactional;
     bool control;               /* an end-of-transaction marker */
-    bool aborts;                /* … of an aborted one */
+    bool aborts;                /* the marker aborts the transaction */
     int32_t coordinator_epoch;  /* of a marker */
-    int8_t transaction_version; /* struct log_append has it; for producers_check() alone */
+    int8_t transaction_version; /* see struct log_append; only producers_check() uses it */
 };
 
 struct producer_past {
@@ -56,7 +56,7 @@ struct producer {
     int64_t txn_first;         /* first offset of its open transaction; -1: none */
     int32_t coordinator_epoch; /* -1: no marker yet */
     int16_t epoch;
-    uint16_t n; /* of past, oldest first */
+    uint16_t n; /* entries in `past`, oldest first */
     struct producer_past past[PRODUCER_BATCHES_MAX];
 };
 
@@ -70,34 +70,34 @@ struct unstable {
 struct aborted {
     int64_t producer_id;
     int64_t first;
-    int64_t last;   /* its marker */
+    int64_t last;   /* offset of its marker */
     int64_t stable; /* no transaction that was aborted later begins below it */
 };
 
 struct producers {
     struct heap *heap;
     uint64_t seed;
-    struct producer *rows; /* in the order in which they were met */
+    struct producer *rows; /* in order of first appearance */
     uint32_t *index;       /* open addressing: row + 1 */
     uint32_t n;
-    uint32_t room;
+    uint32_t capacity;
     uint32_t index_mask;
     uint32_t open_n;   /* rows with an open transaction */
     int64_t *open_sum; /* the owner's sum of open_n over many tables; may be NULL */
     struct unstable *unstable;
-    uint32_t unstable_from; /* those before it are replicated */
+    uint32_t unstable_from; /* the entries before this index are replicated */
     uint32_t unstable_n;
-    uint32_t unstable_room;
+    uint32_t unstable_capacity;
     int64_t replicated;  /* the last known high watermark */
-    int64_t end;         /* what is here covers the log up to this offset, exclusive */
-    int64_t snapshot;    /* the same, for the newest snapshot file; 0: none */
-    bool snapshot_loose; /* a power cut may take that file */
+    int64_t end;         /* the state reflects the log below this offset */
+    int64_t snapshot;    /* offset of the newest snapshot file; 0: none */
+    bool snapshot_dirty; /* that file may not be synced */
 };
 
 /* Where an append came from. That decides how much is checked. */
 enum producer_origin { FROM_CLIENT, FROM_COORDINATOR, FROM_LEADER };
 
-int32_t producer_sequence_add(int32_t sequence, int32_t n); /* wraps as Kafka's; of -1, -1 */
+int32_t producer_sequence_add(int32_t sequence, int32_t n); /* wraps to 0 as in Kafka; -1 stays -1 */
 int32_t producer_sequence_sub(int32_t sequence, int32_t n);
 static inline int32_t producer_last_sequence(const struct producer *r)
 {
@@ -110,36 +110,36 @@ static inline int64_t producer_last_offset(const struct producer *r)
 
 void producers_init(struct producers *p, struct heap *h, uint64_t seed); /* seed: from io_random */
 void producers_drop(struct producers *p);
-void producers_clear(struct producers *p, int64_t end); /* forgets all; covers up to `end` */
+void producers_clear(struct producers *p, int64_t end); /* removes all producers; sets p->end */
 
 const struct producer *producers_get(const struct producers *p,
                                      int64_t id); /* NULL: unknown. Valid until the next change. */
 /* May this batch be appended? b->last_offset - b->base_offset must be right, the offsets themselves needn't be.
- * E_DUPLICATE_SEQUENCE_NUMBER        it was, from a client: *past says where; answer as if appended now
+ * E_DUPLICATE_SEQUENCE_NUMBER        a client resent it; respond with success and the offsets in *past
  * E_OUT_OF_ORDER_SEQUENCE_NUMBER     a gap, a repetition older than five batches, or a new epoch not at 0
- * E_INVALID_PRODUCER_EPOCH           a newer incarnation of this producer was here
- * E_INVALID_TXN_STATE                outside its open transaction
+ * E_INVALID_PRODUCER_EPOCH           the producer has a newer epoch
+ * E_INVALID_TXN_STATE                a non-transactional batch while a transaction is open
  * E_TRANSACTION_COORDINATOR_FENCED   a marker from an older coordinator */
 enum err producers_check(const struct producers *p, const struct producer_batch *b,
                          enum producer_origin origin, struct producer_past *past);
 /* Applies a batch that is in the log, and moves p->end past it. */
 void producers_apply(struct producers *p, const struct producer_batch *b);
 /* Moves p->end past batches that have no producer. */
-void producers_reach(struct producers *p, int64_t end);
+void producers_advance(struct producers *p, int64_t end);
 /* Adds a producer from a snapshot. If an id occurs twice, the later row counts. */
 void producers_put(struct producers *p, const struct producer *row);
-/* The last stable offset below the high watermark `hw`: the first offset of the oldest transaction that is open or has its marker at or
- * above `hw`, else `hw`. Once `hw` has passed a marker, it is never asked for with a lower one. */
+/* Returns the last stable offset for the high watermark `hw`: the first offset of the oldest transaction that is open or has its marker at
+ * or above `hw`, or else `hw`. Once `hw` has passed a marker, later calls must not pass a lower one. */
 int64_t producers_stable(struct producers *p, int64_t hw);
 /* Call this before producers_apply(). True if the batch aborts a transaction that has records in this
  * partition, which *out describes. */
 bool producers_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
-/* A transaction whose marker may not be replicated. Nothing changes if one with the same first offset is known. */
+/* Records a transaction whose marker may not be replicated. Does nothing if a transaction with the same first offset is known. */
 void producers_unstable_put(struct producers *p, int64_t first, int64_t marker);
-/* Forgets those without an open transaction whose last batch is `expiration_ms` old or more. How many. */
+/* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction. Returns their number. */
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms);
-/* Forgets about half: those whose last batches are the oldest, unless they have an open transaction. */
-void producers_forget_older_half(struct producers *p);
+/* Evicts about half of the producers, those with the oldest last batches. Producers with an open transaction are kept. */
+void producers_evict_older_half(struct producers *p);
 /* Returns true if compaction must keep this batch, even without records: only this batch has a live producer's last
  * sequence or epoch. */
 bool producers_need(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,

@@ -15,12 +15,12 @@ void log_range_drop(struct log_range *r)
     r->len = 0;
 }
 
-/* The position in the segment where batches end that are wholly below up_to, or where a damaged part begins. */
+/* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the next damaged part. */
 static enum err range_end(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
 {
     struct segment *s = log->segments[i];
     struct batch_view head;
-    int64_t damaged = damage_behind(s, at);
+    int64_t damaged = damage_next(s, at);
     enum err err = E_OK;
 
     *end = s->size;
@@ -34,16 +34,16 @@ static enum err range_end(struct log *log, uint32_t i, int64_t at, int64_t up_to
 enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out)
 {
     const struct segment *first = log_segment_at(log, from);
-    bool more = true, mended = false;
+    bool more = true, rebuilt = false;
 
     for (uint32_t i = first ? log_segment_number(log, first) : 0; more && i < log->segments_n;) {
         uint32_t n = out->n;
         enum err err =
             log->segments[i]->aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
 
-        if (err == E_MALFORMED && !mended) {
+        if (err == E_MALFORMED && !rebuilt) {
             out->n = n;
-            mended = true;
+            rebuilt = true;
             TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)log->segments[i]->base);
             err = log_producers_rebuild(log, log->segments[i]->base);
         } else {
@@ -55,8 +55,7 @@ enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted
     return E_OK;
 }
 
-/* The aborted transactions that have records in the range. The range ends at a position, for which the index gives an
- * offset. */
+/* Collects the aborted transactions that have records in the range. The index maps the range's end position to an offset. */
 static enum err range_aborted(struct log *log, uint32_t i, int64_t offset, const struct log_limits *limits,
                               const struct log_range *r)
 {
@@ -77,7 +76,7 @@ static enum err read_in(struct log *log, uint32_t i, int64_t offset, const struc
     struct batch_view head;
     struct file *file;
     int64_t at, end = 0;
-    size_t most;
+    size_t max_len;
     enum err err = segment_find(s, offset, &at, &head);
 
     if (err)
@@ -89,8 +88,8 @@ static enum err read_in(struct log *log, uint32_t i, int64_t offset, const struc
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
         return err;
-    most = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
-    out->len = end - at < (int64_t)most ? (size_t)(end - at) : most;
+    max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
+    out->len = end - at < (int64_t)max_len ? (size_t)(end - at) : max_len;
     out->at = at;
     out->base_offset = head.base_offset;
     out->first_len = head.len;
@@ -126,9 +125,9 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     return err ? log_failed(log, err, "reading") : E_OK;
 }
 
-/* ---- time ---- */
+/* ---- search by timestamp ---- */
 
-/* E_BUSY: it isn't short work. Records that can't be decoded are skipped. */
+/* Searches the records of a batch, skipping any that can't be decoded. E_BUSY: the step's time limit is exceeded. */
 static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
                                const struct batch_view *v)
 {
@@ -162,7 +161,7 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
     return err ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
-/* Counts reading against the step. A search without steps needs no codec cache for that. */
+/* Charges `bytes` to the step's budget. A search without steps has no budget, and needs no codec cache here. */
 static enum err spend(struct log *log, const struct log_search *s, size_t bytes)
 {
     return s->short_on ? codec_spend(log->env->config.codecs, bytes) : E_OK;
@@ -182,7 +181,7 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     if (err == E_CORRUPT_MESSAGE) {
         s->damaged = true;
         w->s->max_timestamp = INT64_MIN; /* it may have come from the damaged batch */
-        return segment_walk_pass(w);
+        return segment_walk_skip_damage(w);
     }
     if (!err)
         err = search_records(s, log->env->heap, log->env->config.codecs, v);
@@ -195,7 +194,7 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     return err;
 }
 
-/* Looks at the headers of a segment from s->from on. */
+/* Scans the batch headers of a segment from offset s->from on. */
 static enum err search_headers(struct log *log, struct log_search *s, struct segment *segment)
 {
     struct segment_walk w;
@@ -229,7 +228,7 @@ static enum err search_segment(struct log *log, struct log_search *s, struct seg
     enum err err;
 
     if (s->phase == SEARCH_LARGEST && (segment->base < s->from || end > s->up_to))
-        return search_headers(log, s, segment); /* only a part of it counts */
+        return search_headers(log, s, segment); /* only part of the segment is in the searched range */
     err = segment_times(segment);
     if (err || segment->size == 0)
         return err;
@@ -288,7 +287,7 @@ static enum err search(struct log *log, struct log_search *s)
     err = search_segments(log, s);
     if (err || !s->largest || s->found.offset >= 0 || !s->damaged)
         return err;
-    s->phase = SEARCH_NEW; /* the damage is known now, and is left out */
+    s->phase = SEARCH_NEW; /* search again, now skipping the damaged batch */
     return search(log, s);
 }
 
@@ -302,5 +301,5 @@ enum err log_search(struct log *log, struct log_search *s)
     err = search(log, s);
     if (s->short_on)
         codec_short_end(log->env->config.codecs);
-    return err && err != E_BUSY ? log_failed(log, err, "looking for a time") : err;
+    return err && err != E_BUSY ? log_failed(log, err, "searching by timestamp") : err;
 }

@@ -7,12 +7,12 @@
  *     power cut     all from the recovery point on. What lies before it, indexes included, was synced
  *
  * Scanning checks that each batch is complete, that its CRC is right, and that offsets rise. A batch that a crash
- * left incomplete ends the log (torn.h). What follows it, later segments too, was never promised. Any other
+ * left incomplete ends the log (torn.h). Nothing after it, even in later segments, was synced. Any other
  * invalid batch was damaged on the disk. It stays as it is and is skipped (damage.h), and new records go into a
  * new segment.
  *
  * Index rows from the beginning of the scan on are dropped first, and the scan makes them again. Producers come
- * from the newest snapshot and the headers of the batches behind it. Epochs come from their file and the scan.
+ * from the newest snapshot and the headers of the batches after it. Epochs come from their file and the scan.
  * Recovery may be repeated, so a crash during recovery does no harm. */
 #include "base/check.h"
 #include "log/aborted.h"
@@ -26,9 +26,9 @@ enum { SCAN_AHEAD = 262144, HEADS_AHEAD = 65536 };
 
 /* ---- indexes ---- */
 
-/* Counts the leading index rows that rise, point into the log and have offsets below `limit`; and the leading time
- * rows of batches before the last of those index rows, which no scan reads. */
-static enum err rows_good(struct segment *s, int64_t limit, uint32_t *index_n, uint32_t *time_n)
+/* Counts the index rows that can be kept: the leading rows that increase, point into the file and have offsets below `limit`. Also counts
+ * the leading time rows before the last of those, which the scan won't recreate. */
+static enum err count_valid_rows(struct segment *s, int64_t limit, uint32_t *index_n, uint32_t *time_n)
 {
     struct index_row row, last = {.offset = s->base - 1, .at = 0};
     struct time_row time, before = {.timestamp = -1, .offset = s->base - 1};
@@ -59,7 +59,7 @@ static enum err index_resize(struct segment *s, enum segment_file part, int64_t 
     return err || size == bytes ? err : file_resize(file, bytes);
 }
 
-static enum err rows_cut(struct segment *s, uint32_t index_n, uint32_t time_n)
+static enum err rows_truncate(struct segment *s, uint32_t index_n, uint32_t time_n)
 {
     enum err err = index_resize(s, SEGMENT_INDEX, (int64_t)index_n * INDEX_ROW);
 
@@ -77,10 +77,10 @@ static enum err scan_open(struct segment *s, int64_t from, struct segment_walk *
 {
     bool keep = !s->no_index && from > s->base;
     uint32_t index_n, time_n;
-    enum err err = keep ? rows_good(s, from, &index_n, &time_n) : E_MALFORMED;
+    enum err err = keep ? count_valid_rows(s, from, &index_n, &time_n) : E_MALFORMED;
 
     if (!err)
-        err = rows_cut(s, index_n, time_n);
+        err = rows_truncate(s, index_n, time_n);
     if (!err)
         err = segment_walk_row(w, s, INT64_MAX, SCAN_AHEAD);
     if (!err) {
@@ -100,15 +100,15 @@ static enum err scan_open(struct segment *s, int64_t from, struct segment_walk *
 
 /* ---- the scan ---- */
 
-/* A batch needn't have an epoch: the field lies outside the CRC, and very old ones have none. */
-static void epoch_met(struct log *log, const struct batch_view *v)
+/* Records a batch's leader epoch. It may be negative: the CRC doesn't cover the field, and very old batches have no epoch. */
+static void record_epoch(struct log *log, const struct batch_view *v)
 {
     if (v->leader_epoch >= 0)
         (void)epochs_assign(&log->epochs, v->leader_epoch, v->base_offset);
 }
 
-/* The offset that the log must reach because other nodes rely on it; 0: none do. */
-static int64_t end_least(const struct log *log)
+/* The offset that the log must reach because other nodes rely on it; 0: no such requirement. */
+static int64_t min_end_offset(const struct log *log)
 {
     return log->opening && log->opening->promised ? log->opening->synced : 0;
 }
@@ -121,16 +121,16 @@ static enum err scan_damage(struct segment_walk *w, bool *torn)
     const struct log *log = s->log;
     const struct log_start *from = log->opening;
     bool on_disk =
-        !from || from->past.clean || s->mending || (w->next < from->recovery_point && !log->promised);
+        !from || from->past.clean || s->rebuilding || (w->next < from->recovery_point && !log->promised);
     char *path;
     enum err err = on_disk ? E_OK : tail_torn(log->env->heap, w->file, w->at, s->size, w->next, torn);
 
-    if (!err && *torn && w->next < end_least(log))
+    if (!err && *torn && w->next < min_end_offset(log))
         return E_OFFSET_OUT_OF_RANGE;
     if (err || *torn)
         return err;
     if (!from || !log->promised)
-        return segment_walk_pass(w);
+        return segment_walk_skip_damage(w);
     path = segment_path(s, SEGMENT_LOG, "");
     TRACE(log->env->io, log_batch_wrong, path, (long long)w->at, (long long)w->next);
     heap_free(log->env->heap, path);
@@ -153,9 +153,9 @@ static enum err segment_scan(struct segment_walk *w, int64_t *good, int64_t *nex
         } else if (!err) {
             struct segment_batch note = {v.last_offset, v.max_timestamp, v.len};
 
-            err = segment_note(s, &note, w->at - (int64_t)v.len);
-            if (!s->mending)
-                epoch_met(s->log, &v);
+            err = segment_index_batch(s, &note, w->at - (int64_t)v.len);
+            if (!s->rebuilding)
+                record_epoch(s->log, &v);
         }
     }
     *good = w->at;
@@ -164,9 +164,8 @@ static enum err segment_scan(struct segment_walk *w, int64_t *good, int64_t *nex
     return err;
 }
 
-/* Cuts off an incomplete append. Synced at once, because the next append may begin another segment, and then no sync
- * includes this one. */
-static enum err tail_cut(struct segment *s, int64_t good, int64_t next)
+/* Truncates an incomplete append. Syncs at once, because the next append may roll the segment, and later syncs would then skip it. */
+static enum err truncate_torn_tail(struct segment *s, int64_t good, int64_t next)
 {
     struct file *file;
     enum err err;
@@ -195,7 +194,7 @@ static enum err scan_one(struct segment *s, int64_t from, int64_t *next, bool *w
     segment_walk_close(&w);
     *whole = good == s->size;
     if (!err)
-        err = tail_cut(s, good, *next);
+        err = truncate_torn_tail(s, good, *next);
     s->last_end = s->size > 0 ? *next : s->base;
     s->unsynced |= 1 << SEGMENT_LOG | 1 << SEGMENT_INDEX | 1 << SEGMENT_TIME;
     if (s->aborted_n > 0)
@@ -205,7 +204,7 @@ static enum err scan_one(struct segment *s, int64_t from, int64_t *next, bool *w
 
 /* Rebuilds both indexes. The new files replace the old ones when they are on disk, because no later sync includes an
  * old segment. */
-static enum err mend(struct segment *s)
+static enum err rebuild_indexes(struct segment *s)
 {
     uint8_t unsynced = s->unsynced & 1 << SEGMENT_LOG;
     int64_t next;
@@ -214,42 +213,43 @@ static enum err mend(struct segment *s)
 
     TRACE(s->log->env->io, log_index_rebuilt, s->log->name, (long long)s->base);
     segment_indexes_close(s);
-    s->mending = true;
+    s->rebuilding = true;
     err = scan_one(s, s->base, &next, &whole);
     if (!err)
         err = segment_finish(s);
     if (!err)
-        err = segment_indexes_place(s);
+        err = segment_indexes_install(s);
     s->unsynced = unsynced;
     s->no_index = false;
     return err;
 }
 
-enum err segment_mend(struct segment *s)
+enum err segment_rebuild_indexes(struct segment *s)
 {
-    enum err err = mend(s);
+    enum err err = rebuild_indexes(s);
 
-    if (err) { /* the old indexes stay, and are tried again next time */
+    if (err) { /* keep the old indexes; the next use retries the rebuild */
         segment_indexes_close(s);
-        s->mending = false;
+        s->rebuilding = false;
         s->max_timestamp = INT64_MIN;
     }
     return err;
 }
 
-/* Deletes the segments from number i on, which are after the log's end. Durable when it returns: after another power cut they
- * would seem to continue the log, which has other records there by then. */
-static enum err segments_lose(struct log *log, uint32_t i)
+/* Deletes the segments from number i on, which lie after the log's end. The deletion is synced, or another power cut could bring them back
+ * when the log has other records at their offsets. */
+static enum err delete_segments_from(struct log *log, uint32_t i)
 {
     enum err err =
-        i < log->segments_n && log->segments[i]->base < end_least(log) ? E_OFFSET_OUT_OF_RANGE : E_OK;
+        i < log->segments_n && log->segments[i]->base < min_end_offset(log) ? E_OFFSET_OUT_OF_RANGE : E_OK;
 
     while (log->segments_n > i && !err) {
         struct segment *s = log->segments[log->segments_n - 1];
 
         TRACE(log->env->io, log_segment_lost, log->name, (long long)s->base);
         for (int kind = SEGMENT_FILES;
-             kind-- > 0 && !err;) { /* The .log goes last: an index without one counts as a loss. */
+             kind-- > 0 &&
+             !err;) { /* Delete the .log last: an index without a .log is reported as a lost segment. */
             char *path = segment_path(s, (enum segment_file)kind, "");
 
             segment_files_close(s);
@@ -282,25 +282,25 @@ static enum err scan(struct log *log, int64_t from)
         next = s->base;
         err = scan_one(s, from, &next, &whole);
         if (!err && i + 1 < log->segments_n)
-            err = whole ? segment_finish(s) : segments_lose(log, i + 1);
+            err = whole ? segment_finish(s) : delete_segments_from(log, i + 1);
     }
     if (!err && i < log->segments_n)
-        err = segments_lose(log, i);
+        err = delete_segments_from(log, i);
     log->end =
         next > log->segments[log->segments_n - 1]->base ? next : log->segments[log->segments_n - 1]->base;
-    log->names_loose = true;
-    log->parent_loose = true;
+    log->names_dirty = true;
+    log->parent_dirty = true;
     TRACE(log->env->io, log_recovered, log->name, (long long)from, (long long)log->end);
     return err;
 }
 
-/* Where a scan may begin if only the process crashed: at the last index row's batch. */
+/* Returns the offset of the last valid index row. After a process crash, the scan may begin there. */
 static int64_t last_row(struct segment *s)
 {
     struct index_row row;
     uint32_t index_n, time_n;
 
-    if (s->no_index || rows_good(s, INT64_MAX, &index_n, &time_n) || index_n == 0 ||
+    if (s->no_index || count_valid_rows(s, INT64_MAX, &index_n, &time_n) || index_n == 0 ||
         index_get(s, index_n - 1, &row))
         return s->base;
     return row.offset;
@@ -315,7 +315,7 @@ static enum err end_find(struct segment *s)
     enum err err = segment_walk_row(&w, s, INT64_MAX, HEADS_AHEAD);
 
     if (err == E_MALFORMED)
-        return mend(s);
+        return rebuild_indexes(s);
     if (err)
         return err;
     while (!(err = segment_walk_head(&w, &v)))
@@ -346,10 +346,11 @@ static enum err heads_walk(struct log *log, int64_t from,
         while (!err && !(err = segment_walk_head(&w, &v))) {
             if (v.last_offset < from)
                 continue;
-            if (v.attributes & BATCH_CONTROL) { /* markers are read whole: their records matter */
+            if (v.attributes &
+                BATCH_CONTROL) { /* the producer state needs the marker's record, so read the whole batch */
                 segment_walk_back(&w, &v);
                 err = segment_walk_batch(&w, &v);
-                if (err == E_CORRUPT_MESSAGE && !(err = segment_walk_pass(&w)))
+                if (err == E_CORRUPT_MESSAGE && !(err = segment_walk_skip_damage(&w)))
                     continue;
                 if (err)
                     break;
@@ -362,17 +363,16 @@ static enum err heads_walk(struct log *log, int64_t from,
     return err;
 }
 
-static enum err epoch_met_in(struct log *log, const struct batch_view *v, void *arg)
+static enum err record_epoch_cb(struct log *log, const struct batch_view *v, void *arg)
 {
-    epoch_met(log, v);
+    record_epoch(log, v);
     return E_OK;
 }
 
-/* Applies a batch to the producers. *arg: the offset from which .txnindex rows are missing, and are written
- * again. */
-static enum err producer_met(struct log *log, const struct batch_view *v, void *arg)
+/* Applies a batch to the producer state. Rewrites the .txnindex row of an abort marker at or after the offset *arg. */
+static enum err replay_producer_batch(struct log *log, const struct batch_view *v, void *arg)
 {
-    const int64_t *doubt = arg;
+    const int64_t *rewrite_from = arg;
     struct producer_batch b;
     struct aborted a;
     enum err err = E_OK;
@@ -380,14 +380,14 @@ static enum err producer_met(struct log *log, const struct batch_view *v, void *
     if (v->producer_id < 0)
         return E_OK;
     producer_batch_of(v, &b);
-    if (b.last_offset >= *doubt && producers_abort(&log->producers, &b, &a))
+    if (b.last_offset >= *rewrite_from && producers_abort(&log->producers, &b, &a))
         err = aborted_add(log_segment_at(log, b.last_offset), &a);
     producers_apply(&log->producers, &b);
     return err;
 }
 
 /* Finds the last marker before the snapshot's offset, and stores it in *arg. */
-static enum err marker_met(struct log *log, const struct batch_view *v, void *arg)
+static enum err record_last_marker(struct log *log, const struct batch_view *v, void *arg)
 {
     int64_t *last = arg;
 
@@ -409,14 +409,14 @@ static enum err unreplicated_find(struct log *log, int64_t hw)
         markers = p->rows[i].coordinator_epoch >= 0;
     if (!markers || p->snapshot <= hw)
         return E_OK;
-    err = heads_walk(log, hw > log->start ? hw : log->start, marker_met, &last);
+    err = heads_walk(log, hw > log->start ? hw : log->start, record_last_marker, &last);
     if (last >= 0)
         producers_unstable_put(&log->producers, log->start, last);
     return err;
 }
 
-/* After an open log was truncated, the markers that remain keep their state. If one is gone that also stood for earlier markers
- * (unreplicated_find()), what is left of the log takes its place. */
+/* Restores the unreplicated markers after a truncation. A truncated marker may have stood for earlier ones too (unreplicated_find()), so
+ * the log's last offset takes its place. */
 static void unreplicated_keep(struct log *log, const struct unstable *v, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++)
@@ -425,17 +425,17 @@ static void unreplicated_keep(struct log *log, const struct unstable *v, uint32_
                                    v[i].marker < log->end ? v[i].marker : log->end - 1);
 }
 
-static enum err aborted_doubt(struct log *log, int64_t doubt)
+static enum err aborted_truncate_from(struct log *log, int64_t rewrite_from)
 {
-    struct segment *s = log_segment_at(log, doubt);
+    struct segment *s = log_segment_at(log, rewrite_from);
     enum err err = E_OK;
 
     for (uint32_t i = s ? log_segment_number(log, s) : 0; i < log->segments_n && !err; i++)
-        err = aborted_cut(log->segments[i], doubt);
+        err = aborted_truncate(log->segments[i], rewrite_from);
     return err;
 }
 
-enum err log_producers_rebuild(struct log *log, int64_t doubt)
+enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
 {
     const struct log_start *from = log->opening;
     struct producers *p = &log->producers;
@@ -443,24 +443,25 @@ enum err log_producers_rebuild(struct log *log, int64_t doubt)
         heap_copy(log->env->heap, slice_of(p->unstable + p->unstable_from,
                                            (p->unstable_n - p->unstable_from) * sizeof(*p->unstable)));
     char *path = log_path(log);
-    bool nobody;
-    enum err err = snapshot_reload(p, log->env->io, path, log->start, doubt < log->end ? doubt : log->end,
-                                   io_wall_ms(log->env->io), log->env->config.producer_expiration_ms);
+    bool no_producers;
+    enum err err =
+        snapshot_reload(p, log->env->io, path, log->start, rewrite_from < log->end ? rewrite_from : log->end,
+                        io_wall_ms(log->env->io), log->env->config.producer_expiration_ms);
 
     heap_free(log->env->heap, path);
     if (!err)
-        err = aborted_doubt(log, doubt);
+        err = aborted_truncate_from(log, rewrite_from);
     if (from && from->past.clean)
-        p->snapshot_loose = false;
-    nobody = from && from->past.clean && p->snapshot == 0 && doubt >= log->end;
-    if (!err && p->end < log->end && !nobody)
-        err = heads_walk(log, p->end, producer_met, &doubt);
+        p->snapshot_dirty = false;
+    no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
+    if (!err && p->end < log->end && !no_producers)
+        err = heads_walk(log, p->end, replay_producer_batch, &rewrite_from);
     if (!err && from)
         err = unreplicated_find(log, from->hw);
     unreplicated_keep(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));
     heap_free(log->env->heap, kept.p);
     if (!err)
-        producers_reach(p, log->end);
+        producers_advance(p, log->end);
     return err;
 }
 
@@ -473,8 +474,7 @@ static bool epochs_same(const struct epochs *a, const struct epochs *b)
     return same;
 }
 
-/* Joins the epochs of the file, up to where the scan began, with those that the scan found. Saves the file if it has
- * changed. */
+/* Merges the saved leader epochs from before the scanned range with those that the scan found. Saves the file if it has changed. */
 static enum err epochs_rebuild(struct log *log, const char *path)
 {
     struct epochs scanned = log->epochs, saved;
@@ -484,31 +484,31 @@ static enum err epochs_rebuild(struct log *log, const char *path)
     epochs_init(&saved, log->env->heap);
     err = epochs_load(&saved, log->env->io, path);
     if (err == E_NOENT || err == E_MALFORMED)
-        err = heads_walk(log, 0, epoch_met_in, NULL);
+        err = heads_walk(log, 0, record_epoch_cb, NULL);
     for (int i = 0; i < saved.n; i++)
         (void)epochs_assign(&log->epochs, saved.v[i].epoch, saved.v[i].start);
     if (scanned.n > 0)
-        (void)epochs_cut_end(&log->epochs, scanned.v[0].start + 1);
+        (void)epochs_truncate_end(&log->epochs, scanned.v[0].start + 1);
     for (int i = 0; i < scanned.n; i++)
         (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
-    (void)epochs_cut_end(&log->epochs, log->end);
-    (void)epochs_cut_start(&log->epochs, log->start);
+    (void)epochs_truncate_end(&log->epochs, log->end);
+    (void)epochs_truncate_start(&log->epochs, log->start);
     if (!err && !epochs_same(&log->epochs, &saved))
-        err = log_epochs_keep(log);
+        err = log_epochs_save(log);
     epochs_drop(&scanned);
     epochs_drop(&saved);
     return err;
 }
 
-/* ---- all of it ---- */
+/* ---- the recovery as a whole ---- */
 
-static enum err indexes_mend(struct log *log, uint32_t n)
+static enum err rebuild_missing_indexes(struct log *log, uint32_t n)
 {
     enum err err = E_OK;
 
     for (uint32_t i = 0; i < n && !err; i++)
         if (log->segments[i]->no_index)
-            err = mend(log->segments[i]);
+            err = rebuild_indexes(log->segments[i]);
     return err;
 }
 
@@ -519,7 +519,7 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
     enum err err;
 
     if (from->past.clean) {
-        err = indexes_mend(log, log->segments_n);
+        err = rebuild_missing_indexes(log, log->segments_n);
         if (!err)
             err = end_find(active);
         log->end = log->synced = log->recovered = active->last_end;
@@ -530,7 +530,7 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
         point = log->segments[0]->base;
     if (from->past.same_boot && last_row(active) < point)
         point = last_row(active);
-    err = indexes_mend(log, log_segment_number(log, log_segment_at(log, point)));
+    err = rebuild_missing_indexes(log, log_segment_number(log, log_segment_at(log, point)));
     if (!err)
         err = scan(log, point);
     log->recovered = from->recovery_point < log->end ? from->recovery_point : log->end;
@@ -540,9 +540,9 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
     return err;
 }
 
-/* If the log's end was on disk and is missing, its offsets aren't used again. If it isn't known where that end was, and nothing in the
- * last segment can be read, one offset is given up: the next segment needs a higher one. */
-static void end_settle(struct log *log, const struct log_start *from, bool missing)
+/* If synced records at the log's end are missing, skips their offsets so that they aren't reused. If the old end is unknown and the last
+ * segment is unreadable, skips one offset, because the next segment needs a higher base offset. */
+static void skip_lost_offsets(struct log *log, const struct log_start *from, bool missing)
 {
     const struct segment *s = log_active(log);
 
@@ -557,8 +557,8 @@ static void end_settle(struct log *log, const struct log_start *from, bool missi
     log->end = from->recovery_point;
 }
 
-/* New records don't follow damaged ones, but go into a new segment. */
-static enum err damaged_close(struct log *log)
+/* Rolls a new segment if the active one is damaged or lacks its end, so that new records never follow damage in the same file. */
+static enum err roll_if_damaged(struct log *log)
 {
     const struct segment *s = log_active(log);
     enum err err;
@@ -569,7 +569,7 @@ static enum err damaged_close(struct log *log)
     return err ? err : log_sync(&log, 1, LOG_SYNC_ALL);
 }
 
-/* The first segment that was found without indexes. After a crash the active one doesn't count: it may not have had any rows yet. */
+/* Returns the base offset of the first segment without indexes. After a crash the active one doesn't count: it may not have had any yet. */
 static int64_t indexes_missing(const struct log *log, const struct log_start *from)
 {
     for (uint32_t i = 0; i + !from->past.clean < log->segments_n; i++)
@@ -580,19 +580,19 @@ static int64_t indexes_missing(const struct log *log, const struct log_start *fr
 
 /* Finds the offset from which .txnindex rows may be missing or wrong. After a crash that is the recovery
  * point, because an earlier recovery may have been interrupted. */
-static enum err aborted_trust(struct log *log, const struct log_start *from, int64_t *doubt)
+static enum err find_suspect_aborted(struct log *log, const struct log_start *from, int64_t *rewrite_from)
 {
-    int64_t sure = from->past.clean ? log->end : log->recovered;
+    int64_t trusted_end = from->past.clean ? log->end : log->recovered;
     enum err err = E_OK;
 
-    *doubt = *doubt < sure ? *doubt : sure;
-    for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < *doubt && !err; i++) {
+    *rewrite_from = *rewrite_from < trusted_end ? *rewrite_from : trusted_end;
+    for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < *rewrite_from && !err; i++) {
         err =
             aborted_check(log->segments[i], i + 1 < log->segments_n ? log->segments[i + 1]->base : INT64_MAX);
         if (err != E_MALFORMED)
             continue;
-        *doubt = log->segments[i]->base;
-        TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)*doubt);
+        *rewrite_from = log->segments[i]->base;
+        TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)*rewrite_from);
         err = E_OK;
     }
     return err;
@@ -618,8 +618,9 @@ static enum err aborted_sync(struct log *log)
     return err;
 }
 
-/* doubt: the first offset whose indexes are missing. */
-static enum err state_recover(struct log *log, const struct log_start *from, const char *path, int64_t doubt)
+/* Recovers the start offset, the leader epochs and the producer state. `rewrite_from` is the first offset whose indexes were missing. */
+static enum err state_recover(struct log *log, const struct log_start *from, const char *path,
+                              int64_t rewrite_from)
 {
     int64_t first = log->segments_n > 0 ? log->segments[0]->base : log->end;
     enum err err;
@@ -629,23 +630,23 @@ static enum err state_recover(struct log *log, const struct log_start *from, con
         log->start = log->end;
     err = epochs_rebuild(log, path);
     if (!err)
-        err = aborted_trust(log, from, &doubt);
+        err = find_suspect_aborted(log, from, &rewrite_from);
     if (!err)
-        err = log_producers_rebuild(log, doubt);
+        err = log_producers_rebuild(log, rewrite_from);
     return err ? err : aborted_sync(log);
 }
 
-enum err log_recover(struct log *log, const struct log_start *from, enum err (*agree)(struct log *log))
+enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log))
 {
     char *path = log_path(log);
     bool missing = false;
-    int64_t doubt;
+    int64_t rewrite_from;
     enum err err = clean_swap_recover(log->env->io, path);
 
     if (!err)
         err = log_directory_load(log, path, &missing);
-    log->made = err != E_NOENT;
-    doubt = indexes_missing(log, from);
+    log->dir_exists = err != E_NOENT;
+    rewrite_from = indexes_missing(log, from);
     if (log->segments_n == 0)
         log->end = 0;
     if (err == E_NOENT) {
@@ -653,18 +654,18 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*a
         goto out;
     }
     if (!err)
-        err = agree(log);
+        err = verify(log);
     if (!err && log->segments_n > 0)
         err = segments_recover(log, from);
-    if (!err && log->end < end_least(log))
+    if (!err && log->end < min_end_offset(log))
         err = E_OFFSET_OUT_OF_RANGE;
     if (!err)
-        end_settle(log, from, missing);
+        skip_lost_offsets(log, from, missing);
     if (err || (log->segments_n == 0 && log->end == 0))
         goto out;
-    err = state_recover(log, from, path, doubt);
+    err = state_recover(log, from, path, rewrite_from);
     if (!err)
-        err = damaged_close(log);
+        err = roll_if_damaged(log);
 out:
     heap_free(log->env->heap, path);
     return err;

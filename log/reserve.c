@@ -5,7 +5,7 @@
 enum { BLOCK = 1 << 16, BLOCKS = LOG_RESERVE_BYTES / BLOCK };
 
 /* Writes random bytes, which no file system can compress. */
-static enum err fill(struct io *io, const char *dir, const char *path)
+static enum err write_reserve(struct io *io, const char *dir, const char *path)
 {
     uint8_t *block = heap_alloc(io_heap(io), BLOCK);
     struct slice v[BLOCKS];
@@ -42,7 +42,7 @@ static enum err is_whole(struct io *io, const char *path, bool *whole)
     return err;
 }
 
-static enum err give_up(struct io *io, const char *dir, const char *path)
+static enum err release_reserve(struct io *io, const char *dir, const char *path)
 {
     enum err err = path_remove(io, path);
 
@@ -67,12 +67,12 @@ enum err log_reserve_look(struct io *io, const char *dir, bool *on_reserve)
     err = is_whole(io, path, &whole);
     *on_reserve = bytes_free < LOG_RESERVE_BYTES || (!whole && bytes_free < (int64_t)3 * LOG_RESERVE_BYTES);
     if (!err && *on_reserve)
-        err = give_up(io, dir, path);
+        err = release_reserve(io, dir, path);
     else if (!err && !whole)
-        err = fill(io, dir, path);
-    if (err == E_FULL) { /* others took the space first: give back what was written */
+        err = write_reserve(io, dir, path);
+    if (err == E_FULL) { /* another writer took the space first: delete the partial file */
         *on_reserve = true;
-        err = give_up(io, dir, path);
+        err = release_reserve(io, dir, path);
     }
     heap_free(io_heap(io), path);
     return err;

@@ -1,4 +1,4 @@
-/* Appends record batches to one segment, adds rows to its indexes, and cuts its end. */
+/* Appends record batches to one segment, adds rows to its indexes, and truncates it. */
 #include "log/segment.h"
 #include "base/check.h"
 #include "log/aborted.h"
@@ -37,7 +37,7 @@ void segment_free(struct segment *s)
     heap_free(s->log->env->heap, s);
 }
 
-/* ---- the tail ---- */
+/* ---- the tail: index rows buffered in memory ---- */
 
 enum err segment_tail(struct segment *s)
 {
@@ -125,7 +125,7 @@ int32_t segment_index_interval(const struct segment *s)
     return bytes < INTERVAL_MAX ? bytes : INTERVAL_MAX;
 }
 
-enum err segment_note(struct segment *s, const struct segment_batch *b, int64_t at)
+enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at)
 {
     struct segment_tail *t;
     enum err err = segment_tail(s);
@@ -170,10 +170,10 @@ static enum err preallocate(struct segment *s, struct file *file)
 {
     enum err err;
 
-    if (!s->log->config->preallocate || s->size > 0 || s->grown)
+    if (!s->log->config->preallocate || s->size > 0 || s->preallocated)
         return E_OK;
     err = file_resize(file, s->log->config->segment_bytes);
-    s->grown = !err;
+    s->preallocated = !err;
     return err;
 }
 
@@ -193,18 +193,18 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
     err = file_write(file, at, bytes, n);
     s->unsynced |= 1 << SEGMENT_LOG;
     if (err) {
-        enum err cut = file_resize(file, at); /* what the write left is unknown */
+        enum err undo_err = file_resize(file, at); /* the failed write may have left partial data */
 
-        /* Sync now, because the next append may begin another segment, and then no sync includes this one. */
-        if (!cut)
-            cut = file_sync(&file, 1);
-        s->grown = false;
-        return log_failed(s->log, cut ? cut : err, "appending");
+        /* Sync now, because the next append may roll the segment, and later syncs would then skip it. */
+        if (!undo_err)
+            undo_err = file_sync(&file, 1);
+        s->preallocated = false;
+        return log_failed(s->log, undo_err ? undo_err : err, "appending");
     }
     s->size += (int64_t)slices_len(bytes, n);
     for (int i = 0; i < batches_n; i++) {
-        /* The records are there: a row that can't be written costs a longer search and nothing else. */
-        err = segment_note(s, &batches[i], at);
+        /* The records are already written. A missing index row only makes searches longer, so the append still succeeds. */
+        err = segment_index_batch(s, &batches[i], at);
         if (err) {
             err = log_failed(s->log, err, "indexing");
             tail_drop(s);
@@ -229,11 +229,11 @@ enum err segment_finish(struct segment *s)
         err = segment_file(s, SEGMENT_INDEX, &file);
     if (!err)
         err = segment_file(s, SEGMENT_TIME, &file);
-    if (!err && s->grown) {
+    if (!err && s->preallocated) {
         err = segment_file(s, SEGMENT_LOG, &file);
         if (!err)
             err = file_resize(file, s->size);
-        s->grown = err;
+        s->preallocated = err;
         s->unsynced |= 1 << SEGMENT_LOG;
     }
     if (err)
@@ -243,9 +243,9 @@ enum err segment_finish(struct segment *s)
     return E_OK;
 }
 
-void segment_rest(struct segment *s)
+void segment_release_files(struct segment *s)
 {
-    if (segment_tail_write(s)) { /* those rows are lost; what is in the files stays valid */
+    if (segment_tail_write(s)) { /* the buffered rows are lost, but the index files stay valid */
         s->index_n = INDEX_UNKNOWN;
         index_pages_drop(s);
     }
@@ -283,21 +283,21 @@ enum err segment_indexes_clear(struct segment *s)
     return err;
 }
 
-enum err segment_cut(struct segment *s, int64_t offset)
+enum err segment_truncate(struct segment *s, int64_t offset)
 {
     struct batch_view head;
     struct file *file;
     int64_t at;
     enum err err = segment_find(s, offset, &at, &head);
 
-    if (err == E_EOF) /* all of it lies before */
+    if (err == E_EOF) /* the whole segment is below `offset` */
         return E_OK;
     if (err == E_CORRUPT_MESSAGE && (!s->log->promised || head.base_offset == offset))
-        err = E_OK; /* what is damaged goes as a whole */
+        err = E_OK; /* remove the whole damaged part */
     if (!err)
-        err = index_cut(s, head.base_offset);
+        err = index_truncate(s, head.base_offset);
     if (!err)
-        err = aborted_cut(s, head.base_offset);
+        err = aborted_truncate(s, head.base_offset);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (!err)
@@ -305,7 +305,7 @@ enum err segment_cut(struct segment *s, int64_t offset)
     if (err)
         return err;
     s->size = at;
-    s->grown = false;
+    s->preallocated = false;
     s->last_end = head.base_offset < offset ? head.base_offset : offset;
     damage_forget(s);
     s->max_timestamp = at > 0 ? INT64_MIN : -1;

@@ -1,8 +1,8 @@
 /* Finds batches in one segment, by offset or by time, and reads them in order.
  *
  * A batch's offset and length aren't covered by its checksum. So a header is trusted if it fits between the
- * batch before it and the batch behind it. If it doesn't fit, the checksum decides whether this batch or the
- * one behind it is damaged. */
+ * batch before it and the batch after it. If it doesn't fit, the checksum decides whether this batch or the
+ * next one is damaged. */
 #include "base/check.h"
 #include "log/damage.h"
 #include "log/log_internal.h"
@@ -12,7 +12,7 @@ enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 2
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead)
 {
     const struct log *log = s->log;
-    int64_t end = log_segment_end(log, log_segment_number(log, s)), most = s->base + INT32_MAX + 1;
+    int64_t end = log_segment_end(log, log_segment_number(log, s)), max_end = s->base + INT32_MAX + 1;
     struct file *file;
     enum err err = segment_file(s, SEGMENT_LOG, &file);
 
@@ -22,10 +22,10 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->s = s;
     w->file = file_ref(file);
     w->next = s->base;
-    w->end = end < most ? end : most;
-    w->behind = end;
-    if (end == INT64_MAX) /* of a log that is being opened */
-        w->behind = log->opening->past.clean ? log->opening->recovery_point : -1;
+    w->end = end < max_end ? end : max_end;
+    w->next_base = end;
+    if (end == INT64_MAX) /* the last segment of a log that is being opened */
+        w->next_base = log->opening->past.clean ? log->opening->recovery_point : -1;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
     w->buf = ahead > FIND_AHEAD ? heap_alloc(log->env->heap, ahead) : w->near;
     return E_OK;
@@ -38,7 +38,7 @@ void segment_walk_close(struct segment_walk *w)
         heap_free(w->s->log->env->heap, w->buf);
 }
 
-/* Makes `len` bytes from `at` on be in the buffer, or what there is before the segment's end. */
+/* Ensures that the buffer holds `len` bytes from position `at`, or as many as the segment has. */
 static enum err walk_fill(struct segment_walk *w, int64_t at, size_t len, struct slice *out)
 {
     int64_t left = w->s->size - at;
@@ -79,9 +79,9 @@ static enum err head_at(struct segment_walk *w, int64_t at, struct batch_view *v
 }
 
 /* Reads the header at w->at, and compares it with the next one. */
-static enum err head_look(struct segment_walk *w, struct batch_view *v)
+static enum err head_verify(struct segment_walk *w, struct batch_view *v)
 {
-    struct batch_view behind;
+    struct batch_view after;
     int64_t end;
     bool whole;
     enum err err = damage_at(w->s, w->at) ? E_CORRUPT_MESSAGE : head_at(w, w->at, v);
@@ -89,25 +89,25 @@ static enum err head_look(struct segment_walk *w, struct batch_view *v)
     if (err)
         return err;
     end = w->at + (int64_t)v->len;
-    err = head_at(w, end, &behind);
+    err = head_at(w, end, &after);
     if (err == E_EOF) {
-        behind.base_offset = w->behind;
+        after.base_offset = w->next_base;
         err = E_OK;
     }
     if (err && err != E_CORRUPT_MESSAGE)
         return err;
-    if (damage_at(w->s, end) || (!err && behind.base_offset == v->last_offset + 1))
+    if (damage_at(w->s, end) || (!err && after.base_offset == v->last_offset + 1))
         return E_OK;
-    if (!err && behind.base_offset > v->last_offset && w->s->log->config->cleanup_compact)
+    if (!err && after.base_offset > v->last_offset && w->s->log->config->cleanup_compact)
         return E_OK; /* compaction leaves gaps */
-    if (!err && behind.base_offset >= w->next && behind.base_offset <= v->last_offset &&
+    if (!err && after.base_offset >= w->next && after.base_offset <= v->last_offset &&
         v->base_offset > w->next)
         return E_CORRUPT_MESSAGE; /* its offset is wrong, which no checksum covers */
-    err = segment_batch_whole(w, w->at, v, &whole);
+    err = segment_batch_check_crc(w, w->at, v, &whole);
     return !err && !whole ? E_CORRUPT_MESSAGE : err;
 }
 
-static void walk_on(struct segment_walk *w, const struct batch_view *v)
+static void walk_advance(struct segment_walk *w, const struct batch_view *v)
 {
     w->at += (int64_t)v->len;
     w->next = v->last_offset + 1;
@@ -117,17 +117,17 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
 {
     enum err err;
 
-    while ((err = head_look(w, v)) == E_CORRUPT_MESSAGE)
-        if ((err = segment_walk_pass(w)))
+    while ((err = head_verify(w, v)) == E_CORRUPT_MESSAGE)
+        if ((err = segment_walk_skip_damage(w)))
             return err;
     if (err)
         return err;
     v->p = NULL;
-    walk_on(w, v);
+    walk_advance(w, v);
     return E_OK;
 }
 
-enum err segment_walk_pass(struct segment_walk *w)
+enum err segment_walk_skip_damage(struct segment_walk *w)
 {
     const struct damage *d;
     enum err err = damage_find(w, &d);
@@ -145,7 +145,7 @@ void segment_walk_back(struct segment_walk *w, const struct batch_view *v)
     w->next = v->base_offset;
 }
 
-/* The checksum proves all but the offset, which is right if it follows the last batch. */
+/* The CRC covers everything but the offset, which is trusted if it continues the previous batch. */
 enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
 {
     struct slice in;
@@ -153,20 +153,20 @@ enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
     enum err err = damage_at(w->s, w->at) ? E_CORRUPT_MESSAGE : head_at(w, w->at, v);
 
     if (!err && v->base_offset != w->next)
-        err = head_look(w, v);
+        err = head_verify(w, v);
     if (!err && v->len > LARGE_BATCH)
-        err = segment_batch_whole(w, w->at, v, &whole);
+        err = segment_batch_check_crc(w, w->at, v, &whole);
     if (!err && whole)
         err = walk_fill(w, w->at, v->len, &in);
     if (err)
         return err;
     if (!whole || batch_view(in, v) || !batch_crc_ok(v))
         return E_CORRUPT_MESSAGE;
-    walk_on(w, v);
+    walk_advance(w, v);
     return E_OK;
 }
 
-/* ---- by the indexes ---- */
+/* ---- lookup through the indexes ---- */
 
 enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead)
 {
@@ -194,7 +194,7 @@ enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offs
 
     if (err != E_MALFORMED)
         return err;
-    err = segment_mend(s);
+    err = segment_rebuild_indexes(s);
     if (!err)
         err = segment_walk_row(w, s, offset, ahead);
     return err == E_MALFORMED ? segment_walk_open(w, s, ahead) : err;
@@ -220,16 +220,16 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
     return E_CORRUPT_MESSAGE;
 }
 
-/* ---- times ---- */
+/* ---- timestamps ---- */
 
-/* The last row with a timestamp <= the wanted one. E_MALFORMED: there is no such batch. */
+/* Finds the last time index row at or before `timestamp`. E_MALFORMED: no batch matches that row. */
 static enum err time_row_find(struct segment *s, int64_t timestamp, struct time_row *row)
 {
     struct batch_view head;
     int64_t at;
     enum err err = time_floor(s, timestamp, row);
 
-    if (err || row->timestamp == -1) /* there is none */
+    if (err || row->timestamp == -1) /* no such row */
         return err;
     err = segment_find(s, row->offset, &at, &head);
     if (!err && (head.base_offset > row->offset || head.max_timestamp != row->timestamp))
@@ -241,30 +241,30 @@ enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t ti
                            size_t ahead)
 {
     struct time_row row;
-    /* Rows of the same timestamp may come after batches that have it, so begin before them. */
+    /* A row with this exact timestamp may point past earlier batches that also have it, so start from an older row. */
     enum err err = time_row_find(s, timestamp - 1, &row);
 
     if (err == E_MALFORMED) {
-        err = segment_mend(s);
+        err = segment_rebuild_indexes(s);
         if (!err)
             err = time_floor(s, timestamp - 1, &row);
     }
     return err ? err : segment_walk_to(w, s, row.offset > offset ? row.offset : offset, ahead);
 }
 
-/* Takes a timestamp that no time row confirms only from a valid batch. With a wrong one the segment would be deleted
- * too early, or never. */
-static enum err time_take(struct segment_walk *w, struct batch_view *v, int64_t vouched)
+/* Updates the segment's largest timestamp. A timestamp that the time index doesn't confirm is only taken from a batch with a valid CRC,
+ * because a wrong one would make retention delete the segment too early, or never. */
+static enum err update_max_timestamp(struct segment_walk *w, struct batch_view *v, int64_t indexed_timestamp)
 {
     struct segment *s = w->s;
     enum err err = E_OK;
 
-    if (v->max_timestamp > vouched) {
+    if (v->max_timestamp > indexed_timestamp) {
         segment_walk_back(w, v);
         err = segment_walk_batch(w, v);
     }
     if (err == E_CORRUPT_MESSAGE)
-        return segment_walk_pass(w);
+        return segment_walk_skip_damage(w);
     s->max_timestamp = v->max_timestamp;
     s->max_timestamp_offset = v->last_offset;
     return err;
@@ -291,7 +291,7 @@ enum err segment_times_below(struct segment *s, int64_t at)
         agrees |=
             v.max_timestamp == last.timestamp && v.base_offset <= last.offset && v.last_offset >= last.offset;
         if (v.max_timestamp > s->max_timestamp)
-            err = time_take(&w, &v, last.timestamp);
+            err = update_max_timestamp(&w, &v, last.timestamp);
     }
     segment_walk_close(&w);
     if (err && err != E_EOF)
@@ -308,7 +308,7 @@ enum err segment_times(struct segment *s)
     if (s->max_timestamp == INT64_MIN)
         err = segment_times_below(s, s->size);
     if (err == E_MALFORMED)
-        err = segment_mend(s); /* fills it, too */
+        err = segment_rebuild_indexes(s); /* also sets max_timestamp */
     if (err || s->first_timestamp != INT64_MIN || s->size == 0)
         return err;
     err = segment_walk_open(&w, s, BATCH_HEAD);

@@ -20,7 +20,7 @@ static void put(uint8_t **to, uint64_t v, int size)
     *to += size;
 }
 
-/* Signed, as all fields but the checksum are. */
+/* Reads a signed big-endian integer of `size` bytes. */
 static int64_t take(const uint8_t **from, int size)
 {
     uint64_t v = (*from)[0] & 0x80 ? UINT64_MAX : 0;
@@ -99,7 +99,7 @@ enum err snapshot_decode(struct producers *p, struct slice s)
     return E_OK;
 }
 
-/* The caller frees it. */
+/* Returns the path of the snapshot at `offset`. The caller frees it. */
 static char *path_of(struct heap *h, const char *dir, int64_t offset)
 {
     char name[SNAPSHOT_NAME_DIGITS + sizeof(".snapshot") + 1];
@@ -148,7 +148,7 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir, boo
 {
     struct bytes out;
 
-    if (p->end <= p->snapshot && !(sync && p->snapshot_loose))
+    if (p->end <= p->snapshot && !(sync && p->snapshot_dirty))
         return E_OK;
     char *path = path_of(p->heap, dir, p->end);
     bytes_init(&out, p->heap);
@@ -158,7 +158,7 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir, boo
         err = dir_sync(io, dir);
     if (!err) {
         p->snapshot = p->end;
-        p->snapshot_loose = !sync;
+        p->snapshot_dirty = !sync;
     }
     bytes_drop(&out);
     heap_free(p->heap, path);
@@ -216,7 +216,7 @@ enum err snapshot_remove_strays(struct io *io, const char *dir, const int64_t *b
     return err;
 }
 
-/* Deletes files outside the log's range durably: after a cut, an old one would describe other records. */
+/* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that no longer exist. */
 static enum err remove_outside(struct io *io, const char *dir, const struct snapshot_list *l,
                                int64_t log_start, int64_t log_end)
 {
@@ -263,7 +263,7 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
         err = load_one(p, io, dir, at);
         if (!err) {
             p->end = p->snapshot = at;
-            p->snapshot_loose = true;
+            p->snapshot_dirty = true;
             (void)producers_expire(p, now_ms, expiration_ms);
             break;
         }

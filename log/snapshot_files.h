@@ -20,7 +20,7 @@
 #include "base/vector.h"
 #include "log/producers.h"
 
-/* A partition's snapshot files by offset, rising. */
+/* The offsets of a partition's snapshot files, in ascending order. */
 struct snapshot_list {
     struct heap *heap;
     VECTOR(int64_t);
@@ -33,17 +33,17 @@ void snapshot_encode(const struct producers *p, struct bytes *out);
 /* Adds the rows to `p`. E_MALFORMED, E_CORRUPT_MESSAGE: nothing is added. */
 enum err snapshot_decode(struct producers *p, struct slice s);
 
-/* Writes p->end's file unless the newest has that offset already, and is on disk if `sync`. Unsynced it may be torn by a power cut. */
+/* Writes the snapshot for offset p->end, unless it exists already (and is synced, if `sync` is set). Without `sync`, a power cut may tear
+ * the file. */
 enum err snapshot_write(struct producers *p, struct io *io, const char *dir, bool sync);
 
 /* Sets `p` from the newest valid snapshot in (log_start, log_end], without expired producers. Deletes files outside
  * that range, and damaged ones. The log must then be applied from p->end on: the snapshot's offset, or log_start.
- * Also for use after the log's end was cut. */
+ * Also used after a truncation. */
 enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, int64_t log_start,
                          int64_t log_end, int64_t now_ms, int64_t expiration_ms);
 
-enum err snapshot_remove(struct io *io, const char *dir, int64_t offset);        /* fine if there is none */
+enum err snapshot_remove(struct io *io, const char *dir, int64_t offset); /* a missing file is no error */
 enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset); /* exclusive */
-/* Removes those that don't begin a segment, but for the newest if it lies past all of them (a clean
- * shutdown's). */
+/* Removes the snapshots that match no segment's base offset. Keeps the newest if it is after all bases, as a clean shutdown leaves it. */
 enum err snapshot_remove_strays(struct io *io, const char *dir, const int64_t *bases, uint32_t n);

@@ -9,7 +9,7 @@
 
 enum { SYNC_FILES_MAX = 256, LARGE_BYTES = 8 * 1024 * 1024 };
 
-/* The files of a flush, and whose they are. */
+/* Files that are synced together, and the log that owns each. */
 struct sync_batch {
     enum log_sync_how how;
     int n;
@@ -22,19 +22,19 @@ static uint8_t sync_mask(enum log_sync_how how)
     return how == LOG_SYNC_ALL ? (1 << SEGMENT_FILES) - 1 : 1 << SEGMENT_LOG;
 }
 
-/* Indexes that aren't synced count too: a clean stop writes the last time row after the records were synced, and the
- * next start relies on it. */
+/* Unsynced indexes also require a sync: a clean shutdown writes the last time index row after the records were synced, and the next startup
+ * relies on that row. */
 static bool sync_needed(const struct log *log, enum log_sync_how how)
 {
     const struct segment *s = log_active(log);
 
     if (how == LOG_SYNC_ALL && s && s->unsynced)
         return true;
-    return log->synced < log->end || log->names_loose || log->id_loose || log->epochs_loose ||
+    return log->synced < log->end || log->names_dirty || log->id_dirty || log->epochs_dirty ||
            (how == LOG_SYNC_ALL && log->recovered < log->end);
 }
 
-static void sync_blame(struct log *log, enum err err)
+static void record_sync_error(struct log *log, enum err err)
 {
     if (!log->sync_err)
         log->sync_err = err;
@@ -48,13 +48,13 @@ static void sync_files(struct sync_batch *b)
 
     for (int i = 0; i < b->n; i++) {
         if (err)
-            sync_blame(b->owners[i], file_sync(&b->files[i], 1));
+            record_sync_error(b->owners[i], file_sync(&b->files[i], 1));
         file_unref(b->files[i]);
     }
     b->n = 0;
 }
 
-/* Takes over the file. */
+/* Adds a file to the batch, which takes over the reference. */
 static void sync_add(struct sync_batch *b, struct log *log, struct file *file)
 {
     b->files[b->n] = file;
@@ -80,7 +80,7 @@ static enum err segment_gather(struct segment *s, struct sync_batch *b)
     return err;
 }
 
-static enum err small_gather(struct log *log, const char *name, struct sync_batch *b)
+static enum err small_file_gather(struct log *log, const char *name, struct sync_batch *b)
 {
     struct heap *h = log->env->heap;
     char *dir = log_path(log), *path = path_join(h, dir, name);
@@ -103,11 +103,11 @@ static void log_gather(struct log *log, struct sync_batch *b)
         if (log->segments[i]->base <= log->recovered)
             break;
     }
-    if (!err && log->id_loose)
-        err = small_gather(log, METADATA_FILE, b);
-    if (!err && log->epochs_loose)
-        err = small_gather(log, EPOCHS_FILE, b);
-    sync_blame(log, err);
+    if (!err && log->id_dirty)
+        err = small_file_gather(log, METADATA_FILE, b);
+    if (!err && log->epochs_dirty)
+        err = small_file_gather(log, EPOCHS_FILE, b);
+    record_sync_error(log, err);
 }
 
 static enum err names_sync(struct log *log)
@@ -115,34 +115,34 @@ static enum err names_sync(struct log *log)
     char *path;
     enum err err = E_OK;
 
-    if (log->names_loose) {
+    if (log->names_dirty) {
         path = log_path(log);
         err = dir_sync(log->env->io, path);
         heap_free(log->env->heap, path);
-        log->names_loose = err;
+        log->names_dirty = err;
     }
-    if (!err && log->parent_loose) {
+    if (!err && log->parent_dirty) {
         err = dir_sync(log->env->io, log->dir->path);
-        log->parent_loose = err;
+        log->parent_dirty = err;
     }
     return err;
 }
 
-static void log_settle(struct log *log, enum log_sync_how how)
+static void mark_synced(struct log *log, enum log_sync_how how)
 {
     for (uint32_t i = log->segments_n; i-- > 0;) {
         log->segments[i]->unsynced &= (uint8_t)~sync_mask(how);
         if (log->segments[i]->base <= log->recovered)
             break;
     }
-    log->id_loose = log->epochs_loose = false;
+    log->id_dirty = log->epochs_dirty = false;
     log->synced = log->end;
-    log->settled = producers_stable(&log->producers, log->producers.replicated);
+    log->synced_stable = producers_stable(&log->producers, log->producers.replicated);
     if (how == LOG_SYNC_ALL)
         log->recovered = log->end;
 }
 
-/* After the log's files were synced, or failed to be. */
+/* Completes a log's sync after its files: reports their error, or syncs the directories and advances the synced offsets. */
 static enum err sync_end(struct log *log, enum log_sync_how how)
 {
     enum err err = log->sync_err;
@@ -152,7 +152,7 @@ static enum err sync_end(struct log *log, enum log_sync_how how)
     err = names_sync(log);
     if (err)
         return log_failed(log, err, "syncing names");
-    log_settle(log, how);
+    mark_synced(log, how);
     return E_OK;
 }
 

@@ -28,7 +28,7 @@ static bool sector_lost(struct slice bytes, int64_t at)
     return false;
 }
 
-/* The same for the header and for the records. One call writes both, but from two places in memory. */
+/* Applies sector_lost() to the header and the records separately, because they are written from two different buffers. */
 static bool part_lost(struct slice batch, int64_t at)
 {
     return sector_lost(slice_of(batch.p, BATCH_HEAD), at) ||
@@ -36,7 +36,7 @@ static bool part_lost(struct slice batch, int64_t at)
 }
 
 /* Returns true if a valid batch that could follow begins somewhere after the first byte. */
-static bool batch_behind(struct slice bytes, int64_t next)
+static bool valid_batch_follows(struct slice bytes, int64_t next)
 {
     for (size_t i = 1; i + BATCH_HEAD <= bytes.len; i++) {
         struct slice rest = slice_of(bytes.p + i, bytes.len - i);
@@ -61,13 +61,13 @@ static bool looks_torn(struct slice rest, int64_t at, int64_t next)
         return sector_lost(slice_of(rest.p, BATCH_HEAD), at);
     if (v.len <= rest.len)
         return part_lost(slice_of(rest.p, v.len), at);
-    return part_lost(rest, at) || !batch_behind(rest, next);
+    return part_lost(rest, at) || !valid_batch_follows(rest, next);
 }
 
 /* Reads the header, and more only if that is valid: a preallocated file has only zeros here. */
 enum err tail_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next, bool *torn)
 {
-    size_t len = size - at < TORN_LOOK_BYTES ? (size_t)(size - at) : TORN_LOOK_BYTES, got;
+    size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
     uint8_t *buf = heap_alloc(h, BATCH_HEAD);
     struct batch_view v;
     enum err err;

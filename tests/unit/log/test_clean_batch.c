@@ -10,7 +10,7 @@ struct fixture {
     struct producers producers;
     struct bytes in, out;
     struct clean_rules rules;
-    bool over; /* stands in for the result of clean_txns_visit() */
+    bool obsolete; /* stands in for the result of clean_txns_visit() */
 };
 
 static void fixture_open(struct fixture *b)
@@ -18,7 +18,7 @@ static void fixture_open(struct fixture *b)
     static const uint64_t key[2] = {1, 2};
 
     b->heap = heap_new(true);
-    b->over = false;
+    b->obsolete = false;
     b->codecs = codec_cache_new(b->heap);
     clean_map_open(&b->map, b->heap, 1000, 1 << 20, key);
     producers_init(&b->producers, b->heap, 1);
@@ -90,7 +90,7 @@ static void map_put(struct fixture *b, const char *key, int64_t offset)
 /* Compacts `in` into `out`. Returns false if the whole batch was removed. */
 static bool compact_batch(struct fixture *b, const struct batch_view *in, struct batch_view *out)
 {
-    struct clean_facts facts = {.over = b->over, .header_stays = clean_header_stays(&b->rules, in)};
+    struct clean_facts facts = {.obsolete = b->obsolete, .header_stays = clean_header_stays(&b->rules, in)};
     int32_t kept;
 
     b->out.len = 0;

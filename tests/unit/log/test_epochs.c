@@ -84,7 +84,7 @@ TEST(epochs, empty_history_returns_no_epoch)
     CHECK_EQ(epochs_end_of(&e, 0, 99).epoch, -1);
     CHECK_EQ(epochs_at(&e, 0), -1);
     CHECK_EQ(epochs_latest(&e), -1);
-    CHECK(!epochs_cut_end(&e, 0) && !epochs_cut_start(&e, 10));
+    CHECK(!epochs_truncate_end(&e, 0) && !epochs_truncate_start(&e, 10));
     CHECK_EQ(heap_used(e.heap), 0);
     close_and_check_leaks(&e);
 }
@@ -107,10 +107,10 @@ TEST(epochs, truncating_the_end_removes_later_epochs)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
-    CHECK(!epochs_cut_end(&e, 41));
-    CHECK(epochs_cut_end(&e, 40));
+    CHECK(!epochs_truncate_end(&e, 41));
+    CHECK(epochs_truncate_end(&e, 40));
     check_rows(&e, ROWS({2, 7}, {4, 15}));
-    CHECK(epochs_cut_end(&e, 0));
+    CHECK(epochs_truncate_end(&e, 0));
     CHECK_EQ(e.n, 0);
     close_and_check_leaks(&e);
 }
@@ -120,13 +120,13 @@ TEST(epochs, advancing_the_start_removes_older_epochs)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
-    CHECK(!epochs_cut_start(&e, 6));
-    CHECK(!epochs_cut_start(&e, 7));
-    CHECK(epochs_cut_start(&e, 10));
+    CHECK(!epochs_truncate_start(&e, 6));
+    CHECK(!epochs_truncate_start(&e, 7));
+    CHECK(epochs_truncate_start(&e, 10));
     check_rows(&e, ROWS({2, 10}, {4, 15}, {7, 40}));
-    CHECK(epochs_cut_start(&e, 15));
+    CHECK(epochs_truncate_start(&e, 15));
     check_rows(&e, ROWS({4, 15}, {7, 40}));
-    CHECK(epochs_cut_start(&e, 100));
+    CHECK(epochs_truncate_start(&e, 100));
     check_rows(&e, ROWS({7, 100}));
     close_and_check_leaks(&e);
 }

@@ -64,7 +64,7 @@ static void use_many_producer_ids(struct loop *loop, void *arg)
     w->env->config.producers_bytes_max = 300 * sizeof(struct producer);
     for (int id = 0; id < 2000; id++) {
         append(w, id, 2000 - id);
-        CHECK(w->log->producers.room < 330);
+        CHECK(w->log->producers.capacity < 330);
         CHECK(producers_get(&w->log->producers, id > 20 ? id - 20 : 0));
     }
     CHECK_OK(world_stop(w));
@@ -87,7 +87,7 @@ TEST(log_limits, a_partition_has_limited_producers)
         producers_apply(
             &p, &(struct producer_batch){
                     .producer_id = id, .base_offset = id, .last_offset = id, .transactional = id == 0});
-    CHECK(p.room <= PRODUCERS_MAX * 3 / 2);
+    CHECK(p.capacity <= PRODUCERS_MAX * 3 / 2);
     CHECK(producers_get(&p, 0) && !producers_get(&p, 1) && producers_get(&p, 2 * PRODUCERS_MAX - 1));
     heap_drop(h);
 }

@@ -1,10 +1,9 @@
-/* Removes records: at the end of a log (truncation), at its start (DeleteRecords, retention), or all of it.
- *
- * Segments are renamed before they are deleted, in an order in which a crash leaves no gap. When the end is
- * cut, the newest segment is renamed first. When the start is cut, the oldest is. But a power cut may undo an
- * earlier rename and keep a later one, which leaves a gap. The next start of the broker drops everything after
- * a gap. That is right if the end was cut. If the start was cut, it would lose records that are still needed.
- * Therefore each rename at the start is synced before the next. */
+/* Removes records: at the end of a log (truncation), at its start (DeleteRecords, retention), or all of them.
+ * 
+ * Segments are renamed before they are deleted, in an order in which a crash leaves no gap: newest first for a truncation, oldest first for
+ * retention. But a power cut may undo an earlier rename and keep a later one, which leaves a gap. Recovery drops everything after a gap.
+ * That is correct after a truncation, but after retention it would lose records that are still needed. Therefore retention syncs each
+ * rename before the next. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
@@ -67,24 +66,24 @@ static enum err segments_drop(struct log *log, uint32_t first, uint32_t n, bool 
     return err;
 }
 
-/* After the end was cut: corrects the synced offsets, the epochs and the producers. */
-static enum err end_settle(struct log *log)
+/* After a truncation, adjusts the synced offsets, the leader epochs and the producer state to the new end. */
+static enum err state_truncate(struct log *log)
 {
     enum err err, saved = E_OK;
 
     log->synced = log->synced < log->end ? log->synced : log->end;
     log->recovered = log->recovered < log->end ? log->recovered : log->end;
-    if (epochs_cut_end(&log->epochs, log->end))
-        saved = log_epochs_keep(log);
-    /* This is also done if a full disk kept the epochs from being saved: the log goes on. */
+    if (epochs_truncate_end(&log->epochs, log->end))
+        saved = log_epochs_save(log);
+    /* Rebuild the producers even if a full disk prevented saving the epochs, because the log stays in use. */
     err = log_producers_rebuild(log, log->end);
     return saved ? saved : err;
 }
 
-/* Cut files are synced now: after a power cut the old bytes must not come back after new ones. */
-static enum err cut_sync(struct log *log)
+/* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended ones. */
+static enum err truncation_sync(struct log *log)
 {
-    log->names_loose = true;
+    log->names_dirty = true;
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
 
@@ -99,26 +98,26 @@ enum err log_truncate(struct log *log, int64_t offset)
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
-    log->cuts++;
+    log->truncations++;
     s = log_segment_at(log, offset);
     keep = log_segment_number(log, s) + 1;
     err = segments_drop(log, keep, log->segments_n - keep, true, log->env->now_ms);
     if (!err)
-        err = segment_cut(s, offset);
+        err = segment_truncate(s, offset);
     if (err)
         return log_failed(log, err, "truncating");
     if (s->size == 0) /* also if a broken disk has shortened the file */
         s->last_end = s->base;
     log->end = s->last_end >= log->start && s->last_end <= offset ? s->last_end : offset;
-    err = segment_times(s); /* may find damage, which reaches to the log's end */
+    err = segment_times(s); /* may find a damaged part that extends to the log's end */
     if (!err)
-        err = end_settle(log);
+        err = state_truncate(log);
     if (err)
         return log_failed(log, err, "truncating");
     s->unsynced |= 1 << SEGMENT_LOG;
     log->env->counters.truncations++;
     TRACE(log->env->io, log_truncated, log->name, (long long)log->end);
-    err = cut_sync(log);
+    err = truncation_sync(log);
     log_check(log);
     return err;
 }
@@ -127,7 +126,7 @@ void log_cut_unsynced(struct log *log)
 {
     log->dir->offline = false;
     for (uint32_t i = 0; i < log->segments_n; i++)
-        segment_files_close(log->segments[i]); /* a descriptor that had the failure can't write any more */
+        segment_files_close(log->segments[i]); /* a descriptor whose sync has failed can't be written to */
     if (log_unsynced(log))
         (void)!log_truncate(log, log->synced);
     log->dir->offline = true;
@@ -142,21 +141,21 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
-    log->cuts++;
+    log->truncations++;
     err = segments_drop(log, 0, log->segments_n, true, now_ms);
     if (err)
-        return log_failed(log, err, "starting a log anew");
+        return log_failed(log, err, "resetting a log");
     log->start = log->end = log->synced = log->recovered = offset;
-    if (epochs_cut_end(&log->epochs, 0) && log->made)
-        err = log_epochs_keep(log);
-    if (!err && log->made)
+    if (epochs_truncate_end(&log->epochs, 0) && log->dir_exists)
+        err = log_epochs_save(log);
+    if (!err && log->dir_exists)
         err = log_producers_rebuild(log, offset);
     producers_clear(&log->producers, offset);
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
-        return log_failed(log, err, "starting a log anew");
-    err = cut_sync(log);
+        return log_failed(log, err, "resetting a log");
+    err = truncation_sync(log);
     log_check(log);
     return err;
 }
@@ -183,7 +182,7 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
     if (err)
         return err;
     log->end = offset;
-    producers_reach(&log->producers, offset);
+    producers_advance(&log->producers, offset);
     log_check(log);
     return E_OK;
 }
@@ -197,8 +196,8 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
     if (offset <= log->start)
         return E_OK;
     log->start = offset;
-    if (epochs_cut_start(&log->epochs, offset)) {
-        enum err err = log_epochs_keep(log);
+    if (epochs_truncate_start(&log->epochs, offset)) {
+        enum err err = log_epochs_save(log);
 
         if (err)
             return log_failed(log, err, "moving the log's start");
@@ -209,7 +208,7 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
 
 /* ---- retention ---- */
 
-/* The largest timestamp in a segment; in the next one if the disk left nothing readable there. */
+/* Returns the largest timestamp of segment i, or of the next segment if this one is completely unreadable. */
 static enum err time_of(struct log *log, uint32_t i, int64_t *ms)
 {
     const struct segment *s;
@@ -249,7 +248,7 @@ static enum err expired(struct log *log, uint32_t i, int64_t now_ms, int64_t *si
 }
 
 /* Deletes the snapshots before the first segment. Finding all of them needs a listing, so only the last step does that. */
-static enum err snapshots_retire(struct log *log, const int64_t *bases, bool last_step)
+static enum err snapshots_delete(struct log *log, const int64_t *bases, bool last_step)
 {
     char *path = log_path(log);
     enum err err = last_step ? snapshot_remove_before(log->env->io, path, log->segments[0]->base) : E_OK;
@@ -263,7 +262,7 @@ static enum err snapshots_retire(struct log *log, const int64_t *bases, bool las
 enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed)
 {
     int64_t size = log_size(log), bases[RETAIN_STEP];
-    uint32_t n = 0, most = log->env->config.in_steps ? RETAIN_STEP : UINT32_MAX;
+    uint32_t n = 0, max_n = log->env->config.in_steps ? RETAIN_STEP : UINT32_MAX;
     const char *why;
     enum err err = E_OK;
 
@@ -271,7 +270,7 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
     log->env->now_ms = now_ms;
-    while (n < log->segments_n && n < most && log_segment_end(log, n) <= up_to) {
+    while (n < log->segments_n && n < max_n && log_segment_end(log, n) <= up_to) {
         err = expired(log, n, now_ms, &size, &why);
         if (err)
             return log_failed(log, err, "retention");
@@ -283,16 +282,17 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
     }
     if (n == 0)
         return E_OK;
-    if (n == log->segments_n) /* the active one too: a new empty segment keeps the log's end */
+    if (n == log->segments_n) /* all segments have expired: a new empty one preserves the end offset */
         err = log_roll(log, log->end, now_ms);
     if (!err && log->segments[n]->base > log->start)
         err = log_start_set(log, log->segments[n]->base, log->end);
     if (!err && n == log->segments_n - 1)
-        err = log_sync(&log, 1, LOG_SYNC_ALL); /* the new segment must be on disk before the old ones go */
+        err = log_sync(&log, 1,
+                       LOG_SYNC_ALL); /* the new segment must be on disk before the old ones are deleted */
     if (!err)
         err = segments_drop(log, 0, n, false, now_ms);
     if (!err)
-        err = snapshots_retire(log, bases, n < most);
+        err = snapshots_delete(log, bases, n < max_n);
     if (err)
         return log_failed(log, err, "retention");
     *removed = (int)n;
@@ -300,7 +300,7 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
     return E_OK;
 }
 
-/* ---- the whole ---- */
+/* ---- deleting and renaming a log ---- */
 
 static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
 {
@@ -308,7 +308,7 @@ static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
     char *name, *from, *to;
     enum err err = E_OK;
 
-    if (!log->made || log->dir->offline) {
+    if (!log->dir_exists || log->dir->offline) {
         err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
         log_abandon(log);
         return err;
@@ -366,12 +366,12 @@ enum err log_rename(struct log *log, const char *name)
 
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
-    if (!err && log->made)
+    if (!err && log->dir_exists)
         err = path_move(env->io, from, to);
     if (!err) {
         heap_free(env->heap, log->name);
         log->name = heap_str(env->heap, SLICE(name));
-        if (log->made)
+        if (log->dir_exists)
             err = dir_sync(env->io, log->dir->path);
     }
     heap_free(env->heap, from);

@@ -101,8 +101,8 @@ static int64_t settled_end(struct log *log, int64_t stable_end)
     return stable_end < settled ? stable_end : settled;
 }
 
-enum err clean_look(struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
-                    struct clean_range *out)
+enum err clean_find_range(struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
+                          struct clean_range *out)
 {
     struct clean_view view;
     const struct log_config *c = log->config;

@@ -27,8 +27,8 @@ struct clean_progress {
 
 /* Finds what a compaction of this log would do now. checkpoint: its row of cleaner-offset-checkpoint, -1 if there is
  * none. stable_end: the high watermark, or the first offset of an open transaction. May load timestamps of segments. */
-enum err clean_look(struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
-                    struct clean_range *out);
+enum err clean_find_range(struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
+                          struct clean_range *out);
 
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms);
 /* Sets the maximum load factor of the offset map (capped at 0.9) and the bytes that one step reads. */

@@ -125,14 +125,14 @@ static void boot_text(struct io *io, char out[33])
         snprintf(out + (size_t)2 * i, 3, "%02x", id[i]);
 }
 
-enum err log_dir_past_read(struct io *io, const char *dir, struct log_dir_past *out)
+enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out)
 {
     struct bytes text;
     char boot[33];
     const char *epoch, *id;
     enum err err = small_read(io, dir, CLEAN_FILE, &text);
 
-    *out = (struct log_dir_past){.clean = !err, .broker_epoch = -1};
+    *out = (struct log_dir_last_run){.clean = !err, .broker_epoch = -1};
     if (!err) {
         epoch = strstr((char *)text.p, "\"brokerEpoch\":");
         if (epoch)
@@ -153,7 +153,7 @@ enum err log_dir_past_read(struct io *io, const char *dir, struct log_dir_past *
     return err == E_NOENT ? E_OK : err;
 }
 
-enum err log_dir_running(struct io *io, const char *dir, const struct log_dir_past *past)
+enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past)
 {
     char *path = path_join(io_heap(io), dir, CLEAN_FILE);
     char boot[33];
@@ -171,7 +171,7 @@ enum err log_dir_running(struct io *io, const char *dir, const struct log_dir_pa
     return dir_sync(io, dir); /* even if the marker was missing: its removal may not be durable yet */
 }
 
-enum err log_dir_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation)
+enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation)
 {
     char text[128], id[UUID_TEXT_LEN + 1];
 

@@ -51,18 +51,18 @@ enum err log_dir_make(struct io *io, const char *dir);
 enum err log_dir_lock(struct io *io, const char *dir, struct file **out); /* E_BUSY: another process has it */
 
 /* How the last process left this directory. Read once at the start, before anything is written. */
-struct log_dir_past {
+struct log_dir_last_run {
     bool clean;     /* it shut down cleanly, so no recovery is needed */
     bool same_boot; /* the page cache outlived the process */
     /* The next two are set after a clean shutdown. That process may have registered without learning its broker epoch. */
     int64_t broker_epoch;    /* its last known epoch; -1: none */
     struct uuid incarnation; /* zero: not written */
 };
-enum err log_dir_past_read(struct io *io, const char *dir, struct log_dir_past *out);
+enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
-enum err log_dir_running(struct io *io, const char *dir, const struct log_dir_past *past);
+enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
-enum err log_dir_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);
+enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);
 
 enum log_dir_kind { LOG_DIR_LIVE, LOG_DIR_DELETE, LOG_DIR_STRAY, LOG_DIR_FUTURE };
 /* `topic` points into `name`. */

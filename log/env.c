@@ -194,7 +194,7 @@ static void removal_run(struct log_env *env, struct log_removal *r)
     removal_free(env, r);
 }
 
-int64_t log_env_due(struct log_env *env, int64_t now_ms)
+int64_t log_env_run_due(struct log_env *env, int64_t now_ms)
 {
     /* The step size grows with the backlog, so that deletion keeps up with any load. */
     int64_t left = REMOVE_STEP + env->removals_n / REMOVALS_MAX * REMOVE_STEP, next;

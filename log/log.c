@@ -295,7 +295,7 @@ enum err log_close(struct log *log)
     return err;
 }
 
-enum err log_rest(struct log *log)
+enum err log_release_files(struct log *log)
 {
     for (uint32_t i = 0; i < log->segments_n; i++)
         if (!(log->config->durable && log->segments[i]->unsynced))
@@ -393,7 +393,7 @@ void log_checkpointed(struct log *log, int64_t recovery_point)
         (void)log_failed(log, err, "removing the limit of the recovery point");
 }
 
-uint32_t log_cuts(const struct log *log)
+uint32_t log_truncations(const struct log *log)
 {
     return log->truncations;
 }

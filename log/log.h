@@ -1,6 +1,6 @@
 /* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files).
  * Loop:   a DISK loop: a log belongs to the loop of its log_env; every call may wait for the disk and is done
- *         when it returns. Nothing here keeps a timer: the owner calls log_env_due().
+ *         when it returns. Nothing here keeps a timer: the owner calls log_env_run_due().
  * Memory: an idle log uses a few hundred bytes and no descriptor. log_append() borrows its bytes for the
  *         call; log_read() returns a reference to a file and copies nothing.
  * Order:  offsets rise; an append is all or nothing to readers in this process.
@@ -29,7 +29,7 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    bool in_steps;     /* log_retain() and log_env_due() do only a short step's work in one call */
+    bool in_steps;     /* log_retain() and log_env_run_due() do only a short step's work in one call */
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
@@ -50,7 +50,7 @@ void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const 
 const struct log_counters *log_env_counters(const struct log_env *env);
 /* Closes idle files and deletes the files whose delay has expired. Returns the wall time at which to call it again: now or earlier if work
  * is left, INT64_MAX if nothing is pending. */
-int64_t log_env_due(struct log_env *env, int64_t now_ms);
+int64_t log_env_run_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);
 
 /* ---- topic settings, with Kafka's names and defaults; many logs may borrow the same struct ---- */
@@ -93,7 +93,7 @@ struct log_start {
      * must reach the offset `synced`. */
     bool promised;
     int64_t synced;
-    struct log_dir_past past;
+    struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it doesn't exist, it is empty, and its first append creates the directory.
  * After a clean shutdown nothing is scanned. After a process crash the scan starts at the last index row or the recovery point,
@@ -112,7 +112,7 @@ enum err log_close(struct log *log);
 void log_abandon(struct log *log); /* frees the log without syncing */
 /* Call it after a failed sync. Truncates the records appended since the last successful sync, because the next process would read them from
  * the page cache without knowing that they aren't on disk. */
-void log_cut_unsynced(struct log *log);
+void log_truncate_unsynced(struct log *log);
 /* Renames the directory at once, durably; its files are deleted after file.delete.delay.ms. Frees the log. */
 enum err log_delete(struct log *log, int64_t now_ms);
 /* Like log_delete(), but many deletions share one sync, in log_deletions_sync(). Call that before the loop does other work, and before
@@ -123,7 +123,7 @@ void log_deletions_sync(struct log_env *env);
 enum err log_rename(struct log *log, const char *name);
 void log_configure(struct log *log, const struct log_config *config); /* switches to new settings */
 /* Closes files and frees buffers of a log that nobody uses. */
-enum err log_rest(struct log *log);
+enum err log_release_files(struct log *log);
 
 /* ---- accessors ---- */
 int64_t log_start(const struct log *log);
@@ -133,8 +133,9 @@ int64_t log_synced(const struct log *log); /* records before it are on disk */
 int64_t log_recovery_point(const struct log *log);
 /* Notifies the log that the checkpoint file now has this recovery point, or a smaller one. */
 void log_checkpointed(struct log *log, int64_t recovery_point);
-uint32_t log_cuts(const struct log *log); /* how often it was truncated or restarted at another offset */
-int64_t log_size(const struct log *log);  /* bytes of its .log files */
+uint32_t log_truncations(
+    const struct log *log);              /* how often it was truncated or restarted at another offset */
+int64_t log_size(const struct log *log); /* bytes of its .log files */
 /* The last stable offset, for the high watermark `hw`: the first offset of the oldest transaction that is open, or whose marker isn't
  * replicated. `hw` if there is none. */
 int64_t log_last_stable(struct log *log, int64_t hw);

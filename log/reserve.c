@@ -53,7 +53,7 @@ static enum err release_reserve(struct io *io, const char *dir, const char *path
     return err;
 }
 
-enum err log_reserve_look(struct io *io, const char *dir, bool *on_reserve)
+enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve)
 {
     int64_t bytes_free, bytes;
     bool whole;

@@ -19,4 +19,4 @@ enum { LOG_RESERVE_BYTES = 1 << 20 };
 /* Checks the free space, and deletes or writes the reserve accordingly. Call it at a start, when a write finds no space, and from time to
  * time while *on_reserve is true. A written file is synced. Fails only if the disk fails; if the free space is unknown, it counts as
  * enough. */
-enum err log_reserve_look(struct io *io, const char *dir, bool *on_reserve);
+enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve);

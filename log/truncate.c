@@ -122,7 +122,7 @@ enum err log_truncate(struct log *log, int64_t offset)
     return err;
 }
 
-void log_cut_unsynced(struct log *log)
+void log_truncate_unsynced(struct log *log)
 {
     log->dir->offline = false;
     for (uint32_t i = 0; i < log->segments_n; i++)

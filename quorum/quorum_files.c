@@ -395,14 +395,14 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes)
 void quorum_files_check_reserve(struct quorum_files *d)
 {
     if (!d->err)
-        (void)quorum_files_failed(d, log_reserve_look(d->io, d->settings->dir, &d->on_reserve),
+        (void)quorum_files_failed(d, log_reserve_update(d->io, d->settings->dir, &d->on_reserve),
                                   "looking at the reserve");
 }
 
 enum err quorum_files_sync(struct quorum_files *d)
 {
     if (!d->err && quorum_files_failed(d, log_sync(&d->log, 1, LOG_SYNC_DATA), "syncing the metadata log"))
-        log_cut_unsynced(d->log);
+        log_truncate_unsynced(d->log);
     return d->err ? d->err : end_set(d, log_end(d->log));
 }
 
@@ -443,7 +443,7 @@ static enum err snapshot_written(struct quorum_files *d)
     err = metadata_snapshot_keep(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
     if (!err && oldest > 0)
         err = log_retain(d->log, now_ms, oldest, &removed);
-    (void)log_env_due(d->env, now_ms);
+    (void)log_env_run_due(d->env, now_ms);
     return err;
 }
 

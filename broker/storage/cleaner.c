@@ -100,7 +100,7 @@ static bool is_due(struct cleaner *c, const struct open_log *o, struct clean_ran
     if (!row || row->broken || log_directory(o->log)->offline)
         return false;
     stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
-    return !clean_look(o->log, row->offset, stable, io_wall_ms(c->store->io), range) && range->due;
+    return !clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range) && range->due;
 }
 
 /* The dirtiest of those that are due; NULL: none is. */

@@ -15,7 +15,7 @@ struct directory_move {
     struct open_log *source;
     struct log *log;
     int dir;
-    uint32_t cuts;     /* log_cuts() of the replica when the copy was last compared with it */
+    uint32_t cuts;     /* log_truncations() of the replica when the copy was last compared with it */
     int64_t unsynced;  /* bytes */
     char *placeholder; /* its path; NULL: there is none yet */
 };
@@ -103,7 +103,7 @@ static enum err copy_compare(struct store *st, struct directory_move *m)
 {
     const struct log *log = m->source->log;
 
-    m->cuts = log_cuts(log);
+    m->cuts = log_truncations(log);
     while (log_end(m->log) > log_start(m->log)) {
         int32_t epoch = epochs_latest(log_epochs(m->log));
         struct epoch_end there = log_epoch_end(log, epoch), here = log_epoch_end(m->log, there.epoch);
@@ -236,7 +236,7 @@ static enum err move_step(struct store *st, struct directory_move *m)
 
     if (log_directory(log)->offline || log_directory(m->log)->offline)
         return E_KAFKA_STORAGE_ERROR;
-    if (m->cuts != log_cuts(log))
+    if (m->cuts != log_truncations(log))
         err = copy_compare(st, m);
     if (!err && log_end(m->log) < log_start(log))
         err = restart(st, m);
@@ -288,7 +288,7 @@ static enum err move_open(struct store *st, struct open_log *o, int dir, const c
     if (err)
         return err;
     m = heap_alloc(st->heap, sizeof(*m));
-    *m = (struct directory_move){.source = o, .log = log, .dir = dir, .cuts = log_cuts(o->log) - 1};
+    *m = (struct directory_move){.source = o, .log = log, .dir = dir, .cuts = log_truncations(o->log) - 1};
     o->move = m;
     list_add(&st->moves->all, &m->link);
     step_soon(st->moves);

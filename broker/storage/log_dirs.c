@@ -28,7 +28,7 @@ static enum err dir_read(struct log_dirs *all, struct locked_dir *d)
         return refuse(all, err, d->path, "not formatted (no meta.properties); `weir format` does that");
     if (err == E_MALFORMED)
         return refuse(all, err, d->path, "meta.properties is damaged: a line is missing or wrong");
-    return err ? err : log_dir_past_read(all->io, d->path, &d->past);
+    return err ? err : log_dir_last_run_read(all->io, d->path, &d->past);
 }
 
 static enum err dir_agrees(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
@@ -103,7 +103,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
 static void reserve_look(struct log_dirs *all, const char *path)
 {
     bool tight;
-    enum err err = log_reserve_look(all->io, path, &tight);
+    enum err err = log_reserve_update(all->io, path, &tight);
 
     if (err)
         TRACE(all->io, log_reserve_failed, path, err_text(err));
@@ -129,7 +129,7 @@ static enum err running(struct log_dirs *all, bool power_cut)
         enum err err;
         if (all->dirs[i].offline || after_power_cut(&all->dirs[i]) != power_cut)
             continue;
-        err = log_dir_running(all->io, all->dirs[i].path, &all->dirs[i].past);
+        err = log_dir_mark_running(all->io, all->dirs[i].path, &all->dirs[i].past);
         if (err)
             return refuse(all, err, all->dirs[i].path, err_text(err));
     }
@@ -144,7 +144,7 @@ enum err log_dirs_mark_running(struct log_dirs *all)
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered)
 {
     for (int i = 0; registered && i < all->n; i++) {
-        const struct log_dir_past *past = &all->dirs[i].past;
+        const struct log_dir_last_run *past = &all->dirs[i].past;
         bool last = past->broker_epoch == registered->reg.epoch ||
                     uuid_eq(past->incarnation, registered->reg.incarnation);
         if (all->dirs[i].offline || (past->clean ? !last : !past->same_boot))

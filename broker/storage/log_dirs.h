@@ -9,7 +9,7 @@
 struct locked_dir {
     const char *path;
     struct log_meta meta;
-    struct log_dir_past past;
+    struct log_dir_last_run past;
     struct file *lock;
     bool offline; /* it could not be read: the node goes on without it */
 };

@@ -133,8 +133,9 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
             continue;
         err = checkpointer_write_last(s->checkpointer, i);
         if (!err && is_clean(s, i))
-            err = log_dir_clean(s->node->io, dir->path, broker_epoch > 0 ? broker_epoch : s->previous_epoch,
-                                s->node->incarnation);
+            err =
+                log_dir_mark_clean(s->node->io, dir->path,
+                                   broker_epoch > 0 ? broker_epoch : s->previous_epoch, s->node->incarnation);
         if (err)
             TRACE(s->node->io, checkpoint_failed, dir->path, err_text(err));
     }

@@ -193,7 +193,7 @@ static void retain_one(struct maintenance *m, const struct stored_partition *s)
     if (!err) {
         log_producers_expire(o->log, io_wall_ms(m->store->io));
         if (!o->maintenance.appended)
-            err = log_rest(o->log);
+            err = log_release_files(o->log);
     }
     o->maintenance.appended = false;
     if (err)
@@ -219,7 +219,7 @@ static void scan_one(struct maintenance *m, const struct stored_partition *s)
         m->unscanned_here--;
         atomic_fetch_sub(m->unscanned, 1);
     }
-    if (o && log_rest(o->log) != E_OK)
+    if (o && log_release_files(o->log) != E_OK)
         log_failure(m, s, "its files could not be closed");
 }
 
@@ -254,7 +254,7 @@ static void timer_fired(struct timer *t)
     if (!list_empty(&m->to_retain))
         retain_more(m, list_first(&m->to_retain, struct open_log, maintenance.to_retain));
     if (m->files_due <= now) {
-        int64_t wall = io_wall_ms(m->store->io), next = log_env_due(m->store->env, wall);
+        int64_t wall = io_wall_ms(m->store->io), next = log_env_run_due(m->store->env, wall);
 
         m->files_due = next == INT64_MAX ? INT64_MAX : ms_from_now(m, next > wall ? next - wall : 0);
     }

@@ -14,7 +14,7 @@
 struct store_dir {
     struct store *store;
     struct log_dir *log_dir;
-    struct log_dir_past past;
+    struct log_dir_last_run past;
     struct uuid id; /* zero: the directory couldn't be read at the start */
     uint32_t n_partitions;
     bool close_failed;

@@ -111,7 +111,7 @@ static void small_files(struct io *io, struct log_start *from)
 
     (void)(quorum_state_read(io, DIR, &state) == E_OK);
     (void)(log_meta_read(io, DIR, &meta) == E_OK);
-    (void)(log_dir_past_read(io, DIR, &from->past) == E_OK);
+    (void)(log_dir_last_run_read(io, DIR, &from->past) == E_OK);
     checkpoint_init(&c, io_heap(io), 1);
     (void)(checkpoint_load(&c, io, DIR, CHECKPOINT_RECOVERY) == E_OK);
     from->recovery_point = checkpoint_get(&c, SLICE("t"), 0);
@@ -127,7 +127,7 @@ static void make_small_files(struct io *io)
     struct checkpoint c;
 
     ASSERT(quorum_state_write(io, DIR, &state) == E_OK && log_meta_write(io, DIR, &meta) == E_OK);
-    ASSERT(log_dir_clean(io, DIR, 3, (struct uuid){{0}}) == E_OK);
+    ASSERT(log_dir_mark_clean(io, DIR, 3, (struct uuid){{0}}) == E_OK);
     checkpoint_init(&c, io_heap(io), 1);
     checkpoint_set(&c, SLICE("t"), 0, BATCHES * 3);
     ASSERT(checkpoint_save(&c, io, DIR, CHECKPOINT_RECOVERY) == E_OK);
@@ -159,7 +159,7 @@ static void run(struct loop *loop, void *arg)
         ASSERT(dir_make(f->io, DIR) == E_OK);
     else
         small_files(f->io, &from);
-    from.past = (struct log_dir_past){
+    from.past = (struct log_dir_last_run){
         .clean = f->flags & CLEAN, .same_boot = f->flags & SAME_BOOT, .broker_epoch = -1};
     if (f->flags & NO_POINT)
         from.recovery_point = 0;
@@ -172,7 +172,7 @@ static void run(struct loop *loop, void *arg)
     }
     if (f->making)
         make_small_files(f->io);
-    (void)log_env_due(env, INT64_MAX / 2);
+    (void)log_env_run_due(env, INT64_MAX / 2);
     log_env_drop(env);
     codec_cache_drop(codecs);
 }

@@ -63,7 +63,7 @@ void clean_world_maintenance(struct clean_world *w)
         break;
     default:
         w->now_ms += (int64_t)test_random_below(&w->random, 6000);
-        (void)log_env_due(w->env, w->now_ms);
+        (void)log_env_run_due(w->env, w->now_ms);
     }
 }
 
@@ -144,7 +144,7 @@ enum err clean_world_fill(struct clean_world *w, int batches, int keys)
 enum err clean_world_clean(struct clean_world *w, uint64_t map_bytes)
 {
     struct clean_range range;
-    enum err err = clean_look(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range);
+    enum err err = clean_find_range(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range);
 
     if (err || !range.due)
         return err;

@@ -43,7 +43,7 @@ enum err world_start(struct log_world *w, struct io *io)
     if (!err)
         err = dir_sync(io, ".");
     if (!err)
-        err = log_dir_past_read(io, WORLD_DIR, &from.past);
+        err = log_dir_last_run_read(io, WORLD_DIR, &from.past);
     checkpoint_init(&points, io_heap(io), 1);
     if (!err)
         err = checkpoint_load(&points, io, WORLD_DIR, CHECKPOINT_RECOVERY);
@@ -52,7 +52,7 @@ enum err world_start(struct log_world *w, struct io *io)
     if (from.recovery_point < 0)
         from.recovery_point = 0;
     if (!err)
-        err = log_dir_running(io, WORLD_DIR, &from.past);
+        err = log_dir_mark_running(io, WORLD_DIR, &from.past);
     if (!err)
         err = log_open(w->env, w->dir, WORLD_LOG, &id, &w->config, &from, &w->log);
     return err;
@@ -92,7 +92,7 @@ enum err world_stop(struct log_world *w)
     if (!err)
         err = closed;
     if (!err)
-        err = log_dir_clean(w->io, WORLD_DIR, 7, (struct uuid){{0}});
+        err = log_dir_mark_clean(w->io, WORLD_DIR, 7, (struct uuid){{0}});
     world_drop(w);
     return err;
 }

@@ -98,7 +98,7 @@ TEST(aborted, wrong_or_missing_index_is_rebuilt)
 static void damaged_later(struct run *r)
 {
     start_and_fill(r, 150);
-    CHECK_OK(log_rest(r->w.log));
+    CHECK_OK(log_release_files(r->w.log));
     CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", 0, 1));
     world_verify(&r->w);
     CHECK_OK(world_stop(&r->w));

@@ -52,7 +52,7 @@ static void expire_tombstones(struct loop *loop, void *arg)
     for (int i = 0; i < 3; i++) {
         struct clean_range range;
         w->now_ms += i == 2 ? 100000 : 0;
-        CHECK_OK(clean_look(w->log, -1, log_end(w->log), w->now_ms, &range));
+        CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
         struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
         enum err err;
         while ((err = clean_step(c, w->now_ms)) == E_BUSY)
@@ -146,7 +146,7 @@ static void read_during_compaction(struct loop *loop, void *arg)
     CHECK(range.len > 0 && range.len <= sizeof(before));
     CHECK_OK(file_read(range.file, range.at, before, range.len, &got));
     CHECK_OK(clean_world_clean(w, MAP_BYTES));
-    (void)log_env_due(w->env, w->now_ms + 100000); /* deletes the old files */
+    (void)log_env_run_due(w->env, w->now_ms + 100000); /* deletes the old files */
     CHECK_OK(file_read(range.file, range.at, after, range.len, &got));
     CHECK(got == range.len && memcmp(before, after, got) == 0);
     log_range_drop(&range);
@@ -170,7 +170,7 @@ static void retention_during_compaction(struct loop *loop, void *arg)
     (void)loop;
     CHECK_OK(clean_world_open(w, w->io));
     CHECK_OK(clean_world_fill(w, 100, 2));
-    CHECK_OK(clean_look(w->log, -1, log_end(w->log), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     CHECK_EQ(clean_step(c, w->now_ms), E_BUSY);
     CHECK_OK(log_start_set(w->log, w->n - 1, w->n));
@@ -201,7 +201,7 @@ static void reset_during_compaction(struct loop *loop, void *arg)
     CHECK_OK(clean_world_open(w, w->io));
     test_random_init(&w->random, 8);
     CHECK_OK(clean_world_fill(w, 100, 2));
-    CHECK_OK(clean_look(w->log, -1, log_end(w->log), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     CHECK_EQ(clean_step(c, w->now_ms), E_BUSY);
     CHECK_OK(log_restart_at(w->log, 0, w->now_ms));
@@ -275,10 +275,10 @@ static void large_segment(struct loop *loop, void *arg)
         bytes_drop(&out);
         heap_free(io_heap(w->io), r.value.p);
     }
-    CHECK_OK(clean_look(w->log, -1, log_end(w->log), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     CHECK(!range.due);
     CHECK_OK(log_sync(&w->log, 1, LOG_SYNC_DATA));
-    CHECK_OK(clean_look(w->log, -1, log_end(w->log), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     CHECK(range.due && range.upto == 8);
     CHECK_OK(clean_world_close(w));
 }
@@ -312,7 +312,7 @@ static void random_operations(struct loop *loop, void *arg)
             CHECK_OK(clean_world_close(w));
             CHECK_OK(clean_world_open(w, w->io));
         }
-        (void)log_env_due(w->env, w->now_ms);
+        (void)log_env_run_due(w->env, w->now_ms);
     }
     clean_world_check(w, w->checkpoint, w->checkpoint);
     CHECK(cleanings > 3);
@@ -367,7 +367,7 @@ static void task_begin(struct loop *loop, void *arg)
     t->loop = loop;
     CHECK_OK(clean_world_open(&t->w, t->w.io));
     CHECK_OK(clean_world_fill(&t->w, 300, 4));
-    CHECK_OK(clean_look(t->w.log, -1, log_end(t->w.log), t->w.now_ms, &range));
+    CHECK_OK(clean_find_range(t->w.log, -1, log_end(t->w.log), t->w.now_ms, &range));
     t->task.loop = loop;
     t->task.io = t->w.io;
     t->task.done = task_done;

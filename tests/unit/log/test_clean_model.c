@@ -59,7 +59,7 @@ static void clean_partly(struct history *h)
     struct clean_range range;
     struct clean *c;
 
-    CHECK_OK(clean_look(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range));
     if (!range.due)
         return;
     h->compacted_to = h->compacted_to > range.upto ? h->compacted_to : range.upto;

@@ -193,7 +193,7 @@ static void clean(struct history *h, uint64_t steps)
     struct clean *c;
     enum err err = E_BUSY;
 
-    CHECK_OK(clean_look(w->log, w->checkpoint, log_last_stable(w->log, w->n), w->now_ms, &range));
+    CHECK_OK(clean_find_range(w->log, w->checkpoint, log_last_stable(w->log, w->n), w->now_ms, &range));
     if (!range.due)
         return;
     c = clean_new(w->log, &range, test_random_below(&w->random, 2) ? SMALL_MAP : MAP_BYTES, w->now_ms);

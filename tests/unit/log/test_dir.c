@@ -56,7 +56,7 @@ static void small_files(struct loop *loop, void *arg)
     struct io *io = arg;
     struct log_meta meta = {.cluster_id = "MkU3OEVBNTcwNTJENDM2Qk", .node_id = 4, .directory_id = {{1, 2}}},
                     back;
-    struct log_dir_past past;
+    struct log_dir_last_run past;
     struct file *lock;
 
     (void)loop;
@@ -68,16 +68,16 @@ static void small_files(struct loop *loop, void *arg)
     CHECK(back.node_id == 4 && uuid_eq(back.directory_id, meta.directory_id));
     CHECK_OK(sim_file_put(sim_of(io), 1, "d/meta.properties", "version=1\nnode.id=x\n", 20));
     CHECK_EQ(log_meta_read(io, "d", &back), E_MALFORMED);
-    CHECK_OK(log_dir_past_read(io, "d", &past));
+    CHECK_OK(log_dir_last_run_read(io, "d", &past));
     CHECK(!past.clean && !past.same_boot && past.broker_epoch == -1);
-    CHECK_OK(log_dir_running(io, "d", &past));
-    CHECK_OK(log_dir_past_read(io, "d", &past));
+    CHECK_OK(log_dir_mark_running(io, "d", &past));
+    CHECK_OK(log_dir_last_run_read(io, "d", &past));
     CHECK(!past.clean && past.same_boot);
-    CHECK_OK(log_dir_clean(io, "d", 99, meta.directory_id));
-    CHECK_OK(log_dir_past_read(io, "d", &past));
+    CHECK_OK(log_dir_mark_clean(io, "d", 99, meta.directory_id));
+    CHECK_OK(log_dir_last_run_read(io, "d", &past));
     CHECK(past.clean && past.broker_epoch == 99 && uuid_eq(past.incarnation, meta.directory_id));
-    CHECK_OK(log_dir_running(io, "d", &past));
-    CHECK_OK(log_dir_past_read(io, "d", &past));
+    CHECK_OK(log_dir_mark_running(io, "d", &past));
+    CHECK_OK(log_dir_last_run_read(io, "d", &past));
     CHECK(!past.clean && past.same_boot);
     CHECK_OK(log_dir_lock(io, "d", &lock));
     file_unref(lock);

@@ -162,7 +162,7 @@ static void retains(struct run *r)
     CHECK_OK(log_retain(w->log, world_time(w->n) + 5000, log_end(w->log), &removed));
     CHECK_EQ(log_start(w->log), log_end(w->log));
     CHECK_EQ(log_size(w->log), 0);
-    (void)log_env_due(w->env, INT64_MAX - 100000);
+    (void)log_env_run_due(w->env, INT64_MAX - 100000);
     CHECK_OK(world_stop(w));
     CHECK_OK(world_start(w, r->io));
     CHECK_EQ(log_end(w->log), w->base[w->n]);
@@ -183,7 +183,7 @@ static void close_when_idle(struct run *r)
     append_n(&r->w, 40);
     CHECK(log_env_files_open(r->w.env) > 0);
     CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
-    (void)log_env_due(r->w.env, io_wall_ms(r->io) + 120000);
+    (void)log_env_run_due(r->w.env, io_wall_ms(r->io) + 120000);
     CHECK_EQ(log_env_files_open(r->w.env), 0);
     world_verify(&r->w);
     append_n(&r->w, 10);
@@ -219,7 +219,7 @@ static void many_idle_logs(struct run *r)
         CHECK_OK(log_open(r->w.env, r->w.dir, name, &id, &r->w.config, &from, &logs[i]));
         CHECK_OK(log_append(logs[i], &a));
     }
-    (void)log_env_due(r->w.env, INT64_MAX - 100000);
+    (void)log_env_run_due(r->w.env, INT64_MAX - 100000);
     CHECK((heap_used(io_heap(r->io)) - before) / MANY <= 520);
     for (int i = 0; i < MANY; i++)
         log_abandon(logs[i]);

@@ -335,7 +335,7 @@ static void sync_fails_once(struct run *r, int nth, bool truncates)
     CHECK_EQ(sim_file_calls(r->sim, 1), calls); /* no further file calls */
     CHECK(log_synced(w->log) == w->base[6]);
     if (truncates)
-        log_cut_unsynced(w->log);
+        log_truncate_unsynced(w->log);
     calls = sim_file_calls(r->sim, 1);
     CHECK_EQ(log_close(w->log), E_OK); /* only frees the log; the next startup recovers it */
     CHECK_EQ(sim_file_calls(r->sim, 1), calls);

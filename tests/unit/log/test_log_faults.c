@@ -102,7 +102,7 @@ static enum err act_one(struct fault_run *r, struct io *io)
         r->deleted = true;
         err = log_delete(w->log, 5000);
         w->log = NULL;
-        (void)log_env_due(w->env, 100000);
+        (void)log_env_run_due(w->env, 100000);
         return err;
     case OP_STOP:
         return world_stop(w);

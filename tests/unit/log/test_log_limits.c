@@ -277,7 +277,7 @@ static void delete_with_a_long_delay(struct loop *loop, void *arg)
         append_jumping(w->log, 100, (struct one){0});
         CHECK_OK(log_start_set(w->log, log_end(w->log), log_end(w->log)));
         CHECK_OK(log_retain(w->log, 0, log_end(w->log), &removed));
-        (void)log_env_due(w->env, 0);
+        (void)log_env_run_due(w->env, 0);
         CHECK(round > 0 || w->env->removals_n == removed * SEGMENT_FILES);
     }
     CHECK(w->env->removals_n <= REMOVALS_MAX);
@@ -303,7 +303,7 @@ static void delete_a_large_log(struct loop *loop, void *arg)
     append_jumping(w->log, 200, (struct one){0});
     CHECK_OK(log_delete(w->log, 0));
     w->log = NULL;
-    while (log_env_due(w->env, 0) <= 0)
+    while (log_env_run_due(w->env, 0) <= 0)
         steps++;
     CHECK(steps >= 10);
     CHECK_EQ(files_in(w, WORLD_DIR), others);

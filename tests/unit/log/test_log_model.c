@@ -56,7 +56,7 @@ static void do_step(struct history *h)
         do_truncate(w, &h->rnd);
         break;
     case 3:
-        CHECK_OK(log_rest(w->log));
+        CHECK_OK(log_release_files(w->log));
         break;
     case 4:
         w->config.retention_bytes = 8000;
@@ -67,7 +67,7 @@ static void do_step(struct history *h)
                                 (int64_t)test_random_below(&h->rnd, (uint64_t)(log_end(w->log) - w->hw) + 1));
         break;
     case 5:
-        (void)log_env_due(w->env, io_wall_ms(h->io) + (int64_t)test_random_below(&h->rnd, 200000));
+        (void)log_env_run_due(w->env, io_wall_ms(h->io) + (int64_t)test_random_below(&h->rnd, 200000));
         break;
     }
 }

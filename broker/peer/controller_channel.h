@@ -17,8 +17,7 @@
 
 enum {
     CHANNEL_GRACE_MS = 2000,
-    FORMER_LEADER_WAIT_MS =
-        500, /* how long responses of a former leader are awaited once there is a new one */
+    FORMER_LEADER_WAIT_MS = 500, /* for responses of a former leader, once there is a new one */
 };
 
 struct controller_channel;

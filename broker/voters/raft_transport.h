@@ -1,9 +1,9 @@
 /* Carries Raft messages between the controllers of a cluster.
  *
  *     control loop             net[0]                                        net[0]              control loop
- *     raft_transport_send ──► one connection per controller (peer/channel.h) ─► api/raft_messages.c ──► ops.came
+ *     raft_transport_send ──► one connection per controller ───────────► api/raft_messages.c ──► ops.came
  *          ▲                  first RaftHello, then Raft messages             checks the hello          │
- *          └── the message no longer counts as waiting ◄──────────response ◄──────────────────────────┘
+ *          └── the message no longer counts as waiting ◄───────── response ◄────────────────────────────┘
  *
  * Peers:   any controller of this cluster may connect. Its hello names the cluster, its node id and its
  *          metadata directory. This node dials the voters, the nodes in controller.quorum.voters, and every

@@ -7,7 +7,7 @@
  *     power cut     all from the recovery point on. What lies before it, indexes included, was synced
  *
  * Scanning checks that each batch is complete, that its CRC is right, and that offsets rise. A batch that a crash
- * left incomplete ends the log (torn.h). Nothing after it, even in later segments, was synced. Any other
+ * left incomplete ends the log (torn.h). Nothing after it, even in later segments, was reported as synced. Any other
  * invalid batch was damaged on the disk. It stays as it is and is skipped (damage.h), and new records go into a
  * new segment.
  *

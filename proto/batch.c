@@ -141,7 +141,7 @@ void record_iter_close(struct record_iter *it)
     bytes_drop(&it->joined);
 }
 
-/* Appends `len` more bytes of the stream to `joined`. E_EOF: the stream ends before. */
+/* Appends `len` more bytes of the stream to `joined`. E_EOF: the stream is too short. */
 static enum err iter_join(struct record_iter *it, size_t len)
 {
     while (len > 0) {
@@ -163,7 +163,7 @@ static enum err iter_join(struct record_iter *it, size_t len)
     return E_OK;
 }
 
-/* The length field and the bytes of the next record, in one piece. */
+/* Returns the next record's bytes as one contiguous slice, and in *size its length including the length field. */
 static enum err iter_whole(struct record_iter *it, struct slice *out, size_t *size)
 {
     const uint8_t *p = it->rest.p;
@@ -202,7 +202,7 @@ static enum err iter_whole(struct record_iter *it, struct slice *out, size_t *si
     return E_OK;
 }
 
-/* varint length and as many bytes; -1 is null. */
+/* Reads a varint length and that many bytes. A length of -1 means null. */
 static bool take_bytes(const uint8_t **p, const uint8_t *end, struct slice *out)
 {
     int32_t len;

@@ -22,8 +22,8 @@
  *
  * Loop:   any; a codec cache belongs to one thread.
  * Memory: views and records point into the bytes they were read from; a record of a compressed batch lives
- *         until the next one is asked for.
- * Always: whatever the bytes are, nothing outside them is read, and no length from them is an allocation. */
+ *         until the next one is read.
+ * Always: no input causes an out-of-bounds read, and no length field alone causes an allocation. */
 #pragma once
 #include "base/codec.h"
 
@@ -32,7 +32,7 @@ enum {
     BATCH_PREFIX = 12, /* bytes that the length field doesn't count */
     BATCH_MAGIC_AT = 16,
     BATCH_CRC_FROM = 21,
-    BATCH_FAULTS_MAX = 16 /* record errors that a reply names */
+    BATCH_FAULTS_MAX = 16 /* record errors listed in a response */
 };
 enum {
     BATCH_CODEC = 7,
@@ -44,7 +44,7 @@ enum {
 
 struct batch_view {
     uint8_t *p; /* the batch's first byte */
-    size_t len; /* all of it, prefix included */
+    size_t len; /* total size, including the prefix */
     int64_t base_offset;
     int64_t last_offset;
     int64_t base_timestamp;
@@ -64,12 +64,12 @@ static inline enum codec batch_codec(const struct batch_view *v)
     return (enum codec)(v->attributes & BATCH_CODEC);
 }
 
-/* The header alone; the bytes may end after it, and v->len may reach past them.
+/* Parses only the header. `bytes` may end after it, so v->len may exceed bytes.len.
  * E_TRUNCATED                       fewer than BATCH_HEAD bytes
- * E_CORRUPT_MESSAGE                 a length, count or offset delta that no batch has
+ * E_CORRUPT_MESSAGE                 an impossible length, count or offset delta
  * E_UNSUPPORTED_FOR_MESSAGE_FORMAT  magic 0 or 1 */
 enum err batch_head(struct slice bytes, struct batch_view *v);
-/* The same, but E_TRUNCATED if `bytes` doesn't have the whole batch. More may follow it. */
+/* Like batch_head(), but returns E_TRUNCATED unless `bytes` has the whole batch. More data may follow it. */
 enum err batch_view(struct slice bytes, struct batch_view *v);
 /* Takes the next batch off the front of `rest`. E_EOF: `rest` was empty. */
 enum err batch_next(struct slice *rest, struct batch_view *v);
@@ -77,7 +77,7 @@ enum err batch_next(struct slice *rest, struct batch_view *v);
 struct slice batches_whole(struct slice records);
 bool batch_crc_ok(const struct batch_view *v);
 
-/* Changes bytes and view alike. The first two leave the CRC valid, the others renew it. */
+/* These setters update both the bytes and the view. The first two don't affect the CRC; the others recompute it. */
 void batch_base_offset_set(struct batch_view *v, int64_t base_offset);
 void batch_leader_epoch_set(struct batch_view *v, int32_t epoch);
 void batch_append_time_set(struct batch_view *v, int64_t now_ms);
@@ -86,7 +86,7 @@ void batch_max_timestamp_set(struct batch_view *v, int64_t max_timestamp);
 /* ---- records ---- */
 struct record {
     int64_t offset;
-    int64_t timestamp; /* the batch's for LogAppendTime */
+    int64_t timestamp; /* with LogAppendTime, the batch's timestamp */
     struct slice key;  /* p == NULL: null */
     struct slice value;
     struct slice headers; /* as encoded, without their count */
@@ -96,30 +96,29 @@ struct record {
 };
 struct record_iter {
     struct batch_view batch;
-    struct slice rest;           /* of the current piece */
+    struct slice rest;           /* unread bytes of the current decompressed piece */
     struct codec_stream *stream; /* NULL: not compressed */
     struct bytes joined;         /* a record that continues in the next piece */
     size_t record_max;
     int32_t left;
 };
-/* record_max: a compressed record larger than this is E_NOMEM, so that a small batch can't ask for gigabytes.
- */
+/* A compressed record larger than record_max gives E_NOMEM, so that a small batch can't cause an allocation of gigabytes. */
 void record_iter_open(struct record_iter *it, struct heap *h, struct codec_cache *cache,
                       const struct batch_view *v, size_t record_max);
-/* E_EOF at the end; E_INVALID_RECORD; E_CORRUPT_MESSAGE; E_BUSY (codec.h) */
+/* Reads the next record. Returns E_EOF at the end. Errors: E_INVALID_RECORD, E_CORRUPT_MESSAGE, E_BUSY (codec.h). */
 enum err record_next(struct record_iter *it, struct record *r);
 void record_iter_close(struct record_iter *it);
-/* false at the end; *bad: the bytes aren't a header. */
+/* Takes the next record header from `rest`. Returns false at the end, or with *bad set if the bytes are malformed. */
 bool record_header_next(struct slice *rest, struct slice *key, struct slice *value, bool *bad);
 
-/* ---- what a broker does to a client's batch before it is appended ---- */
+/* ---- validating a client's batch before the append ---- */
 struct batch_rules {
     int16_t produce_version;
     bool compacted;   /* records need keys */
     bool internal;    /* an internal topic: a coordinator loads a whole batch in one step */
     bool append_time; /* message.timestamp.type=LogAppendTime */
-    bool recompress;  /* compression.type isn't `producer` … */
-    enum codec codec; /* … but this */
+    bool recompress;  /* compression.type isn't `producer` */
+    enum codec codec; /* the topic's codec, if `recompress` is set */
     int32_t max_message_bytes;
     int64_t before_max_ms;
     int64_t after_max_ms;
@@ -132,29 +131,29 @@ struct batch_fault {
 };
 struct batch_checked {
     struct batch_view batch;
-    const char *why; /* a sentence for the reply's error message; NULL where the code says all */
+    const char *why; /* the response's error message; NULL if the error code is enough */
     int64_t max_timestamp;
     int64_t max_timestamp_index; /* of the record that has it */
-    bool recompress;             /* the topic wants another codec: recompress.h does it */
-    int32_t faults_n;            /* all of them; the first BATCH_FAULTS_MAX are in `faults` */
+    bool recompress;             /* the topic requires another codec (recompress.h) */
+    int32_t faults_n;            /* total count; the first BATCH_FAULTS_MAX are in `faults` */
     struct batch_fault faults[BATCH_FAULTS_MAX];
 };
-/* Walks every record of the one batch in `bytes`, and leaves it ready for log_append(): a wrong max timestamp
- * is corrected, and LogAppendTime is set, with the CRC.
+/* Validates the single batch in `bytes` and all its records, and prepares it for log_append(): corrects a wrong max
+ * timestamp, sets LogAppendTime, and updates the CRC.
  * E_OK                            *out describes it
- * E_INVALID_RECORD                no batch, two, an old magic, a control batch, counts that disagree, a
+ * E_INVALID_RECORD                not exactly one batch, an old magic, a control batch, counts that disagree, a
  *                                 record without a key where one is needed, a wrong offset delta
  *                                 (out->faults)
  * E_CORRUPT_MESSAGE               length, magic or CRC are wrong, or gzip's data can't be decompressed
  * E_UNKNOWN_SERVER_ERROR          the codec doesn't exist, or data of another codec can't be decompressed
  * E_MESSAGE_TOO_LARGE             larger than max_message_bytes; or it unpacks to more than 32 MiB plus twice its size,
  *                                 to more than 128 MiB, or for an internal topic to more than 1 MiB
- * E_BUSY                          it isn't short work (codec.h); the batch is unchanged
+ * E_BUSY                          over the step's time limit (codec.h); the batch is unchanged
  * E_INVALID_TIMESTAMP             outside the topic's limits (out->faults)
  * E_UNSUPPORTED_COMPRESSION_TYPE  zstd before version 7 */
 enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache, struct slice bytes,
                      struct batch_checked *out);
-/* The text that a reply's record error has. */
+/* Appends the error message for one rejected record. */
 void batch_fault_text(const struct batch_rules *rules, const struct batch_fault *f, struct bytes *out);
 
 /* ---- building ---- */
@@ -176,7 +175,7 @@ struct batch_spec {
     int32_t last_offset_delta; /* used where sparse */
     int16_t producer_epoch;
     uint16_t attributes; /* BATCH_APPEND_TIME, _TRANSACTIONAL, _CONTROL; the codec comes from `codec` */
-    bool sparse;         /* offsets as given: compaction */
+    bool sparse;         /* use the given offset deltas, which may have gaps (compaction) */
     enum codec codec;
     int level;              /* INT_MIN: the codec's default */
     int64_t max_timestamp;  /* used with BATCH_APPEND_TIME, or if there are no records */

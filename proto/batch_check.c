@@ -3,9 +3,9 @@
  *
  * `struct walk` has the current piece and, for a compressed batch, the stream that the next piece comes from.
  * A record is read in one of three ways:
- *   short path      a record without headers and with short fields, as nearly all are
- *   straight path   any other record that lies within one piece
- *   careful path    a record that continues in the next piece */
+ *   fast path       a record without headers and with short fields, as nearly all are
+ *   general path    any other record that lies within one piece
+ *   streaming path  a record that continues in the next piece */
 #include "base/check.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
@@ -16,10 +16,10 @@ struct walk {
     const uint8_t *p;
     const uint8_t *end;
     struct codec_stream *stream; /* NULL: there is no next piece */
-    int64_t room;                /* bytes that the stream may still give */
+    int64_t bytes_left;          /* decompressed bytes still allowed */
 };
 
-/* A small batch may expand to gigabytes, and later readers hold a record, or a whole batch, unpacked. */
+/* Limits on the uncompressed size. A small batch may expand to gigabytes, and later readers keep a whole record or batch in memory. */
 enum {
     UNPACKED_ANY = 32 << 20,
     UNPACKED_PER_BYTE = 2,
@@ -27,15 +27,15 @@ enum {
     UNPACKED_INTERNAL = 1 << 20
 };
 
-struct walked {
+struct record_info {
     int64_t time_delta;
     int32_t offset_delta;
     bool has_key;
 };
 
-/* ---- the straight path ---- */
+/* ---- the general path ---- */
 
-static inline bool zz32(const uint8_t **p, const uint8_t *end, int32_t *out)
+static inline bool read_zigzag32(const uint8_t **p, const uint8_t *end, int32_t *out)
 {
     if (*p < end && **p < 128) {
         *out = (int32_t)unzigzag(*(*p)++);
@@ -44,7 +44,7 @@ static inline bool zz32(const uint8_t **p, const uint8_t *end, int32_t *out)
     return varint_read_i32(p, end, out);
 }
 
-static inline bool zz64(const uint8_t **p, const uint8_t *end, int64_t *out)
+static inline bool read_zigzag64(const uint8_t **p, const uint8_t *end, int64_t *out)
 {
     if (*p < end && **p < 128) {
         *out = unzigzag(*(*p)++);
@@ -53,43 +53,43 @@ static inline bool zz64(const uint8_t **p, const uint8_t *end, int64_t *out)
     return varint_read_i64(p, end, out);
 }
 
-/* Length and bytes, `least` is -1 where null is allowed. */
-static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t least, bool *present)
+/* Skips a length-prefixed field. `min_len` is -1 if the field may be null, otherwise 0. */
+static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min_len, bool *present)
 {
     int32_t len;
 
-    if (!zz32(p, end, &len) || len < least || len > end - *p)
+    if (!read_zigzag32(p, end, &len) || len < min_len || len > end - *p)
         return false;
     *present = len >= 0;
     *p += len < 0 ? 0 : len;
     return true;
 }
 
-static inline bool body_walk(const uint8_t *p, const uint8_t *end, struct walked *w)
+static inline bool general_parse(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t headers_n;
-    bool there;
+    bool present;
 
     if (p == end)
         return false;
     p++;
-    if (!zz64(&p, end, &w->time_delta) || !zz32(&p, end, &w->offset_delta) ||
-        !skip_field(&p, end, -1, &w->has_key) || !skip_field(&p, end, -1, &there) ||
-        !zz32(&p, end, &headers_n) || headers_n < 0)
+    if (!read_zigzag64(&p, end, &w->time_delta) || !read_zigzag32(&p, end, &w->offset_delta) ||
+        !skip_field(&p, end, -1, &w->has_key) || !skip_field(&p, end, -1, &present) ||
+        !read_zigzag32(&p, end, &headers_n) || headers_n < 0)
         return false;
     for (int32_t i = 0; i < headers_n; i++)
-        if (!skip_field(&p, end, 0, &there) || !skip_field(&p, end, -1, &there))
+        if (!skip_field(&p, end, 0, &present) || !skip_field(&p, end, -1, &present))
             return false;
     return p == end;
 }
 
-/* ---- the short path: a record without headers, all of whose fields have varints of at most three bytes. It reports
- * no errors: a record that it can't read takes the straight path. ---- */
+/* ---- the fast path: a record without headers, whose varints have at most three bytes. It reports no errors: a record that it can't parse
+ * takes the general path. ---- */
 
-enum { SHORT_AHEAD = 16 /* it may read so many bytes after a record's end */ };
+enum { FAST_OVERREAD = 16 /* the fast path may read this far past a record's end */ };
 
 /* Reads the varint at p and returns the position after it; NULL: it has more than three bytes. */
-static inline const uint8_t *short_zz(const uint8_t *p, int32_t *out)
+static inline const uint8_t *fast_zigzag(const uint8_t *p, int32_t *out)
 {
     uint32_t v = *p++;
 
@@ -105,25 +105,25 @@ static inline const uint8_t *short_zz(const uint8_t *p, int32_t *out)
     return p;
 }
 
-/* true: the record from p to `end` is valid and *w describes it. At least SHORT_AHEAD bytes must follow it. */
-static inline bool short_walk(const uint8_t *p, const uint8_t *end, struct walked *w)
+/* Returns true and fills *w if the record from p to `end` is valid. At least FAST_OVERREAD bytes must follow it. */
+static inline bool fast_parse(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t time_delta, key, value, headers_n = -1;
 
     p++;
-    if (!(p = short_zz(p, &time_delta)) || !(p = short_zz(p, &w->offset_delta)) || !(p = short_zz(p, &key)) ||
-        key < -1 || key > end - p)
+    if (!(p = fast_zigzag(p, &time_delta)) || !(p = fast_zigzag(p, &w->offset_delta)) ||
+        !(p = fast_zigzag(p, &key)) || key < -1 || key > end - p)
         return false;
     p += key < 0 ? 0 : key;
-    if (!(p = short_zz(p, &value)) || value < -1 || value > end - p)
+    if (!(p = fast_zigzag(p, &value)) || value < -1 || value > end - p)
         return false;
     p += value < 0 ? 0 : value;
     w->time_delta = time_delta;
     w->has_key = key >= 0;
-    return p < end && short_zz(p, &headers_n) == end && headers_n == 0;
+    return p < end && fast_zigzag(p, &headers_n) == end && headers_n == 0;
 }
 
-/* ---- the careful path: `left` is how many bytes the record still has ---- */
+/* ---- the streaming path: `left` counts the record's remaining bytes ---- */
 
 static enum err walk_refill(struct walk *k)
 {
@@ -137,11 +137,11 @@ static enum err walk_refill(struct walk *k)
         return err ? err : E_EOF;
     k->p = next.p;
     k->end = next.p + next.len;
-    k->room -= (int64_t)next.len;
-    return k->room < 0 ? E_MESSAGE_TOO_LARGE : E_OK;
+    k->bytes_left -= (int64_t)next.len;
+    return k->bytes_left < 0 ? E_MESSAGE_TOO_LARGE : E_OK;
 }
 
-static enum err careful_byte(struct walk *k, int64_t *left, uint8_t *out)
+static enum err stream_byte(struct walk *k, int64_t *left, uint8_t *out)
 {
     if (*left < 1)
         return E_INVALID_RECORD;
@@ -156,7 +156,7 @@ static enum err careful_byte(struct walk *k, int64_t *left, uint8_t *out)
     return E_OK;
 }
 
-static enum err careful_zz(struct walk *k, int64_t *left, size_t max, int64_t *out)
+static enum err stream_zigzag(struct walk *k, int64_t *left, size_t max, int64_t *out)
 {
     uint8_t b[VARINT64_MAX];
     size_t n = 0;
@@ -164,7 +164,7 @@ static enum err careful_zz(struct walk *k, int64_t *left, size_t max, int64_t *o
     int32_t v32;
 
     do {
-        enum err err = n < max ? careful_byte(k, left, &b[n]) : E_INVALID_RECORD;
+        enum err err = n < max ? stream_byte(k, left, &b[n]) : E_INVALID_RECORD;
 
         if (err)
             return err;
@@ -177,14 +177,14 @@ static enum err careful_zz(struct walk *k, int64_t *left, size_t max, int64_t *o
     return E_OK;
 }
 
-static enum err careful_skip(struct walk *k, int64_t *left, int64_t least, bool *present)
+static enum err stream_skip(struct walk *k, int64_t *left, int64_t min_len, bool *present)
 {
     int64_t len;
-    enum err err = careful_zz(k, left, VARINT32_MAX, &len);
+    enum err err = stream_zigzag(k, left, VARINT32_MAX, &len);
 
     if (err)
         return err;
-    if (len < least || len > *left)
+    if (len < min_len || len > *left)
         return E_INVALID_RECORD;
     *present = len >= 0;
     *left -= len < 0 ? 0 : len;
@@ -207,37 +207,37 @@ static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n)
 {
     const uint8_t *p = k->p, *done = p, *end = k->end - p < *left ? k->end : p + *left;
     int64_t i = 0;
-    bool there;
+    bool present;
 
-    for (; i < n && skip_field(&p, end, 0, &there) && skip_field(&p, end, -1, &there); i++)
+    for (; i < n && skip_field(&p, end, 0, &present) && skip_field(&p, end, -1, &present); i++)
         done = p;
     *left -= done - k->p;
     k->p = done;
     return i;
 }
 
-static enum err careful_walk(struct walk *k, struct walked *w)
+static enum err stream_parse(struct walk *k, struct record_info *w)
 {
     int64_t left = VARINT32_MAX;
     int64_t headers_n, delta;
     uint8_t attributes;
-    bool there;
-    enum err err = careful_zz(k, &left, VARINT32_MAX, &left);
+    bool present;
+    enum err err = stream_zigzag(k, &left, VARINT32_MAX, &left);
 
     if (!err && left < 0)
         err = E_INVALID_RECORD;
     if (!err)
-        err = careful_byte(k, &left, &attributes);
+        err = stream_byte(k, &left, &attributes);
     if (!err)
-        err = careful_zz(k, &left, VARINT64_MAX, &w->time_delta);
+        err = stream_zigzag(k, &left, VARINT64_MAX, &w->time_delta);
     if (!err)
-        err = careful_zz(k, &left, VARINT32_MAX, &delta);
+        err = stream_zigzag(k, &left, VARINT32_MAX, &delta);
     if (!err)
-        err = careful_skip(k, &left, -1, &w->has_key);
+        err = stream_skip(k, &left, -1, &w->has_key);
     if (!err)
-        err = careful_skip(k, &left, -1, &there);
+        err = stream_skip(k, &left, -1, &present);
     if (!err)
-        err = careful_zz(k, &left, VARINT32_MAX, &headers_n);
+        err = stream_zigzag(k, &left, VARINT32_MAX, &headers_n);
     if (!err)
         w->offset_delta = (int32_t)delta;
     if (!err && headers_n < 0)
@@ -246,29 +246,29 @@ static enum err careful_walk(struct walk *k, struct walked *w)
         i += headers_skip(k, &left, headers_n - i);
         if (i == headers_n)
             break;
-        err = careful_skip(k, &left, 0, &there);
+        err = stream_skip(k, &left, 0, &present);
         if (!err)
-            err = careful_skip(k, &left, -1, &there);
+            err = stream_skip(k, &left, -1, &present);
     }
     return !err && left != 0 ? E_INVALID_RECORD : err;
 }
 
-static inline enum err walk_record(struct walk *k, struct walked *w)
+static inline enum err walk_record(struct walk *k, struct record_info *w)
 {
     const uint8_t *p = k->p;
     int32_t len;
 
-    if (k->end - p >= SHORT_AHEAD && (p = short_zz(p, &len)) && len >= 0 && len <= k->end - p - SHORT_AHEAD &&
-        short_walk(p, p + len, w)) {
+    if (k->end - p >= FAST_OVERREAD && (p = fast_zigzag(p, &len)) && len >= 0 &&
+        len <= k->end - p - FAST_OVERREAD && fast_parse(p, p + len, w)) {
         k->p = p + len;
         return E_OK;
     }
     p = k->p;
-    if (zz32(&p, k->end, &len) && len >= 0 && len <= k->end - p) {
+    if (read_zigzag32(&p, k->end, &len) && len >= 0 && len <= k->end - p) {
         k->p = p + len;
-        return body_walk(p, p + len, w) ? E_OK : E_INVALID_RECORD;
+        return general_parse(p, p + len, w) ? E_OK : E_INVALID_RECORD;
     }
-    return k->stream ? careful_walk(k, w) : E_INVALID_RECORD;
+    return k->stream ? stream_parse(k, w) : E_INVALID_RECORD;
 }
 
 /* ---- the rules ---- */
@@ -290,8 +290,9 @@ static bool timestamp_ok(const struct batch_rules *r, int64_t timestamp)
 }
 
 /* Reports at most one fault for each record, in the order of Kafka's checks. */
-static inline void record_judge(const struct batch_rules *r, struct batch_checked *out,
-                                const struct walked *w, int32_t index, int64_t timestamp, bool *wrong_time)
+static inline void record_check(const struct batch_rules *r, struct batch_checked *out,
+                                const struct record_info *w, int32_t index, int64_t timestamp,
+                                bool *wrong_time)
 {
     if (w->offset_delta != index)
         fault_add(out, index, FAULT_OFFSET, w->offset_delta);
@@ -313,7 +314,7 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
     struct batch_view *v = &out->batch;
     bool append_time = v->attributes & BATCH_APPEND_TIME;
     bool wrong_time = false;
-    struct walked w;
+    struct record_info w;
     enum err err;
 
     for (int32_t i = 0; i < v->count; i++) {
@@ -324,7 +325,7 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
             return err;
         timestamp =
             append_time ? v->max_timestamp : (int64_t)((uint64_t)v->base_timestamp + (uint64_t)w.time_delta);
-        record_judge(r, out, &w, i, timestamp, &wrong_time);
+        record_check(r, out, &w, i, timestamp, &wrong_time);
         if (timestamp > out->max_timestamp) {
             out->max_timestamp = timestamp;
             out->max_timestamp_index = i;
@@ -351,14 +352,14 @@ static enum err invalid(struct batch_checked *out, const char *why)
     return E_INVALID_RECORD;
 }
 
-/* Returns true if the header has this format, so that only its offsets or counts can be wrong. */
-static bool whole_head(struct slice bytes)
+/* True if `bytes` starts with a complete header of magic 2, so that only its offsets or counts can be wrong. */
+static bool has_v2_header(struct slice bytes)
 {
     return bytes.len >= BATCH_HEAD && bytes.p[BATCH_MAGIC_AT] == 2 &&
            (int32_t)get_be32(bytes.p + 8) >= BATCH_HEAD - BATCH_PREFIX;
 }
 
-/* Checks the request itself: it must have one batch, of this format. */
+/* Checks that the partition's data in the request is exactly one batch of magic 2, with a supported codec. */
 static enum err request_check(const struct batch_rules *r, struct slice bytes, struct batch_checked *out)
 {
     struct slice rest = bytes;
@@ -369,7 +370,7 @@ static enum err request_check(const struct batch_rules *r, struct slice bytes, s
         return invalid(out, "a produce request must have a record batch per partition");
     if (err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT)
         return invalid(out, "a produce request may only hold record batches of magic 2");
-    if (err && whole_head(bytes))
+    if (err && has_v2_header(bytes))
         return invalid(out, "a batch from a client must begin at offset 0 and hold a record");
     if (err)
         return err;
@@ -436,7 +437,7 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     if (err)
         return err;
     out->recompress = rules->recompress && rules->codec != batch_codec(v);
-    k = (struct walk){.p = v->p + BATCH_HEAD, .end = v->p + v->len, .room = unpacked_max(rules, v)};
+    k = (struct walk){.p = v->p + BATCH_HEAD, .end = v->p + v->len, .bytes_left = unpacked_max(rules, v)};
     if (batch_codec(v) != CODEC_NONE) {
         k.stream = codec_open(cache, batch_codec(v), slice_of(k.p, (size_t)(k.end - k.p)));
         k.end = k.p;
@@ -446,7 +447,7 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
         codec_close(k.stream);
     if (err == E_CORRUPT_MESSAGE && batch_codec(v) != CODEC_GZIP) {
         out->why = "the batch can't be decompressed";
-        return E_UNKNOWN_SERVER_ERROR; /* Kafka's code for it, and one that clients don't try again after */
+        return E_UNKNOWN_SERVER_ERROR; /* as in Kafka; clients don't retry after this error */
     }
     if (err)
         return err;

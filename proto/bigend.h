@@ -1,4 +1,4 @@
-/* Integers in network order, at any address. */
+/* Reads and writes big-endian integers at unaligned addresses. */
 #pragma once
 #include <stdint.h>
 #include <string.h>

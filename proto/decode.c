@@ -1,5 +1,5 @@
-/* Decodes messages by their tables. After the first error the input counts as empty, so every later read fails
- * too. A loop therefore needs only one check for errors in each turn. */
+/* Decodes messages by their tables. After the first error the input counts as empty, so every later read fails too. A loop therefore needs
+ * only one error check per iteration. */
 #include "proto/bigend.h"
 #include "proto/field.h"
 #include "proto/varint.h"
@@ -7,7 +7,7 @@
 struct dec {
     const uint8_t *p, *end;
     struct arena *arena;
-    int64_t elements; /* how many more there may be */
+    int64_t elements; /* remaining element budget */
     enum err err;
     int version;
     bool flexible;
@@ -27,7 +27,7 @@ static size_t left(const struct dec *d)
     return (size_t)(d->end - d->p);
 }
 
-/* False after fail(). */
+/* Charges n elements to the budget. Returns false if decoding has failed. */
 static bool count_elements(struct dec *d, int64_t n)
 {
     d->elements -= n;
@@ -36,7 +36,7 @@ static bool count_elements(struct dec *d, int64_t n)
     return !d->err;
 }
 
-/* The next len bytes, or NULL after fail(). */
+/* Consumes len bytes and returns them, or NULL if the input is too short. */
 static const uint8_t *take(struct dec *d, size_t len)
 {
     const uint8_t *p = d->p;
@@ -76,12 +76,12 @@ static uint64_t take_number(struct dec *d, size_t len)
     }
 }
 
-/* A length or a count; negative: null. `wide` bytes when it isn't compact. */
-static int64_t take_length(struct dec *d, bool compact, size_t wide)
+/* Reads a length or a count: a varint if compact, otherwise `width` bytes. A negative result means null. */
+static int64_t take_length(struct dec *d, bool compact, size_t width)
 {
     if (compact)
         return (int64_t)take_varint(d) - 1;
-    return wide == 2 ? (int16_t)take_number(d, 2) : (int32_t)take_number(d, 4);
+    return width == 2 ? (int16_t)take_number(d, 2) : (int32_t)take_number(d, 4);
 }
 
 static void decode_null(struct dec *d, const struct proto_field *f)
@@ -93,7 +93,7 @@ static void decode_null(struct dec *d, const struct proto_field *f)
 /* `nullable` is false for the elements of an array. */
 static void decode_slice(struct dec *d, const struct proto_field *f, bool nullable, struct slice *out)
 {
-    bool compact = d->flexible && !(f->flags & PROTO_RIGID);
+    bool compact = d->flexible && !(f->flags & PROTO_NEVER_COMPACT);
     int64_t len = take_length(d, compact, f->kind == PROTO_STRING ? 2 : 4);
 
     *out = SLICE_NULL;
@@ -155,7 +155,7 @@ static void decode_value(struct dec *d, const struct proto_field *f, bool nullab
     }
 }
 
-/* The fewest bytes of an element: what bounds a count before anything is allocated for it. */
+/* The minimum encoded size of an array element, used to validate a count before allocating the array. */
 static size_t item_min(const struct dec *d, const struct proto_field *f)
 {
     switch ((enum proto_kind)f->kind) {
@@ -199,7 +199,7 @@ static void decode_array(struct dec *d, const struct proto_field *f, struct prot
         decode_value(d, f, false, at);
 }
 
-/* One byte says whether the struct is there: -1 or 1, but in a tagged field 0 or 1, as a varint. */
+/* Reads the marker before a nullable struct: -1 for null or 1, but in a tagged field a varint, 0 or 1. */
 static bool take_present(struct dec *d, const struct proto_field *f)
 {
     if (proto_in(f->tagged, d->version))
@@ -242,7 +242,7 @@ static const struct proto_field *tagged_field(const struct dec *d, const struct 
     return NULL;
 }
 
-/* Each tagged field says its length; one that we know must fill it. */
+/* Decodes the tagged fields, and skips unknown ones. A known field must have exactly its declared length. */
 static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
 {
     const uint8_t *outer_end = d->end;
@@ -283,7 +283,7 @@ static void decode_absent(struct dec *d, const struct proto_field *f, void *at)
 
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
 {
-    for (int i = 0; i < t->n_fields; i++) { /* a message without fields has no table either */
+    for (int i = 0; i < t->n_fields; i++) { /* t->fields is NULL if there are no fields */
         const struct proto_field *f = &t->fields[i];
         void *at = (char *)msg + f->offset;
 

@@ -7,10 +7,10 @@
 
 const uint8_t proto_elsewhere[1];
 
-enum { ROOM_MORE = 512 };
+enum { GROW_BYTES = 512 };
 
 struct enc {
-    uint8_t *p, *end; /* room in `out` */
+    uint8_t *p, *end; /* free space in `out` */
     struct bytes *out;
     size_t begin; /* of this message in `out` */
     struct proto_cuts *cuts;
@@ -27,19 +27,19 @@ static void fail(struct enc *e, enum err err)
         e->err = err;
 }
 
-/* Room for len bytes at e->p. */
-static inline void need(struct enc *e, size_t len)
+/* Ensures that len bytes can be written at e->p. */
+static inline void reserve(struct enc *e, size_t len)
 {
     if ((size_t)(e->end - e->p) >= len)
         return;
     e->out->len = (size_t)(e->p - e->out->p);
-    e->p = bytes_more(e->out, len + ROOM_MORE);
-    e->end = e->p + len + ROOM_MORE;
+    e->p = bytes_more(e->out, len + GROW_BYTES);
+    e->end = e->p + len + GROW_BYTES;
 }
 
 static inline void put_number(struct enc *e, size_t len, uint64_t v)
 {
-    need(e, 8);
+    reserve(e, 8);
     switch (len) {
     case 1:
         e->p[0] = (uint8_t)v;
@@ -58,41 +58,41 @@ static inline void put_number(struct enc *e, size_t len, uint64_t v)
 
 static void put_varint(struct enc *e, uint32_t v)
 {
-    need(e, VARINT32_MAX);
+    reserve(e, VARINT32_MAX);
     e->p = varint_write(e->p, v);
 }
 
 static void put_bytes(struct enc *e, const void *p, size_t len)
 {
-    need(e, len);
+    reserve(e, len);
     if (len)
         memcpy(e->p, p, len);
     e->p += len;
 }
 
-/* A length or a count; -1: null. */
-static void put_length(struct enc *e, bool compact, size_t wide, int64_t len)
+/* Writes a length or a count; -1 means null. */
+static void put_length(struct enc *e, bool compact, size_t width, int64_t len)
 {
     if (compact)
         put_varint(e, (uint32_t)(len + 1));
     else
-        put_number(e, wide, (uint64_t)len);
+        put_number(e, width, (uint64_t)len);
 }
 
-static bool null_is_fine(struct enc *e, const struct proto_field *f)
+static bool check_nullable(struct enc *e, const struct proto_field *f)
 {
     if (!proto_in(f->nullable, e->version))
         fail(e, E_UNSUPPORTED_VERSION);
     return !e->err;
 }
 
-static void cut(struct enc *e, struct slice records)
+static void add_cut(struct enc *e, struct slice records)
 {
     struct proto_cuts *c = e->cuts;
 
-    if (c->n == c->room) {
-        int room = c->room ? 2 * c->room : 8;
-        struct proto_cut *v = arena_alloc(c->arena, (size_t)room * sizeof *v);
+    if (c->n == c->capacity) {
+        int capacity = c->capacity ? 2 * c->capacity : 8;
+        struct proto_cut *v = arena_alloc(c->arena, (size_t)capacity * sizeof *v);
 
         if (!v) {
             fail(e, E_NOMEM);
@@ -101,7 +101,7 @@ static void cut(struct enc *e, struct slice records)
         if (c->n)
             memcpy(v, c->v, (size_t)c->n * sizeof *v);
         c->v = v;
-        c->room = room;
+        c->capacity = capacity;
     }
     c->v[c->n++] = (struct proto_cut){.at = (size_t)(e->p - e->out->p), .records = records};
     c->len += records.len;
@@ -109,24 +109,24 @@ static void cut(struct enc *e, struct slice records)
 
 static void encode_slice(struct enc *e, const struct proto_field *f, bool nullable, const struct slice *s)
 {
-    bool compact = e->flexible && !(f->flags & PROTO_RIGID);
-    size_t wide = f->kind == PROTO_STRING ? 2 : 4;
+    bool compact = e->flexible && !(f->flags & PROTO_NEVER_COMPACT);
+    size_t width = f->kind == PROTO_STRING ? 2 : 4;
 
     if (!s->p) {
         if (!nullable)
             fail(e, E_UNSUPPORTED_VERSION);
-        else if (null_is_fine(e, f))
-            put_length(e, compact, wide, -1);
+        else if (check_nullable(e, f))
+            put_length(e, compact, width, -1);
         return;
     }
     if (s->len > (f->kind == PROTO_STRING ? PROTO_STRING_MAX : INT32_MAX)) {
         fail(e, E_MESSAGE_TOO_LARGE);
         return;
     }
-    put_length(e, compact, wide, (int64_t)s->len);
+    put_length(e, compact, width, (int64_t)s->len);
     if (f->kind == PROTO_RECORDS && e->cuts && e->cuts->arena &&
         (s->p == PROTO_ELSEWHERE || s->len >= PROTO_CUT_MIN)) {
-        cut(e, *s);
+        add_cut(e, *s);
         return;
     }
     ASSERT(s->p != PROTO_ELSEWHERE);
@@ -183,12 +183,12 @@ static void encode_array(struct enc *e, const struct proto_field *f, const struc
 {
     size_t size = proto_item_size(f);
 
-    if (a->n < 0 && !null_is_fine(e, f))
+    if (a->n < 0 && !check_nullable(e, f))
         return;
     put_length(e, e->flexible, 4, a->n);
     if (a->v == PROTO_ELSEWHERE) {
         ASSERT(e->cuts);
-        cut(e, slice_of(PROTO_ELSEWHERE, e->cuts->elements));
+        add_cut(e, slice_of(PROTO_ELSEWHERE, e->cuts->elements));
         return;
     }
     for (int32_t i = 0; i < a->n && !e->err; i++)
@@ -202,7 +202,7 @@ static void encode_field(struct enc *e, const struct proto_field *f, const void 
     } else if (f->flags & PROTO_POINTER) {
         const void *sub = *(const proto_pointer *)at;
 
-        if (!sub && !null_is_fine(e, f))
+        if (!sub && !check_nullable(e, f))
             return;
         put_number(e, 1, sub ? 1 : proto_in(f->tagged, e->version) ? 0 : 255);
         if (sub)
@@ -220,18 +220,18 @@ static bool tag_is_written(const struct enc *e, const struct proto_field *f, con
 /* The length comes before the field. One byte is kept for it, and the field is moved if the length needs more. */
 static void encode_tag(struct enc *e, const struct proto_field *f, const void *msg)
 {
-    size_t at, len, wide;
+    size_t at, len, width;
 
     put_varint(e, f->tag);
     at = (size_t)(e->p - e->out->p);
     put_number(e, 1, 0);
     encode_field(e, f, (const char *)msg + f->offset);
     len = (size_t)(e->p - e->out->p) - at - 1;
-    wide = varint_size(len);
-    if (wide > 1) {
-        need(e, wide);
-        memmove(e->out->p + at + wide, e->out->p + at + 1, len);
-        e->p += wide - 1;
+    width = varint_size(len);
+    if (width > 1) {
+        reserve(e, width);
+        memmove(e->out->p + at + width, e->out->p + at + 1, len);
+        e->p += width - 1;
     }
     (void)varint_write(e->out->p + at, len);
 }
@@ -269,7 +269,7 @@ static void encode_tags(struct enc *e, const struct proto_type *t, const void *m
 
 static void encode_struct(struct enc *e, const struct proto_type *t, const void *msg)
 {
-    for (int i = 0; i < t->n_fields; i++) { /* a message without fields has no table either */
+    for (int i = 0; i < t->n_fields; i++) { /* t->fields is NULL if there are no fields */
         const struct proto_field *f = &t->fields[i];
         const void *at = (const char *)msg + f->offset;
 
@@ -293,8 +293,8 @@ enum err proto_encode(const struct proto_type *t, int version, const void *msg, 
     if (!proto_in(t->versions, version))
         return E_UNSUPPORTED_VERSION;
     e.flexible = proto_in(t->flexible, version);
-    e.p = bytes_more(out, ROOM_MORE);
-    e.end = e.p + ROOM_MORE;
+    e.p = bytes_more(out, GROW_BYTES);
+    e.end = e.p + GROW_BYTES;
     encode_struct(&e, t, msg);
     out->len = (size_t)(e.p - out->p);
     if (!e.err && out->len - before + (cuts ? cuts->len : 0) > INT32_MAX)

@@ -1,13 +1,13 @@
-/* Private to decode.c, encode.c, json.c and value.c: how a table describes a field. */
+/* Helpers for the field tables. Private to decode.c, encode.c, json.c and value.c. */
 #pragma once
 #include "proto/wire.h"
 
-enum { PROTO_STRING_MAX = 32767 }; /* bytes of a string, in either form */
+enum { PROTO_STRING_MAX = 32767 }; /* bytes of a string, compact or not */
 
-/* Any field that points to a struct. */
+/* Generic type for accessing a field that points to a struct. */
 typedef void *proto_pointer __attribute__((may_alias));
 
-/* Any array field. */
+/* Generic type for accessing an array field. */
 struct __attribute__((may_alias)) proto_array {
     void *v;
     int32_t n;
@@ -33,7 +33,7 @@ static inline size_t proto_kind_size(int kind)
     return sizes[kind];
 }
 
-/* Of one element of an array, or of the value itself. */
+/* The size in memory of the field's value, or of one element if it is an array. */
 static inline size_t proto_item_size(const struct proto_field *f)
 {
     return f->kind == PROTO_STRUCT ? f->sub->size : proto_kind_size(f->kind);
@@ -42,5 +42,5 @@ static inline size_t proto_item_size(const struct proto_field *f)
 void proto_field_default(const struct proto_field *f, void *at);
 bool proto_field_is_default(const struct proto_field *f, const void *at);
 
-/* A field of the message itself, by its name in Kafka's JSON. NULL: there is none. */
+/* Finds a top-level field by its name in Kafka's JSON. Returns NULL if there is none. */
 const struct proto_field *proto_field_find(const struct proto_type *t, const char *name);

@@ -16,11 +16,11 @@ A line is: name, type, versions, then any of
     null=10+        versions in which it may be null        tag=0, tag=0@1+   tagged, in these versions; our own fields in
     default=VALUE   else 0, false, "" or empty                                Kafka's messages begin at tag=0x7000
     ignorable       left out where the version lacks it     flexible=none     as in Kafka's schema
-    key             for readers only                        entity=topicName  what it names; tests/real/sweep.py fills it in
+    key             documentation only                      entity=topicName  what it names; tests/real/sweep.py fills it in
 
 Types: bool int8 int16 uint16 int32 uint32 int64 float64 uuid string bytes records, or a struct. A struct that is used twice is declared
-once, as `struct Name`, at the end of the file. `data Name versions= flexible=` is a message by itself; with `metadata=KEY` it is a record of
-Kafka's metadata log. `record Name type= topic=` has a `key` and a `value`. Indentation is four blanks.
+once, as `struct Name`, at the end of the file. `data Name versions= flexible=` is a message by itself; with `metadata=KEY` it is a
+record of Kafka's metadata log. `record Name type= topic=` has a `key` and a `value`. Indentation is four spaces.
 """
 import argparse
 import os
@@ -47,7 +47,7 @@ NEVER = (1, 0)  # an interval that holds no version
 C_WORDS = {'default', 'register', 'long', 'int', 'switch', 'case', 'union', 'enum', 'static', 'struct'}
 
 
-class Bad(Exception):
+class SchemaError(Exception):
     pass
 
 
@@ -56,7 +56,7 @@ def versions(text):
         return NEVER
     m = re.fullmatch(r'(\d+)(?:(\+)|-(\d+))?', text)
     if not m:
-        raise Bad(f'versions are written 3, 3+ or 3-5, not {text!r}')
+        raise SchemaError(f'versions are written 3, 3+ or 3-5, not {text!r}')
     first = int(m[1])
     return (first, FOREVER if m[2] else int(m[3]) if m[3] else first)
 
@@ -74,13 +74,13 @@ def snake(name):
 class Field:
     def __init__(self, words):
         if len(words) < 3:
-            raise Bad('a field needs a name, a type and versions')
+            raise SchemaError('a field needs a name, a type and versions')
         self.name, kind, self.versions = words[0], words[1], versions(words[2])
         self.array = kind.startswith('[]')
         self.nullable = self.versions if kind.endswith('?') else NEVER
         self.kind = kind.removeprefix('[]').removesuffix('?')
         self.tag, self.tagged = 0, NEVER
-        self.default, self.ignorable, self.rigid, self.entity = None, False, False, None
+        self.default, self.ignorable, self.never_compact, self.entity = None, False, False, None
         for word in words[3:]:
             self.attribute(*word.partition('=')[::2])
         self.c_name = snake(self.name)
@@ -97,13 +97,13 @@ class Field:
         elif name == 'ignorable':
             self.ignorable = True
         elif name == 'flexible' and value == 'none':
-            self.rigid = True
+            self.never_compact = True
         elif name == 'entity':
             self.entity = value
-        elif name != 'key':  # that one is for readers
-            raise Bad(f'what does {name!r} mean?')
+        elif name != 'key':  # 'key' is documentation only
+            raise SchemaError(f'unknown attribute {name!r}')
         if not within(self.tagged, self.versions):
-            raise Bad('tag must lie within the versions of the field')
+            raise SchemaError('tag must lie within the versions of the field')
 
     def is_struct(self):
         return self.kind not in KINDS
@@ -112,12 +112,12 @@ class Field:
         text = self.default
         if text is None or text == 'null':
             if text and self.nullable == NEVER:
-                raise Bad(f'{self.name}: null is the default of what is never null')
+                raise SchemaError(f'{self.name}: default=null needs a nullable field')
             return 0
         if self.kind == 'bool':
             return int(text == 'true')
         if not self.kind.startswith(('int', 'uint')) or self.array:
-            raise Bad(f'{self.name}: only numbers and null can be a default')
+            raise SchemaError(f'{self.name}: only numbers and null can be a default')
         return int(text)
 
 
@@ -137,7 +137,7 @@ class Message(Struct):
 
     def struct(self, name):
         if name in self.structs:
-            raise Bad(f'struct {name} is declared twice in {self.c_name}')
+            raise SchemaError(f'struct {name} is declared twice in {self.c_name}')
         self.structs[name] = Struct(f'{self.c_name}_{name}', self)
         return self.structs[name]
 
@@ -145,24 +145,24 @@ class Message(Struct):
         for s in [self, *self.structs.values()]:
             for f in s.fields:
                 if f.is_struct() and f.kind not in self.structs:
-                    raise Bad(f'{s.c_name}: no struct {f.kind}')
+                    raise SchemaError(f'{s.c_name}: no struct {f.kind}')
                 if f.is_struct() and not f.array and f.nullable not in (NEVER, f.versions):
-                    raise Bad(f'{f.name}: a struct may be null in all of its versions or in none')
+                    raise SchemaError(f'{f.name}: a struct may be null in all of its versions or in none')
                 if f.tagged != NEVER and f.kind == 'records':
-                    raise Bad(f'{f.name}: records cannot be tagged')
+                    raise SchemaError(f'{f.name}: records cannot be tagged')
             tags = sorted(f.tag for f in s.fields if f.tagged != NEVER)
             kafkas = [t for t in tags if t < OWN_TAG_FIRST]
             ours = [t - OWN_TAG_FIRST for t in tags if t >= OWN_TAG_FIRST]
             if kafkas != list(range(len(kafkas))) or ours != list(range(len(ours))):
-                raise Bad(f'{s.c_name}: tags are numbered without gaps, Kafka\'s from 0, ours from {OWN_TAG_FIRST:#x}')
+                raise SchemaError(f'{s.c_name}: tags are numbered without gaps, Kafka\'s from 0, ours from {OWN_TAG_FIRST:#x}')
 
     def sorted_structs(self):
-        """Each after those that it contains, the message last."""
+        """Returns the structs in dependency order: each after the structs that it contains, and the message last."""
         done = []
 
         def visit(s, above):
             if s in above:
-                raise Bad(f'{s.c_name} contains itself')
+                raise SchemaError(f'{s.c_name} contains itself')
             if s in done:
                 return
             for f in s.fields:
@@ -172,7 +172,7 @@ class Message(Struct):
 
         visit(self, [])
         if len(done) != len(self.structs) + 1:
-            raise Bad(f'{self.c_name}: a struct that nobody uses')
+            raise SchemaError(f'{self.c_name}: a struct is declared but never used')
         return done
 
     def size_min(self, s):
@@ -190,7 +190,7 @@ class Message(Struct):
                 elif f.is_struct():
                     size += 1 if f.nullable != NEVER else self.size_min(self.structs[f.kind])
                 else:
-                    size += KINDS[f.kind][2 if flexible and not f.rigid else 3]
+                    size += KINDS[f.kind][2 if flexible and not f.never_compact else 3]
             if not empty:
                 best = size if best is None else min(best, size)
         return best or 0
@@ -216,16 +216,16 @@ class Schema:
                     row, message = self.head(text.split(), row)
                     stack = [message]
                 elif message is None:
-                    raise Bad('a field before "request", "response", "key", "value" or "data"')
+                    raise SchemaError('a field before "request", "response", "key", "value" or "data"')
                 else:
                     self.field(text, message, stack)
-            except (Bad, ValueError, KeyError) as bad:
-                sys.exit(f'{path}:{number}: {bad}')
+            except (SchemaError, ValueError, KeyError) as error:
+                sys.exit(f'{path}:{number}: {error}')
         try:
             for m in self.messages[before:]:
                 m.check()
-        except Bad as bad:
-            sys.exit(f'{path}: {bad}')
+        except SchemaError as error:
+            sys.exit(f'{path}: {error}')
 
     def head(self, words, row):
         what = words[0]
@@ -240,7 +240,7 @@ class Schema:
             name = row['name'] + what.capitalize()
             attributes = attributes or row
         else:
-            raise Bad(f'what is {what!r}?')
+            raise SchemaError(f'unknown declaration {what!r}')
         self.messages.append(Message(name, attributes))
         if 'metadata' in attributes:
             self.metadata.append((int(attributes['metadata']), self.messages[-1]))
@@ -250,31 +250,31 @@ class Schema:
         indent = len(text) - len(text.lstrip())
         depth = indent // 4
         if indent % 4 or depth > len(stack):
-            raise Bad('indentation is four blanks a level, one level at a time')
+            raise SchemaError('indentation is four spaces per level, one level at a time')
         del stack[depth:]
         words = text.split()
         if words[0] == 'struct':
             stack[:] = [message, message.struct(words[1])]
             return
         if stack[-1] is None:
-            raise Bad('only a struct has fields of its own')
+            raise SchemaError('only a struct has fields of its own')
         field = Field(words)
         stack[-1].fields.append(field)
-        # What is indented under a field of a struct type declares that struct, else it is declared below.
-        stack.append(Nest(message, field) if field.is_struct() else None)
+        # Lines indented under a field of a struct type declare that struct. Without them, it must be declared separately.
+        stack.append(NestedStruct(message, field) if field.is_struct() else None)
 
 
-class Nest:
-    """The struct that a field's nested lines declare; it comes to be with the first of them."""
+class NestedStruct:
+    """The struct that the lines indented under a field declare. It is created when the first of them is read."""
 
     def __init__(self, message, field):
-        self.message, self.field, self.made = message, field, None
+        self.message, self.field, self.struct = message, field, None
 
     @property
     def fields(self):
-        if not self.made:
-            self.made = self.message.struct(self.field.kind)
-        return self.made.fields
+        if not self.struct:
+            self.struct = self.message.struct(self.field.kind)
+        return self.struct.fields
 
 
 def c_member(s, f):
@@ -291,7 +291,7 @@ def c_field(s, f):
         ('PROTO_ARRAY', f.array),
         ('PROTO_POINTER', f.is_struct() and not f.array and f.nullable != NEVER),
         ('PROTO_IGNORABLE', f.ignorable),
-        ('PROTO_RIGID', f.rigid),
+        ('PROTO_NEVER_COMPACT', f.never_compact),
         ('PROTO_NULL_DEFAULT', f.default == 'null'),
         ('PROTO_ERROR_CODE', f.name == 'ErrorCode' and f.kind == 'int16' and not f.array),
     ) if on]
@@ -381,8 +381,8 @@ def main():
         lines = []
         try:
             write(schema, lines)
-        except Bad as bad:
-            sys.exit(f'schema: {bad}')
+        except SchemaError as error:
+            sys.exit(f'schema: {error}')
         with open(os.path.join(args.out, name), 'w', encoding='utf-8') as file:
             file.write('\n'.join(lines) + '\n')
 

@@ -33,7 +33,7 @@ static void json_uuid(const struct uuid *u, struct bytes *out)
     bytes_printf(out, "\"%s\"", text);
 }
 
-/* The shortest digits that say the same number; always with a point or an exponent. */
+/* Prints the fewest digits that parse back to the same number, always with a decimal point or an exponent. */
 static void json_finite(double v, struct bytes *out)
 {
     char text[40];
@@ -46,7 +46,7 @@ static void json_finite(double v, struct bytes *out)
     bytes_printf(out, "%s%s", text, strpbrk(text, ".e") ? "" : ".0");
 }
 
-/* JSON has no number for what isn't finite; Kafka's converter writes those as strings too. */
+/* JSON has no NaN or infinity, so these are printed as strings, as Kafka's converter does. */
 static void json_double(double v, struct bytes *out)
 {
     if (isnan(v))

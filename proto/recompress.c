@@ -3,40 +3,40 @@
 
 enum { LENGTH_AT = 8, CRC_AT = 17, ATTRIBUTES_AT = 21 };
 
-static enum err decompress(struct codec_cache *cache, enum codec codec, struct slice in, size_t room,
+static enum err decompress(struct codec_cache *cache, enum codec codec, struct slice in, size_t max_bytes,
                            struct bytes *out)
 {
     struct codec_stream *s = codec_open(cache, codec, in);
-    struct slice some;
+    struct slice piece;
     size_t had = out->len;
     enum err err;
 
-    while (!(err = codec_next(s, &some)) && some.len > 0) {
-        if (out->len - had + some.len > room) {
+    while (!(err = codec_next(s, &piece)) && piece.len > 0) {
+        if (out->len - had + piece.len > max_bytes) {
             err = E_MESSAGE_TOO_LARGE;
             break;
         }
-        bytes_add(out, some.p, some.len);
+        bytes_add(out, piece.p, piece.len);
     }
     codec_close(s);
     return err;
 }
 
-/* From any codec to any other; both may be none. */
+/* Appends the batch's records to `out`, converted to `codec`. Either codec may be CODEC_NONE. */
 static enum err convert(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
-                        size_t room, struct bytes *out)
+                        size_t max_bytes, struct bytes *out)
 {
     struct slice in = slice_of(v->p + BATCH_HEAD, v->len - BATCH_HEAD);
     struct bytes plain;
     enum err err;
 
     if (codec == CODEC_NONE)
-        return decompress(cache, batch_codec(v), in, room, out);
+        return decompress(cache, batch_codec(v), in, max_bytes, out);
     bytes_init(&plain, out->heap);
     if (batch_codec(v) == CODEC_NONE) {
-        err = in.len > room ? E_MESSAGE_TOO_LARGE : E_OK;
+        err = in.len > max_bytes ? E_MESSAGE_TOO_LARGE : E_OK;
     } else {
-        err = decompress(cache, batch_codec(v), in, room, &plain);
+        err = decompress(cache, batch_codec(v), in, max_bytes, &plain);
         in = bytes_slice(&plain);
     }
     if (!err)
@@ -48,14 +48,14 @@ static enum err convert(struct codec_cache *cache, const struct batch_view *v, e
 }
 
 enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
-                          size_t room, struct bytes *out)
+                          size_t max_bytes, struct bytes *out)
 {
     size_t had = out->len;
 
     if (batch_codec(v) == codec)
         return E_OK;
     bytes_add(out, v->p, BATCH_HEAD);
-    enum err err = convert(cache, v, codec, level, room, out);
+    enum err err = convert(cache, v, codec, level, max_bytes, out);
     if (err) {
         out->len = had;
         return err;

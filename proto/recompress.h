@@ -1,14 +1,14 @@
-/* Compresses the records of a batch with another codec, as a topic's compression.type asks for.
+/* Compresses the records of a batch with another codec, as a topic's compression.type requires.
  * Loop:   any; a codec cache belongs to one thread.
- * Memory: one uncompressed copy of the records (at most `room` bytes), and the result.
+ * Memory: one uncompressed copy of the records (at most `max_bytes`), and the result.
  * Always: in the batch's header only length, codec and CRC change; offsets, timestamps and producer stay. */
 #pragma once
 #include "proto/batch.h"
 
 /* Adds the batch to `out`, compressed with the other codec. Adds nothing if the batch has that codec already: then
  * use the batch itself. As in Kafka, another level alone is no reason to compress again.
- * E_MESSAGE_TOO_LARGE  more than `room` bytes uncompressed
+ * E_MESSAGE_TOO_LARGE  more than `max_bytes` uncompressed
  * E_CORRUPT_MESSAGE    the batch can't be decompressed
- * E_BUSY               it isn't short work (codec.h) */
+ * E_BUSY               over the step's time limit (codec.h) */
 enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
-                          size_t room, struct bytes *out);
+                          size_t max_bytes, struct bytes *out);

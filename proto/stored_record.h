@@ -5,7 +5,8 @@
 #include "proto/batch.h"
 #include "proto/wire.h"
 
-/* value == NULL: a tombstone. Names that came in a request always fit, because strings have the same limit in records. */
+/* Encodes a record; a NULL value gives a tombstone. Encoding can't fail for names from a request, because strings have the same length
+ * limit in both. */
 struct batch_record stored_record(const struct proto_record *type, const void *key, int value_version,
                                   const void *value, struct arena *a, struct bytes *scratch);
 

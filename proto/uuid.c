@@ -2,7 +2,7 @@
 
 static const char uuid_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/* 128 bits are 21 digits of 6 bits and one of 2 bits, which stand at its upper end. */
+/* The 128 bits give 21 digits of 6 bits. The last digit has the remaining 2 bits in its high bits. */
 void uuid_text(struct uuid u, char text[UUID_TEXT_LEN + 1])
 {
     for (int i = 0; i < UUID_TEXT_LEN; i++) {

@@ -1,5 +1,5 @@
-/* Variable-length integers: seven bits a byte, the least first; a set top bit says that more follow.
- * Unsigned for lengths and tags; zigzag (0, -1, 1, -2 …) for the fields of records. */
+/* Variable-length integers: seven bits per byte, least significant first. A set top bit means that more bytes follow. Lengths and tags are
+ * unsigned; the fields of records use zigzag encoding (0, -1, 1, -2 …). */
 #pragma once
 #include "base/mem.h"
 
@@ -49,7 +49,7 @@ static inline bool varint64_read(const uint8_t **p, const uint8_t *end, uint64_t
     return false;
 }
 
-/* The same for 32 bits: at most five bytes. */
+/* Like varint64_read(), for 32 bits and at most five bytes. */
 static inline bool varint32_read(const uint8_t **p, const uint8_t *end, uint32_t *out)
 {
     const uint8_t *at = *p;
@@ -70,7 +70,7 @@ static inline bool varint32_read(const uint8_t **p, const uint8_t *end, uint32_t
     return false;
 }
 
-/* Zigzag, as in records. */
+/* Reads a signed, zigzag-encoded varint, as used in records. */
 static inline bool varint_read_i32(const uint8_t **p, const uint8_t *end, int32_t *out)
 {
     uint32_t v;

@@ -1,13 +1,13 @@
 /* Encodes and decodes all messages of the protocol. gen.py generates a table that describes each message.
  *
- * Memory: decode lends: strings, bytes and records point into the input; arrays come from the arena. Encode
+ * Memory: decode doesn't copy: strings, bytes and records point into the input; arrays come from the arena. Encode
  *         borrows the message for the call only.
  * Always: no input makes decode read outside of it, allocate more than the arena allows or recurse deeper than
- *         the schema. What decode accepts, encode writes back; unknown tagged fields are skipped and not kept.
+ *         the schema. Every decoded message can be encoded again. Unknown tagged fields are dropped.
  * Null:   a slice with p == NULL, an array with n == -1, a nullable struct's pointer that is NULL.
  *
- * A message of our own begins with proto_defaults(), an array of structs with PROTO_ARRAY_NEW(): then each field
- * that isn't set has Kafka's default, and versions that lack it can be written. */
+ * Initialize an outgoing message with proto_defaults(), and its arrays of structs with PROTO_ARRAY_NEW(). Each unset
+ * field then has Kafka's default, so the message can also be encoded in versions that lack the field. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
@@ -33,12 +33,12 @@ enum proto_flag {
     PROTO_ARRAY = 1,         /* struct { T *v; int32_t n; } */
     PROTO_POINTER = 2,       /* a struct that may be null */
     PROTO_IGNORABLE = 4,     /* may be left out of a version that lacks it, whatever its value */
-    PROTO_RIGID = 8,         /* never in the compact form */
+    PROTO_NEVER_COMPACT = 8, /* never in the compact form */
     PROTO_NULL_DEFAULT = 16, /* null by default, else empty */
     PROTO_ERROR_CODE = 32,   /* an error code of Kafka */
 };
 
-/* Versions from first to last; first > last is none. */
+/* An inclusive range of versions; empty if first > last. */
 struct proto_range {
     int16_t first, last;
 };
@@ -51,9 +51,9 @@ static inline bool proto_in(struct proto_range r, int version)
 struct proto_field {
     const char *name;             /* as in Kafka's JSON */
     const struct proto_type *sub; /* of a struct or an array of structs */
-    int64_t number;               /* the default, of integers and bool */
+    int64_t number;               /* the default value of an integer or bool */
     uint32_t offset;
-    uint8_t kind;  /* enum proto_kind; of an array, its elements' */
+    uint8_t kind;  /* enum proto_kind; for an array, the element kind */
     uint8_t flags; /* enum proto_flag */
     uint16_t tag;
     struct proto_range versions, nullable, tagged;
@@ -65,7 +65,7 @@ struct proto_type {
     const struct proto_field *fields;
     uint32_t size; /* of the C struct */
     uint16_t n_fields;
-    uint16_t wire_min; /* no version of it takes fewer bytes */
+    uint16_t wire_min; /* minimum encoded size over all versions */
     uint16_t n_tags;
     struct proto_range versions, flexible;
 };
@@ -111,9 +111,9 @@ const struct proto_record *proto_record_find(struct slice topic, int16_t type);
 /* ---- Values ---- */
 
 void proto_defaults(const struct proto_type *t, void *msg); /* all of *msg is overwritten */
-/* n structs with defaults, or NULL past the arena's limit. */
+/* Allocates n structs with default values. Returns NULL if the arena's limit is reached. */
 void *proto_new(const struct proto_type *t, struct arena *a, int32_t n);
-/* Deep; null differs from empty. */
+/* Compares two messages deeply. Null differs from empty. */
 bool proto_equal(const struct proto_type *t, const void *a, const void *b);
 
 /* Gives the array field `array` (not a pointer to it) n elements of defaults:
@@ -121,18 +121,18 @@ bool proto_equal(const struct proto_type *t, const void *a, const void *b);
 #define PROTO_ARRAY_NEW(arena, type, array, count)                                                           \
     ((array).n = (count), (array).v = proto_new(&type##_type, arena, (array).n))
 
-/* ---- Bytes ---- */
+/* ---- Encoding and decoding ---- */
 
-/* All of `in` is the message.
+/* Decodes a message that fills all of `in`.
  * E_UNSUPPORTED_VERSION  the type has no such version
- * E_TRUNCATED            `in` ends too early, or a length or count promises more than is there
+ * E_TRUNCATED            `in` ends too early, or a length or count exceeds the remaining bytes
  * E_MALFORMED            bytes are left over, null where it is not allowed, a bad varint
  * E_NOMEM                the arena's limit; *msg is undefined after any error */
 enum err proto_decode(const struct proto_type *t, int version, struct slice in, struct arena *a, void *msg);
-/* The same, but says how many bytes the message took and leaves the rest alone. */
+/* Like proto_decode(), but allows trailing bytes, and sets *used to the message's size. */
 enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
                              void *msg, size_t *used);
-/* proto_decode_prefix() with a limit, as proto_request.elements_max. */
+/* Like proto_decode_prefix(), with a limit on the number of elements (see proto_request.elements_max). */
 enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
                               int64_t elements, void *msg, size_t *used);
 
@@ -150,8 +150,8 @@ struct proto_cut {
 struct proto_cuts {
     struct arena *arena;
     struct proto_cut *v;
-    int n, room;
-    size_t len; /* sum of the cuts' */
+    int n, capacity;
+    size_t len; /* total bytes of all cuts */
     size_t elements;
     size_t max;    /* strings and bytes that would make the output longer are an error; 0: no limit */
     int16_t error; /* the first error code in the message; 0: there is none */
@@ -160,12 +160,12 @@ extern const uint8_t proto_elsewhere[1];
 #define PROTO_ELSEWHERE ((uint8_t *)proto_elsewhere)
 enum { PROTO_CUT_MIN = 256 }; /* shorter records in memory are copied */
 
-/* Appends the message. cuts == NULL: records are copied (and none is elsewhere).
+/* Appends the encoded message to `out`. If cuts is NULL, records are copied, and none may be PROTO_ELSEWHERE.
  * E_UNSUPPORTED_VERSION  no such version, or it can't carry this: a field that it lacks is set and not ignorable,
  *                        or null where it isn't allowed
  * E_MESSAGE_TOO_LARGE    a string of more than 32767 bytes, or more than 2 GiB in all
  * E_NOMEM                cuts->max, or the limit of the cuts' arena
- * After an error, *out is as it was; cuts are not. */
+ * After an error, *out is unchanged, but *cuts may have changed. */
 enum err proto_encode(const struct proto_type *t, int version, const void *msg, struct bytes *out,
                       struct proto_cuts *cuts);
 
@@ -188,22 +188,22 @@ struct proto_request {
     int64_t elements_max;
 };
 
-/* `frame` is what follows the length.
- * E_INVALID_REQUEST      no such API: nothing after the client id can be known; key and version are set
- * E_UNSUPPORTED_VERSION  all is set, but the body can't be decoded (ApiVersions answers this in its v0) */
+/* Parses a request header. `frame` excludes the length prefix.
+ * E_INVALID_REQUEST      unknown API; only key and version are set
+ * E_UNSUPPORTED_VERSION  all fields are set, but the body can't be decoded (ApiVersions then responds in v0) */
 enum err proto_request_header(struct slice frame, struct proto_request *out);
 /* Bytes after the message are ignored, as in Kafka: some clients send them. */
 enum err proto_request_body(const struct proto_request *r, struct arena *a, void *msg);
 
-/* Whole frames, length first, appended to *out. The length counts what is cut out as well. Errors:
- * proto_encode()'s. */
+/* These append a whole frame, with its length prefix, to *out. The length includes the parts left out in `cuts`. The errors are those of
+ * proto_encode(). */
 enum err proto_request_frame(const struct proto_api *api, int version, int32_t correlation_id,
                              struct slice client_id, const void *msg, struct bytes *out,
                              struct proto_cuts *cuts);
 enum err proto_response_frame(const struct proto_api *api, int version, int32_t correlation_id,
                               const void *msg, struct bytes *out, struct proto_cuts *cuts);
 
-/* For the client: which request a response (without its length) belongs to; then its body. */
+/* For clients: read a response's correlation id, and then its body. `frame` excludes the length prefix. */
 enum err proto_response_header(struct slice frame, int32_t *correlation_id);
 enum err proto_response_body(const struct proto_api *api, int version, struct slice frame, struct arena *a,
                              void *msg);
@@ -213,7 +213,7 @@ enum err proto_response_body(const struct proto_api *api, int version, struct sl
 enum err proto_record_key_write(const struct proto_record *r, const void *key, struct bytes *out);
 enum err proto_record_value_write(const struct proto_record *r, int version, const void *value,
                                   struct bytes *out);
-/* E_UNSUPPORTED_VERSION: a type that we don't know; such records are skipped. */
+/* Finds a stored record's type from its key. E_UNSUPPORTED_VERSION: the type is unknown, and the record should be skipped. */
 enum err proto_record_type(struct slice topic, struct slice key, const struct proto_record **out);
 enum err proto_record_key_read(const struct proto_record *r, struct slice key, struct arena *a, void *out);
 enum err proto_record_value_read(const struct proto_record *r, struct slice value, struct arena *a,

@@ -1,4 +1,4 @@
-/* Record batches: what is built is read back, and what a client sends is judged as Kafka judges it. */
+/* Tests of building and reading record batches, and of validating a client's batch as Kafka does. */
 #include "base/mem.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
@@ -7,7 +7,7 @@
 
 enum { NOW = 1000000 };
 
-struct bench {
+struct fixture {
     struct heap *h;
     struct codec_cache *codecs;
     struct batch_rules rules;
@@ -17,14 +17,14 @@ struct bench {
     struct batch_checked out;
 };
 
-static void bench_open(struct bench *t)
+static void fixture_open(struct fixture *t)
 {
-    *t = (struct bench){.h = heap_new(true),
-                        .rules = {.produce_version = 11,
-                                  .max_message_bytes = 1 << 20,
-                                  .before_max_ms = INT64_MAX,
-                                  .after_max_ms = 3600000,
-                                  .now_ms = NOW}};
+    *t = (struct fixture){.h = heap_new(true),
+                          .rules = {.produce_version = 11,
+                                    .max_message_bytes = 1 << 20,
+                                    .before_max_ms = INT64_MAX,
+                                    .after_max_ms = 3600000,
+                                    .now_ms = NOW}};
     t->codecs = codec_cache_new(t->h);
     batch_spec_init(&t->spec);
     for (int i = 0; i < 40; i++)
@@ -35,27 +35,27 @@ static void bench_open(struct bench *t)
     bytes_init(&t->b, t->h);
 }
 
-static void bench_close(struct bench *t)
+static void fixture_close(struct fixture *t)
 {
     bytes_drop(&t->b);
     codec_cache_drop(t->codecs);
     heap_drop(t->h);
 }
 
-static enum err check(struct bench *t)
+static enum err check(struct fixture *t)
 {
     return batch_check(&t->rules, t->codecs, bytes_slice(&t->b), &t->out);
 }
 
-static enum err build_and_check(struct bench *t)
+static enum err build_and_check(struct fixture *t)
 {
     t->b.len = 0;
     batch_build(t->codecs, &t->spec, &t->b);
     return check(t);
 }
 
-/* Changes header bytes and makes the CRC right again. */
-static void patch(struct bench *t, size_t at, uint64_t v, int bytes)
+/* Overwrites bytes of the batch and recomputes its CRC. */
+static void patch(struct fixture *t, size_t at, uint64_t v, int bytes)
 {
     for (int i = bytes - 1; i >= 0; i--, v >>= 8)
         t->b.p[at + (size_t)i] = (uint8_t)v;
@@ -64,7 +64,7 @@ static void patch(struct bench *t, size_t at, uint64_t v, int bytes)
 
 static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 
-/* Records come back as they were built, with every codec: null keys, empty values and headers too. */
+/* With every codec, records are read back as they were built, including null keys, null values and headers. */
 TEST_EACH(batch, round_trip, codecs)
 {
     struct batch_header h[2] = {{SLICE("a"), SLICE_NULL}, {SLICE("bb"), SLICE("")}};
@@ -72,12 +72,12 @@ TEST_EACH(batch, round_trip, codecs)
     struct batch_view v;
     struct slice rest, key, value;
     struct record r;
-    struct bench t;
+    struct fixture t;
     enum err err;
     bool bad;
     int n = 0;
 
-    bench_open(&t);
+    fixture_open(&t);
     uint8_t *large = heap_alloc(t.h, 300000);
     t.r[3] = (struct batch_record){
         .timestamp = NOW, .value = slice_of(large, 300000), .headers = h, .headers_n = 2};
@@ -109,16 +109,16 @@ TEST_EACH(batch, round_trip, codecs)
     CHECK_EQ(err, *row == CODEC_NONE ? E_EOF : E_NOMEM);
     record_iter_close(&it);
     heap_free(t.h, large);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* A wrong max timestamp is corrected with its CRC; LogAppendTime is set with its CRC. */
+/* batch_check() corrects a wrong max timestamp, and sets LogAppendTime if the topic uses it. The CRC stays valid. */
 TEST_EACH(batch, timestamps_are_set, codecs)
 {
     struct batch_view v;
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     t.spec.codec = *row;
     CHECK_OK(build_and_check(&t));
     patch(&t, 35, 5, 8);
@@ -130,9 +130,9 @@ TEST_EACH(batch, timestamps_are_set, codecs)
     CHECK_OK(check(&t));
     CHECK_OK(batch_view(bytes_slice(&t.b), &v));
     CHECK(v.max_timestamp == NOW + 99 && batch_crc_ok(&v) && v.attributes & BATCH_APPEND_TIME);
-    CHECK_EQ(check(&t), E_INVALID_TIMESTAMP); /* a client doesn't set that type */
+    CHECK_EQ(check(&t), E_INVALID_TIMESTAMP); /* a client must not set LogAppendTime */
     CHECK_EQ(t.out.faults_n, 40);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
 struct bad_row {
@@ -147,7 +147,7 @@ static const struct bad_row bad_rows[] = {
     {8, 48, 4, E_CORRUPT_MESSAGE},                  /* shorter than a header */
     {8, 1 << 30, 4, E_INVALID_RECORD},              /* no whole batch */
     {16, 1, 1, E_INVALID_RECORD},                   /* magic */
-    {16, 9, 1, E_CORRUPT_MESSAGE},                  /**/
+    {16, 9, 1, E_CORRUPT_MESSAGE},                  /* unknown magic */
     {21, BATCH_CONTROL, 2, E_INVALID_RECORD},       /* control batch */
     {21, BATCH_TRANSACTIONAL, 2, E_INVALID_RECORD}, /* without a producer */
     {21, 5, 2, E_UNKNOWN_SERVER_ERROR},             /* no such codec */
@@ -155,29 +155,29 @@ static const struct bad_row bad_rows[] = {
     {57, UINT32_MAX, 4, E_INVALID_RECORD},          /* a negative count */
     {23, 38, 4, E_INVALID_RECORD},                  /* last offset delta */
     {57, 0, 4, E_INVALID_RECORD},                   /* count */
-    {57, 39, 4, E_INVALID_RECORD},                  /**/
+    {57, 39, 4, E_INVALID_RECORD},                  /* a count that disagrees with the last offset delta */
     {43, 7, 8, E_INVALID_RECORD},                   /* a producer without a sequence */
     {61, 0x7f, 1, E_INVALID_RECORD},                /* a record's length */
 };
 
-/* What a header or record says wrong is refused with Kafka's code. */
+/* A batch with an invalid header field or record is rejected with the error code that Kafka uses. */
 TEST_EACH(batch, bad_batches_are_refused, bad_rows)
 {
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     CHECK_OK(build_and_check(&t));
     patch(&t, row->at, row->value, row->bytes);
     CHECK_EQ(check(&t), row->want);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* Limits of the topic and of the request's version. */
-TEST(batch, limits_are_kept)
+/* A batch is rejected if it breaks a rule of the topic (size, keys, timestamps) or of the Produce version. */
+TEST(batch, topic_and_version_limits_are_enforced)
 {
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     CHECK_OK(build_and_check(&t));
     t.b.p[70] ^= 1;
     CHECK_EQ(check(&t), E_CORRUPT_MESSAGE);
@@ -186,7 +186,7 @@ TEST(batch, limits_are_kept)
     t.rules.max_message_bytes++;
     CHECK_OK(build_and_check(&t));
     t.rules.max_message_bytes = 1 << 20;
-    batch_build(t.codecs, &t.spec, &t.b); /* a second one */
+    batch_build(t.codecs, &t.spec, &t.b); /* appends a second batch */
     CHECK_EQ(check(&t), E_INVALID_RECORD);
     t.spec.codec = CODEC_ZSTD;
     t.rules.produce_version = 6;
@@ -207,31 +207,31 @@ TEST(batch, limits_are_kept)
     CHECK_EQ(build_and_check(&t), E_INVALID_TIMESTAMP);
     t.b.len = 0;
     CHECK_EQ(check(&t), E_INVALID_RECORD);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* A small batch can expand to gigabytes: it is refused before much of that was read. */
+/* A small batch that decompresses to more than 128 MiB is rejected with MESSAGE_TOO_LARGE. */
 TEST(batch, uncompressed_size_is_limited)
 {
     enum { HUGE_VALUE = 129 << 20 };
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     t.spec.codec = CODEC_ZSTD;
     t.spec.n = 1;
     t.r[0].value = slice_of(calloc(1, HUGE_VALUE), HUGE_VALUE);
     CHECK_EQ(build_and_check(&t), E_MESSAGE_TOO_LARGE);
     CHECK(t.b.len < 1 << 20);
     free(t.r[0].value.p);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* Offset deltas must count from 0, in every codec. */
-TEST_EACH(batch, offset_deltas_are_walked, codecs)
+/* With every codec, a batch is rejected unless its offset deltas count up from 0. */
+TEST_EACH(batch, offset_deltas_must_be_consecutive, codecs)
 {
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     t.spec.codec = *row;
     t.spec.sparse = true;
     t.spec.last_offset_delta = 39;
@@ -239,16 +239,16 @@ TEST_EACH(batch, offset_deltas_are_walked, codecs)
         t.r[i].offset_delta = i == 11 ? 12 : i;
     CHECK_EQ(build_and_check(&t), E_INVALID_RECORD);
     CHECK(t.out.faults_n == 1 && t.out.faults[0].index == 11 && t.out.faults[0].what == FAULT_OFFSET);
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* Random damage with a right CRC is never read past, and ends in an error or a batch. */
-TEST_EACH(batch, damage_is_survived, codecs)
+/* A randomly corrupted batch with a valid CRC is accepted or rejected, and never causes an out-of-bounds read. */
+TEST_EACH(batch, random_corruption_is_handled_safely, codecs)
 {
     struct test_random rnd;
-    struct bench t;
+    struct fixture t;
 
-    bench_open(&t);
+    fixture_open(&t);
     test_random_init(&rnd, 7);
     t.spec.codec = *row;
     for (int round = 0; round < 3000; round++) {
@@ -258,7 +258,7 @@ TEST_EACH(batch, damage_is_survived, codecs)
 
         t.b.len = 0;
         batch_build(t.codecs, &t.spec, &t.b);
-        uint8_t *copy = heap_alloc(t.h, t.b.len); /* exact, so that a read past it is seen */
+        uint8_t *copy = heap_alloc(t.h, t.b.len); /* exact size, so that the sanitizer detects overreads */
         memcpy(copy, t.b.p, t.b.len);
         for (uint64_t n = 1 + test_random_below(&rnd, 4); n > 0; n--)
             copy[21 + test_random_below(&rnd, t.b.len - 21)] = (uint8_t)test_random_next(&rnd);
@@ -275,11 +275,12 @@ TEST_EACH(batch, damage_is_survived, codecs)
         }
         heap_free(t.h, copy);
     }
-    bench_close(&t);
+    fixture_close(&t);
 }
 
-/* As batch_check() should judge it, by the reader of records: every record whole, to its last header. */
-static bool reads_whole(struct bench *t, struct slice bytes, bool *in_turn, int64_t *max_timestamp)
+/* The reference for batch_check(): returns true if record_next() can parse every record, including all headers. */
+static bool parses_completely(struct fixture *t, struct slice bytes, bool *consecutive,
+                              int64_t *max_timestamp)
 {
     struct record_iter it;
     struct batch_view v;
@@ -287,7 +288,7 @@ static bool reads_whole(struct bench *t, struct slice bytes, bool *in_turn, int6
     enum err err = batch_view(bytes, &v);
     int32_t i = 0;
 
-    *in_turn = true;
+    *consecutive = true;
     *max_timestamp = -1;
     CHECK(err == E_OK);
     record_iter_open(&it, t->h, t->codecs, &v, 100000);
@@ -296,7 +297,7 @@ static bool reads_whole(struct bench *t, struct slice bytes, bool *in_turn, int6
         int32_t n = 0;
         bool bad = false;
 
-        *in_turn &= r.offset_delta == i++;
+        *consecutive &= r.offset_delta == i++;
         if (r.timestamp > *max_timestamp)
             *max_timestamp = r.timestamp;
         while (n < r.headers_n && record_header_next(&r.headers, &key, &value, &bad))
@@ -308,20 +309,19 @@ static bool reads_whole(struct bench *t, struct slice bytes, bool *in_turn, int6
     return err == E_EOF;
 }
 
-/* The walk's shortcuts accept what the reader of records accepts, no more and no less, wherever a varint's length
- * changes. */
-TEST(batch, shortcuts_judge_as_the_reader_does)
+/* The fast paths of batch_check() accept exactly the records that record_next() accepts, including at the boundaries of varint lengths. */
+TEST(batch, fast_paths_agree_with_the_record_reader)
 {
-    struct bench t;
+    struct fixture t;
     struct test_random rnd;
     static const uint8_t pad[8192];
 
-    bench_open(&t);
+    fixture_open(&t);
     test_random_init(&rnd, 99);
     t.rules.after_max_ms = INT64_MAX;
     for (int round = 0; round < 20000; round++) {
         static const size_t sizes[] = {0, 1, 49, 63, 64, 100, 8191, 8192};
-        bool in_turn;
+        bool consecutive;
         int64_t max;
 
         t.spec.n = 1 + (int32_t)test_random_below(&rnd, 3);
@@ -333,21 +333,21 @@ TEST(batch, shortcuts_judge_as_the_reader_does)
         }
         t.b.len = 0;
         batch_build(t.codecs, &t.spec, &t.b);
-        /* Near the beginning, where the fields are. */
+        /* Corrupt the first 24 bytes of the records, where the varints are. */
         for (uint64_t n = test_random_below(&rnd, 3); n > 0; n--)
             t.b.p[BATCH_HEAD +
                   test_random_below(&rnd, 24 < t.b.len - BATCH_HEAD ? 24 : t.b.len - BATCH_HEAD)] =
                 (uint8_t)test_random_next(&rnd);
         put_be32(t.b.p + 17, crc32c(0, t.b.p + BATCH_CRC_FROM, t.b.len - BATCH_CRC_FROM));
-        bool whole = reads_whole(&t, bytes_slice(&t.b), &in_turn, &max);
+        bool whole = parses_completely(&t, bytes_slice(&t.b), &consecutive, &max);
         enum err err = check(&t);
 
         if (!whole)
             CHECK(err == E_INVALID_RECORD);
-        else if (!in_turn)
+        else if (!consecutive)
             CHECK(err != E_OK && t.out.faults_n > 0);
         else
             CHECK((err == E_OK && t.out.max_timestamp == max) || t.out.faults_n > 0);
     }
-    bench_close(&t);
+    fixture_close(&t);
 }

@@ -15,7 +15,7 @@ static void world_init(struct world *w)
     bytes_init(&w->out, w->heap);
 }
 
-/* The frame without its length, which is checked. */
+/* Checks a frame's length prefix, and returns the rest. */
 static struct slice unframe(struct slice frame)
 {
     CHECK(frame.len >= 4);
@@ -23,8 +23,8 @@ static struct slice unframe(struct slice frame)
     return slice_of(frame.p + 4, frame.len - 4);
 }
 
-/* A request comes back with its header, in a version with the old header and in one with the new. */
-TEST(proto, requests_come_back_with_their_headers)
+/* A request and its header survive a round trip, in both a flexible and a non-flexible version. */
+TEST(proto, request_frames_round_trip)
 {
     static const int versions[] = {8, 12};
     struct MetadataRequest req, back;
@@ -47,23 +47,24 @@ TEST(proto, requests_come_back_with_their_headers)
     heap_drop(w.heap);
 }
 
-/* A request of an unknown version still tells what an answer needs; an unknown API is refused. */
-TEST(proto, unknown_requests_say_what_they_are)
+/* For an unsupported version, the correlation id and client id are still decoded, so that the broker can respond. An unknown API key is
+ * rejected. */
+TEST(proto, header_of_an_unsupported_request_is_decoded)
 {
     uint8_t frame[] = {0, 18, 0, 99, 0, 0, 0, 7, 0, 1, 'c', 0, 1, 2, 3};
     struct proto_request r;
 
     CHECK_EQ(proto_request_header(slice_of(frame, sizeof frame), &r), E_UNSUPPORTED_VERSION);
     CHECK(r.api && r.correlation_id == 7 && slice_eq(r.client_id, SLICE("c")));
-    frame[1] = 4; /* LeaderAndIsr: gone */
+    frame[1] = 4; /* LeaderAndIsr, which Kafka 4 removed */
     CHECK_EQ(proto_request_header(slice_of(frame, sizeof frame), &r), E_INVALID_REQUEST);
     CHECK_EQ(proto_request_header(slice_of(frame, 3), &r), E_TRUNCATED);
     frame[1] = 18;
     CHECK_EQ(proto_request_header(slice_of(frame, 9), &r), E_TRUNCATED);
 }
 
-/* A response comes back; that of ApiVersions has the oldest header in every version. */
-TEST(proto, responses_come_back_with_their_headers)
+/* An ApiVersions response survives a round trip, and uses header version 0 even in a flexible version. */
+TEST(proto, response_frames_round_trip)
 {
     struct ApiVersionsResponse resp, back;
     struct world w;
@@ -83,8 +84,8 @@ TEST(proto, responses_come_back_with_their_headers)
     heap_drop(w.heap);
 }
 
-/* The output with its cuts put in; what is elsewhere becomes letters e. */
-static struct slice joined(struct world *w, struct slice out, const struct proto_cuts *cuts)
+/* Reinserts the parts that the encoder left out. PROTO_ELSEWHERE parts are filled with the letter 'e'. */
+static struct slice join_parts(struct world *w, struct slice out, const struct proto_cuts *cuts)
 {
     struct bytes all;
     size_t at = 0;
@@ -104,8 +105,9 @@ static struct slice joined(struct world *w, struct slice out, const struct proto
     return bytes_slice(&all);
 }
 
-/* Long records and records elsewhere are cut out; put in again, the frame is whole and its length true. */
-TEST(proto, records_are_cut_out_and_not_copied)
+/* The encoder leaves out large records and records that aren't in memory. With them reinserted, the frame is complete and its length is
+ * correct. */
+TEST(proto, large_records_are_not_copied)
 {
     struct FetchResponse resp, back;
     struct FetchResponse_FetchableTopicResponse *topic;
@@ -129,7 +131,7 @@ TEST(proto, records_are_cut_out_and_not_copied)
     CHECK_EQ(cuts.n, 29);
     CHECK_EQ(cuts.len, 305);
     CHECK(cuts.v[0].records.p == records);
-    whole = joined(&w, bytes_slice(&w.out), &cuts);
+    whole = join_parts(&w, bytes_slice(&w.out), &cuts);
     CHECK_OK(proto_response_body(proto_api(API_Fetch), 13, unframe(whole), &w.arena, &back));
     topic = &back.responses.v[0];
     CHECK(slice_eq(topic->partitions.v[0].records, slice_of(records, 300)));
@@ -138,8 +140,9 @@ TEST(proto, records_are_cut_out_and_not_copied)
     heap_drop(w.heap);
 }
 
-/* Stored records name their type and version and come back; of an unknown type it is said so. */
-TEST(proto, stored_records_come_back)
+/* A stored record's key starts with its type and its value with its version, and both survive a round trip. An unknown type gives
+ * E_UNSUPPORTED_VERSION. */
+TEST(proto, stored_records_round_trip)
 {
     const struct proto_record *rec = proto_record_find(SLICE("__consumer_offsets"), 1), *found;
     struct OffsetCommitKey key = {.group = SLICE("g"), .topic = SLICE("t"), .partition = 3}, key_back;
@@ -166,7 +169,7 @@ TEST(proto, stored_records_come_back)
     heap_drop(w.heap);
 }
 
-/* Every row of the API table finds itself, and its messages have the versions that it says. */
+/* Every API in the table can be looked up by its key, and its version range matches that of its request and response. */
 TEST(proto, the_api_table_is_consistent)
 {
     for (int i = 0; i < proto_apis_n; i++) {

@@ -4,13 +4,13 @@
 
 enum { RECORDS = 200 };
 
-struct bench {
+struct fixture {
     struct heap *heap;
     struct codec_cache *codecs;
     struct bytes in, out, back;
 };
 
-static void bench_open(struct bench *b)
+static void fixture_open(struct fixture *b)
 {
     b->heap = heap_new(true);
     b->codecs = codec_cache_new(b->heap);
@@ -19,7 +19,7 @@ static void bench_open(struct bench *b)
     bytes_init(&b->back, b->heap);
 }
 
-static void bench_close(struct bench *b)
+static void fixture_close(struct fixture *b)
 {
     bytes_drop(&b->in);
     bytes_drop(&b->out);
@@ -29,7 +29,7 @@ static void bench_close(struct bench *b)
     heap_drop(b->heap);
 }
 
-static struct batch_view made(struct bench *b, enum codec codec)
+static struct batch_view make_batch(struct fixture *b, enum codec codec)
 {
     struct batch_record v[RECORDS];
     struct batch_spec spec;
@@ -65,19 +65,18 @@ struct pair {
 static const struct pair pairs[] = {TO_ALL(CODEC_NONE), TO_ALL(CODEC_GZIP), TO_ALL(CODEC_SNAPPY),
                                     TO_ALL(CODEC_LZ4), TO_ALL(CODEC_ZSTD)};
 
-/* Every codec becomes every other, and back, without a byte of the records or a field of the header changing; to
- * itself nothing is done. */
+/* Recompressing a batch from any codec to any other and back restores it byte for byte. Recompressing to the same codec does nothing. */
 TEST_EACH(recompress, every_codec_to_every_other_and_back, pairs)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in, out, back;
 
-    bench_open(&b);
-    in = made(&b, row->from);
+    fixture_open(&b);
+    in = make_batch(&b, row->from);
     CHECK_OK(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1 << 20, &b.out));
     if (row->from == row->to) {
         CHECK_EQ(b.out.len, 0);
-        bench_close(&b);
+        fixture_close(&b);
         return;
     }
     CHECK_OK(batch_view(bytes_slice(&b.out), &out));
@@ -88,35 +87,35 @@ TEST_EACH(recompress, every_codec_to_every_other_and_back, pairs)
     CHECK(slice_eq(slice_of(in.p + BATCH_PREFIX, BATCH_HEAD - BATCH_PREFIX),
                    slice_of(back.p + BATCH_PREFIX, BATCH_HEAD - BATCH_PREFIX)));
     CHECK(slice_eq(bytes_slice(&b.in), bytes_slice(&b.back)));
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* A batch that unpacks to more than there is room for is refused, and nothing of it is left behind. */
-TEST_EACH(recompress, larger_than_the_room_is_refused, pairs)
+/* A batch whose uncompressed size exceeds the limit is rejected, and the output buffer stays unchanged. */
+TEST_EACH(recompress, oversized_batch_is_rejected, pairs)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in;
 
-    bench_open(&b);
-    in = made(&b, row->from);
+    fixture_open(&b);
+    in = make_batch(&b, row->from);
     bytes_add(&b.out, "before", 6);
     CHECK_EQ(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1000, &b.out),
              row->from == row->to ? E_OK : E_MESSAGE_TOO_LARGE);
     CHECK_EQ(b.out.len, 6);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
-/* What isn't compressed data is an error, not records. */
+/* If the records can't be decompressed, recompression fails with E_CORRUPT_MESSAGE and writes nothing. */
 TEST_EACH(recompress, damaged_data_is_refused, pairs)
 {
-    struct bench b;
+    struct fixture b;
     struct batch_view in;
 
-    bench_open(&b);
-    in = made(&b, row->from);
+    fixture_open(&b);
+    in = make_batch(&b, row->from);
     memset(in.p + BATCH_HEAD, 0xee, in.len - BATCH_HEAD);
     if (row->from != CODEC_NONE && row->from != row->to)
         CHECK_EQ(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1 << 20, &b.out), E_CORRUPT_MESSAGE);
     CHECK_EQ(b.out.len, 0);
-    bench_close(&b);
+    fixture_close(&b);
 }

@@ -46,7 +46,7 @@ static struct slice from_hex(struct world *w, const char *hex)
     return s;
 }
 
-/* Bytes worked out by hand say what they should, and are written back byte for byte. */
+/* Hand-written byte sequences decode to the expected JSON, and encode back to the same bytes. */
 TEST_EACH(proto, golden_bytes_are_read_and_written, goldens)
 {
     struct world w;
@@ -82,7 +82,7 @@ static void round_trip(struct world *w, const struct proto_type *t, int version,
         test_fail(__FILE__, __LINE__, "%s version %d", t->name, version);
 }
 
-/* Every message in every version comes back as it was written. */
+/* Random messages of every type and version are unchanged after encoding and decoding. */
 TEST(proto, every_message_and_version_survives_a_round_trip)
 {
     struct test_random r;
@@ -103,7 +103,7 @@ TEST(proto, every_message_and_version_survives_a_round_trip)
     world_drop(&w);
 }
 
-/* A copy whose end is the end of its memory, so that reading on is seen by the sanitizer. */
+/* Decodes from an exactly sized copy, so that the sanitizer detects overreads. */
 static enum err decode_exact(struct world *w, const struct proto_type *t, int version, struct slice in)
 {
     struct slice tight = slice_of(heap_alloc(w->heap, in.len ? in.len : 1), in.len);
@@ -117,7 +117,7 @@ static enum err decode_exact(struct world *w, const struct proto_type *t, int ve
     return err;
 }
 
-/* A message cut short at any byte is refused, and so is one with a byte left over. */
+/* A message that is truncated at any byte is rejected, and so is a message with a trailing byte. */
 TEST(proto, only_the_exact_length_is_accepted)
 {
     struct test_random r;
@@ -142,7 +142,7 @@ TEST(proto, only_the_exact_length_is_accepted)
     world_drop(&w);
 }
 
-/* Bytes changed at random are refused or read, but never more than that. */
+/* A randomly corrupted message is decoded or rejected, and never causes a crash or an out-of-bounds read. */
 TEST(proto, damaged_messages_do_no_harm)
 {
     struct test_random r;
@@ -190,14 +190,14 @@ static const struct hostile {
     {&ApiVersionsRequest_type, 3, "01 01 01 63 ffffffff0f", E_TRUNCATED}, /* an unknown tag of 4 GiB */
     {&ApiVersionsRequest_type, 3, "01 01 ffffffff0f", E_TRUNCATED},       /* 2^32-1 tags */
     {&ApiVersionsResponse_type, 3, "0000 01 00000000 01 01 09 000000000000000700",
-     E_MALFORMED}, /* not filled */
+     E_MALFORMED}, /* a tagged field shorter than its length */
     {&ApiVersionsResponse_type, 3, "0000 01 00000000 01 01 07 0000000000000007",
-     E_TRUNCATED}, /* overfilled */
+     E_TRUNCATED}, /* a tagged field longer than its length */
     {&ConsumerProtocolSubscription_type, 0, "00000001 ffff 00000000",
      E_MALFORMED}, /* a null inside an array */
 };
 
-/* What lies about its lengths is refused with the right word, before anything is allocated for it. */
+/* A message with a false length or count is rejected with the right error, before memory is allocated for it. */
 TEST_EACH(proto, hostile_lengths_are_refused, hostiles)
 {
     struct world w;
@@ -210,8 +210,8 @@ TEST_EACH(proto, hostile_lengths_are_refused, hostiles)
     world_drop(&w);
 }
 
-/* A value that isn't there at all is as short as one can be. */
-TEST(proto, no_bytes_are_truncated)
+/* Decoding a null slice gives E_TRUNCATED. */
+TEST(proto, empty_input_is_truncated)
 {
     struct world w;
 
@@ -220,7 +220,7 @@ TEST(proto, no_bytes_are_truncated)
     world_drop(&w);
 }
 
-/* The arena's limit bounds what a message that is honest about its counts may take. */
+/* A valid message that needs more memory than the arena allows is rejected with E_NOMEM. */
 TEST(proto, a_message_larger_than_the_arena_is_refused)
 {
     struct MetadataRequest req;
@@ -249,8 +249,8 @@ TEST(proto, unknown_tags_are_skipped)
     world_drop(&w);
 }
 
-/* A value that a version can't carry is refused, unless it may be ignored or is the default; nothing is left behind. */
-TEST(proto, a_version_that_cannot_say_it_is_refused)
+/* Encoding fails if a field is set that the version lacks, unless the field is ignorable or has its default. The output stays unchanged. */
+TEST(proto, field_missing_from_the_version_is_rejected)
 {
     struct ProduceResponse_TopicProduceResponse topic;
     struct FetchRequest req;
@@ -261,22 +261,22 @@ TEST(proto, a_version_that_cannot_say_it_is_refused)
     proto_defaults(&FetchRequest_type, &req);
     CHECK_OK(proto_encode(&FetchRequest_type, 4, &req, &w.out, NULL));
     w.out.len = 1;
-    req.session_id = 5; /* may be ignored */
+    req.session_id = 5; /* an ignorable field */
     CHECK_OK(proto_encode(&FetchRequest_type, 4, &req, &w.out, NULL));
     w.out.len = 1;
-    req.replica_state.replica_id = 3; /* may not, before version 15 */
+    req.replica_state.replica_id = 3; /* not ignorable, and only in version 15 or later */
     CHECK_EQ(proto_encode(&FetchRequest_type, 14, &req, &w.out, NULL), E_UNSUPPORTED_VERSION);
     CHECK_EQ(w.out.len, 1);
     CHECK_EQ(proto_encode(&FetchRequest_type, 99, &req, &w.out, NULL), E_UNSUPPORTED_VERSION);
     req.replica_state.replica_id = -1;
-    req.rack_id = SLICE_NULL; /* never null */
+    req.rack_id = SLICE_NULL; /* not nullable */
     CHECK_EQ(proto_encode(&FetchRequest_type, 11, &req, &w.out, NULL), E_UNSUPPORTED_VERSION);
     proto_defaults(&ProduceResponse_TopicProduceResponse_type, &topic);
     CHECK(topic.name.p && topic.name.len == 0 && topic.partition_responses.n == 0);
     world_drop(&w);
 }
 
-/* A string of 32768 bytes has no form on the wire. */
+/* A string of more than 32767 bytes is rejected by both the encoder and the decoder. */
 TEST(proto, strings_end_at_32767_bytes)
 {
     struct DescribeTopicPartitionsRequest req, back;
@@ -297,8 +297,8 @@ TEST(proto, strings_end_at_32767_bytes)
     world_drop(&w);
 }
 
-/* Varints of every size come back, and one that is too long or cut off is refused. */
-TEST(proto, varints_come_back)
+/* Varints of every size survive a round trip. An overlong or truncated varint is rejected. */
+TEST(proto, varints_round_trip)
 {
     static const int64_t numbers[] = {0,    -1,   1,         63,        64,        -64,      -65,
                                       8191, 8192, INT32_MAX, INT32_MIN, INT64_MAX, INT64_MIN};
@@ -321,8 +321,8 @@ TEST(proto, varints_come_back)
     CHECK(!varint64_read(&p, buf + sizeof buf, &v));
 }
 
-/* The text of a uuid is Kafka's and comes back; anything else is refused. */
-TEST(proto, uuids_have_kafkas_text)
+/* A UUID is printed and parsed in Kafka's base64url form. Other text is rejected. */
+TEST(proto, uuids_use_kafkas_text_form)
 {
     struct uuid u = {{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 255}}, back;
     char text[UUID_TEXT_LEN + 1];

@@ -1,7 +1,7 @@
 #include "metadata/acl.h"
 #include "base/ip.h"
 #include "base/map.h"
-#include "metadata/image_kinds.h"
+#include "metadata/kinds/kinds.h"
 #include "proto/bigend.h"
 
 /* Three maps hold an ACL. The keys of the second and third are suffixes of the first one's:
@@ -99,37 +99,6 @@ static size_t folded_len(struct slice name)
     return len;
 }
 
-static struct slice acl_key(const struct pval *v)
-{
-    return ((const struct image_acl *)v)->id_key;
-}
-
-static struct slice acl_rule_key(const struct pval *v)
-{
-    return ((const struct image_acl *)v)->rule_key;
-}
-
-static struct slice acl_name_key(const struct pval *v)
-{
-    return ((const struct image_acl *)v)->name_key;
-}
-
-static void acl_drop(struct free_list *g, struct pval *v)
-{
-    heap_free(g->heap, v);
-}
-
-static size_t acl_size(const struct pval *v)
-{
-    const struct image_acl *a = (const struct image_acl *)v;
-
-    return sizeof(*a) + a->rule_key.len + a->acl.resource_name.len + a->acl.principal.len + a->acl.host.len;
-}
-
-const struct pmap_kind image_acl_kind = {.key = acl_key, .drop = acl_drop, .size = acl_size};
-const struct pmap_kind image_acl_rule_kind = {.key = acl_rule_key, .drop = acl_drop};
-const struct pmap_kind image_acl_name_kind = {.key = acl_name_key, .drop = acl_drop};
-
 static struct slice text_move(uint8_t **at, struct slice text)
 {
     struct slice out = slice_of(*at, text.len);
@@ -140,13 +109,13 @@ static struct slice text_move(uint8_t **at, struct slice text)
     return out;
 }
 
-struct image_acl *image_acl_make(struct free_list *g, const struct AccessControlEntryRecord *r)
+struct image_acl *image_acl_make(struct free_list *fl, const struct AccessControlEntryRecord *r)
 {
     const bool any = r->pattern_type == ACL_LITERAL && slice_eq(r->resource_name, SLICE("*"));
     struct slice name = any ? SLICE_NULL : r->resource_name;
     size_t folded = folded_len(name), key = HASH_BYTES + KINDS + folded + 1 + ID_BYTES;
     struct image_acl *a =
-        heap_alloc(g->heap, sizeof(*a) + key + r->resource_name.len + r->principal.len + r->host.len);
+        heap_alloc(fl->heap, sizeof(*a) + key + r->resource_name.len + r->principal.len + r->host.len);
     uint8_t *start = (uint8_t *)(a + 1), *at = start + HASH_BYTES;
 
     a->ref.refs = 3;

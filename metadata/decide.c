@@ -78,8 +78,8 @@ size_t partitions_memory(const struct image *tip, size_t topics, size_t partitio
 
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth)
 {
-    size_t used = partitions_memory(tip, tip->topics.count, tip->n_partitions) + tip->configs.bytes +
-                  tip->acls.bytes + tip->quotas.bytes + tip->scrams.bytes + o->reserved;
+    size_t used =
+        partitions_memory(tip, tip->topics.count, tip->n_partitions) + image_bytes(tip) + o->reserved;
 
     if (!growth_fits(growth, used, o->rules->memory_max)) {
         o->no_memory = true;

@@ -41,6 +41,12 @@ enum config_resource {
 enum { PARTITION_EPOCH_MAX = INT32_MAX / 2 };
 enum { REFUSAL_TEXT_MAX = 512 }; /* room for the reason why a batch of records is refused */
 
+enum image_map {
+#define KIND(name, map) IMAGE_MAP_##map,
+#include "metadata/kinds/kinds.def"
+    IMAGE_MAPS
+};
+
 struct image {
     uint32_t refs;
     bool sealed;
@@ -49,19 +55,14 @@ struct image {
     int64_t append_ms;
     struct image *before; /* the image before the open transaction; NULL: none is open */
     int64_t next_producer_id;
-    uint32_t n_partitions;  /* of all topics */
-    struct pmap topics;     /* id -> image_topic */
-    struct pmap names;      /* name -> image_name */
-    struct pmap collisions; /* name with '.' as '_', NUL, name -> image_name; of names that have either */
-    struct pmap brokers;
-    struct pmap controllers;
-    struct pmap configs;
-    struct pmap scrams;
-    struct pmap features;
-    struct pmap acls;      /* id -> image_acl */
-    struct pmap acl_rules; /* principal and resource -> image_acl, for acl_decide() */
-    struct pmap acl_names; /* resource -> image_acl */
-    struct pmap quotas;
+    uint32_t n_partitions; /* of all topics */
+    union {
+        struct pmap maps[IMAGE_MAPS];
+        struct { /* the same by name: features, brokers, topics … */
+#define KIND(name, map) struct pmap map;
+#include "metadata/kinds/kinds.def"
+        };
+    };
 };
 
 struct image_name {
@@ -160,6 +161,8 @@ const struct image_quota *image_quota(const struct image *i, const struct quota_
 /* Another topic whose name differs only in '.' and '_'; null: none. */
 struct slice image_name_collision(const struct image *i, struct slice name);
 
+size_t image_bytes(const struct image *i); /* the memory of the kinds that count theirs (pmap_kind.size) */
+
 /* Walks: `for (it = …; (x = …_next(&it));)`. */
 struct image_topics {
     struct pmap_iter it;
@@ -172,39 +175,25 @@ struct image_partitions {
 };
 struct image_partitions image_partitions_from(const struct image_topic *t, int32_t n);
 const struct image_partition *image_partitions_next(struct image_partitions *w);
-struct image_brokers {
-    struct pmap_iter it;
-};
-struct image_brokers image_brokers_all(const struct image *i);
-const struct image_broker *image_brokers_next(struct image_brokers *w);
-struct image_controllers {
-    struct pmap_iter it;
-};
-struct image_controllers image_controllers_all(const struct image *i);
-const struct image_controller *image_controllers_next(struct image_controllers *w);
-struct image_features {
-    struct pmap_iter it;
-};
-struct image_features image_features_all(const struct image *i);
-const struct image_feature *image_features_next(struct image_features *w);
-/* All SCRAM credentials. Those of one user follow each other. */
-struct image_scrams {
-    struct pmap_iter it;
-};
-struct image_scrams image_scrams_all(const struct image *i);
-const struct image_scram *image_scrams_next(struct image_scrams *w);
-/* All ACLs, in the order of their ids. */
-struct image_acls {
-    struct pmap_iter it;
-};
-struct image_acls image_acls_all(const struct image *i);
-const struct image_acl *image_acls_next(struct image_acls *w);
-/* All quotas. Those of the same entities follow each other. */
-struct image_quotas {
-    struct pmap_iter it;
-};
-struct image_quotas image_quotas_all(const struct image *i);
-const struct image_quota *image_quotas_next(struct image_quotas *w);
+/* IMAGE_WALK(broker, brokers) defines struct image_brokers, image_brokers_all() and image_brokers_next(). */
+#define IMAGE_WALK(name, map)                                                                                \
+    struct image_##map {                                                                                     \
+        struct pmap_iter it;                                                                                 \
+    };                                                                                                       \
+    static inline struct image_##map image_##map##_all(const struct image *i)                                \
+    {                                                                                                        \
+        return (struct image_##map){.it = pmap_first(&i->map)};                                              \
+    }                                                                                                        \
+    static inline const struct image_##name *image_##map##_next(struct image_##map *w)                       \
+    {                                                                                                        \
+        return (const struct image_##name *)pmap_next(&w->it);                                               \
+    }
+IMAGE_WALK(feature, features)
+IMAGE_WALK(broker, brokers)
+IMAGE_WALK(controller, controllers)
+IMAGE_WALK(scram, scrams) /* those of one user follow each other */
+IMAGE_WALK(acl, acls)
+IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
 bool image_quota_same(const struct image_quota *a, const struct image_quota *b); /* of the same entities? */
 /* Configs of one resource; type 0 walks all resources, one after the other. */
 struct image_configs {
@@ -249,39 +238,34 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 
 /* ---- Holding ---- */
 
-struct image *image_new(struct free_list *g); /* an empty draft */
+struct image *image_new(struct free_list *fl); /* an empty draft */
 struct image *image_ref(struct image *i);
-void image_unref(struct image *i, struct free_list *g); /* the last one frees it in steps (free_list_step) */
+void image_unref(struct image *i, struct free_list *fl); /* the last one frees it in steps (free_list_step) */
 
 /* ---- Changing ---- */
 
 struct image *image_draft(const struct image *base,
-                          struct free_list *g); /* equal to base; base stays as it is */
+                          struct free_list *fl); /* equal to base; base stays as it is */
 void image_seal(struct image *draft);
 /* Sets the draft back to the contents of `base`; its offset, epoch and time stay. */
-void image_return(struct image *draft, const struct image *base, struct free_list *g);
+void image_return(struct image *draft, const struct image *base, struct free_list *fl);
 /* Applies the next record to the draft. Asserts that the record is valid: decisions write no others, and records from files are checked
  * before (image_check.h). */
-void image_replay(struct image *draft, struct free_list *g, const struct meta_record *r);
+void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r);
 
 /* ---- Comparing ---- */
 
 /* What changed between two images; NULL before: it is new, NULL after: it is gone. Callbacks may be NULL.
  * `topic` is called for every topic in which anything changed, before its partitions. All partitions of a new or deleted topic are
- * reported too. Subtrees that both images share are skipped. Order: features, brokers, controllers, topics (by id) with their
- * partitions, configs, SCRAM credentials, ACLs, quotas. */
+ * reported too. Subtrees that both images share are skipped. The order is that of kinds/kinds.def. */
 struct image_diff {
-    void (*feature)(void *arg, const struct image_feature *before, const struct image_feature *after);
-    void (*broker)(void *arg, const struct image_broker *before, const struct image_broker *after);
-    void (*controller)(void *arg, const struct image_controller *before,
-                       const struct image_controller *after);
-    void (*topic)(void *arg, const struct image_topic *before, const struct image_topic *after);
+/* One callback for each kind: feature, broker, topic, config … */
+#define KIND(name, map)                                                                                      \
+    void (*name)(void *arg, const struct image_##name *before, const struct image_##name *after);
+#define INDEX(name, map)
+#include "metadata/kinds/kinds.def"
     void (*partition)(void *arg, const struct image_topic *topic, const struct image_partition *before,
                       const struct image_partition *after);
-    void (*config)(void *arg, const struct image_config *before, const struct image_config *after);
-    void (*scram)(void *arg, const struct image_scram *before, const struct image_scram *after);
-    void (*acl)(void *arg, const struct image_acl *before, const struct image_acl *after);
-    void (*quota)(void *arg, const struct image_quota *before, const struct image_quota *after);
     void *arg;
 };
 void image_diff(const struct image *before, const struct image *after,
@@ -296,17 +280,10 @@ uint64_t image_hash_after(uint64_t hash, const struct image *before, const struc
 /* The image as records, in a fixed order. Replayed on an empty draft they give the same image. */
 struct image_records {
     const struct image *image;
-    int stage;
-    struct image_features features;
-    struct image_brokers brokers;
-    struct image_controllers controllers;
-    struct image_topics topics;
-    const struct image_topic *topic; /* whose partitions come next */
+    int map; /* enum image_map; beyond the maps comes the next producer id */
+    struct pmap_iter values;
+    const struct image_topic *topic; /* whose partitions come next; NULL: none */
     struct image_partitions partitions;
-    struct image_configs configs;
-    struct image_scrams scrams;
-    struct image_acls acls;
-    struct image_quotas quotas;
 };
 struct image_records image_records(const struct image *i);
 bool image_records_next(struct image_records *w,

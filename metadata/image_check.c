@@ -1,236 +1,13 @@
 #include "metadata/image_check.h"
 #include "base/check.h"
 #include "metadata/change.h"
-#include "metadata/image_kinds.h"
 #include "metadata/invariant.h"
+#include "metadata/kinds/kinds.h"
 #include "metadata/topic_name.h"
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TEXT(s) (int)((s).len > 300 ? 300 : (s).len), (const char *)(s).p
-
-static const char *id_text(struct uuid id, struct arena *a)
-{
-    char text[UUID_TEXT_LEN + 1];
-
-    uuid_text(id, text);
-    return arena_str(a, SLICE(text));
-}
-
-/* ---- would replay take it? One function a record type. ---- */
-
-static const char *refuse_register_broker(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return r->register_broker.id < 0 ? arena_printf(a, "broker %d is registered", r->register_broker.id)
-                                     : NULL;
-}
-
-static const char *refuse_unregister_broker(const struct image *i, const struct meta_record *r,
-                                            struct arena *a)
-{
-    int32_t id = r->unregister_broker.broker_id;
-
-    return image_broker(i, id) ? NULL
-                               : arena_printf(a, "broker %d, which isn't registered, is unregistered", id);
-}
-
-static const char *refuse_broker_change(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    const struct record_broker_change *c = &r->broker_change;
-    const struct image_broker *b = image_broker(i, c->id);
-
-    if (!b)
-        return arena_printf(a, "broker %d, which isn't registered, changes", c->id);
-    if (b->reg.epoch != c->epoch)
-        return arena_printf(a, "a change of broker %d names epoch %" PRId64 ", but it has %" PRId64, c->id,
-                            c->epoch, b->reg.epoch);
-    return NULL;
-}
-
-static const char *refuse_topic(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    const struct TopicRecord *t = &r->topic;
-
-    if (t->name.len == 0 || t->name.len >= NAME_KEY_MAX / 2)
-        return arena_printf(a, "a topic's name has %zu bytes", t->name.len);
-    /* The name becomes part of a directory's name. */
-    if (!topic_name_ok(t->name) || slice_eq(t->name, SLICE(METADATA_TOPIC)))
-        return arena_printf(a, "a topic can't be named %.*s", TEXT(t->name));
-    if (image_topic_by_id(i, t->topic_id))
-        return arena_printf(a, "topic id %s is given to %.*s, but it is in use", id_text(t->topic_id, a),
-                            TEXT(t->name));
-    if (image_topic_by_name(i, t->name))
-        return arena_printf(a, "topic %.*s is created, but it exists", TEXT(t->name));
-    return NULL;
-}
-
-static const char *refuse_remove_topic(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    struct uuid id = r->remove_topic.topic_id;
-
-    return image_topic_by_id(i, id)
-               ? NULL
-               : arena_printf(a, "topic id %s, which doesn't exist, is removed", id_text(id, a));
-}
-
-/* p is the partition as the record leaves it. */
-static const char *refuse_state(const struct image_topic *t, struct record_partition p, struct arena *a)
-{
-    const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
-    const char *rule;
-
-    for (size_t n = 0; n < sizeof(lists) / sizeof(lists[0]); n++)
-        if (lists[n].n < 0 || lists[n].n > UINT16_MAX)
-            return arena_printf(a, "%.*s-%d names %d brokers in one list", TEXT(t->name), p.index,
-                                lists[n].n);
-    if (p.leader_epoch > PARTITION_EPOCH_MAX || p.partition_epoch > PARTITION_EPOCH_MAX)
-        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d", TEXT(t->name), p.index,
-                            p.leader_epoch, p.partition_epoch);
-    if (p.dirs.n != p.replicas.n)
-        return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p.index,
-                            p.replicas.n, p.dirs.n);
-    p.elr.n = 0; /* Kafka leaves former replicas there; our next change of the partition removes them */
-    rule = partition_fault(&p);
-    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", TEXT(t->name), p.index, rule) : NULL;
-}
-
-static const char *refuse_partition(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    const struct record_partition *p = &r->partition;
-    const struct image_topic *t = image_topic_by_id(i, p->topic);
-
-    if (!t)
-        return arena_printf(a, "partition %d belongs to topic id %s, which doesn't exist", p->index,
-                            id_text(p->topic, a));
-    if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
-        return arena_printf(a, "partition %d of %.*s comes where %u is the next", p->index, TEXT(t->name),
-                            t->partitions.count);
-    return refuse_state(t, *p, a);
-}
-
-static const char *refuse_partition_change(const struct image *i, const struct meta_record *r,
-                                           struct arena *a)
-{
-    const struct record_partition_change *c = &r->partition_change;
-    const struct image_topic *t = image_topic_by_id(i, c->topic);
-    const struct image_partition *p = t ? image_partition(t, c->index) : NULL;
-    struct meta_record now;
-
-    if (!t)
-        return arena_printf(a, "partition %d of topic id %s changes, but that topic doesn't exist", c->index,
-                            id_text(c->topic, a));
-    if (!p)
-        return arena_printf(a, "%.*s-%d changes, but it doesn't exist", TEXT(t->name), c->index);
-    partition_record(t, p, &now);
-    partition_merge(&now.partition, c);
-    return refuse_state(t, now.partition, a);
-}
-
-static const char *refuse_config(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    size_t len = r->config.resource_name.len;
-
-    return len > UINT16_MAX ? arena_printf(a, "a resource's name has %zu bytes", len) : NULL;
-}
-
-static const char *refuse_scram(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return r->scram.name.len < SCRAM_KEY_MAX ? NULL : "a user's name is too long";
-}
-
-static const char *refuse_remove_scram(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return r->remove_scram.name.len < SCRAM_KEY_MAX ? NULL : "a user's name is too long";
-}
-
-static const char *refuse_feature(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return r->feature.name.len ? NULL : "a feature has no name";
-}
-
-static const char *refuse_acl(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    const struct AccessControlEntryRecord *acl = &r->acl;
-
-    if (image_acl(i, acl->id))
-        return arena_printf(a, "ACL %s is created, but it exists", id_text(acl->id, a));
-    if (!acl_resource_name(acl->resource_type) || acl->resource_type == RES_ANY ||
-        (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) ||
-        !acl_operation_name(acl->operation) || acl->operation == OP_ANY ||
-        (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY))
-        return arena_printf(a, "ACL %s has resource type %d, pattern type %d, operation %d and permission %d",
-                            id_text(acl->id, a), acl->resource_type, acl->pattern_type, acl->operation,
-                            acl->permission_type);
-    return NULL;
-}
-
-static const char *refuse_remove_acl(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    struct uuid id = r->remove_acl.id;
-
-    return image_acl(i, id) ? NULL
-                            : arena_printf(a, "ACL %s, which doesn't exist, is removed", id_text(id, a));
-}
-
-static const char *refuse_quota(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    bool of_any = false;
-
-    for (int n = 0; n < QUOTA_ENTITIES; n++) {
-        of_any |= r->quota.of[n].how != QUOTA_ANY;
-        if (r->quota.of[n].name.len > UINT16_MAX)
-            return arena_printf(a, "a quota names a %s of %zu bytes", quota_entity_name((enum quota_entity)n),
-                                r->quota.of[n].name.len);
-    }
-    return of_any ? NULL
-                  : arena_printf(a, "the quota %.*s is for no user, client or address", TEXT(r->quota.name));
-}
-
-static const char *refuse_producer_ids(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    int64_t next = r->producer_ids.next_producer_id;
-
-    return next >= i->next_producer_id
-               ? NULL
-               : arena_printf(a, "the next producer id goes back from %" PRId64 " to %" PRId64,
-                              i->next_producer_id, next);
-}
-
-static const char *refuse_no_op(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return NULL;
-}
-
-static const char *refuse_register_controller(const struct image *i, const struct meta_record *r,
-                                              struct arena *a)
-{
-    int32_t id = r->register_controller.id;
-
-    return id < 0 ? arena_printf(a, "controller %d is registered", id) : NULL;
-}
-
-/* The topic needn't exist: Kafka accepts that too. */
-static const char *refuse_clear_elr(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return NULL;
-}
-
-static const char *refuse_begin_transaction(const struct image *i, const struct meta_record *r,
-                                            struct arena *a)
-{
-    return i->before ? "a transaction begins inside another" : NULL;
-}
-
-static const char *refuse_end_transaction(const struct image *i, const struct meta_record *r, struct arena *a)
-{
-    return i->before ? NULL : "a transaction ends that hasn't begun";
-}
-
-static const char *refuse_abort_transaction(const struct image *i, const struct meta_record *r,
-                                            struct arena *a)
-{
-    return refuse_end_transaction(i, r, a);
-}
+/* ---- does a record fit the image? ---- */
 
 const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a)
 {
@@ -244,13 +21,13 @@ const char *image_refuses(const struct image *i, const struct meta_record *r, st
     return arena_printf(a, "there is no record of type %d", r->type);
 }
 
-enum err image_replay_checked(struct image *draft, struct free_list *g, const struct meta_record *r,
+enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX])
 {
     const char *reason = image_refuses(draft, r, a);
 
     if (!reason) {
-        image_replay(draft, g, r);
+        image_replay(draft, fl, r);
         return E_OK;
     }
     (void)snprintf(why, REFUSAL_TEXT_MAX, "the %s record at offset %" PRId64 " is invalid: %s",
@@ -258,7 +35,7 @@ enum err image_replay_checked(struct image *draft, struct free_list *g, const st
     return E_MALFORMED;
 }
 
-enum err image_follow(struct image *draft, struct free_list *g, struct slice batch, struct arena *a,
+enum err image_follow(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                       char why[REFUSAL_TEXT_MAX])
 {
     struct batch_content c;
@@ -276,7 +53,7 @@ enum err image_follow(struct image *draft, struct free_list *g, struct slice bat
         /* A batch may have more records than offsets. */
         int64_t offset = i < c.last_offset - c.base_offset ? c.base_offset + i : c.last_offset;
 
-        err = image_replay_checked(draft, g, &c.records[i], offset, a, why);
+        err = image_replay_checked(draft, fl, &c.records[i], offset, a, why);
         draft->offset = offset;
     }
     draft->offset = c.last_offset;

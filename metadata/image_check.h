@@ -9,10 +9,10 @@
 const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a);
 
 /* Replays the record, or returns E_MALFORMED with a text that names it and its fault. */
-enum err image_replay_checked(struct image *draft, struct free_list *g, const struct meta_record *r,
+enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX]);
 /* Applies a batch of the log to the draft, which takes over its offset, epoch and time. After an error the draft is useless. */
-enum err image_follow(struct image *draft, struct free_list *g, struct slice batch, struct arena *a,
+enum err image_follow(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                       char why[REFUSAL_TEXT_MAX]);
 
 /* Finds records that image_refuses() accepts but no controller writes: an epoch of a broker or partition goes

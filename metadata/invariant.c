@@ -1,6 +1,6 @@
 #include "metadata/invariant.h"
 #include "base/map.h"
-#include "metadata/image_kinds.h"
+#include "metadata/kinds/kinds.h"
 
 /* Numbers are those of invariant.h. */
 

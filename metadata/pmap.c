@@ -17,14 +17,14 @@ static size_t node_size(int height, int room)
     return sizeof(struct pnode) + slots * sizeof(void *);
 }
 
-static struct pnode *node_new(struct free_list *g, const struct pmap_kind *kind, int height, int n)
+static struct pnode *node_new(struct free_list *fl, const struct pmap_kind *kind, int height, int n)
 {
     int room = ROOM_MIN;
     struct pnode *node;
 
     while (room < n || (height && room < VALUES_MAX))
         room = room * 2 + 1 < VALUES_MAX ? room * 2 + 1 : VALUES_MAX;
-    node = heap_alloc(g->heap, node_size(height, room));
+    node = heap_alloc(fl->heap, node_size(height, room));
     node->refs = 1;
     node->room = (uint8_t)room;
     node->height = (uint8_t)height;
@@ -41,7 +41,7 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
 }
 
 /* Makes *at a node that only its parent holds, with room for `more` further values in a leaf. */
-static struct pnode *own(struct free_list *g, struct pnode **at, int more)
+static struct pnode *own(struct free_list *fl, struct pnode **at, int more)
 {
     struct pnode *old = *at;
     int want = old->n + more < VALUES_MAX ? old->n + more : VALUES_MAX;
@@ -49,11 +49,11 @@ static struct pnode *own(struct free_list *g, struct pnode **at, int more)
 
     if (old->refs == 1 && old->room >= want)
         return old;
-    node = node_new(g, old->kind, old->height, want);
+    node = node_new(fl, old->kind, old->height, want);
     copy_slots(node, old);
     *at = node;
     if (old->refs == 1) {
-        heap_free(g->heap, old);
+        heap_free(fl->heap, old);
         return node;
     }
     old->refs--;
@@ -64,27 +64,30 @@ static struct pnode *own(struct free_list *g, struct pnode **at, int more)
     return node;
 }
 
-static void node_unref(struct free_list *g, struct pnode *node)
+static void node_unref(struct free_list *fl, struct pnode *node)
 {
     ASSERT(node->refs > 0);
     if (--node->refs > 0)
         return;
-    node->next = g->first;
-    g->first = node;
+    node->next = fl->first;
+    fl->first = node;
 }
 
-static bool let_go(const struct pmap_kind *kind, struct free_list *g, struct pval *v)
+static bool let_go(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
     ASSERT(v->refs > 0);
     if (--v->refs > 0)
         return false;
-    kind->drop(g, v);
+    if (kind->drop)
+        kind->drop(fl, v);
+    else
+        heap_free(fl->heap, v);
     return true;
 }
 
-void pval_unref(const struct pmap_kind *kind, struct free_list *g, struct pval *v)
+void pval_unref(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
-    (void)let_go(kind, g, v);
+    (void)let_go(kind, fl, v);
 }
 
 enum {
@@ -94,9 +97,9 @@ enum {
     EMPTY_STEP = 1000
 };
 
-void free_list_init(struct free_list *g, struct heap *h)
+void free_list_init(struct free_list *fl, struct heap *h)
 {
-    *g = (struct free_list){.heap = h};
+    *fl = (struct free_list){.heap = h};
 }
 
 /* The C library sorts freed memory at the next request for a larger piece, all at once: 5 ms after 250,000
@@ -106,32 +109,32 @@ static void tidy(struct heap *h)
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
 
-bool free_list_step(struct free_list *g, int max)
+bool free_list_step(struct free_list *fl, int max)
 {
     int since = 0;
 
-    for (int n = 0; g->first && n < max; n++) {
-        struct pnode *node = g->first;
+    for (int n = 0; fl->first && n < max; n++) {
+        struct pnode *node = fl->first;
         int freed = 0;
 
-        g->first = node->next;
+        fl->first = node->next;
         for (int i = 0; i < node->n; i++)
-            freed += let_go(node->kind, g, node->val[i]);
+            freed += let_go(node->kind, fl, node->val[i]);
         n += freed / NODE_VALUES;
         for (int i = 0; node->height && i <= node->n; i++)
-            node_unref(g, pnode_children(node)[i]);
-        heap_free(g->heap, node);
+            node_unref(fl, pnode_children(node)[i]);
+        heap_free(fl->heap, node);
         if (++since >= TIDY_NODES) {
-            tidy(g->heap);
+            tidy(fl->heap);
             since = 0;
         }
     }
-    return g->first != NULL;
+    return fl->first != NULL;
 }
 
-void free_list_drain(struct free_list *g)
+void free_list_drain(struct free_list *fl)
 {
-    while (free_list_step(g, EMPTY_STEP))
+    while (free_list_step(fl, EMPTY_STEP))
         ;
 }
 
@@ -142,10 +145,10 @@ struct pmap pmap_ref(const struct pmap *m)
     return *m;
 }
 
-void pmap_drop(struct pmap *m, struct free_list *g)
+void pmap_drop(struct pmap *m, struct free_list *fl)
 {
     if (m->root)
-        node_unref(g, m->root);
+        node_unref(fl, m->root);
     m->root = NULL;
     m->count = 0;
     m->bytes = 0;
@@ -220,12 +223,12 @@ static void close_slot(struct pnode *node, int i)
 
 /* Splits the full child i of `parent` (both owned). A child that grows at its end stays nearly full: keys
  * that come in order fill the tree. */
-static void split(struct free_list *g, struct pnode *parent, int i, bool at_end)
+static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
     int keep = at_end ? VALUES_MAX - 2 : VALUES_MAX / 2;
     int moved = left->n - keep - 1;
-    struct pnode *right = node_new(g, left->kind, left->height, moved);
+    struct pnode *right = node_new(fl, left->kind, left->height, moved);
 
     ASSERT(left->n == VALUES_MAX && parent->n < VALUES_MAX && left->refs == 1);
     memcpy(right->val, &left->val[keep + 1], (size_t)moved * sizeof(right->val[0]));
@@ -240,21 +243,21 @@ static void split(struct free_list *g, struct pnode *parent, int i, bool at_end)
 }
 
 /* The tree grows at its root, so that a split always finds room above. */
-static void grow(struct pmap *m, struct free_list *g, struct slice key)
+static void grow(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode *top;
     bool found;
     int i;
 
     if (!m->root)
-        m->root = node_new(g, m->kind, 0, 1);
+        m->root = node_new(fl, m->kind, 0, 1);
     if (m->root->n < VALUES_MAX)
         return;
-    top = node_new(g, m->kind, m->root->height + 1, 1);
+    top = node_new(fl, m->kind, m->root->height + 1, 1);
     pnode_children(top)[0] = m->root;
     m->root = top;
-    i = find(own(g, &pnode_children(top)[0], 0), key, &found);
-    split(g, top, 0, i == VALUES_MAX);
+    i = find(own(fl, &pnode_children(top)[0], 0), key, &found);
+    split(fl, top, 0, i == VALUES_MAX);
 }
 
 static size_t value_size(const struct pmap *m, const struct pval *v)
@@ -262,27 +265,27 @@ static size_t value_size(const struct pmap *m, const struct pval *v)
     return m->kind->size ? m->kind->size(v) : 0;
 }
 
-void pmap_put(struct pmap *m, struct free_list *g, struct pval *v)
+void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v)
 {
     struct slice key = m->kind->key(v);
     struct pnode **at = &m->root;
 
     m->bytes += value_size(m, v);
-    grow(m, g, key);
+    grow(m, fl, key);
     for (;;) {
-        struct pnode *node = own(g, at, 1);
+        struct pnode *node = own(fl, at, 1);
         bool found;
         int i = find(node, key, &found);
 
         if (!found && node->height && pnode_children(node)[i]->n == VALUES_MAX) {
-            struct pnode *child = own(g, &pnode_children(node)[i], 0);
+            struct pnode *child = own(fl, &pnode_children(node)[i], 0);
 
-            split(g, node, i, find(child, key, &found) == VALUES_MAX);
+            split(fl, node, i, find(child, key, &found) == VALUES_MAX);
             i = find(node, key, &found); /* the value that moved up may be the one */
         }
         if (found) {
             m->bytes -= value_size(m, node->val[i]);
-            pval_unref(m->kind, g, node->val[i]);
+            pval_unref(m->kind, fl, node->val[i]);
             node->val[i] = v;
             return;
         }
@@ -296,14 +299,14 @@ void pmap_put(struct pmap *m, struct free_list *g, struct pval *v)
     }
 }
 
-struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key)
+struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode **at = &m->root;
 
     if (!pmap_get(m, key))
         return NULL;
     for (;;) {
-        struct pnode *node = own(g, at, 0);
+        struct pnode *node = own(fl, at, 0);
         bool found;
         int i = find(node, key, &found);
 
@@ -312,9 +315,9 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key)
             continue;
         }
         if (node->val[i]->refs > 1) {
-            struct pval *copy = m->kind->copy(g, node->val[i]);
+            struct pval *copy = m->kind->copy(fl, node->val[i]);
 
-            pval_unref(m->kind, g, node->val[i]);
+            pval_unref(m->kind, fl, node->val[i]);
             node->val[i] = copy;
         }
         return node->val[i];
@@ -324,11 +327,11 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key)
 /* ---- remove ---- */
 
 /* Children i and i + 1 of `node` and the value between them become one. */
-static void merge(struct free_list *g, struct pnode *node, int i)
+static void merge(struct free_list *fl, struct pnode *node, int i)
 {
     int total = pnode_children(node)[i]->n + 1 + pnode_children(node)[i + 1]->n;
-    struct pnode *right = own(g, &pnode_children(node)[i + 1], 0);
-    struct pnode *left = own(g, &pnode_children(node)[i], total - pnode_children(node)[i]->n);
+    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 0);
+    struct pnode *left = own(fl, &pnode_children(node)[i], total - pnode_children(node)[i]->n);
 
     left->val[left->n] = node->val[i];
     memcpy(&left->val[left->n + 1], right->val, right->n * sizeof(right->val[0]));
@@ -337,14 +340,14 @@ static void merge(struct free_list *g, struct pnode *node, int i)
                (right->n + 1u) * sizeof(struct pnode *));
     left->n = (uint8_t)total;
     close_slot(node, i);
-    heap_free(g->heap, right);
+    heap_free(fl->heap, right);
 }
 
 /* One value moves over `node`'s value i, from the right child to the left one. */
-static void rotate_left(struct free_list *g, struct pnode *node, int i)
+static void rotate_left(struct free_list *fl, struct pnode *node, int i)
 {
-    struct pnode *left = own(g, &pnode_children(node)[i], 1);
-    struct pnode *right = own(g, &pnode_children(node)[i + 1], 0);
+    struct pnode *left = own(fl, &pnode_children(node)[i], 1);
+    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 0);
 
     left->val[left->n] = node->val[i];
     node->val[i] = right->val[0];
@@ -357,10 +360,10 @@ static void rotate_left(struct free_list *g, struct pnode *node, int i)
         memmove(pnode_children(right), &pnode_children(right)[1], (right->n + 1u) * sizeof(struct pnode *));
 }
 
-static void rotate_right(struct free_list *g, struct pnode *node, int i)
+static void rotate_right(struct free_list *fl, struct pnode *node, int i)
 {
-    struct pnode *left = own(g, &pnode_children(node)[i], 0);
-    struct pnode *right = own(g, &pnode_children(node)[i + 1], 1);
+    struct pnode *left = own(fl, &pnode_children(node)[i], 0);
+    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 1);
 
     memmove(&right->val[1], right->val, right->n * sizeof(right->val[0]));
     if (right->height) {
@@ -373,57 +376,57 @@ static void rotate_right(struct free_list *g, struct pnode *node, int i)
 }
 
 /* Child i lost a value: if it has become small it joins a neighbour or takes from one. */
-static void refill(struct free_list *g, struct pnode *node, int i)
+static void refill(struct free_list *fl, struct pnode *node, int i)
 {
     struct pnode **kids = pnode_children(node);
 
     if (kids[i]->n >= VALUES_MIN)
         return;
     if (i > 0 && kids[i - 1]->n + 1 + kids[i]->n <= VALUES_MAX)
-        merge(g, node, i - 1);
+        merge(fl, node, i - 1);
     else if (i < node->n && kids[i]->n + 1 + kids[i + 1]->n <= VALUES_MAX)
-        merge(g, node, i);
+        merge(fl, node, i);
     else if (i > 0)
-        rotate_right(g, node, i - 1);
+        rotate_right(fl, node, i - 1);
     else
-        rotate_left(g, node, i);
+        rotate_left(fl, node, i);
 }
 
 /* Takes the largest value out of the subtree. */
-static struct pval *take_last(struct free_list *g, struct pnode **at)
+static struct pval *take_last(struct free_list *fl, struct pnode **at)
 {
-    struct pnode *node = own(g, at, 0);
+    struct pnode *node = own(fl, at, 0);
     struct pval *v;
 
     if (!node->height)
         return node->val[--node->n];
-    v = take_last(g, &pnode_children(node)[node->n]);
-    refill(g, node, node->n);
+    v = take_last(fl, &pnode_children(node)[node->n]);
+    refill(fl, node, node->n);
     return v;
 }
 
-static void remove_in(struct free_list *g, struct pnode **at, struct slice key)
+static void remove_in(struct free_list *fl, struct pnode **at, struct slice key)
 {
-    struct pnode *node = own(g, at, 0);
+    struct pnode *node = own(fl, at, 0);
     bool found;
     int i = find(node, key, &found);
 
     if (!node->height) {
         ASSERT(found);
-        pval_unref(node->kind, g, node->val[i]);
+        pval_unref(node->kind, fl, node->val[i]);
         close_slot(node, i);
         return;
     }
     if (found) {
-        pval_unref(node->kind, g, node->val[i]);
-        node->val[i] = take_last(g, &pnode_children(node)[i]);
+        pval_unref(node->kind, fl, node->val[i]);
+        node->val[i] = take_last(fl, &pnode_children(node)[i]);
     } else {
-        remove_in(g, &pnode_children(node)[i], key);
+        remove_in(fl, &pnode_children(node)[i], key);
     }
-    refill(g, node, i);
+    refill(fl, node, i);
 }
 
-bool pmap_remove(struct pmap *m, struct free_list *g, struct slice key)
+bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key)
 {
     const struct pval *v = pmap_get(m, key);
     struct pnode *root;
@@ -431,12 +434,12 @@ bool pmap_remove(struct pmap *m, struct free_list *g, struct slice key)
     if (!v)
         return false;
     m->bytes -= value_size(m, v);
-    remove_in(g, &m->root, key);
+    remove_in(fl, &m->root, key);
     m->count--;
     root = m->root;
     if (root->n == 0) { /* owned: remove_in() has changed it */
         m->root = root->height ? pnode_children(root)[0] : NULL;
-        heap_free(g->heap, root);
+        heap_free(fl->heap, root);
     }
     return true;
 }

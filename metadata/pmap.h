@@ -27,11 +27,11 @@ struct free_list;
 /* What a map must know of its values. */
 struct pmap_kind {
     struct slice (*key)(const struct pval *v);
-    void (*drop)(struct free_list *g,
-                 struct pval *v); /* refs is 0: free it; maps inside go to the free list */
-    struct pval *(*copy)(struct free_list *g,
-                         const struct pval *v); /* for pmap_edit(); refs of the copy is 1 */
-    size_t (*size)(const struct pval *v);       /* its memory, which never changes; NULL: not counted */
+    /* Frees a value whose refs is 0; maps inside go to the free list. NULL: the value is one block of the heap. */
+    void (*drop)(struct free_list *fl, struct pval *v);
+    /* Only for pmap_edit(); refs of the copy is 1. */
+    struct pval *(*copy)(struct free_list *fl, const struct pval *v);
+    size_t (*size)(const struct pval *v); /* its memory, which never changes; NULL: not counted */
 };
 
 struct pmap {
@@ -47,24 +47,24 @@ struct free_list {
     struct pnode *first; /* nodes without references */
 };
 
-void free_list_init(struct free_list *g, struct heap *h);
+void free_list_init(struct free_list *fl, struct heap *h);
 /* Frees at most `max` nodes with their values, fewer if they have many values: 1,000 take about 1 ms. true:
  * more are left. */
-bool free_list_step(struct free_list *g, int max);
-void free_list_drain(struct free_list *g); /* all at once, which may take long */
+bool free_list_step(struct free_list *fl, int max);
+void free_list_drain(struct free_list *fl); /* all at once, which may take long */
 
 /* A copy of the map. Each copy must be dropped. */
 struct pmap pmap_ref(const struct pmap *m);
 /* Gives the map up; *m is empty afterwards. Nodes without references go to the free list. */
-void pmap_drop(struct pmap *m, struct free_list *g);
+void pmap_drop(struct pmap *m, struct free_list *fl);
 
 const struct pval *pmap_get(const struct pmap *m, struct slice key); /* NULL: not there */
 /* Adds v or replaces the value of the same key; takes over one reference (refs is 1 for a new value). */
-void pmap_put(struct pmap *m, struct free_list *g, struct pval *v);
+void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v);
 /* A value that *m alone holds and that may be changed in place (its key excepted); NULL: not there. */
-struct pval *pmap_edit(struct pmap *m, struct free_list *g, struct slice key);
-bool pmap_remove(struct pmap *m, struct free_list *g, struct slice key); /* false: it wasn't there */
-void pval_unref(const struct pmap_kind *kind, struct free_list *g, struct pval *v);
+struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key);
+bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key); /* false: it wasn't there */
+void pval_unref(const struct pmap_kind *kind, struct free_list *fl, struct pval *v);
 
 /* Walks a map in the order of its keys. The map must be held and mustn't change meanwhile. */
 struct pmap_iter {

@@ -101,11 +101,11 @@ bool snapshot_step(struct snapshot_writer *w, int max, struct bytes *out)
     return false;
 }
 
-void snapshot_read_start(struct snapshot_reader *r, struct free_list *g)
+void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl)
 {
-    *r = (struct snapshot_reader){.free_list = g, .draft = image_new(g)};
-    arena_init(&r->arena, g->heap, SIZE_MAX);
-    r->codecs = codec_cache_new(g->heap);
+    *r = (struct snapshot_reader){.free_list = fl, .draft = image_new(fl)};
+    arena_init(&r->arena, fl->heap, SIZE_MAX);
+    r->codecs = codec_cache_new(fl->heap);
 }
 
 static enum err read_header(struct snapshot_reader *r, const struct batch_content *c)

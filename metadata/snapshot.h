@@ -56,7 +56,7 @@ struct snapshot_reader {
     bool footer;
     char why[REFUSAL_TEXT_MAX]; /* names the record that was refused; empty: none was */
 };
-void snapshot_read_start(struct snapshot_reader *r, struct free_list *g);
+void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl);
 /* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,
  * E_UNSUPPORTED_VERSION. */
 enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *used);

@@ -1,0 +1,150 @@
+/* The settings of topics, brokers and other resources in an image. */
+#include "base/check.h"
+#include "metadata/kinds/kinds.h"
+
+enum { CONFIG_KEY_HEAD = 3 };
+
+/* The resource's type, the length of its name, its name, then the setting's name. Null: the buffer is too small. */
+static struct slice config_key_write(uint8_t *to, size_t room, enum config_resource type,
+                                     struct slice resource, struct slice name)
+{
+    size_t len = CONFIG_KEY_HEAD + resource.len + name.len;
+
+    if (resource.len > UINT16_MAX || len > room)
+        return SLICE_NULL;
+    to[0] = (uint8_t)type;
+    put_be16(to + 1, (uint16_t)resource.len);
+    if (resource.len)
+        memcpy(to + CONFIG_KEY_HEAD, resource.p, resource.len);
+    if (name.len)
+        memcpy(to + CONFIG_KEY_HEAD + resource.len, name.p, name.len);
+    return slice_of(to, len);
+}
+
+static struct image_config *config_make(struct free_list *fl, const struct ConfigRecord *r)
+{
+    size_t key = CONFIG_KEY_HEAD + r->resource_name.len + r->name.len;
+    struct image_config *c = heap_alloc(fl->heap, sizeof(*c) + key + r->value.len);
+    uint8_t *at = (uint8_t *)(c + 1);
+
+    c->ref.refs = 1;
+    c->type = r->resource_type;
+    c->key = config_key_write(at, key, (enum config_resource)r->resource_type, r->resource_name, r->name);
+    ASSERT(c->key.p != NULL);
+    c->resource = slice_of(at + CONFIG_KEY_HEAD, r->resource_name.len);
+    c->name = slice_of(at + CONFIG_KEY_HEAD + r->resource_name.len, r->name.len);
+    c->value = slice_of(at + key, r->value.len);
+    if (r->value.len)
+        memcpy(at + key, r->value.p, r->value.len);
+    return c;
+}
+
+static struct slice config_key(const struct pval *v)
+{
+    return ((const struct image_config *)v)->key;
+}
+
+static size_t config_size(const struct pval *v)
+{
+    const struct image_config *c = (const struct image_config *)v;
+
+    return sizeof(*c) + c->key.len + c->value.len;
+}
+
+static struct meta_record config_record(const struct pval *v)
+{
+    const struct image_config *c = (const struct image_config *)v;
+
+    return (struct meta_record){
+        .type = RECORD_CONFIG,
+        .config = {
+            .resource_type = c->type, .resource_name = c->resource, .name = c->name, .value = c->value}};
+}
+
+const struct image_kind config_kind = {.map = {.key = config_key, .size = config_size},
+                                       .record = config_record};
+
+/* ---- reading ---- */
+
+struct slice image_config_slice(const struct image *i, enum config_resource type, struct slice resource,
+                                struct slice name)
+{
+    uint8_t room[1024];
+    struct slice key = config_key_write(room, sizeof(room), type, resource, name);
+    struct image_configs w;
+    const struct image_config *c;
+
+    if (key.p) {
+        c = (const struct image_config *)pmap_get(&i->configs, key);
+        return c ? c->value : SLICE_NULL;
+    }
+    w = image_configs_of(i, type, resource); /* too long for the buffer, which is rare: search */
+    while ((c = image_configs_next(&w)))
+        if (slice_eq(c->name, name))
+            return c->value;
+    return SLICE_NULL;
+}
+
+struct slice image_config(const struct image *i, enum config_resource type, struct slice resource,
+                          const char *name)
+{
+    return image_config_slice(i, type, resource, SLICE(name));
+}
+
+struct image_configs image_configs_of(const struct image *i, enum config_resource type, struct slice resource)
+{
+    uint8_t head[CONFIG_KEY_HEAD] = {(uint8_t)type, (uint8_t)(resource.len >> 8), (uint8_t)resource.len};
+    uint8_t room[1024];
+    struct slice key = config_key_write(room, sizeof(room), type, resource, SLICE_NULL);
+
+    if (!key.p) /* too long for the buffer: begin at the first name of that length */
+        key = slice_of(head, sizeof(head));
+    return (struct image_configs){
+        .it = pmap_from(&i->configs, key), .type = (int8_t)type, .resource = resource};
+}
+
+struct image_configs image_configs_all(const struct image *i)
+{
+    return (struct image_configs){.it = pmap_first(&i->configs)};
+}
+
+const struct image_config *image_configs_next(struct image_configs *w)
+{
+    const struct image_config *c;
+
+    while ((c = (const struct image_config *)pmap_next(&w->it))) {
+        int order = w->type ? c->type - w->type : 0;
+
+        if (w->type && order == 0)
+            order = c->resource.len != w->resource.len ? (c->resource.len > w->resource.len ? 1 : -1)
+                                                       : slice_cmp(c->resource, w->resource);
+        if (order == 0)
+            return c;
+        if (order > 0)
+            break;
+    }
+    w->it.depth = 0;
+    return NULL;
+}
+
+/* ---- records ---- */
+
+const char *refuse_config(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    size_t len = r->config.resource_name.len;
+
+    return len > UINT16_MAX ? arena_printf(a, "a resource's name has %zu bytes", len) : NULL;
+}
+
+void replay_config(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    const struct ConfigRecord *c = &r->config;
+    struct image_config *made = config_make(fl, c);
+
+    if (c->value.p) {
+        pmap_put(&i->configs, fl, &made->ref);
+        return;
+    }
+    (void)pmap_remove(&i->configs, fl, made->key);
+    pval_unref(&config_kind.map, fl, &made->ref);
+}

@@ -1,0 +1,132 @@
+/* Client quotas in an image. quota.c finds the one that applies to a client. */
+#include "base/check.h"
+#include "metadata/kinds/kinds.h"
+
+/* The key has the kinds of the entities, then their names with their lengths, then the quota's name. So
+ * quotas of the same entities follow each other. */
+static struct slice quota_key_write(uint8_t *to, size_t room, const struct quota_part of[QUOTA_ENTITIES],
+                                    struct slice name)
+{
+    size_t len = 3 * QUOTA_ENTITIES + name.len;
+    uint8_t *at = to;
+
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        len += of[i].name.len;
+    if (len > room)
+        return SLICE_NULL;
+    for (int i = 0; i < QUOTA_ENTITIES; i++) {
+        ASSERT(of[i].name.len <= UINT16_MAX);
+        *at++ = (uint8_t)of[i].how;
+        put_be16(at, (uint16_t)of[i].name.len);
+        at += 2;
+        if (of[i].name.len)
+            memcpy(at, of[i].name.p, of[i].name.len);
+        at += of[i].name.len;
+    }
+    if (name.len)
+        memcpy(at, name.p, name.len);
+    return slice_of(to, len);
+}
+
+static struct image_quota *quota_make(struct free_list *fl, const struct record_quota *r)
+{
+    size_t len = 3 * QUOTA_ENTITIES + r->name.len;
+    struct image_quota *q;
+    uint8_t *at;
+
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        len += r->of[i].name.len;
+    q = heap_alloc(fl->heap, sizeof(*q) + len);
+    q->ref.refs = 1;
+    q->key = quota_key_write((uint8_t *)(q + 1), len, r->of, r->name);
+    q->quota = *r;
+    at = q->key.p;
+    for (int i = 0; i < QUOTA_ENTITIES; i++) {
+        if (r->of[i].name.p)
+            q->quota.of[i].name.p = at + 3;
+        at += 3 + r->of[i].name.len;
+    }
+    q->quota.name.p = at;
+    return q;
+}
+
+static struct slice quota_key(const struct pval *v)
+{
+    return ((const struct image_quota *)v)->key;
+}
+
+static size_t quota_size(const struct pval *v)
+{
+    const struct image_quota *q = (const struct image_quota *)v;
+
+    return sizeof(*q) + q->key.len;
+}
+
+static struct meta_record quota_record(const struct pval *v)
+{
+    const struct image_quota *q = (const struct image_quota *)v;
+
+    return (struct meta_record){.type = RECORD_QUOTA, .quota = q->quota};
+}
+
+const struct image_kind quota_kind = {.map = {.key = quota_key, .size = quota_size}, .record = quota_record};
+
+/* ---- reading ---- */
+
+static bool quota_is(const struct image_quota *q, const struct quota_part of[QUOTA_ENTITIES],
+                     struct slice name)
+{
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        if (q->quota.of[i].how != of[i].how || !slice_eq(q->quota.of[i].name, of[i].name))
+            return false;
+    return slice_eq(q->quota.name, name);
+}
+
+bool image_quota_same(const struct image_quota *a, const struct image_quota *b)
+{
+    return quota_is(a, b->quota.of, a->quota.name);
+}
+
+const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
+                                      struct slice name)
+{
+    uint8_t room[1024];
+    struct slice key = quota_key_write(room, sizeof(room), of, name);
+    struct image_quotas w = image_quotas_all(i);
+    const struct image_quota *q;
+
+    if (key.p)
+        return (const struct image_quota *)pmap_get(&i->quotas, key);
+    while ((q = image_quotas_next(&w))) /* the key is too long for the buffer, so all quotas are compared */
+        if (quota_is(q, of, name))
+            return q;
+    return NULL;
+}
+
+/* ---- records ---- */
+
+const char *refuse_quota(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    bool of_any = false;
+
+    for (int n = 0; n < QUOTA_ENTITIES; n++) {
+        of_any |= r->quota.of[n].how != QUOTA_ANY;
+        if (r->quota.of[n].name.len > UINT16_MAX)
+            return arena_printf(a, "a quota names a %s of %zu bytes", quota_entity_name((enum quota_entity)n),
+                                r->quota.of[n].name.len);
+    }
+    return of_any ? NULL
+                  : arena_printf(a, "the quota %.*s is for no user, client or address", TEXT(r->quota.name));
+}
+
+void replay_quota(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    struct image_quota *made = quota_make(fl, &r->quota);
+
+    if (!r->quota.remove) {
+        pmap_put(&i->quotas, fl, &made->ref);
+        return;
+    }
+    (void)pmap_remove(&i->quotas, fl, made->key);
+    pval_unref(&quota_kind.map, fl, &made->ref);
+}

@@ -1,0 +1,494 @@
+/* Topics in an image, with their partitions and the two indexes of their names. */
+#include "base/check.h"
+#include "metadata/invariant.h"
+#include "metadata/kinds/kinds.h"
+#include "metadata/topic_name.h"
+
+/* ---- values ---- */
+
+static struct slice partition_key(const struct pval *v)
+{
+    return slice_of(((const struct image_partition *)v)->key, 4);
+}
+
+static const struct pmap_kind partition_values = {.key = partition_key};
+
+static uint16_t put_ids(int32_t **at, struct ids ids)
+{
+    ASSERT(ids.n >= 0 && ids.n <= UINT16_MAX);
+    if (ids.n)
+        memcpy(*at, ids.v, (size_t)ids.n * sizeof(ids.v[0]));
+    *at += ids.n;
+    return (uint16_t)ids.n;
+}
+
+static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r)
+{
+    size_t n = (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
+    size_t dirs = (size_t)r->dirs.n * sizeof(struct uuid);
+    struct image_partition *p;
+    int32_t *at;
+
+    ASSERT(r->dirs.n == r->replicas.n);
+    p = heap_alloc(fl->heap, sizeof(*p) + n * sizeof(int32_t) + dirs);
+    p->ref.refs = 1;
+    put_be32(p->key, (uint32_t)r->index);
+    p->leader = r->leader;
+    p->leader_epoch = r->leader_epoch;
+    p->partition_epoch = r->partition_epoch;
+    p->recovering = r->recovering;
+    at = p->ids;
+    p->n_replicas = put_ids(&at, r->replicas);
+    p->n_isr = put_ids(&at, r->isr);
+    p->n_removing = put_ids(&at, r->removing);
+    p->n_adding = put_ids(&at, r->adding);
+    p->n_elr = put_ids(&at, r->elr);
+    p->n_last_elr = put_ids(&at, r->last_elr);
+    if (dirs)
+        memcpy(at, r->dirs.v, dirs);
+    return p;
+}
+
+static struct image_topic *topic_make(struct free_list *fl, const struct TopicRecord *r)
+{
+    struct image_topic *t = heap_alloc(fl->heap, sizeof(*t) + r->name.len);
+    struct packer p = {.to = (uint8_t *)t, .len = sizeof(*t)};
+
+    t->ref.refs = 1;
+    t->id = r->topic_id;
+    t->name = pack_slice(&p, r->name);
+    t->partitions.kind = &partition_values;
+    return t;
+}
+
+static struct slice topic_key(const struct pval *v)
+{
+    return slice_of(((const struct image_topic *)v)->id.b, sizeof(struct uuid));
+}
+
+static void topic_drop(struct free_list *fl, struct pval *v)
+{
+    pmap_drop(&((struct image_topic *)v)->partitions, fl);
+    heap_free(fl->heap, v);
+}
+
+static struct pval *topic_copy(struct free_list *fl, const struct pval *v)
+{
+    const struct image_topic *old = (const struct image_topic *)v;
+    struct image_topic *t = topic_make(fl, &(struct TopicRecord){.name = old->name, .topic_id = old->id});
+
+    t->partitions = pmap_ref(&old->partitions);
+    return &t->ref;
+}
+
+static struct meta_record topic_record(const struct pval *v)
+{
+    const struct image_topic *t = (const struct image_topic *)v;
+
+    return (struct meta_record){.type = RECORD_TOPIC, .topic = {.name = t->name, .topic_id = t->id}};
+}
+
+const struct image_kind topic_kind = {.map = {.key = topic_key, .drop = topic_drop, .copy = topic_copy},
+                                      .record = topic_record};
+
+static struct image_name *name_make(struct free_list *fl, struct slice key, struct slice name, struct uuid id)
+{
+    struct image_name *n = heap_alloc(fl->heap, sizeof(*n) + key.len);
+    struct packer p = {.to = (uint8_t *)n, .len = sizeof(*n)};
+
+    ASSERT(name.len <= key.len);
+    n->ref.refs = 1;
+    n->id = id;
+    n->key = pack_slice(&p, key);
+    n->name = slice_of(n->key.p + key.len - name.len, name.len); /* keys end with the name */
+    return n;
+}
+
+static struct slice name_key(const struct pval *v)
+{
+    return ((const struct image_name *)v)->key;
+}
+
+const struct image_kind name_kind = {.map = {.key = name_key}};
+
+bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key)
+{
+    bool has = false;
+
+    if (name.len + 1 > NAME_KEY_MAX / 2)
+        return false;
+    for (size_t i = 0; i < name.len; i++) {
+        has |= name.p[i] == '.' || name.p[i] == '_';
+        to[i] = name.p[i] == '.' ? '_' : name.p[i];
+    }
+    to[name.len] = 0;
+    *key = slice_of(to, name.len + 1);
+    return has;
+}
+
+/* ---- reading ---- */
+
+const struct image_topic *image_topic_by_id(const struct image *i, struct uuid id)
+{
+    return (const struct image_topic *)pmap_get(&i->topics, slice_of(id.b, sizeof(id.b)));
+}
+
+const struct image_topic *image_topic_by_name(const struct image *i, struct slice name)
+{
+    const struct image_name *n = (const struct image_name *)pmap_get(&i->names, name);
+
+    return n ? image_topic_by_id(i, n->id) : NULL;
+}
+
+struct slice image_name_collision(const struct image *i, struct slice name)
+{
+    uint8_t room[NAME_KEY_MAX];
+    struct slice prefix;
+    struct pmap_iter it;
+    const struct image_name *n;
+
+    if (!image_collision_prefix(name, room, &prefix))
+        return SLICE_NULL;
+    it = pmap_from(&i->collisions, prefix);
+    while ((n = (const struct image_name *)pmap_next(&it))) {
+        if (n->key.len < prefix.len || memcmp(n->key.p, prefix.p, prefix.len) != 0)
+            break;
+        if (!slice_eq(n->name, name))
+            return n->name;
+    }
+    return SLICE_NULL;
+}
+
+struct image_topics image_topics_from(const struct image *i, struct slice name)
+{
+    return (struct image_topics){.it = pmap_from(&i->names, name), .image = i};
+}
+
+const struct image_topic *image_topics_next(struct image_topics *w)
+{
+    const struct image_name *n = (const struct image_name *)pmap_next(&w->it);
+
+    return n ? image_topic_by_id(w->image, n->id) : NULL;
+}
+
+const struct image_partition *image_partition(const struct image_topic *t, int32_t n)
+{
+    uint8_t key[4];
+
+    return (const struct image_partition *)pmap_get(&t->partitions, image_int_key(key, n));
+}
+
+struct image_partitions image_partitions_from(const struct image_topic *t, int32_t n)
+{
+    uint8_t key[4];
+
+    return (struct image_partitions){.it = pmap_from(&t->partitions, image_int_key(key, n))};
+}
+
+const struct image_partition *image_partitions_next(struct image_partitions *w)
+{
+    return (const struct image_partition *)pmap_next(&w->it);
+}
+
+struct uuids partition_dirs(const struct image_partition *p)
+{
+    int n = p->n_replicas + p->n_isr + p->n_removing + p->n_adding + p->n_elr + p->n_last_elr;
+
+    return (struct uuids){.v = (const struct uuid *)(const void *)(p->ids + n), .n = p->n_replicas};
+}
+
+struct uuid partition_dir_of(const struct image_partition *p, int32_t broker)
+{
+    struct uuids dirs = partition_dirs(p);
+
+    for (int i = 0; i < p->n_replicas && i < dirs.n; i++)
+        if (p->ids[i] == broker)
+            return dirs.v[i];
+    return (struct uuid){{0}};
+}
+
+bool directory_reserved(const struct uuid *u)
+{
+    enum { RESERVED = 100 };
+
+    for (int i = 0; i < 15; i++)
+        if (u->b[i])
+            return false;
+    return u->b[15] < RESERVED;
+}
+
+static struct ids next_ids(const int32_t **at, int n)
+{
+    struct ids ids = {.v = *at, .n = n};
+
+    *at += n;
+    return ids;
+}
+
+void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out)
+{
+    struct record_partition *r = &out->partition;
+    const int32_t *at = p->ids;
+
+    memset(out, 0, sizeof(*out));
+    out->type = RECORD_PARTITION;
+    r->topic = t->id;
+    r->index = partition_index(p);
+    r->leader = p->leader;
+    r->leader_epoch = p->leader_epoch;
+    r->partition_epoch = p->partition_epoch;
+    r->recovering = p->recovering;
+    r->replicas = next_ids(&at, p->n_replicas);
+    r->isr = next_ids(&at, p->n_isr);
+    r->removing = next_ids(&at, p->n_removing);
+    r->adding = next_ids(&at, p->n_adding);
+    r->elr = next_ids(&at, p->n_elr);
+    r->last_elr = next_ids(&at, p->n_last_elr);
+    r->dirs = partition_dirs(p);
+}
+
+bool ids_has(struct ids ids, int32_t id)
+{
+    for (int i = 0; i < ids.n; i++)
+        if (ids.v[i] == id)
+            return true;
+    return false;
+}
+
+struct record_partition_change partition_unchanged(struct uuid topic, int32_t index)
+{
+    return (struct record_partition_change){.topic = topic,
+                                            .index = index,
+                                            .leader = LEADER_SAME,
+                                            .recovering = -1,
+                                            .replicas = IDS_SAME,
+                                            .isr = IDS_SAME,
+                                            .removing = IDS_SAME,
+                                            .adding = IDS_SAME,
+                                            .elr = IDS_SAME,
+                                            .last_elr = IDS_SAME,
+                                            .dirs = UUIDS_SAME};
+}
+
+void partition_merge(struct record_partition *p, const struct record_partition_change *c)
+{
+    if (c->leader != LEADER_SAME) {
+        p->leader = c->leader;
+        p->leader_epoch += p->leader_epoch < PARTITION_EPOCH_MAX;
+    }
+    if (c->recovering >= 0)
+        p->recovering = c->recovering > 0;
+    if (c->isr.n >= 0)
+        p->isr = c->isr;
+    if (c->removing.n >= 0)
+        p->removing = c->removing;
+    if (c->adding.n >= 0)
+        p->adding = c->adding;
+    if (c->elr.n >= 0)
+        p->elr = c->elr;
+    if (c->last_elr.n >= 0)
+        p->last_elr = c->last_elr;
+    if (c->replicas.n >= 0)
+        p->replicas = c->replicas;
+    if (c->dirs.n >= 0)
+        p->dirs = c->dirs;
+    p->partition_epoch += p->partition_epoch < PARTITION_EPOCH_MAX;
+}
+
+/* ---- records of topics ---- */
+
+const char *refuse_topic(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    const struct TopicRecord *t = &r->topic;
+
+    if (t->name.len == 0 || t->name.len >= NAME_KEY_MAX / 2)
+        return arena_printf(a, "a topic's name has %zu bytes", t->name.len);
+    /* The name becomes part of a directory's name. */
+    if (!topic_name_ok(t->name) || slice_eq(t->name, SLICE(METADATA_TOPIC)))
+        return arena_printf(a, "a topic can't be named %.*s", TEXT(t->name));
+    if (image_topic_by_id(i, t->topic_id))
+        return arena_printf(a, "topic id %s is given to %.*s, but it is in use", id_text(t->topic_id, a),
+                            TEXT(t->name));
+    if (image_topic_by_name(i, t->name))
+        return arena_printf(a, "topic %.*s is created, but it exists", TEXT(t->name));
+    return NULL;
+}
+
+void replay_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    const struct TopicRecord *t = &r->topic;
+    uint8_t room[NAME_KEY_MAX];
+    struct slice prefix;
+
+    ASSERT(t->name.len < NAME_KEY_MAX / 2 && !image_topic_by_id(i, t->topic_id) &&
+           !pmap_get(&i->names, t->name));
+    pmap_put(&i->topics, fl, &topic_make(fl, t)->ref);
+    pmap_put(&i->names, fl, &name_make(fl, t->name, t->name, t->topic_id)->ref);
+    if (image_collision_prefix(t->name, room, &prefix)) {
+        memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
+        prefix.len += t->name.len;
+        pmap_put(&i->collisions, fl, &name_make(fl, prefix, t->name, t->topic_id)->ref);
+    }
+}
+
+const char *refuse_remove_topic(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    struct uuid id = r->remove_topic.topic_id;
+
+    return image_topic_by_id(i, id)
+               ? NULL
+               : arena_printf(a, "topic id %s, which doesn't exist, is removed", id_text(id, a));
+}
+
+/* Removes a topic's settings, one at a time, because a removal invalidates the walk. */
+static void remove_configs(struct image *i, struct free_list *fl, enum config_resource type,
+                           struct slice resource)
+{
+    for (;;) {
+        struct image_configs w = image_configs_of(i, type, resource);
+        const struct image_config *c = image_configs_next(&w);
+
+        if (!c)
+            return;
+        ASSERT(pmap_remove(&i->configs, fl, c->key));
+    }
+}
+
+void replay_remove_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
+    uint8_t room[NAME_KEY_MAX];
+    struct slice prefix;
+
+    ASSERT(t != NULL);
+    remove_configs(i, fl, CONFIG_TOPIC, t->name);
+    if (image_collision_prefix(t->name, room, &prefix)) {
+        memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
+        prefix.len += t->name.len;
+        ASSERT(pmap_remove(&i->collisions, fl, prefix));
+    }
+    i->n_partitions -= t->partitions.count;
+    ASSERT(pmap_remove(&i->names, fl, t->name));
+    ASSERT(pmap_remove(&i->topics, fl, slice_of(r->remove_topic.topic_id.b, sizeof(struct uuid))));
+}
+
+/* ---- records of partitions ---- */
+
+/* p is the partition as the record leaves it. */
+static const char *refuse_state(const struct image_topic *t, struct record_partition p, struct arena *a)
+{
+    const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
+    const char *rule;
+
+    for (size_t n = 0; n < sizeof(lists) / sizeof(lists[0]); n++)
+        if (lists[n].n < 0 || lists[n].n > UINT16_MAX)
+            return arena_printf(a, "%.*s-%d names %d brokers in one list", TEXT(t->name), p.index,
+                                lists[n].n);
+    if (p.leader_epoch > PARTITION_EPOCH_MAX || p.partition_epoch > PARTITION_EPOCH_MAX)
+        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d", TEXT(t->name), p.index,
+                            p.leader_epoch, p.partition_epoch);
+    if (p.dirs.n != p.replicas.n)
+        return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p.index,
+                            p.replicas.n, p.dirs.n);
+    p.elr.n = 0; /* Kafka leaves former replicas there; our next change of the partition removes them */
+    rule = partition_fault(&p);
+    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", TEXT(t->name), p.index, rule) : NULL;
+}
+
+static void put_partition(struct image *i, struct free_list *fl, const struct record_partition *r)
+{
+    struct image_topic *t =
+        (struct image_topic *)pmap_edit(&i->topics, fl, slice_of(r->topic.b, sizeof(r->topic.b)));
+    uint32_t before;
+
+    ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
+    before = t->partitions.count;
+    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
+    i->n_partitions += t->partitions.count - before;
+}
+
+const char *refuse_partition(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    const struct record_partition *p = &r->partition;
+    const struct image_topic *t = image_topic_by_id(i, p->topic);
+
+    if (!t)
+        return arena_printf(a, "partition %d belongs to topic id %s, which doesn't exist", p->index,
+                            id_text(p->topic, a));
+    if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
+        return arena_printf(a, "partition %d of %.*s comes where %u is the next", p->index, TEXT(t->name),
+                            t->partitions.count);
+    return refuse_state(t, *p, a);
+}
+
+void replay_partition(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    put_partition(i, fl, &r->partition);
+}
+
+const char *refuse_partition_change(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    const struct record_partition_change *c = &r->partition_change;
+    const struct image_topic *t = image_topic_by_id(i, c->topic);
+    const struct image_partition *p = t ? image_partition(t, c->index) : NULL;
+    struct meta_record now;
+
+    if (!t)
+        return arena_printf(a, "partition %d of topic id %s changes, but that topic doesn't exist", c->index,
+                            id_text(c->topic, a));
+    if (!p)
+        return arena_printf(a, "%.*s-%d changes, but it doesn't exist", TEXT(t->name), c->index);
+    partition_record(t, p, &now);
+    partition_merge(&now.partition, c);
+    return refuse_state(t, now.partition, a);
+}
+
+void replay_partition_change(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    const struct record_partition_change *c = &r->partition_change;
+    const struct image_topic *t = image_topic_by_id(i, c->topic);
+    const struct image_partition *p = t ? image_partition(t, c->index) : NULL;
+    struct meta_record now;
+
+    ASSERT(p != NULL);
+    partition_record(t, p, &now);
+    partition_merge(&now.partition, c);
+    put_partition(i, fl, &now.partition);
+}
+
+/* The topic needn't exist: Kafka accepts that too. */
+const char *refuse_clear_elr(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    return NULL;
+}
+
+static void clear_elr(struct image *i, struct free_list *fl, struct uuid topic, bool leaderless_stay)
+{
+    const struct image_topic *t = image_topic_by_id(i, topic);
+    int32_t n = (int32_t)t->partitions.count;
+
+    for (int32_t index = 0; index < n; index++) {
+        const struct image_partition *p = image_partition(image_topic_by_id(i, topic), index);
+        struct record_partition_change none = partition_unchanged(topic, index);
+        struct meta_record now;
+
+        if ((p->n_elr == 0 && p->n_last_elr == 0) || (leaderless_stay && p->n_isr == 0))
+            continue;
+        partition_record(t, p, &now);
+        none.elr = none.last_elr = (struct ids){0};
+        partition_merge(&now.partition, &none);
+        put_partition(i, fl, &now.partition);
+        t = image_topic_by_id(i, topic);
+    }
+}
+
+/* The names don't change meanwhile, so the walk over them stays valid. */
+void replay_clear_elr(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    struct slice name = r->clear_elr.topic_name;
+    struct pmap_iter it = pmap_from(&i->names, name);
+    const struct image_name *n;
+
+    while ((n = (const struct image_name *)pmap_next(&it)) && (name.len == 0 || slice_eq(n->name, name)))
+        clear_elr(i, fl, n->id, r->clear_elr.leaderless_stay);
+}

@@ -227,6 +227,23 @@ void elr_begins(const struct image *tip, struct ctl_out *o)
             emit_min_isr(o, c->resource, SLICE_NULL);
 }
 
+/* When ELR is switched off, empties the ELRs, in steps; true: all are done. A partition with an empty ISR keeps its
+ * ELR, because no other replica may lead it. That is why CLEAR_ELR can't be used. */
+static bool elr_ends(const struct image *tip, struct walk *w, struct ctl_out *o)
+{
+    const struct image_partition *p;
+
+    walk_step(w, tip, o);
+    while ((p = walk_next(w))) {
+        struct record_partition_change c = partition_unchanged(w->topic->id, partition_index(p));
+
+        c.elr = c.last_elr = (struct ids){0};
+        if (p->n_isr > 0 && (p->n_elr > 0 || p->n_last_elr > 0))
+            ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = c;
+    }
+    return w->over;
+}
+
 /* The current level. For kraft.version that is the quorum's if it is higher than the record's: a quorum may begin
  * with a level that no record has. */
 static int level_now(const struct image *tip, struct slice name, const struct ctl_out *o)
@@ -238,15 +255,18 @@ static int level_now(const struct image *tip, struct slice name, const struct ct
 }
 
 /* Writes what the new levels require, in as many batches as necessary, and then all levels in one batch. */
-static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequest *req, struct ctl_out *o)
+static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequest *req, struct walk *w,
+                        struct ctl_out *o)
 {
     int now = image_feature(tip, FEATURE_ELR), then = level_then(tip, req, FEATURE_ELR), n = 0;
 
     if (now == 0 && then > 0)
         elr_begins(tip, o);
-    if (now > 0 && then == 0)
-        ctl_emit(o, RECORD_CLEAR_ELR, false)->clear_elr =
-            (struct ClearElrRecord){.topic_name = SLICE(""), .leaderless_stay = true};
+    if (now > 0 && then == 0) {
+        o->together = "UpdateFeatures";
+        if (!elr_ends(tip, w, o))
+            return;
+    }
     for (int i = 0; i < req->feature_updates.n; i++) {
         const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
 
@@ -279,7 +299,7 @@ static struct UpdateFeaturesRequest each_once(const struct UpdateFeaturesRequest
     struct map seen; /* name → its place in out */
     int n = 0;
 
-    PROTO_ARRAY_NEW(o->work, UpdateFeaturesRequest_FeatureUpdateKey, out.feature_updates,
+    PROTO_ARRAY_NEW(o->arena, UpdateFeaturesRequest_FeatureUpdateKey, out.feature_updates,
                     req->feature_updates.n);
     map_init(&seen, o->work->heap, ctl_random(o));
     for (int i = 0; i < req->feature_updates.n; i++) {
@@ -320,10 +340,10 @@ static struct api_error check_update(const struct image *tip, const struct Updat
     return e.err ? e : check_downgrade(tip, u->feature, now, level, type, o);
 }
 
-void decide_update_features(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+/* Fills the response. True: all updates are valid. */
+static bool check_request(const struct image *tip, const struct UpdateFeaturesRequest *req,
+                          struct UpdateFeaturesResponse *resp, struct ctl_out *o)
 {
-    const struct UpdateFeaturesRequest once = each_once(in, o), *req = &once;
-    struct UpdateFeaturesResponse *resp = out;
     struct api_error e = API_OK;
 
     for (int i = 0; i < req->feature_updates.n && !e.err; i++) {
@@ -346,6 +366,21 @@ void decide_update_features(const struct image *tip, const void *in, void *out, 
         for (int i = 0; i < resp->results.n; i++)
             resp->results.v[i].feature = req->feature_updates.v[i].feature;
     }
-    if (!e.err && !req->validate_only)
-        emit_levels(tip, req, o);
+    return !e.err;
+}
+
+void decide_update_features(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    struct update {
+        struct UpdateFeaturesRequest request;
+        struct walk walk;
+    } *s = o->state;
+
+    if (!s) {
+        s = o->state = arena_alloc(o->arena, sizeof(*s));
+        s->request = each_once(in, o);
+        if (!check_request(tip, &s->request, out, o) || s->request.validate_only)
+            return;
+    }
+    emit_levels(tip, &s->request, &s->walk, o);
 }

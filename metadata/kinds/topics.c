@@ -462,7 +462,7 @@ const char *refuse_clear_elr(const struct image *i, const struct meta_record *r,
     return NULL;
 }
 
-static void clear_elr(struct image *i, struct free_list *fl, struct uuid topic, bool leaderless_stay)
+static void clear_elr(struct image *i, struct free_list *fl, struct uuid topic)
 {
     const struct image_topic *t = image_topic_by_id(i, topic);
     int32_t n = (int32_t)t->partitions.count;
@@ -472,7 +472,7 @@ static void clear_elr(struct image *i, struct free_list *fl, struct uuid topic, 
         struct record_partition_change none = partition_unchanged(topic, index);
         struct meta_record now;
 
-        if ((p->n_elr == 0 && p->n_last_elr == 0) || (leaderless_stay && p->n_isr == 0))
+        if (p->n_elr == 0 && p->n_last_elr == 0)
             continue;
         partition_record(t, p, &now);
         none.elr = none.last_elr = (struct ids){0};
@@ -490,5 +490,5 @@ void replay_clear_elr(struct image *i, struct free_list *fl, const struct meta_r
     const struct image_name *n;
 
     while ((n = (const struct image_name *)pmap_next(&it)) && (name.len == 0 || slice_eq(n->name, name)))
-        clear_elr(i, fl, n->id, r->clear_elr.leaderless_stay);
+        clear_elr(i, fl, n->id);
 }

@@ -18,8 +18,6 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
     if (t == &EnvelopeResponse_type)
         ((struct EnvelopeResponse *)msg)->shown_from = 0;
-    if (t == &ClearElrRecord_type)
-        ((struct ClearElrRecord *)msg)->leaderless_stay = false;
     if (t == &TransactionLogValue_type)
         ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
     if (t == &DescribeClusterResponse_type) {

@@ -199,7 +199,6 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
     case 5:
         out->type = RECORD_CLEAR_ELR;
         out->clear_elr.topic_name = test_random_below(r, 2) ? random_name(r, a) : SLICE("");
-        out->clear_elr.leaderless_stay = test_random_below(r, 2);
         break;
     case 6:
         out->type = RECORD_REGISTER_CONTROLLER;

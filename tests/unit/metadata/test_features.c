@@ -173,6 +173,28 @@ TEST(features, a_downgrade_says_what_it_would_lose)
     cluster_stop(&c);
 }
 
+/* Switching ELR off empties the ELRs of more partitions than a batch holds. A partition with an empty ISR keeps its ELR. */
+TEST(features, switching_elr_off_spares_leaderless_partitions)
+{
+    static const int32_t two[] = {2, 3};
+    struct cluster c;
+
+    cluster_start(&c);
+    for (int id = 1; id <= 3; id++)
+        cluster_join(&c, id, NULL);
+    CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, UPGRADE), 0);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "2");
+    CHECK_EQ(cluster_create(&c, "large", CTL_BATCH_MAX + 1, 3), 0);
+    cluster_place(&c, "leaderless", 2, two);
+    CHECK(cluster_fence(&c, 2) && cluster_fence(&c, 3));
+    CHECK_EQ(cluster_part(&c, "large", CTL_BATCH_MAX)->elr.n, 1);
+    CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 0, UNSAFE), 0);
+    CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 0);
+    CHECK(cluster_part(&c, "large", 0)->elr.n == 0 && cluster_part(&c, "large", CTL_BATCH_MAX)->elr.n == 0);
+    CHECK_EQ(cluster_part(&c, "leaderless", 0)->elr.n, 2);
+    cluster_stop(&c);
+}
+
 /* A level must suit every broker that is registered, fenced ones too. */
 TEST(features, brokers_must_be_able_to)
 {

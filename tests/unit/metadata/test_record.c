@@ -11,8 +11,6 @@ struct golden {
 };
 static const struct golden GOLDEN[] = {
     {{.type = RECORD_CLEAR_ELR, .clear_elr = {.topic_name = {(uint8_t *)"t", 1}}}, "011c00027400"},
-    {{.type = RECORD_CLEAR_ELR, .clear_elr = {.topic_name = {(uint8_t *)"", 0}, .leaderless_stay = true}},
-     "011c00010180e0010101"},
     {{.type = RECORD_REGISTER_CONTROLLER,
       .register_controller =
           {.id = 3,

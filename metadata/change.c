@@ -342,7 +342,7 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
             r->recovering = ch->old.recovering ? -1 : 1;
         }
     }
-    /* If a replica was removed, a new leader epoch tells its broker. */
+    /* If a replica was removed, a new leader epoch notifies its broker. */
     if (r->leader == LEADER_SAME && !all_in(ch->old.replicas, ch->replicas))
         r->leader = ch->old.leader;
 }

@@ -61,7 +61,7 @@ struct change {
     int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
     struct uuid dir;
     int32_t
-        emptied; /* this broker copies its replica anew, so the replica isn't eligible any more; or NOBODY */
+        emptied; /* this broker copies its replica again, so the replica isn't eligible any more; or NOBODY */
     struct record_partition now; /* the result of changer_put() */
 };
 

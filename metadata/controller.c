@@ -255,7 +255,7 @@ bool ctl_cancel(struct controller *c, struct ctl_request *r)
     return true;
 }
 
-/* Holds the reply until everything that it was decided on has committed, up to offset `last`. */
+/* Holds the response until everything that it was decided on has committed, up to offset `last`. */
 static void hold(struct controller *c, struct ctl_request *r, int64_t last)
 {
     r->after = last;
@@ -285,16 +285,15 @@ static void decide_step(struct controller *c)
 
     arena_reset(&c->work);
     c->out.base_offset = c->next_offset + c->filling.n;
-    c->out.records = NULL;
-    c->out.glued = NULL;
-    c->out.n = c->out.room = c->out.cost = 0;
+    memset(&c->out.records, 0, sizeof(c->out.records));
+    c->out.cost = 0;
     c->out.reserved = 0;
     c->out.more = false;
     c->at = 0;
     r->decide(newest(c), r->in, r->out, &c->out);
     if (allowance_exceeded(r->arena->allowance)) {
         r->err = E_NOMEM;
-        c->out.n = 0;
+        c->out.records.n = 0;
         c->out.more = false;
     }
     if (c->out.no_memory && !c->out.more && c->ops->no_memory)
@@ -336,14 +335,14 @@ static void decide_next(struct controller *c, int64_t now_ms)
 /* A transaction shows all of its records at once, so they may be in different batches. */
 static bool glued(const struct controller *c, int i)
 {
-    return c->out.glued[i] && !c->begun;
+    return c->out.records.v[i].glued && !c->begun;
 }
 
-/* How many of the current records fit into `room` without separating glued ones. */
-static int cut(const struct controller *c, int room)
+/* How many of the current records fit into `max` without separating glued ones. */
+static int cut(const struct controller *c, int max)
 {
-    int left = c->out.n - c->at;
-    int n = left < room ? left : room;
+    int left = c->out.records.n - c->at;
+    int n = left < max ? left : max;
 
     while (n > 0 && n < left && glued(c, c->at + n))
         n--;
@@ -381,7 +380,7 @@ static int fill(struct controller *c, int n, int64_t now_ms)
     int i = 0;
 
     while (i < n && (whole || !filled(c) || glued(c, c->at + i)))
-        fill_record(c, &c->out.records[c->at + i++], now_ms);
+        fill_record(c, &c->out.records.v[c->at + i++].record, now_ms);
     c->at += i;
     c->written += i;
     return i;
@@ -390,7 +389,7 @@ static int fill(struct controller *c, int n, int64_t now_ms)
 /* ---- transactions ---- */
 
 /* Aborts a transaction that another leader left open. */
-static void undo_found(struct controller *c, int64_t now_ms)
+static void abort_inherited_transaction(struct controller *c, int64_t now_ms)
 {
     struct meta_record r = {.type = RECORD_ABORT_TRANSACTION,
                             .abort_transaction.reason = SLICE("its controller doesn't lead any more")};
@@ -399,15 +398,15 @@ static void undo_found(struct controller *c, int64_t now_ms)
         fill_record(c, &r, now_ms);
 }
 
-/* Are all of the current records more than the batch has room for? */
+/* Are all of the current records more than the batch can hold? */
 static bool too_large(struct controller *c)
 {
     struct bytes b;
-    bool over = c->out.n > CTL_BATCH_MAX - c->filling.n;
+    bool over = c->out.records.n > CTL_BATCH_MAX - c->filling.n;
 
     bytes_init(&b, c->heap);
-    for (int i = 0; i < c->out.n && !over; i++) {
-        record_encode(&c->out.records[i], &b);
+    for (int i = 0; i < c->out.records.n && !over; i++) {
+        record_encode(&c->out.records.v[i].record, &b);
         over = c->filling.values.len + b.len > CTL_BATCH_BYTES;
     }
     bytes_drop(&b);
@@ -420,7 +419,7 @@ static void begin_if_large(struct controller *c, int64_t now_ms)
 {
     struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION};
 
-    if (!c->out.together || c->begun || c->written || !c->out.n || (!c->out.more && !too_large(c)) ||
+    if (!c->out.together || c->begun || c->written || !c->out.records.n || (!c->out.more && !too_large(c)) ||
         image_feature(newest(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
         return;
     r.begin_transaction.name = SLICE(c->out.together);
@@ -479,19 +478,20 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
                 return false;
             decide_next(c, now_ms);
             work += c->current->cost;
-        } else if (c->at == c->out.n && c->out.more) {
+        } else if (c->at == c->out.records.n && c->out.more) {
             decide_step(c);
         }
         begin_if_large(c, now_ms);
         n = cut(c, c->filling.n + CTL_STEP_MAX < CTL_BATCH_MAX ? CTL_STEP_MAX : CTL_BATCH_MAX - c->filling.n);
         if (n == 0) /* glued records may be more than one step */
             n = cut(c, CTL_BATCH_MAX - c->filling.n);
-        ASSERT(n > 0 || c->filling.n > 0 || c->out.n == c->at); /* else a decision that no batch can hold */
+        ASSERT(n > 0 || c->filling.n > 0 ||
+               c->out.records.n == c->at); /* else a decision that no batch can hold */
         n = fill(c, n, now_ms);
-        if (n == 0 && c->at < c->out.n)
+        if (n == 0 && c->at < c->out.records.n)
             return true;
         work += n + c->out.cost;
-        if (c->at < c->out.n || c->out.more || (c->begun && c->filling.n == CTL_BATCH_MAX))
+        if (c->at < c->out.records.n || c->out.more || (c->begun && c->filling.n == CTL_BATCH_MAX))
             continue;
         end_if_begun(c, now_ms);
         hold(c, c->current, c->next_offset + c->filling.n - 1);
@@ -506,7 +506,7 @@ bool ctl_turn(struct controller *c, int64_t now_ms)
 
     if (!c->leads || c->n_flight == CTL_FLIGHT_MAX)
         return false;
-    undo_found(c, now_ms);
+    abort_inherited_transaction(c, now_ms);
     full = decide_turn(c, now_ms);
     if (c->filling.draft && (full || !c->current))
         propose(c, now_ms);

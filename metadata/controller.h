@@ -1,11 +1,11 @@
-/* The controller as a pure state machine: requests go in, record batches and replies come out.
+/* The controller as a pure state machine: requests go in, record batches and responses come out.
  *
  *   ctl_submit ─► waiting ─► ctl_turn: decide, replay on the tip, ─► in flight ─► ctl_committed:
- *                            propose at most 1,000 records                        move the image, send replies
+ *                            propose at most 1,000 records                        move the image, send responses
  *
  * 1. `image` is the committed metadata. `tip` is `image` plus all batches in flight plus the draft being written.
  *    Requests are decided on the tip.
- * 2. A reply is sent when the tip that it was decided on has committed, even if the decision wrote nothing.
+ * 2. A response is sent when the tip that it was decided on has committed, even if the decision wrote nothing.
  * 3. At most CTL_FLIGHT_MAX batches are in flight. Each keeps the image that it leads to, so a commit only moves
  *    a pointer.
  * 4. A decision that is larger than a batch is sent as several batches, each valid by itself, with no other
@@ -24,6 +24,7 @@
  * Memory: requests are embedded in their owners and lent, with in, out and arena, until `done`. */
 #pragma once
 #include "base/list.h"
+#include "base/vector.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "metadata/quota.h"
@@ -33,7 +34,7 @@ enum { CTL_FLIGHT_MAX = 4, CTL_BATCH_MAX = 1000, CTL_STEP_MAX = 300, CTL_BATCH_B
 struct ctl_out;
 struct ctl_request;
 
-/* One setting of a topic in the answer to CreateTopics. */
+/* One setting of a topic in the response to CreateTopics. */
 struct ctl_topic_config {
     struct slice name;
     struct slice value;      /* static or default; may be null */
@@ -56,7 +57,7 @@ struct ctl_rules {
     /* Is there such a setting of this resource type, and may it have this value (null: unset)? E_OK,
      * E_INVALID_CONFIG, E_INVALID_REQUEST …; `why` is Kafka's message then. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
-                      struct slice value, char *why, size_t room);
+                      struct slice value, char *why, size_t capacity);
     bool (*is_list)(const void *arg, enum config_resource type,
                     struct slice name); /* APPEND and SUBTRACT are allowed */
     /* The value if none is set on the resource itself: static or default; may be null. */
@@ -64,31 +65,33 @@ struct ctl_rules {
     /* Checks all settings of a resource together. May be NULL. */
     enum err (*check_all)(const void *arg, enum config_resource type, struct slice resource,
                           const struct slice *names, const struct slice *values, int n, char *why,
-                          size_t room);
+                          size_t capacity);
     bool (*topic_config)(const void *arg, int row,
                          struct ctl_topic_config *out); /* in name order; false: no such row */
+};
+
+struct ctl_record {
+    struct meta_record record;
+    bool glued; /* must be in the same batch as the record before */
 };
 
 /* The inputs of a decision beside the tip and the request, and its records. */
 struct ctl_out {
     const struct ctl_rules *rules;
-    struct arena *arena; /* for the reply; the request's own */
+    struct arena *arena; /* for the response; the request's own */
     struct arena *work;  /* for records and temporary data; emptied before each step */
     int64_t now_ms;      /* wall clock */
     int64_t base_offset; /* of the first record */
     int16_t version;     /* of the request */
     uint8_t seed[16];    /* random, new for each decision; for topic ids */
     uint64_t drawn;
-    struct meta_record *records;
-    bool *glued; /* must be in the same batch as the record before */
-    int n;
-    int room;
-    int cost;                     /* other work of this step, in units of one record */
-    size_t reserved;              /* memory for this step's records, which the tip doesn't have yet */
-    bool no_memory;               /* a change was refused for lack of memory */
-    void *state;                  /* kept between the steps of a long decision, from `arena` */
-    bool more;                    /* call the decision again */
-    struct quota_spending *quota; /* controller_mutation_rate of the client; NULL: there is no limit */
+    VECTOR(struct ctl_record) records; /* of this step, in `work` */
+    int cost;                          /* other work of this step, in units of one record */
+    size_t reserved;                   /* memory for this step's records, which the tip doesn't have yet */
+    bool no_memory;                    /* a change was refused for lack of memory */
+    void *state;                       /* kept between the steps of a long decision, from `arena` */
+    bool more;                         /* call the decision again */
+    struct quota_spending *quota;      /* controller_mutation_rate of the client; NULL: there is no limit */
     /* Set in the first step: all records apply together or not at all, even if they need several batches. The text names the purpose.
      * (Below METADATA_VERSION_BEGIN_END each batch applies by itself.) */
     const char *together;
@@ -97,7 +100,7 @@ struct ctl_out {
  * that includes its records; only `state` is kept. */
 static inline bool ctl_pause(struct ctl_out *o)
 {
-    o->more = o->n + o->cost >= CTL_STEP_MAX;
+    o->more = o->records.n + o->cost >= CTL_STEP_MAX;
     return o->more;
 }
 /* The next record, zeroed. glued: must be in the same batch as the one before it. Valid until the next call.
@@ -119,13 +122,13 @@ struct ctl_request {
     bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
-    struct arena *arena;               /* the reply's pieces */
-    /* E_OK: `out` is the reply. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
+    struct arena *arena;               /* the response's pieces */
+    /* E_OK: `out` is the response. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
      * exceeded it writes nothing, and a transaction of earlier steps is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
     enum err err;  /* private: for `done` */
     int64_t after; /* private: this offset must commit first */
-    bool changed;  /* private: the answer reports a change; images from offset `after` on have it */
+    bool changed;  /* private: the response reports a change; images from offset `after` on have it */
 };
 
 /* A batch in flight. Its bytes are one record batch with base offset and epoch. */
@@ -170,7 +173,7 @@ void ctl_submit(struct controller *c,
 bool ctl_cancel(struct controller *c, struct ctl_request *r);
 /* Decides waiting requests and proposes at most one batch. true: call again in another turn of the loop. */
 bool ctl_turn(struct controller *c, int64_t now_ms);
-/* Everything up to `offset` has committed; replies are sent. true: ctl_image() has changed, publish it. */
+/* Everything up to `offset` has committed; responses are sent. true: ctl_image() has changed, publish it. */
 bool ctl_committed(struct controller *c, int64_t offset);
 /* A transaction is open, so ctl_image() lacks some of what has committed. */
 bool ctl_in_transaction(const struct controller *c);
@@ -179,7 +182,7 @@ enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_T
 bool ctl_idle(const struct controller *c); /* no request waits, no batch is in flight */
 
 /* ---- Decisions (decide_*.c): `in` and `out` are the generated structs of that API ----
- * The caller has authorized every resource, and answers itself for those that aren't allowed. */
+ * The caller has authorized every resource, and responds itself for those that aren't allowed. */
 void decide_create_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_delete_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_create_partitions(const struct image *tip, const void *in, void *out, struct ctl_out *o);
@@ -219,7 +222,7 @@ bool broker_returns(const struct image_broker *old, const struct BrokerRegistrat
 
 /* A heartbeat. A broker may shut down once all active brokers have the records that moved its leaders, which
  * end at offset `leaves_at`. The caller keeps `leaves_at`: it is ctl_request.after of the first heartbeat
- * that wanted a shutdown and was answered with neither is_fenced nor should_shut_down. The caller also keeps
+ * that wanted a shutdown and got a response with neither is_fenced nor should_shut_down. The caller also keeps
  * the offset that each broker last reported. */
 struct broker_heartbeat {
     const struct BrokerHeartbeatRequest *request;

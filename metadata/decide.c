@@ -91,23 +91,12 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
 
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)
 {
-    if (o->n == o->room) {
-        int room = 2 * o->room + 16;
-        struct meta_record *records = arena_alloc(o->work, (size_t)room * sizeof(*records));
-        bool *marks = arena_alloc(o->work, (size_t)room * sizeof(*marks));
+    struct ctl_record *r = vector_add(o->work, &o->records);
 
-        if (o->n) {
-            memcpy(records, o->records, (size_t)o->n * sizeof(*records));
-            memcpy(marks, o->glued, (size_t)o->n * sizeof(*marks));
-        }
-        o->records = records;
-        o->glued = marks;
-        o->room = room;
-    }
-    ASSERT(!glued || o->n > 0);
-    o->glued[o->n] = glued;
-    o->records[o->n] = (struct meta_record){.type = type};
-    return &o->records[o->n++];
+    ASSERT(!glued || o->records.n > 1);
+    r->glued = glued;
+    r->record.type = type;
+    return &r->record;
 }
 
 /* splitmix64 over the seed: repeatable, and random enough for topic ids and for spreading replicas. */

@@ -1,9 +1,9 @@
-/* Helpers that the files decide_*.c share: errors in replies, checks, and replica placement. */
+/* Helpers that the files decide_*.c share: errors in responses, checks, and replica placement. */
 #pragma once
 #include "base/growth.h"
 #include "metadata/controller.h"
 
-/* An error in a reply. text null: Kafka sends none. */
+/* An error in a response. text null: Kafka sends none. */
 struct api_error {
     enum err err;
     struct slice text;
@@ -14,9 +14,9 @@ struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...
     __attribute__((format(printf, 3, 4)));
 /* An error without a text: clients show their own for the code. */
 struct api_error api_error_plain(enum err err);
-/* Fills the two fields of a reply. */
+/* Fills the two fields of a response. */
 void api_error_set(struct api_error e, int16_t *code, struct slice *text);
-/* For "%.*s" in a message. A longer text is cut, because a reply may repeat it for thousands of partitions. */
+/* For "%.*s" in a message. A longer text is cut, because a response may repeat it for thousands of partitions. */
 enum { QUOTED_BYTES_MAX = 500 };
 #define SLICE_ARG(s) (int)((s).len < QUOTED_BYTES_MAX ? (s).len : QUOTED_BYTES_MAX), (const char *)(s).p
 
@@ -40,7 +40,7 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
  * E_THROTTLING_QUOTA_EXCEEDED: the quota is used up. Requests older than version `strict_since`
  * don't know this error: their changes are made, and the client must wait afterwards. */
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions);
-int32_t mutations_delay_ms(const struct ctl_out *o); /* for the answer's ThrottleTimeMs */
+int32_t mutations_delay_ms(const struct ctl_out *o); /* for the response's ThrottleTimeMs */
 
 /* Call this before records that add to the metadata. E_POLICY_VIOLATION: the metadata would exceed rules->memory_max
  * (base/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */

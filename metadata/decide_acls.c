@@ -77,8 +77,8 @@ static bool says_same(const struct AccessControlEntryRecord *a, const struct Acc
 /* Returns false if the ACL exists already. Creating it again succeeds and changes nothing. */
 static bool is_new(const struct image *tip, const struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
-    for (int i = 0; i < o->n; i++) /* of this step, at most CTL_STEP_MAX */
-        if (says_same(&o->records[i].acl, a))
+    for (int i = 0; i < o->records.n; i++) /* of this step, at most CTL_STEP_MAX */
+        if (says_same(&o->records.v[i].record.acl, a))
             return false;
     return !acl_known(tip, a);
 }
@@ -117,15 +117,14 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
 
 /* ---- DeleteAcls ---- */
 
-typedef struct DeleteAclsResponse_DeleteAclsFilterResult filter_result;
 typedef struct DeleteAclsResponse_DeleteAclsMatchingAcl matching;
 
 /* Compares each ACL with all filters of the request. An ACL is
  * removed once, but reported for every filter that it matches. */
 struct deletion {
     struct acl_filter *filters;
-    int *room;      /* of each filter's list of matches */
-    struct uuid at; /* the next ACL */
+    VECTOR(matching) * matches; /* of each filter; the response points to them */
+    struct uuid at;             /* the next ACL */
     bool done;
 };
 
@@ -144,7 +143,7 @@ static struct deletion *deletion_begin(const struct DeleteAclsRequest *req, stru
     struct deletion *d = arena_alloc(o->arena, sizeof(*d));
 
     d->filters = arena_alloc(o->arena, ((size_t)req->filters.n + 1) * sizeof(*d->filters));
-    d->room = arena_alloc(o->arena, ((size_t)req->filters.n + 1) * sizeof(*d->room));
+    d->matches = arena_alloc(o->arena, ((size_t)req->filters.n + 1) * sizeof(*d->matches));
     PROTO_ARRAY_NEW(o->arena, DeleteAclsResponse_DeleteAclsFilterResult, resp->filter_results,
                     req->filters.n);
     for (int i = 0; i < req->filters.n; i++) {
@@ -164,24 +163,15 @@ static struct deletion *deletion_begin(const struct DeleteAclsRequest *req, stru
     return d;
 }
 
-static void report(struct ctl_out *o, filter_result *r, int *room, const struct AccessControlEntryRecord *a)
+static matching matching_of(struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
-    if (r->matching_acls.n == *room) {
-        matching *v = arena_alloc(o->arena, (size_t)(2 * *room + 8) * sizeof(*v));
-
-        if (r->matching_acls.n)
-            memcpy(v, r->matching_acls.v, (size_t)*room * sizeof(*v));
-        r->matching_acls.v = v;
-        *room = 2 * *room + 8;
-    }
-    r->matching_acls.v[r->matching_acls.n++] =
-        (matching){.resource_type = a->resource_type,
-                   .resource_name = arena_copy(o->arena, a->resource_name),
-                   .pattern_type = a->pattern_type,
-                   .principal = arena_copy(o->arena, a->principal),
-                   .host = arena_copy(o->arena, a->host),
-                   .operation = a->operation,
-                   .permission_type = a->permission_type};
+    return (matching){.resource_type = a->resource_type,
+                      .resource_name = arena_copy(o->arena, a->resource_name),
+                      .pattern_type = a->pattern_type,
+                      .principal = arena_copy(o->arena, a->principal),
+                      .host = arena_copy(o->arena, a->host),
+                      .operation = a->operation,
+                      .permission_type = a->permission_type};
 }
 
 void decide_delete_acls(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -202,7 +192,9 @@ void decide_delete_acls(const struct image *tip, const void *in, void *out, stru
         for (int i = 0; i < req->filters.n; i++) {
             if (resp->filter_results.v[i].error_code || !acl_matches(&d->filters[i], &a->acl))
                 continue;
-            report(o, &resp->filter_results.v[i], &d->room[i], &a->acl);
+            *vector_add(o->arena, &d->matches[i]) = matching_of(o, &a->acl);
+            resp->filter_results.v[i].matching_acls.v = d->matches[i].v;
+            resp->filter_results.v[i].matching_acls.n = d->matches[i].n;
             matched = true;
         }
         if (matched)

@@ -9,7 +9,7 @@ enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
 static void emit_feature(struct ctl_out *o, const char *name, int16_t level)
 {
     if (level > 0)
-        ctl_emit(o, RECORD_FEATURE, o->n > 0)->feature =
+        ctl_emit(o, RECORD_FEATURE, o->records.n > 0)->feature =
             (struct FeatureLevelRecord){.name = SLICE(name), .feature_level = level};
 }
 
@@ -128,10 +128,10 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
  * records are still there. Otherwise it gets a new one, which tells clients that offsets may now mean other records.
  * It doesn't lead partitions whose directory is missing. All records are still there if the request names the old
  * incarnation's epoch: the broker stopped cleanly, or the machine kept running. */
-static bool begin_anew(const struct image *tip, const struct image_broker *old,
-                       const struct BrokerRegistrationRequest *req, struct ctl_out *o)
+static bool begin_incarnation(const struct image *tip, const struct image_broker *old,
+                              const struct BrokerRegistrationRequest *req, struct ctl_out *o)
 {
-    struct anew {
+    struct walks {
         struct walk dirs, isr;
     } *s = o->state ? o->state : (o->state = arena_alloc(o->arena, sizeof(*s)));
     struct uuids missing = dirs_missing(old, req, o);
@@ -212,9 +212,9 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     resp->broker_epoch = -1;
     if (err)
         return;
-    if (!same && !begin_anew(tip, old, req, o))
+    if (!same && !begin_incarnation(tip, old, req, o))
         return;
-    resp->broker_epoch = same ? old->reg.epoch : o->base_offset + o->n;
+    resp->broker_epoch = same ? old->reg.epoch : o->base_offset + o->records.n;
     r.register_broker.epoch = resp->broker_epoch;
     *ctl_emit(o, r.type, false) = r;
 }

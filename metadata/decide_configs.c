@@ -416,7 +416,7 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
         altering_checked(s, o, t, e.err);
     }
     if (req->validate_only)
-        o->n = 0;
+        o->records.n = 0;
 }
 
 /* ---- AlterConfigs: settings that it doesn't name return to their defaults ---- */
@@ -427,17 +427,17 @@ static struct api_error check_whole(const struct image *tip, const legacy_resour
                                     struct ctl_out *o, struct target *t)
 {
     struct image_configs w = image_configs_of(tip, (enum config_resource)r->resource_type, r->resource_name);
-    size_t room = (size_t)r->configs.n + 1;
+    size_t capacity = (size_t)r->configs.n + 1;
     const struct image_config *c;
     struct api_error e;
     struct map said;
 
     while (image_configs_next(&w))
-        room++;
+        capacity++;
     *t = (struct target){.type = (enum config_resource)r->resource_type,
                          .name = r->resource_name,
                          .n = r->configs.n,
-                         .v = arena_alloc(o->arena, room * sizeof(*t->v))};
+                         .v = arena_alloc(o->arena, capacity * sizeof(*t->v))};
     for (int i = 0; i < t->n; i++)
         t->v[i] = (struct config_change){r->configs.v[i].name, r->configs.v[i].value};
     e = check_target(o, t, r->resource_type, count, NULL);
@@ -483,5 +483,5 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
         altering_checked(s, o, t, e.err);
     }
     if (req->validate_only)
-        o->n = 0;
+        o->records.n = 0;
 }

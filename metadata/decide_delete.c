@@ -17,7 +17,7 @@ static deleted *delete_result(struct DeleteTopicsResponse *resp, struct slice na
     return d;
 }
 
-/* The decision's progress, and how often the request names each topic by name and by id. Negative: it was answered. */
+/* The decision's progress, and how often the request names each topic by name and by id. Negative: it has its result. */
 struct deleting {
     struct mentions names;
     struct mentions ids;

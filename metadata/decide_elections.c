@@ -53,26 +53,26 @@ typedef struct ElectLeadersResponse_ReplicaElectionResult topic_result;
 typedef struct ElectLeadersResponse_PartitionResult partition_result;
 
 static void elect_topic(struct changer *c, const struct ElectLeadersRequest *req,
-                        const struct ElectLeadersRequest_TopicPartitions *ask, topic_result *tell)
+                        const struct ElectLeadersRequest_TopicPartitions *asked, topic_result *entry)
 {
-    const struct image_topic *t = image_topic_by_name(c->tip, ask->topic);
+    const struct image_topic *t = image_topic_by_name(c->tip, asked->topic);
     struct ctl_out *o = c->out;
 
-    tell->topic = ask->topic;
-    PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, tell->partition_result,
-                    ask->partitions.n);
+    entry->topic = asked->topic;
+    PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
+                    asked->partitions.n);
     if (t)
         changer_topic(c, t);
-    for (int i = 0; i < ask->partitions.n; i++) {
-        int32_t index = ask->partitions.v[i];
-        partition_result *p = &tell->partition_result.v[i];
+    for (int i = 0; i < asked->partitions.n; i++) {
+        int32_t index = asked->partitions.v[i];
+        partition_result *p = &entry->partition_result.v[i];
         enum err err = t ? elect_asked(c, index, req->election_type) : E_UNKNOWN_TOPIC_OR_PARTITION;
         struct api_error e = api_error_plain(err);
 
         if (!t)
-            e = api_error(o, err, "No such topic as %.*s", SLICE_ARG(ask->topic));
+            e = api_error(o, err, "No such topic as %.*s", SLICE_ARG(asked->topic));
         else if (err == E_UNKNOWN_TOPIC_OR_PARTITION)
-            e = api_error(o, err, "No such partition as %.*s-%d", SLICE_ARG(ask->topic), index);
+            e = api_error(o, err, "No such partition as %.*s-%d", SLICE_ARG(asked->topic), index);
         p->partition_id = index;
         api_error_set(e, &p->error_code, &p->error_message);
     }
@@ -80,10 +80,10 @@ static void elect_topic(struct changer *c, const struct ElectLeadersRequest *req
 
 struct all_elections {
     struct walk walk;
-    int topics; /* in the reply so far */
+    int topics; /* in the response so far */
 };
 
-/* Elects in all topics. The reply leaves out partitions that need no election. */
+/* Elects in all topics. The response leaves out partitions that need no election. */
 static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
                       struct ElectLeadersResponse *resp)
 {
@@ -98,21 +98,21 @@ static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
     }
     walk_step(&s->walk, c->tip, o);
     while ((p = walk_next(&s->walk))) {
-        topic_result *tell;
+        topic_result *entry;
         enum err err;
 
         if (partition_index(p) == 0) {
-            tell = &resp->replica_election_results.v[s->topics++];
-            tell->topic = arena_copy(o->arena, s->walk.topic->name);
-            PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, tell->partition_result,
+            entry = &resp->replica_election_results.v[s->topics++];
+            entry->topic = arena_copy(o->arena, s->walk.topic->name);
+            PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
                             (int32_t)s->walk.topic->partitions.count);
-            tell->partition_result.n = 0;
+            entry->partition_result.n = 0;
         }
-        tell = &resp->replica_election_results.v[s->topics - 1];
+        entry = &resp->replica_election_results.v[s->topics - 1];
         changer_topic(c, s->walk.topic);
         err = elect_asked(c, partition_index(p), req->election_type);
         if (err != E_ELECTION_NOT_NEEDED) {
-            partition_result *result = &tell->partition_result.v[tell->partition_result.n++];
+            partition_result *result = &entry->partition_result.v[entry->partition_result.n++];
 
             result->partition_id = partition_index(p);
             api_error_set(api_error_plain(err), &result->error_code, &result->error_message);
@@ -129,16 +129,16 @@ static void refuse_all(const struct ElectLeadersRequest *req, struct ElectLeader
     resp->error_code = err_wire(e.err);
     PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results, n);
     for (int i = 0; i < n; i++) {
-        const struct ElectLeadersRequest_TopicPartitions *ask = &req->topic_partitions.v[i];
-        topic_result *tell = &resp->replica_election_results.v[i];
+        const struct ElectLeadersRequest_TopicPartitions *asked = &req->topic_partitions.v[i];
+        topic_result *entry = &resp->replica_election_results.v[i];
 
-        tell->topic = ask->topic;
-        PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, tell->partition_result,
-                        ask->partitions.n);
-        for (int j = 0; j < ask->partitions.n; j++) {
-            tell->partition_result.v[j].partition_id = ask->partitions.v[j];
-            api_error_set(e, &tell->partition_result.v[j].error_code,
-                          &tell->partition_result.v[j].error_message);
+        entry->topic = asked->topic;
+        PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
+                        asked->partitions.n);
+        for (int j = 0; j < asked->partitions.n; j++) {
+            entry->partition_result.v[j].partition_id = asked->partitions.v[j];
+            api_error_set(e, &entry->partition_result.v[j].error_code,
+                          &entry->partition_result.v[j].error_message);
         }
     }
 }
@@ -282,11 +282,11 @@ void decide_unclean_leaders(const struct image *tip, const void *in, void *out, 
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     struct balance_done *done = out;
-    int before = o->n;
+    int before = o->records.n;
     struct changer c;
 
     changer_init(&c, tip, o, false);
-    (void)changer_walk(&c, walk_of(o), WALK_NO_LEADER); /* o->more tells whether there is more to do */
+    (void)changer_walk(&c, walk_of(o), WALK_NO_LEADER); /* o->more says whether there is more to do */
     changer_end(&c);
-    done->elected += o->n - before;
+    done->elected += o->records.n - before;
 }

@@ -30,24 +30,25 @@ static struct api_error out_of_range(struct ctl_out *o, struct slice name, int l
 
 /* Kafka's features that weir doesn't have yet. kafka-features upgrade --release-version asks for all of them at once. */
 static const char *const LATER[] = {"share.version", "streams.version"};
-enum { LATER_N = sizeof(LATER) / sizeof(LATER[0]), LATER_WORDS = 160 };
+enum { LATER_N = sizeof(LATER) / sizeof(LATER[0]), LATER_TEXT_MAX = 160 };
 
 /* Lists those that the request asks for, if `name` is one of them; "" otherwise. */
-static void later_told(const struct UpdateFeaturesRequest *req, struct slice name, char words[LATER_WORDS])
+static void list_later_features(const struct UpdateFeaturesRequest *req, struct slice name,
+                                char text[LATER_TEXT_MAX])
 {
     const char *head = " Left to a later version of weir: ";
     bool one = false;
     size_t len = 0;
 
-    words[0] = 0;
+    text[0] = 0;
     for (int k = 0; k < LATER_N; k++)
         one |= slice_eq(name, SLICE(LATER[k]));
     for (int i = 0; i < req->feature_updates.n && one; i++)
         for (int k = 0; k < LATER_N; k++) {
-            if (req->feature_updates.v[i].max_version_level < 1 || len >= LATER_WORDS ||
+            if (req->feature_updates.v[i].max_version_level < 1 || len >= LATER_TEXT_MAX ||
                 !slice_eq(req->feature_updates.v[i].feature, SLICE(LATER[k])))
                 continue;
-            len += (size_t)snprintf(words + len, LATER_WORDS - len, "%s%s", len ? ", " : head, LATER[k]);
+            len += (size_t)snprintf(text + len, LATER_TEXT_MAX - len, "%s%s", len ? ", " : head, LATER[k]);
         }
 }
 
@@ -81,10 +82,10 @@ static struct api_error check_supported(const struct image *tip, const struct Up
     const struct image_broker *b;
     const struct image_controller *c;
     struct feature_range can;
-    char who[48], later[LATER_WORDS];
+    char who[48], later[LATER_TEXT_MAX];
 
     (void)snprintf(who, sizeof(who), "Local controller %d", o->rules->node_id);
-    later_told(req, name, later);
+    list_later_features(req, name, later);
     if (level < (row ? row->min : 0) || level > (row ? row->max : 0))
         return out_of_range(o, name, level, who, row ? row->min : 0, row ? row->max : 0, later);
     while (level != 0 && (b = image_brokers_next(&brokers))) {
@@ -129,7 +130,7 @@ static struct api_error check_needs(const struct image *tip, const struct Update
 
 /* ---- what a downgrade would lose ---- */
 
-enum { LOST_TOLD_MAX = 1000 };
+enum { LOST_LISTED_MAX = 1000 };
 
 struct losses {
     struct bytes text;
@@ -145,7 +146,7 @@ static void lost(struct losses *l, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(one, sizeof(one), fmt, args);
     va_end(args);
-    if (l->n++ < LOST_TOLD_MAX)
+    if (l->n++ < LOST_LISTED_MAX)
         bytes_printf(&l->text, "%s%s", l->n > 1 ? ", " : "", one);
 }
 
@@ -173,8 +174,8 @@ static struct api_error check_lost(const struct image *tip, struct slice name, i
     bytes_init(&l.text, o->work->heap);
     if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
         lost_elr(tip, &l);
-    if (l.n > LOST_TOLD_MAX)
-        bytes_printf(&l.text, " and %d more", l.n - LOST_TOLD_MAX);
+    if (l.n > LOST_LISTED_MAX)
+        bytes_printf(&l.text, " and %d more", l.n - LOST_LISTED_MAX);
     if (l.n)
         e = api_error(
             o, E_INVALID_UPDATE_VERSION,

@@ -238,6 +238,6 @@ void decide_fence_broker(const struct image *tip, const void *in, void *out, str
     if (!b || b->reg.epoch != f->epoch)
         return; /* another incarnation has registered */
     changer_init(&c, tip, o, false);
-    (void)fence(&c, b, walk_of(o)); /* o->more tells whether there is more to do */
+    (void)fence(&c, b, walk_of(o)); /* o->more says whether there is more to do */
     changer_end(&c);
 }

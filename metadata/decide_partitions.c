@@ -115,20 +115,21 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
     changer_init(&c, tip, o, true);
     PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_TopicData, resp->topics, req->topics.n);
     for (int i = 0; i < req->topics.n; i++) {
-        const struct AlterPartitionRequest_TopicData *ask = &req->topics.v[i];
-        const struct image_topic *t = image_topic_by_id(tip, ask->topic_id);
-        struct AlterPartitionResponse_TopicData *tell = &resp->topics.v[i];
+        const struct AlterPartitionRequest_TopicData *asked = &req->topics.v[i];
+        const struct image_topic *t = image_topic_by_id(tip, asked->topic_id);
+        struct AlterPartitionResponse_TopicData *entry = &resp->topics.v[i];
 
-        tell->topic_id = ask->topic_id;
-        PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_PartitionData, tell->partitions, ask->partitions.n);
+        entry->topic_id = asked->topic_id;
+        PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_PartitionData, entry->partitions,
+                        asked->partitions.n);
         if (t)
             changer_topic(&c, t);
-        for (int j = 0; j < ask->partitions.n; j++) {
-            altered *p = &tell->partitions.v[j];
+        for (int j = 0; j < asked->partitions.n; j++) {
+            altered *p = &entry->partitions.v[j];
 
-            p->partition_index = ask->partitions.v[j].partition_index;
+            p->partition_index = asked->partitions.v[j].partition_index;
             p->error_code =
-                err_wire(t ? alter_one(&c, req->broker_id, &ask->partitions.v[j], p) : E_UNKNOWN_TOPIC_ID);
+                err_wire(t ? alter_one(&c, req->broker_id, &asked->partitions.v[j], p) : E_UNKNOWN_TOPIC_ID);
         }
     }
     changer_end(&c);
@@ -203,19 +204,19 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
                     req->directories.n);
     for (int i = 0; i < req->directories.n; i++) {
         const struct AssignReplicasToDirsRequest_DirectoryData *dir = &req->directories.v[i];
-        struct AssignReplicasToDirsResponse_DirectoryData *told = &resp->directories.v[i];
+        struct AssignReplicasToDirsResponse_DirectoryData *entry = &resp->directories.v[i];
 
-        a.dir = told->id = dir->id;
-        PROTO_ARRAY_NEW(o->arena, AssignReplicasToDirsResponse_TopicData, told->topics, dir->topics.n);
+        a.dir = entry->id = dir->id;
+        PROTO_ARRAY_NEW(o->arena, AssignReplicasToDirsResponse_TopicData, entry->topics, dir->topics.n);
         for (int j = 0; j < dir->topics.n; j++) {
             const struct AssignReplicasToDirsRequest_TopicData *topic = &dir->topics.v[j];
             const struct image_topic *t = image_topic_by_id(tip, topic->topic_id);
 
-            told->topics.v[j].topic_id = topic->topic_id;
+            entry->topics.v[j].topic_id = topic->topic_id;
             PROTO_ARRAY_NEW(o->arena, AssignReplicasToDirsResponse_PartitionData,
-                            told->topics.v[j].partitions, topic->partitions.n);
+                            entry->topics.v[j].partitions, topic->partitions.n);
             for (int k = 0; k < topic->partitions.n; k++) {
-                struct AssignReplicasToDirsResponse_PartitionData *p = &told->topics.v[j].partitions.v[k];
+                struct AssignReplicasToDirsResponse_PartitionData *p = &entry->topics.v[j].partitions.v[k];
 
                 p->partition_index = topic->partitions.v[k].partition_index;
                 p->error_code = err_wire(assign_one(&a, t, p->partition_index));

@@ -137,13 +137,13 @@ struct altering {
 
 static bool is_repeated(struct altering *s, struct ctl_out *o, const struct quota_part of[QUOTA_ENTITIES])
 {
-    size_t room = 3 * QUOTA_ENTITIES;
+    size_t len = 3 * QUOTA_ENTITIES;
     struct slice key;
     uint8_t *at;
 
     for (int i = 0; i < QUOTA_ENTITIES; i++)
-        room += of[i].name.len;
-    key = slice_of(arena_alloc(o->arena, room), room);
+        len += of[i].name.len;
+    key = slice_of(arena_alloc(o->arena, len), len);
     at = key.p;
     for (int i = 0; i < QUOTA_ENTITIES; i++) {
         *at++ = (uint8_t)of[i].how;

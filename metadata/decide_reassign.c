@@ -133,21 +133,21 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
     PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignableTopicResponse, resp->responses,
                     req->topics.n);
     for (int i = 0; i < req->topics.n; i++) {
-        const struct AlterPartitionReassignmentsRequest_ReassignableTopic *ask = &req->topics.v[i];
-        const struct image_topic *t = image_topic_by_name(tip, ask->name);
-        struct AlterPartitionReassignmentsResponse_ReassignableTopicResponse *tell = &resp->responses.v[i];
+        const struct AlterPartitionReassignmentsRequest_ReassignableTopic *asked = &req->topics.v[i];
+        const struct image_topic *t = image_topic_by_name(tip, asked->name);
+        struct AlterPartitionReassignmentsResponse_ReassignableTopicResponse *entry = &resp->responses.v[i];
 
-        tell->name = ask->name;
+        entry->name = asked->name;
         if (t)
             changer_topic(&c, t);
         PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignablePartitionResponse,
-                        tell->partitions, ask->partitions.n);
-        for (int j = 0; j < ask->partitions.n; j++) {
+                        entry->partitions, asked->partitions.n);
+        for (int j = 0; j < asked->partitions.n; j++) {
             struct api_error e =
-                move_one(&c, t, ask->name, &ask->partitions.v[j], req->allow_replication_factor_change);
+                move_one(&c, t, asked->name, &asked->partitions.v[j], req->allow_replication_factor_change);
 
-            tell->partitions.v[j].partition_index = ask->partitions.v[j].partition_index;
-            api_error_set(e, &tell->partitions.v[j].error_code, &tell->partitions.v[j].error_message);
+            entry->partitions.v[j].partition_index = asked->partitions.v[j].partition_index;
+            api_error_set(e, &entry->partitions.v[j].error_code, &entry->partitions.v[j].error_message);
         }
     }
     changer_end(&c);
@@ -164,7 +164,7 @@ typedef struct ListPartitionReassignmentsResponse_OngoingTopicReassignment ongoi
         (field).n = lent_.n;                                                                                 \
     } while (0)
 
-static void list_partition(const struct image_topic *t, int32_t index, ongoing *tell, struct ctl_out *o)
+static void list_partition(const struct image_topic *t, int32_t index, ongoing *entry, struct ctl_out *o)
 {
     const struct image_partition *p = index < 0 ? NULL : image_partition(t, index);
     struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *to;
@@ -175,7 +175,7 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
     partition_record(t, p, &r);
     if (!moves(&r.partition))
         return;
-    to = &tell->partitions.v[tell->partitions.n++];
+    to = &entry->partitions.v[entry->partitions.n++];
     to->partition_index = index;
     LEND(o, to->replicas, r.partition.replicas);
     LEND(o, to->adding_replicas, r.partition.adding);
@@ -186,18 +186,18 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
 static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
                        struct ListPartitionReassignmentsResponse *resp, struct ctl_out *o)
 {
-    ongoing *tell = &resp->topics.v[resp->topics.n];
+    ongoing *entry = &resp->topics.v[resp->topics.n];
 
     if (!t)
         return;
     PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingPartitionReassignment,
-                    tell->partitions, n);
-    tell->partitions.n = 0;
+                    entry->partitions, n);
+    entry->partitions.n = 0;
     for (int32_t i = 0; i < n; i++)
-        list_partition(t, v ? v[i] : i, tell, o);
-    if (tell->partitions.n == 0)
+        list_partition(t, v ? v[i] : i, entry, o);
+    if (entry->partitions.n == 0)
         return;
-    tell->name = arena_copy(o->arena, t->name);
+    entry->name = arena_copy(o->arena, t->name);
     resp->topics.n++;
 }
 

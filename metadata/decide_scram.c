@@ -78,9 +78,9 @@ static void credential_emit(const struct AlterUserScramCredentialsRequest_ScramC
 }
 
 /* All users are checked before the first is written, so the memory stays reserved from step to step. */
-static bool has_room(const struct image *tip, struct altering *s,
-                     const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set,
-                     struct ctl_out *o)
+static bool fits_in_memory(const struct image *tip, struct altering *s,
+                           const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set,
+                           struct ctl_out *o)
 {
     const struct image_scram *old = image_scram(tip, set->name, set->mechanism);
     struct growth growth = {.bytes = old ? growth_between(old->scram.salt.len, set->salt.len)
@@ -116,7 +116,7 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
         if (set->salt.len > SALT_MAX)
             refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
-        if (!u->err && !has_room(tip, s, set, o))
+        if (!u->err && !fits_in_memory(tip, s, set, o))
             refuse(u, E_POLICY_VIOLATION, NO_MEMORY_TEXT);
     }
 }

@@ -47,10 +47,10 @@ struct spread {
     int next;
     int end;
     int factor;
-    int first;                 /* the index of the first one */
-    struct placer *placer;     /* chooses their replicas, unless by_hand is set */
-    const struct ids *by_hand; /* the replicas that the request names, from `first` on */
-    bool kept;                 /* `placer` is in memory that lasts for all steps */
+    int first;                /* the index of the first one */
+    struct placer *placer;    /* chooses their replicas, unless manual is set */
+    const struct ids *manual; /* the replicas that the request names, from `first` on */
+    bool kept;                /* `placer` is in memory that lasts for all steps */
 };
 
 /* true: all are written. A topic's first partition is in the same batch as the topic. */
@@ -60,12 +60,12 @@ static bool spread_step(const struct image *tip, struct spread *s, struct ctl_ou
         struct ids replicas;
 
         if (s->next > 0 && ctl_pause(o)) {
-            s->placer = s->by_hand || s->kept ? s->placer : placer_keep(s->placer, o->arena);
+            s->placer = s->manual || s->kept ? s->placer : placer_keep(s->placer, o->arena);
             s->kept = true;
             return false;
         }
-        if (s->by_hand) {
-            replicas = s->by_hand[s->next - s->first];
+        if (s->manual) {
+            replicas = s->manual[s->next - s->first];
         } else {
             int32_t *v = arena_alloc(o->work, (size_t)s->factor * sizeof(*v));
 
@@ -79,7 +79,7 @@ static bool spread_step(const struct image *tip, struct spread *s, struct ctl_ou
 }
 
 /* Replicas that a request names for the partitions of one topic, checked in steps; v == NULL: not begun. */
-struct hand {
+struct manual_assignment {
     struct ids *v; /* by index, from `first` on */
     int n;
     int first;
@@ -88,14 +88,14 @@ struct hand {
     struct api_error e;
 };
 
-static void hand_begin(struct hand *h, struct ctl_out *o, int n, int first, int factor)
+static void manual_begin(struct manual_assignment *h, struct ctl_out *o, int n, int first, int factor)
 {
-    *h = (struct hand){.n = n, .first = first, .factor = factor};
+    *h = (struct manual_assignment){.n = n, .first = first, .factor = factor};
     h->v = arena_alloc(o->arena, ((size_t)n + 1) * sizeof(*h->v));
 }
 
-static struct api_error hand_check(const struct image *tip, struct ctl_out *o, struct hand *h, int index,
-                                   struct ids replicas)
+static struct api_error manual_check(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
+                                     int index, struct ids replicas)
 {
     bool known = index >= 0 && index < h->n;
     struct api_error e;
@@ -120,8 +120,8 @@ static struct api_error hand_check(const struct image *tip, struct ctl_out *o, s
 }
 
 /* true: all are checked, or h->e says what is wrong. */
-static bool hand_step(const struct image *tip, struct ctl_out *o, struct hand *h,
-                      struct ids (*of)(const void *topic, int i, int *index), const void *topic)
+static bool manual_step(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
+                        struct ids (*of)(const void *topic, int i, int *index), const void *topic)
 {
     for (; h->checked < h->n && !h->e.err; h->checked++) {
         struct ids replicas;
@@ -131,7 +131,7 @@ static bool hand_step(const struct image *tip, struct ctl_out *o, struct hand *h
             return false;
         o->cost += h->checked % 8 == 0;
         replicas = of(topic, h->checked, &index);
-        h->e = hand_check(tip, o, h, index, replicas);
+        h->e = manual_check(tip, o, h, index, replicas);
     }
     for (int i = 0; i < h->n && !h->e.err; i++)
         if (h->v[i].n == 0)
@@ -158,7 +158,7 @@ static struct api_error check_new_name(const struct image *tip, struct ctl_out *
     return API_OK;
 }
 
-/* The value of a new topic's setting and its source, for CreateTopics' answer. Dynamic settings come before static
+/* The value of a new topic's setting and its source, for CreateTopics' response. Dynamic settings come before static
  * ones. */
 static struct slice effective(const struct image *tip, struct ctl_out *o, const struct config_change *v,
                               int n, const struct ctl_topic_config *row, int8_t *source)
@@ -201,12 +201,12 @@ static void describe_configs(const struct image *tip, struct ctl_out *o, const s
         c->is_sensitive = row.sensitive;
         if (row.sensitive)
             c->value = SLICE_NULL;
-        else if (c->config_source < 4) /* lent by the image or the request: the reply may outlive both */
+        else if (c->config_source < 4) /* lent by the image or the request: the response may outlive both */
             c->value = arena_copy(o->arena, c->value);
     }
 }
 
-static struct ids new_hand(const void *topic, int i, int *index)
+static struct ids new_topic_replicas(const void *topic, int i, int *index)
 {
     const struct CreateTopicsRequest_CreatableReplicaAssignment *a =
         &((const new_topic *)topic)->assignments.v[i];
@@ -216,11 +216,11 @@ static struct ids new_hand(const void *topic, int i, int *index)
 }
 
 static struct api_error place_new(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                  const struct hand *h, struct spread *s)
+                                  const struct manual_assignment *h, struct spread *s)
 {
     struct api_error e;
 
-    *s = (struct spread){.end = h->n, .factor = h->factor, .by_hand = h->v};
+    *s = (struct spread){.end = h->n, .factor = h->factor, .manual = h->v};
     if (t->assignments.n > 0 && t->replication_factor != -1)
         return api_error(
             o, E_INVALID_REQUEST,
@@ -245,7 +245,7 @@ static struct api_error place_new(const struct image *tip, const new_topic *t, s
     return API_OK;
 }
 
-/* Copies a new topic's settings to v, which has room for all, and returns how many they are. If one is named twice,
+/* Copies a new topic's settings to v, which is large enough for all, and returns how many they are. If one is named twice,
  * the last counts. */
 static int new_configs(const new_topic *t, struct ctl_out *o, struct config_change *v)
 {
@@ -275,8 +275,8 @@ static struct api_error check_new_configs(const struct image *tip, const new_top
     return check_configs(tip, o, CONFIG_TOPIC, t->name, v, n);
 }
 
-static void tell_topic(const struct image *tip, struct ctl_out *o, const struct config_change *configs, int n,
-                       const struct spread *s, new_topic_result *result)
+static void fill_result(const struct image *tip, struct ctl_out *o, const struct config_change *configs,
+                        int n, const struct spread *s, new_topic_result *result)
 {
     result->topic_id = s->topic;
     result->num_partitions = s->end;
@@ -304,7 +304,8 @@ static struct growth topic_growth(const struct image *tip, struct slice name, in
 
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
 static struct api_error create_topic(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                     const struct hand *h, struct spread *to, new_topic_result *result)
+                                     const struct manual_assignment *h, struct spread *to,
+                                     new_topic_result *result)
 {
     struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
     struct api_error e = check_new_name(tip, o, t->name);
@@ -328,7 +329,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
                                                                          .resource_name = t->name,
                                                                          .name = configs[i].name,
                                                                          .value = configs[i].value};
-    tell_topic(tip, o, configs, n, &s, result);
+    fill_result(tip, o, configs, n, &s, result);
     *to = s;
     return API_OK;
 }
@@ -371,14 +372,14 @@ static bool has_large(const struct CreateTopicsRequest *req, const struct ctl_ou
 }
 
 /* The progress of a decision that handles one topic after the other. `names` counts how often the request names a
- * topic; 0: it was answered. */
+ * topic; 0: it has its result. */
 struct by_topic {
     struct mentions names;
     int counted;
     int at;
     bool excessive;
     int grown; /* partitions that are added */
-    struct hand hand;
+    struct manual_assignment manual;
     struct spread spread;
 };
 
@@ -436,7 +437,7 @@ static void create_one(const struct image *tip, const struct CreateTopicsRequest
     else if (s->excessive)
         e = api_error(o, E_POLICY_VIOLATION, "Excessively large number of partitions per request.");
     else
-        e = create_topic(tip, t, o, &s->hand, &s->spread, result);
+        e = create_topic(tip, t, o, &s->manual, &s->spread, result);
     if (e.err)
         o->cost++;
     api_error_set(e, &result->error_code, &result->error_message);
@@ -455,29 +456,29 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
         int *times = mentions_of(&s->names, t->name);
 
         if (*times == 1 && !s->excessive && t->assignments.n > 0) {
-            if (!s->hand.v)
-                hand_begin(&s->hand, o, t->assignments.n, 0, -1);
-            if (!hand_step(tip, o, &s->hand, new_hand, t))
+            if (!s->manual.v)
+                manual_begin(&s->manual, o, t->assignments.n, 0, -1);
+            if (!manual_step(tip, o, &s->manual, new_topic_replicas, t))
                 break;
         }
         if (*times > 0)
             create_one(tip, req, s->at, *times, s, o, &resp->topics.v[resp->topics.n++]);
         s->at++;
         *times = 0;
-        s->hand = (struct hand){0};
+        s->manual = (struct manual_assignment){0};
         if (req->validate_only)
             s->spread.end = s->spread.next;
     }
     resp->throttle_time_ms = mutations_delay_ms(o);
     if (req->validate_only)
-        o->n = 0;
+        o->records.n = 0;
 }
 
 /* ---- CreatePartitions ---- */
 
 typedef struct CreatePartitionsRequest_CreatePartitionsTopic grown;
 
-static struct ids grown_hand(const void *topic, int i, int *index)
+static struct ids added_replicas(const void *topic, int i, int *index)
 {
     const struct CreatePartitionsRequest_CreatePartitionsAssignment *a =
         &((const grown *)topic)->assignments.v[i];
@@ -487,7 +488,8 @@ static struct ids grown_hand(const void *topic, int i, int *index)
 }
 
 /* Checks the replicas that the request names. true: it is done, or the topic will be refused for another reason. */
-static bool grow_by_hand(const struct image *tip, const grown *g, struct by_topic *s, struct ctl_out *o)
+static bool check_added_replicas(const struct image *tip, const grown *g, struct by_topic *s,
+                                 struct ctl_out *o)
 {
     const struct image_topic *t = image_topic_by_name(tip, g->name);
 
@@ -495,10 +497,10 @@ static bool grow_by_hand(const struct image *tip, const grown *g, struct by_topi
         (int64_t)g->count - t->partitions.count != g->assignments.n ||
         g->assignments.n > PARTITIONS_PER_REQUEST_MAX)
         return true; /* grow_topic() refuses it */
-    if (!s->hand.v)
-        hand_begin(&s->hand, o, g->assignments.n, (int)t->partitions.count,
-                   image_partition(t, 0)->n_replicas);
-    return hand_step(tip, o, &s->hand, grown_hand, g);
+    if (!s->manual.v)
+        manual_begin(&s->manual, o, g->assignments.n, (int)t->partitions.count,
+                     image_partition(t, 0)->n_replicas);
+    return manual_step(tip, o, &s->manual, added_replicas, g);
 }
 
 static struct api_error grow_topic(const struct image *tip, const grown *g, struct by_topic *all,
@@ -530,8 +532,8 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
                         .next = count,
                         .end = g->count,
                         .factor = image_partition(t, 0)->n_replicas,
-                        .by_hand = all->hand.v};
-    e = g->assignments.n >= 0 ? all->hand.e : placer_new(tip, o, s.factor, &s.placer);
+                        .manual = all->manual.v};
+    e = g->assignments.n >= 0 ? all->manual.e : placer_new(tip, o, s.factor, &s.placer);
     if (!e.err)
         e = reserve_memory(
             tip, o,
@@ -561,7 +563,7 @@ static struct by_topic *grow_begin(const struct CreatePartitionsRequest *req,
     return s;
 }
 
-/* Does a single topic get more partitions than a batch has room for? */
+/* Does a single topic get more partitions than a batch can hold? */
 static bool grows_much(const struct image *tip, const struct CreatePartitionsRequest *req)
 {
     for (int i = 0; i < req->topics.n; i++) {
@@ -595,14 +597,14 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
         struct CreatePartitionsResponse_CreatePartitionsTopicResult *result;
         struct api_error e;
 
-        if (*times == 1 && !grow_by_hand(tip, g, s, o))
+        if (*times == 1 && !check_added_replicas(tip, g, s, o))
             break;
         s->at++;
         if (*times == 0)
             continue;
         e = *times > 1 ? api_error(o, E_INVALID_REQUEST, "Duplicate topic name.") : grow_topic(tip, g, s, o);
         *times = 0;
-        s->hand = (struct hand){0};
+        s->manual = (struct manual_assignment){0};
         o->cost += e.err != E_OK;
         result = &resp->results.v[resp->results.n++];
         result->name = g->name;
@@ -612,5 +614,5 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
     }
     resp->throttle_time_ms = mutations_delay_ms(o);
     if (req->validate_only)
-        o->n = 0;
+        o->records.n = 0;
 }

@@ -39,7 +39,7 @@ enum config_resource {
 
 #define SETTING_MIN_ISR "min.insync.replicas"
 enum { PARTITION_EPOCH_MAX = INT32_MAX / 2 };
-enum { REFUSAL_TEXT_MAX = 512 }; /* room for the reason why a batch of records is refused */
+enum { REFUSAL_TEXT_MAX = 512 }; /* of the reason why a batch of records is refused */
 
 enum image_map {
 #define KIND(name, map) IMAGE_MAP_##map,

@@ -106,10 +106,10 @@ struct faults {
     int64_t stranded, leaving; /* numbers of partitions, for the notes */
 };
 
-#define FAULT(f, fmt, ...) tell(f, false, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
-#define NOTE(f, fmt, ...)  tell(f, true, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
+#define FAULT(f, fmt, ...) report(f, false, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
+#define NOTE(f, fmt, ...)  report(f, true, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
 
-static void tell(struct faults *f, bool note, const char *what)
+static void report(struct faults *f, bool note, const char *what)
 {
     f->each(f->arg, arena_printf(&f->arena, "%.*s-%d: %s", TEXT(f->topic->name), f->index, what), note);
 }
@@ -146,7 +146,7 @@ static bool could_lead(const struct image *i, const struct record_partition *p, 
 }
 
 /* Returns how many brokers could lead a partition that has no leader; *first is the first of them. */
-static int heirs(const struct faults *f, const struct record_partition *p, int32_t *first)
+static int count_candidates(const struct faults *f, const struct record_partition *p, int32_t *first)
 {
     const struct ids *v = p->isr.n == 0 && image_feature(f->image, FEATURE_ELR) > 0 ? &p->elr : &p->isr;
     int count = 0;
@@ -163,11 +163,11 @@ static int heirs(const struct faults *f, const struct record_partition *p, int32
  * names no other. That is only a note. */
 static void check_leaderless(struct faults *f, const struct record_partition *p)
 {
-    int32_t heir = -1;
-    int n = heirs(f, p, &heir);
+    int32_t candidate = -1;
+    int n = count_candidates(f, p, &candidate);
 
     if (n > 1 || (n == 1 && p->isr.n > 1))
-        FAULT(f, "it has no leader, but broker %d %s could lead", heir,
+        FAULT(f, "it has no leader, but broker %d %s could lead", candidate,
               p->isr.n ? "of the ISR" : "of the eligible leaders");
     f->stranded += n == 1 && p->isr.n <= 1;
 }
@@ -219,7 +219,7 @@ static void check_topic(struct faults *f)
 }
 
 /* The notes: what is allowed while a decision visits all partitions, and not when it has ended. */
-static void tell_midway(struct faults *f)
+static void report_notes(struct faults *f)
 {
     if (f->stranded)
         f->each(
@@ -257,6 +257,6 @@ void image_faults(const struct image *i, struct heap *h, image_fault_fn each, vo
                  arena_printf(&f.arena, "%.*s is set on topic %.*s, which doesn't exist", TEXT(c->name),
                               TEXT(c->resource)),
                  false);
-    tell_midway(&f);
+    report_notes(&f);
     arena_drop(&f.arena);
 }

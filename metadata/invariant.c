@@ -114,14 +114,14 @@ static const char *check_topics(const struct image *i)
     const struct image_name *n;
     const char *fault = NULL;
     uint64_t partitions = 0;
-    uint8_t room[NAME_KEY_MAX];
+    uint8_t buffer[NAME_KEY_MAX];
     struct slice key;
     uint32_t may_collide = 0;
 
     if (i->names.count != i->topics.count)
         return "9: as many names as topics";
     while (!fault && (t = image_topics_next(&w))) {
-        may_collide += image_collision_prefix(t->name, room, &key);
+        may_collide += image_collision_prefix(t->name, buffer, &key);
         fault = check_topic(i, t, &partitions);
     }
     while (!fault && (n = (const struct image_name *)pmap_next(&it)))

@@ -3,11 +3,12 @@
 
 void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max)
 {
-    uint32_t room = 2;
+    uint32_t capacity = 2;
 
-    while (room < 2 * (uint32_t)max)
-        room *= 2;
-    *t = (struct mentions){.seed = seed, .mask = room - 1, .rows = arena_alloc(a, room * sizeof(*t->rows))};
+    while (capacity < 2 * (uint32_t)max)
+        capacity *= 2;
+    *t = (struct mentions){
+        .seed = seed, .mask = capacity - 1, .rows = arena_alloc(a, capacity * sizeof(*t->rows))};
 }
 
 /* The key's row, or the free row for it. */

@@ -94,7 +94,7 @@ static void placer_shuffle(struct placer *p)
     p->offset = 0;
 }
 
-static struct rack *rack_of(struct placer *p, struct slice name, uint32_t room)
+static struct rack *rack_of(struct placer *p, struct slice name, uint32_t capacity)
 {
     struct rack *r;
 
@@ -103,8 +103,8 @@ static struct rack *rack_of(struct placer *p, struct slice name, uint32_t room)
             return &p->racks[i];
     r = &p->racks[p->n_racks++];
     r->name = name;
-    r->up.places = arena_alloc(p->out->work, room * sizeof(*r->up.places));
-    r->down.places = arena_alloc(p->out->work, room * sizeof(*r->down.places));
+    r->up.places = arena_alloc(p->out->work, capacity * sizeof(*r->up.places));
+    r->down.places = arena_alloc(p->out->work, capacity * sizeof(*r->down.places));
     return r;
 }
 

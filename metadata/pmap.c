@@ -4,29 +4,29 @@
 #include "proto/bigend.h"
 
 /* A node may be changed if it has one reference and so do all nodes above it. own() makes that true of one node by
- * copying it, which takes a reference to everything that the node holds. A leaf begins with room for ROOM_MIN values,
+ * copying it, which takes a reference to everything that the node holds. A leaf begins with capacity for CAPACITY_MIN values,
  * which is doubled up to the limit. */
-enum { VALUES_MAX = PNODE_VALUES_MAX, VALUES_MIN = VALUES_MAX / 2, ROOM_MIN = 3 };
+enum { VALUES_MAX = PNODE_VALUES_MAX, VALUES_MIN = VALUES_MAX / 2, CAPACITY_MIN = 3 };
 
 /* ---- nodes ---- */
 
-static size_t node_size(int height, int room)
+static size_t node_size(int height, int capacity)
 {
-    size_t slots = height ? VALUES_MAX + PMAP_FANOUT : (size_t)room;
+    size_t slots = height ? VALUES_MAX + PMAP_FANOUT : (size_t)capacity;
 
     return sizeof(struct pnode) + slots * sizeof(void *);
 }
 
 static struct pnode *node_new(struct free_list *fl, const struct pmap_kind *kind, int height, int n)
 {
-    int room = ROOM_MIN;
+    int capacity = CAPACITY_MIN;
     struct pnode *node;
 
-    while (room < n || (height && room < VALUES_MAX))
-        room = room * 2 + 1 < VALUES_MAX ? room * 2 + 1 : VALUES_MAX;
-    node = heap_alloc(fl->heap, node_size(height, room));
+    while (capacity < n || (height && capacity < VALUES_MAX))
+        capacity = capacity * 2 + 1 < VALUES_MAX ? capacity * 2 + 1 : VALUES_MAX;
+    node = heap_alloc(fl->heap, node_size(height, capacity));
     node->refs = 1;
-    node->room = (uint8_t)room;
+    node->capacity = (uint8_t)capacity;
     node->height = (uint8_t)height;
     node->kind = kind;
     return node;
@@ -40,14 +40,14 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
         memcpy(pnode_children(to), pnode_children(from), (from->n + 1u) * sizeof(struct pnode *));
 }
 
-/* Makes *at a node that only its parent holds, with room for `more` further values in a leaf. */
+/* Makes *at a node that only its parent holds, with capacity for `more` further values in a leaf. */
 static struct pnode *own(struct free_list *fl, struct pnode **at, int more)
 {
     struct pnode *old = *at;
     int want = old->n + more < VALUES_MAX ? old->n + more : VALUES_MAX;
     struct pnode *node;
 
-    if (old->refs == 1 && old->room >= want)
+    if (old->refs == 1 && old->capacity >= want)
         return old;
     node = node_new(fl, old->kind, old->height, want);
     copy_slots(node, old);
@@ -73,7 +73,7 @@ static void node_unref(struct free_list *fl, struct pnode *node)
     fl->first = node;
 }
 
-static bool let_go(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
+static bool release_value(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
     ASSERT(v->refs > 0);
     if (--v->refs > 0)
@@ -87,7 +87,7 @@ static bool let_go(const struct pmap_kind *kind, struct free_list *fl, struct pv
 
 void pval_unref(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
-    (void)let_go(kind, fl, v);
+    (void)release_value(kind, fl, v);
 }
 
 enum {
@@ -119,7 +119,7 @@ bool free_list_step(struct free_list *fl, int max)
 
         fl->first = node->next;
         for (int i = 0; i < node->n; i++)
-            freed += let_go(node->kind, fl, node->val[i]);
+            freed += release_value(node->kind, fl, node->val[i]);
         n += freed / NODE_VALUES;
         for (int i = 0; node->height && i <= node->n; i++)
             node_unref(fl, pnode_children(node)[i]);
@@ -242,7 +242,7 @@ static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end
     left->n = (uint8_t)keep;
 }
 
-/* The tree grows at its root, so that a split always finds room above. */
+/* The tree grows at its root, so that a split always finds a free slot above. */
 static void grow(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode *top;
@@ -536,7 +536,7 @@ size_t pmap_nodes(const struct pmap *m)
 
 static bool node_ok(const struct pnode *node)
 {
-    if (node->refs == 0 || node->n == 0 || node->n > node->room || node->room > VALUES_MAX)
+    if (node->refs == 0 || node->n == 0 || node->n > node->capacity || node->capacity > VALUES_MAX)
         return false;
     for (int i = 0; node->height && i <= node->n; i++) {
         const struct pnode *child = pnode_children(node)[i];

@@ -49,8 +49,8 @@ static void enter(struct walker *w, const struct pnode *tree)
 }
 
 /* One value on at least one side, no tree on either. */
-static void tell(const struct pmap_kind *kind, struct walker *a, struct walker *b, struct item x,
-                 struct item y, pmap_diff_fn each, void *arg)
+static void compare_values(const struct pmap_kind *kind, struct walker *a, struct walker *b, struct item x,
+                           struct item y, pmap_diff_fn each, void *arg)
 {
     int c = !y.value             ? -1
             : !x.value           ? 1
@@ -87,7 +87,7 @@ void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn
         } else if (y.tree) {
             enter(&b, y.tree);
         } else if (x.value || y.value) {
-            tell(kind, &a, &b, x, y, each, arg);
+            compare_values(kind, &a, &b, x, y, each, arg);
         } else {
             return;
         }

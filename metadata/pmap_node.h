@@ -9,7 +9,7 @@ enum { PNODE_VALUES_MAX = PMAP_FANOUT - 1 };
 struct pnode {
     uint32_t refs;
     uint8_t n;
-    uint8_t room;
+    uint8_t capacity;
     uint8_t height; /* 0: a leaf */
     const struct pmap_kind *kind;
     struct pnode *next; /* in the free list */

@@ -5,12 +5,12 @@
 enum { CONFIG_KEY_HEAD = 3 };
 
 /* The resource's type, the length of its name, its name, then the setting's name. Null: the buffer is too small. */
-static struct slice config_key_write(uint8_t *to, size_t room, enum config_resource type,
+static struct slice config_key_write(uint8_t *to, size_t capacity, enum config_resource type,
                                      struct slice resource, struct slice name)
 {
     size_t len = CONFIG_KEY_HEAD + resource.len + name.len;
 
-    if (resource.len > UINT16_MAX || len > room)
+    if (resource.len > UINT16_MAX || len > capacity)
         return SLICE_NULL;
     to[0] = (uint8_t)type;
     put_be16(to + 1, (uint16_t)resource.len);
@@ -69,8 +69,8 @@ const struct image_kind config_kind = {.map = {.key = config_key, .size = config
 struct slice image_config_slice(const struct image *i, enum config_resource type, struct slice resource,
                                 struct slice name)
 {
-    uint8_t room[1024];
-    struct slice key = config_key_write(room, sizeof(room), type, resource, name);
+    uint8_t buffer[1024];
+    struct slice key = config_key_write(buffer, sizeof(buffer), type, resource, name);
     struct image_configs w;
     const struct image_config *c;
 
@@ -94,8 +94,8 @@ struct slice image_config(const struct image *i, enum config_resource type, stru
 struct image_configs image_configs_of(const struct image *i, enum config_resource type, struct slice resource)
 {
     uint8_t head[CONFIG_KEY_HEAD] = {(uint8_t)type, (uint8_t)(resource.len >> 8), (uint8_t)resource.len};
-    uint8_t room[1024];
-    struct slice key = config_key_write(room, sizeof(room), type, resource, SLICE_NULL);
+    uint8_t buffer[1024];
+    struct slice key = config_key_write(buffer, sizeof(buffer), type, resource, SLICE_NULL);
 
     if (!key.p) /* too long for the buffer: begin at the first name of that length */
         key = slice_of(head, sizeof(head));

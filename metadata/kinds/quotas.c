@@ -4,7 +4,7 @@
 
 /* The key has the kinds of the entities, then their names with their lengths, then the quota's name. So
  * quotas of the same entities follow each other. */
-static struct slice quota_key_write(uint8_t *to, size_t room, const struct quota_part of[QUOTA_ENTITIES],
+static struct slice quota_key_write(uint8_t *to, size_t capacity, const struct quota_part of[QUOTA_ENTITIES],
                                     struct slice name)
 {
     size_t len = 3 * QUOTA_ENTITIES + name.len;
@@ -12,7 +12,7 @@ static struct slice quota_key_write(uint8_t *to, size_t room, const struct quota
 
     for (int i = 0; i < QUOTA_ENTITIES; i++)
         len += of[i].name.len;
-    if (len > room)
+    if (len > capacity)
         return SLICE_NULL;
     for (int i = 0; i < QUOTA_ENTITIES; i++) {
         ASSERT(of[i].name.len <= UINT16_MAX);
@@ -90,8 +90,8 @@ bool image_quota_same(const struct image_quota *a, const struct image_quota *b)
 const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
                                       struct slice name)
 {
-    uint8_t room[1024];
-    struct slice key = quota_key_write(room, sizeof(room), of, name);
+    uint8_t buffer[1024];
+    struct slice key = quota_key_write(buffer, sizeof(buffer), of, name);
     struct image_quotas w = image_quotas_all(i);
     const struct image_quota *q;
 

@@ -142,12 +142,12 @@ const struct image_topic *image_topic_by_name(const struct image *i, struct slic
 
 struct slice image_name_collision(const struct image *i, struct slice name)
 {
-    uint8_t room[NAME_KEY_MAX];
+    uint8_t buffer[NAME_KEY_MAX];
     struct slice prefix;
     struct pmap_iter it;
     const struct image_name *n;
 
-    if (!image_collision_prefix(name, room, &prefix))
+    if (!image_collision_prefix(name, buffer, &prefix))
         return SLICE_NULL;
     it = pmap_from(&i->collisions, prefix);
     while ((n = (const struct image_name *)pmap_next(&it))) {
@@ -317,14 +317,14 @@ const char *refuse_topic(const struct image *i, const struct meta_record *r, str
 void replay_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     const struct TopicRecord *t = &r->topic;
-    uint8_t room[NAME_KEY_MAX];
+    uint8_t buffer[NAME_KEY_MAX];
     struct slice prefix;
 
     ASSERT(t->name.len < NAME_KEY_MAX / 2 && !image_topic_by_id(i, t->topic_id) &&
            !pmap_get(&i->names, t->name));
     pmap_put(&i->topics, fl, &topic_make(fl, t)->ref);
     pmap_put(&i->names, fl, &name_make(fl, t->name, t->name, t->topic_id)->ref);
-    if (image_collision_prefix(t->name, room, &prefix)) {
+    if (image_collision_prefix(t->name, buffer, &prefix)) {
         memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
         prefix.len += t->name.len;
         pmap_put(&i->collisions, fl, &name_make(fl, prefix, t->name, t->topic_id)->ref);
@@ -357,12 +357,12 @@ static void remove_configs(struct image *i, struct free_list *fl, enum config_re
 void replay_remove_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
-    uint8_t room[NAME_KEY_MAX];
+    uint8_t buffer[NAME_KEY_MAX];
     struct slice prefix;
 
     ASSERT(t != NULL);
     remove_configs(i, fl, CONFIG_TOPIC, t->name);
-    if (image_collision_prefix(t->name, room, &prefix)) {
+    if (image_collision_prefix(t->name, buffer, &prefix)) {
         memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
         prefix.len += t->name.len;
         ASSERT(pmap_remove(&i->collisions, fl, prefix));

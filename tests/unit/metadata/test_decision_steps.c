@@ -17,8 +17,8 @@ static void decide_watched(const struct image *tip, const void *in, void *out, s
 
     w->decide(tip, w->in, out, o);
     ++*w->steps;
-    if (o->n + o->cost > *w->largest)
-        *w->largest = o->n + o->cost;
+    if (o->records.n + o->cost > *w->largest)
+        *w->largest = o->records.n + o->cost;
 }
 
 enum { SLACK = 50 }; /* what belongs together may come on top */

@@ -16,7 +16,7 @@
  * One shard:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
  *                once there is enough. While the shard watches, only its DISK loop may use f->parts.
  * Several shards: when the partitions of a shard have grown, its DISK loop wakes the NET loop. All shards are
- *                visited again, because the others may have new records, too.
+ *                called again, because the others may have new records, too.
  * Wakes:         a shard has one wake message, which can't be posted twice. If it is still on its way when a
  *                pass begins, the shard doesn't watch in that pass, and the NET loop starts another one.
  * End:           a DISK loop posts a wake before it returns from any later pass. So after a pass without

@@ -189,7 +189,7 @@ void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms)
     session->all_active_ms = now_ms;
 }
 
-/* A name longer than any topic's can't be in the image. It is answered from the request and not stored. */
+/* A name longer than any topic's can't be in the image. It gets its response from the request and not stored. */
 static void requested_put(struct fetch_sessions *s, struct fetch_session *session,
                           const struct FetchRequest_FetchTopic *t,
                           const struct FetchRequest_FetchPartition *p)
@@ -250,7 +250,7 @@ static void partitions_forget(struct fetch_sessions *s, struct fetch_session *se
     }
 }
 
-/* The memory for the request's partitions if all are new to the session. A map has room for twice its rows. */
+/* The memory for the request's partitions if all are new to the session. A map has capacity for twice its rows. */
 static size_t bytes_wanted(const struct FetchRequest *in)
 {
     const size_t each = sizeof(struct requested_partition) + sizeof(struct uuid) + sizeof(int32_t) +
@@ -274,7 +274,7 @@ static bool user_has_room(const struct pool *p, struct slice user, size_t bytes)
     return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
 }
 
-/* Makes room for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms. */
+/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms. */
 static bool room_make(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                       int64_t now_ms)
 {
@@ -399,12 +399,12 @@ void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session
 bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
                              int64_t hw, int64_t log_start, bool has_records, bool diverging)
 {
-    bool changed = !session || !w->answered || error != 0 || has_records || diverging || w->hw != hw ||
+    bool changed = !session || !w->reported || error != 0 || has_records || diverging || w->hw != hw ||
                    w->log_start != log_start;
 
     w->hw = hw;
     w->log_start = log_start;
-    w->answered = error == 0; /* an error is repeated in the next answer */
+    w->reported = error == 0; /* an error is repeated in the next response */
     if (session && has_records) {
         list_remove(&w->link);
         list_add(&session->order, &w->link);

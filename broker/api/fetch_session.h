@@ -8,11 +8,11 @@
  *         clients are one user.
  * Memory: clients and followers have separate pools, so neither evicts the other. Each has the loop's part of
  *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
- *         clients' bytes. If there is no room, the answer has no session.
+ *         clients' bytes. If there is no space, the response has no session.
  * Idle:   a follower's session may have thousands of partitions, and few of them have news. The others are idle: a
  *         fetch reads them only if they have changed since the last one. Their DISK loop knows that, so a fetch lends
  *         it the session.
- * Order:  partitions are answered in the order of the session. Those that had data move to its end, so that
+ * Order:  the response has the partitions in the order of the session. Those that had data move to its end, so that
  *         none starves. */
 #pragma once
 #include "base/list.h"
@@ -47,10 +47,10 @@ struct requested_partition {
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */
     int64_t known_hw;  /* the high watermark that the follower knows; INT64_MAX: unknown */
-    /* What the last answer said. */
+    /* What the last response said. */
     int64_t hw;
     int64_t log_start;
-    bool answered;
+    bool reported;
     bool idle; /* in the session's list of that name */
     /* Of a follower: this broker leads the partition while the loop's topics_version is that one. */
     uint64_t led_version;
@@ -92,10 +92,10 @@ void fetch_session_set_idle(struct fetch_session *session, struct requested_part
 struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
                                                int32_t partition);
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms);
-/* The request has been answered; the next one may come. */
+/* The request has its response; the next one may come. */
 void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session);
 
-/* Must the answer contain this partition? Remembers what the answer says. */
+/* Must the response contain this partition? Remembers what the response says. */
 bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
                              int64_t hw, int64_t log_start, bool has_records, bool diverging);
 void requested_partition_init(const struct FetchRequest_FetchTopic *topic,

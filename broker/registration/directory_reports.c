@@ -22,7 +22,7 @@ struct directory_reports {
     struct arena arena;
     struct broker_heartbeat beat;
     struct control_call call;
-    const int16_t *answer_err; /* error code of the answer */
+    const int16_t *response_err; /* error code of the response */
     int64_t asked_epoch;
 };
 
@@ -56,13 +56,13 @@ static void failures_reported(struct directory_reports *d, int n)
     }
 }
 
-static void answered(struct control_call *c)
+static void on_response(struct control_call *c)
 {
     struct directory_reports *d = container_of(c, struct directory_reports, call);
     bool counts = d->asked_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
 
     d->sending_cordoned = false;
-    if (counts && !c->err && *d->answer_err)
+    if (counts && !c->err && *d->response_err)
         d->broker_epoch = -1; /* the controller doesn't know this registration: wait for the next one */
     else if (counts && !c->err && d->sending_failures)
         failures_reported(d, d->asked);
@@ -88,7 +88,7 @@ static void ask(struct directory_reports *d, int16_t api_key, ctl_decide_fn deci
                                     .out = out,
                                     .version = proto_api(api_key)->request->versions.last,
                                     .arena = &d->arena,
-                                    .done = answered};
+                                    .done = on_response};
     control_call(&d->call);
 }
 
@@ -119,7 +119,7 @@ static void send_failures(struct directory_reports *d)
     d->asked = n;
     d->sending_failures = true;
     d->beat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
-    d->answer_err = &out->error_code;
+    d->response_err = &out->error_code;
     ask(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->beat, in, out);
 }
 
@@ -146,7 +146,7 @@ static void send_choices(struct directory_reports *d)
     }
     d->asked = n;
     d->sending_failures = false;
-    d->answer_err = &out->error_code;
+    d->response_err = &out->error_code;
     ask(d, API_AssignReplicasToDirs, decide_assign_replicas, in, in, out);
 }
 
@@ -166,7 +166,7 @@ static void send_cordoned(struct directory_reports *d)
     d->asked = 0;
     d->sending_cordoned = true;
     d->beat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
-    d->answer_err = &out->error_code;
+    d->response_err = &out->error_code;
     ask(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->beat, in, out);
 }
 

@@ -5,7 +5,7 @@
 #include "broker/node/reports.h"
 #include "proto_gen.h"
 
-enum { REST_MS = 100 };
+enum { BACKOFF_MS = 100 };
 
 struct isr_changes {
     struct node *node;
@@ -13,8 +13,8 @@ struct isr_changes {
     int64_t broker_epoch; /* -1: not registered yet */
     struct list changes;
     int asked; /* how many changes, from the front of the list, are in the request in progress */
-    bool resting, stopped;
-    struct timer rest;
+    bool backing_off, stopped;
+    struct timer backoff;
     struct arena arena;
     struct control_call call;
 };
@@ -35,11 +35,11 @@ static bool is_refusal(enum err err)
            err == E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-static void rest_over(struct timer *t)
+static void backoff_over(struct timer *t)
 {
-    struct isr_changes *s = container_of(t, struct isr_changes, rest);
+    struct isr_changes *s = container_of(t, struct isr_changes, backoff);
 
-    s->resting = false;
+    s->backing_off = false;
     changes_work(s);
 }
 
@@ -49,7 +49,7 @@ static enum err verdict(const struct AlterPartitionResponse *out, int i)
                                               : E_OK;
 }
 
-static void answered(struct control_call *call)
+static void on_response(struct control_call *call)
 {
     struct isr_changes *s = container_of(call, struct isr_changes, call);
     const struct AlterPartitionResponse *out = call->out;
@@ -65,8 +65,8 @@ static void answered(struct control_call *call)
     if (!again) {
         changes_work(s);
     } else {
-        s->resting = true;
-        timer_set(s->control, &s->rest, loop_now(s->control) + (int64_t)REST_MS * NS_PER_MS);
+        s->backing_off = true;
+        timer_set(s->control, &s->backoff, loop_now(s->control) + BACKOFF_MS * NS_PER_MS);
     }
 }
 
@@ -93,7 +93,7 @@ static void changes_work(struct isr_changes *s)
     struct AlterPartitionRequest *in;
     int n = 0;
 
-    if (s->asked > 0 || s->resting || s->stopped || s->broker_epoch < 0 || list_empty(&s->changes))
+    if (s->asked > 0 || s->backing_off || s->stopped || s->broker_epoch < 0 || list_empty(&s->changes))
         return;
     arena_reset(&s->arena);
     in = proto_new(&AlterPartitionRequest_type, &s->arena, 1);
@@ -116,7 +116,7 @@ static void changes_work(struct isr_changes *s)
                                     .out = proto_new(&AlterPartitionResponse_type, &s->arena, 1),
                                     .version = AlterPartitionRequest_type.versions.last,
                                     .arena = &s->arena,
-                                    .done = answered};
+                                    .done = on_response};
     control_call(&s->call);
 }
 
@@ -142,8 +142,8 @@ struct isr_changes *isr_changes_new(struct node *node, struct loop *control)
     s->control = control;
     node->isr_inbox = (struct report_inbox){.loop = control, .receive = change_receive, .receiver = s};
     s->broker_epoch = -1;
-    s->rest.fire = rest_over;
-    list_init(&s->rest.link);
+    s->backoff.fire = backoff_over;
+    list_init(&s->backoff.link);
     list_init(&s->changes);
     arena_init(&s->arena, node->heap, SIZE_MAX);
     return s;
@@ -158,7 +158,7 @@ void isr_changes_registered(struct isr_changes *s, int64_t broker_epoch)
 void isr_changes_stop(struct isr_changes *s)
 {
     s->stopped = true;
-    timer_stop(&s->rest);
+    timer_stop(&s->backoff);
     list_each_safe (it, &s->changes)
         change_end(container_of(it, struct isr_change, report.link), false);
 }

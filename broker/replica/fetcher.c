@@ -28,7 +28,7 @@ struct fetch_stream {
     enum stream_kind kind;
     int32_t leader;
     struct list followed;  /* struct following.link: partitions that the next request may name */
-    struct list told;      /* the others: unchanged since the last request, so it leaves them out */
+    struct list unchanged; /* the others: the same as in the last request, so it leaves them out */
     int32_t session;       /* at the leader; 0: none */
     int32_t session_epoch; /* of the next request; 0: it names all partitions */
     bool left;             /* a partition left the stream since the last request */
@@ -50,12 +50,12 @@ struct fetchers {
 };
 
 static void stream_go(struct fetch_stream *s);
-static void stream_answered(struct node_call *call);
+static void on_response(struct node_call *call);
 
 /* ---- asking ---- */
 
 /* Does the leader know all that this request would say of it? */
-static bool is_told(const struct fetch_stream *s, const struct partition *p)
+static bool leader_knows(const struct fetch_stream *s, const struct partition *p)
 {
     const struct following *f = &p->following;
 
@@ -90,7 +90,7 @@ static struct throttle_rate follower_rate(const struct fetch_stream *s)
     return throttle_rate(s->fetchers->ps->disk->config, C_follower_replication_throttled_rate);
 }
 
-/* A throttled stream asks for small answers, so that its records arrive evenly. */
+/* A throttled stream asks for small responses, so that its records arrive evenly. */
 static int32_t bytes_max(const struct fetch_stream *s)
 {
     int64_t max = config_int(s->fetchers->ps->disk->config, C_replica_fetch_response_max_bytes);
@@ -117,25 +117,25 @@ static void request_make(struct fetch_stream *s)
     s->in->max_bytes = bytes_max(s);
     s->left = false;
     if (s->session_epoch == 0) {
-        list_take(&s->followed, &s->told);
+        list_take(&s->followed, &s->unchanged);
         s->batch_max = 0;
     }
     s->in->session_id = steady ? s->session : 0;
     s->in->session_epoch = steady ? s->session_epoch : NO_SESSION;
     list_each (it, &s->followed)
-        n += !is_told(s, container_of(it, struct partition, following.link));
+        n += !leader_knows(s, container_of(it, struct partition, following.link));
     PROTO_ARRAY_NEW(&s->arena, FetchRequest_FetchTopic, s->in->topics, n);
     n = 0;
     list_each (it, &s->followed) {
         struct partition *p = container_of(it, struct partition, following.link);
 
-        if (!is_told(s, p))
+        if (!leader_knows(s, p))
             part_ask(ps, p, &s->in->topics.v[n++], &s->arena);
         if (log_settings(p->log)->max_message_bytes > s->batch_max)
             s->batch_max = log_settings(p->log)->max_message_bytes;
     }
     if (steady)
-        list_take(&s->told, &s->followed);
+        list_take(&s->unchanged, &s->followed);
 }
 
 /* Runs on the NET loop, so that a busy disk doesn't delay the report of a lost leader. */
@@ -178,7 +178,7 @@ static void call_make(struct fetch_stream *s)
                                  .in = s->in,
                                  .arena = &s->arena,
                                  .inspect = leader_note,
-                                 .done = stream_answered};
+                                 .done = on_response};
     s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
     s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
     if (s->large)
@@ -211,7 +211,7 @@ static void follow_by(struct fetch_stream *s, struct partition *p)
     p->following.stream = s;
 }
 
-/* The steady stream takes what has begun well; an answer that the fresh one still gets for it doesn't count any more. */
+/* The steady stream takes over the partitions whose last fetch succeeded; a response that the fresh one still gets for it doesn't count any more. */
 static void ready_take(struct fetch_stream *steady)
 {
     struct fetch_stream *fresh = stream_of(steady->fetchers, steady->leader, STREAM_FRESH);
@@ -278,7 +278,7 @@ static void stream_go(struct fetch_stream *s)
         if (!list_empty(&s->followed) && throttle_waits(s))
             return;
     }
-    if (list_empty(&s->followed) && list_empty(&s->told))
+    if (list_empty(&s->followed) && list_empty(&s->unchanged))
         return;
     if (s->large && atomic_exchange(&f->ps->disk->node->fetches_large_batch, true)) {
         stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
@@ -393,7 +393,7 @@ static void throttle_count(const struct fetch_stream *s, struct slice records)
 }
 
 /* true: there was an error, after which the stream backs off. */
-static bool part_answered(struct fetch_stream *s, const struct uuid *topic,
+static bool part_received(struct fetch_stream *s, const struct uuid *topic,
                           const struct FetchResponse_PartitionData *in)
 {
     struct partitions *ps = s->fetchers->ps;
@@ -438,7 +438,7 @@ static void wait_over(struct timer *t)
 }
 
 /* true: the leader has forgotten the session, so the same is asked again with all partitions. */
-static bool session_answered(struct fetch_stream *s, const struct FetchResponse *out)
+static bool session_update(struct fetch_stream *s, const struct FetchResponse *out)
 {
     if (!out || out->error_code) {
         session_end(s);
@@ -465,7 +465,7 @@ static void call_over(struct fetch_stream *s)
     s->busy = false;
 }
 
-static void stream_answered(struct node_call *call)
+static void on_response(struct node_call *call)
 {
     struct fetch_stream *s = container_of(call, struct fetch_stream, call);
     struct fetchers *f = s->fetchers;
@@ -474,14 +474,14 @@ static void stream_answered(struct node_call *call)
 
     if (f->stopping)
         return;
-    if (session_answered(s, out)) {
+    if (session_update(s, out)) {
         call_over(s);
         stream_go(s);
         return;
     }
     for (int i = 0; !failed && i < out->responses.n; i++)
         for (int j = 0; j < out->responses.v[i].partitions.n; j++)
-            failed |= part_answered(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
+            failed |= part_received(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
     call_over(s);
     commit_sync_now(f->ps); /* the next request says that it is on disk */
     if (failed)
@@ -517,7 +517,7 @@ static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind
     s->leader = leader;
     s->kind = kind;
     list_init(&s->followed);
-    list_init(&s->told);
+    list_init(&s->unchanged);
     backoff_init(&s->backoff, wait_over);
     s->backoff.max_ms = config_int(f->ps->disk->config, C_replica_fetch_backoff_ms);
     arena_init(&s->arena, f->ps->heap, SIZE_MAX);

@@ -4,22 +4,22 @@
  *     stream ───────── FetchRequest ───────► channel ─► leader
  *     append, high watermark, next request ◄ channel ◄─ leader
  *
- * For each leader there are three streams. Each has a connection of its own, because answers leave a connection in
+ * For each leader there are three streams. Each has a connection of its own, because responses leave a connection in
  * order:
  *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms)
  *   fresh      has the partitions that are newly followed or had an error, and hardly waits (FRESH_WAIT_MS). Before
- *              its next request, the steady stream takes over those that were answered without an error
+ *              its next request, the steady stream takes over those whose response had no error
  *   throttled  has the partitions that lag and are in follower.replication.throttled.replicas. It asks for no more than
  *              follower.replication.throttled.rate allows
  * So a new partition never waits behind a long poll, and no partition waits behind a throttled one. The steady stream
- * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader answers
+ * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader responds
  * only with partitions that have news.
  *
  * Loop:   the partitions' DISK loop; the connections are on one NET loop.
- * Memory: one answer for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
- *         can have a larger batch if that setting was lowered later. The stream drops such an answer and fetches it again,
+ * Memory: one response for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
+ *         can have a larger batch if that setting was lowered later. The stream drops such a response and fetches it again,
  *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.
- * Always: a partition is in one stream at most. An answer for a partition counts only if the leader epoch and the
+ * Always: a partition is in one stream at most. A response for a partition counts only if the leader epoch and the
  *         end of the log are still those of the request. */
 #pragma once
 #include "base/io.h"
@@ -40,8 +40,8 @@ struct following {
     int64_t asked_start; /* where it starts */
     int64_t asked_hw;
     int32_t asked_epoch; /* the leader epoch */
-    bool ready;          /* its last answer was good: the steady stream may take it */
-    bool lags;           /* false: the last answer showed that no committed records are missing */
+    bool ready;          /* its last response was good: the steady stream may take it */
+    bool lags;           /* false: the last response showed that no committed records are missing */
 };
 
 struct fetchers *fetchers_new(struct partitions *ps);

@@ -1,8 +1,8 @@
 /* What a broker knows of the replicas of one partition, and what follows from it: role, high watermark, ISR.
- * Pure: no clock, no log, no socket. The caller brings the events and does what the answers ask for.
+ * Pure: no clock, no log, no socket. The caller brings the events and does what the results ask for.
  *
  *   leader                                                    follower
- *     the log grew ───► its end ──────┐                         the leader told its high watermark
+ *     the log grew ───► its end ──────┐                         the leader sent its high watermark
  *     a follower fetched ► its end ───┴► high watermark            └► ours, as far as the log reaches
  *                             └► ISR to propose ─► controller ─► image
  *

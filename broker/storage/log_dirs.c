@@ -1,7 +1,6 @@
 #include "broker/storage/log_dirs.h"
 #include "base/vector.h"
 #include "broker/node/reports.h"
-#include "broker/replica/partitions.h"
 #include "broker/storage/store_internal.h"
 #include "log/reserve.h"
 #include "metadata/topic_name.h"

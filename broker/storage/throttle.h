@@ -1,7 +1,7 @@
 /* Limits the rate of replication, in bytes per second, for leader.replication.throttled.rate and similar settings.
  *
  * Copied bytes are paid for with time: at 1 MB/s, each MB costs a second. Nothing more is copied until all copied bytes
- * are paid for. So the average rate is right, whatever the size of an answer.
+ * are paid for. So the average rate is right, whatever the size of a response.
  *
  * Loop:   any. The loops of a node share its throttles without a lock.
  * Always: 1. After a pause that is shorter than a window, copying may catch up. After a longer pause it may not, so that

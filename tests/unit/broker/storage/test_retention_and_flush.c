@@ -1,4 +1,4 @@
-/* Retention and flush.ms on a whole node, where they have much to do. */
+/* Retention, flush.ms and checkpoints on a whole node, where they have much to do. */
 #include "base/trace.h"
 #include "broker/replica/partitions_internal.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -55,7 +55,7 @@ static void observer_start(struct msg *msg)
     observe(&container_of(msg, struct observer, start)->timer);
 }
 
-/* DeleteRecords hides the records at once. Their segments and snapshots go in steps, without waiting for the next round of retention. */
+/* DeleteRecords hides the records at once. Their segments and snapshots go in steps, without waiting for the next pass of retention. */
 TEST(maintenance, many_segments_are_deleted_in_steps)
 {
     static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
@@ -85,24 +85,47 @@ TEST(maintenance, many_segments_are_deleted_in_steps)
     node_world_drop(w);
 }
 
+/* Appends one record to each of the first n partitions of t. */
+static void produce_to_all(struct node_world *w, int n)
+{
+    const void *made;
+
+    node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &made);
+    struct ProduceRequest_TopicProduceData *topic = ((const struct ProduceRequest *)made)->topic_data.v;
+    struct slice records = topic->partition_data.v[0].records;
+    PROTO_ARRAY_NEW(&w->asks[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data, n);
+    for (int i = 0; i < n; i++)
+        topic->partition_data.v[i] =
+            (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
+    (void)node_ask(w, 0, 9, made);
+}
+
+/* A checkpoint syncs every log, also if a loop has more of them than one step looks at. */
+TEST(checkpointer, syncs_all_logs)
+{
+    enum { PARTITIONS = 300 };
+    static const char *const sets[] = {"num.io.threads=1", "log.flush.offset.checkpoint.interval.ms=5000"};
+    struct node_world *w = node_world_new(1, 1, sets, 2);
+    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+    produce_to_all(w, PARTITIONS);
+    node_run(w, 20000);
+    CHECK_EQ(ps->loaded.count, PARTITIONS);
+    map_each (struct partition, p, &ps->loaded)
+        CHECK_EQ(log_recovery_point(p->log), 1);
+    node_world_drop(w);
+}
+
 /* The partitions whose flush.ms ends together share flushes, so they are on disk soon however many they are. */
 TEST(maintenance, flush_ms_syncs_many_partitions_together)
 {
     enum { PARTITIONS = SYNC_MAX + 20 };
     static const struct node_setting settings[] = {{"flush.ms", "5000"}};
     struct node_world *w = begin();
-    const void *made;
 
     CHECK_EQ(node_topic(w, "t", PARTITIONS, settings, 1), 0);
-    node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &made);
-    struct ProduceRequest_TopicProduceData *topic = ((const struct ProduceRequest *)made)->topic_data.v;
-    struct slice records = topic->partition_data.v[0].records;
-    PROTO_ARRAY_NEW(&w->asks[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data,
-                    PARTITIONS);
-    for (int i = 0; i < PARTITIONS; i++)
-        topic->partition_data.v[i] =
-            (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
-    (void)node_ask(w, 0, 9, made);
+    produce_to_all(w, PARTITIONS);
     sim_disk_speed(w->sim, 1, &(struct sim_range){10000000, 10000000});
     node_run(w, 5000 + 2 * PARTITIONS * 10 + 1000); /* each new log has two directories to sync */
     struct partitions *ps = w->whole->node->disks->v[0]->partitions;

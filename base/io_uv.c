@@ -396,7 +396,7 @@ static void say_add(struct io *io, int priority, struct slice line, bool droppab
     pthread_mutex_lock(&say->lock); /* never held over a write */
     if (!say->started)              /* if pthread_create() fails, the next line tries again */
         say->started = pthread_create(&say->thread, NULL, say_run, io) == 0;
-    bytes_add_line(&say->newest, line, SAID_KEPT);
+    bytes_add_line(&say->newest, line, RECENT_LOG_BYTES);
     if (droppable && say->droppable + line.len + 1 > SAY_MAX) {
         say->dropped++;
     } else {
@@ -410,12 +410,12 @@ static void say_add(struct io *io, int priority, struct slice line, bool droppab
     pthread_mutex_unlock(&say->lock);
 }
 
-void io_say(struct io *io, int priority, struct slice line)
+void io_log(struct io *io, int priority, struct slice line)
 {
     say_add(io, priority, line, true);
 }
 
-void io_say_always(struct io *io, int priority, struct slice line)
+void io_log_always(struct io *io, int priority, struct slice line)
 {
     say_add(io, priority, line, false);
 }
@@ -428,7 +428,7 @@ bool io_log_is_behind(struct io *io)
     return behind;
 }
 
-struct slice io_said(struct io *io, struct arena *a)
+struct slice io_recent_log(struct io *io, struct arena *a)
 {
     pthread_mutex_lock(&io->say.lock);
     struct slice lines = arena_copy(a, bytes_slice(&io->say.newest));

@@ -16,8 +16,8 @@ struct say {
     pthread_t thread;
     bool started, ending;
     struct bytes waiting;
-    size_t droppable;    /* bytes in `waiting` that came from io_say(): at most SAY_MAX */
-    struct bytes newest; /* for io_said() */
+    size_t droppable;    /* bytes in `waiting` that came from io_log(): at most SAY_MAX */
+    struct bytes newest; /* for io_recent_log() */
     uint64_t dropped;
     bool journal; /* stderr is the journal: a line begins with its priority */
 };

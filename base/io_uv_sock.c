@@ -156,7 +156,7 @@ static void on_readable(struct conn *c)
     size_t budget = READ_BYTES_PER_TURN;
 
     while (!c->closing && !c->ending && budget > 0) {
-        struct slice room = s->ops->room(s);
+        struct slice room = s->ops->get_buffer(s);
         if (c->closing || c->ending)
             return;
         if (room.len == 0) {
@@ -173,8 +173,8 @@ static void on_readable(struct conn *c)
             conn_end(c, n == 0 ? E_EOF : why_of_errno(errno));
             return;
         }
-        s->ops->came(s, (size_t)n);
-        step_end(c->loop, (const void *)s->ops->came);
+        s->ops->received(s, (size_t)n);
+        step_end(c->loop, (const void *)s->ops->received);
         budget -= (size_t)n;
         if ((size_t)n < want)
             return; /* that was all for now */

@@ -138,7 +138,7 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
     /* Names from clients may have any bytes, but an event is one line of text. */
     for (size_t i = 0; (i += utf8_printable(slice_of(line + i, len - i))) < len;)
         line[i] = '?';
-    (always ? io_say_always : io_say)(io, syslog_priorities[rows[id].level], slice_of(line, len));
+    (always ? io_log_always : io_log)(io, syslog_priorities[rows[id].level], slice_of(line, len));
 }
 
 void trace_emit(struct io *io, enum trace_id id, const char *format, ...)

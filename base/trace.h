@@ -1,6 +1,6 @@
 /* Log lines and counters. trace.def has one row for each event: name, level, logger and format.
  *
- * Loop:    any thread. Lines go to io_say(), which drops and counts lines rather than wait.
+ * Loop:    any thread. Lines go to io_log(), which drops and counts lines rather than wait.
  * Rows:    TRACE_ROW(name, LEVEL, logger, "format"); the compiler checks the format at each TRACE().
  * Loggers: a BROKER_LOGGER setting changes the level of the logger with that name. A logger without a level
  *          of its own has the level of `root`. Every event is counted, even if its logger's level hides the
@@ -36,7 +36,7 @@ void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
 /* The line begins with `subject` and a colon. */
 void trace_about(struct io *io, enum trace_id id, const char *subject, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* No level hides this line, and it is never dropped: see io_say_always(). */
+/* No level hides this line, and it is never dropped: see io_log_always(). */
 #define TRACE_ALWAYS(io, name, ...) trace_always(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
 void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

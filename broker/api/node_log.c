@@ -13,7 +13,7 @@ void node_log(struct request *r)
     struct NodeLogResponse *out = r->out;
 
     if (authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
-        out->lines = io_said(r->net->node->io, &r->arena);
+        out->lines = io_recent_log(r->net->node->io, &r->arena);
     else
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
     request_reply(r);

@@ -298,7 +298,7 @@ static void conn_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops conn_ops = {
-    .open = conn_open, .room = conn_room, .came = conn_came, .closed = conn_closed};
+    .open = conn_open, .get_buffer = conn_room, .received = conn_came, .closed = conn_closed};
 
 static struct conn *oldest_in(struct http *h, enum state state)
 {

@@ -242,7 +242,7 @@ static void server_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops server_ops = {
-    .open = server_open, .room = server_room, .came = server_came, .closed = server_closed};
+    .open = server_open, .get_buffer = server_room, .received = server_came, .closed = server_closed};
 
 /* Connects to the next address, unless the answer is there. */
 static void address_next(struct key_fetch *f)

@@ -111,7 +111,7 @@ static void refused_closed(struct sock *sock, enum err why)
 }
 
 static const struct sock_ops refused_ops = {
-    .open = refused_open, .room = refused_room, .came = refused_came, .closed = refused_closed};
+    .open = refused_open, .get_buffer = refused_room, .received = refused_came, .closed = refused_closed};
 
 static void refuse(struct conn *c, const char *why)
 {

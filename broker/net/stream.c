@@ -244,7 +244,7 @@ static void deliver(struct tls_link *l)
     struct sock *s = &l->stream->sock;
 
     while (!l->closing && !l->failed) {
-        struct slice room = l->ops->room(s);
+        struct slice room = l->ops->get_buffer(s);
         enum tls_result r;
         size_t n;
 
@@ -257,7 +257,7 @@ static void deliver(struct tls_link *l)
         if (r == TLS_MORE)
             return;
         if (r == TLS_DONE)
-            l->ops->came(s, n);
+            l->ops->received(s, n);
         else
             link_fail(l, r == TLS_ENDED ? E_EOF : E_TLS);
     }
@@ -290,7 +290,7 @@ static struct slice link_room(struct sock *s)
     if (l->closing || l->failed || l->unread || l->stalled)
         return SLICE_NULL;
     if (l->open) {
-        struct slice room = l->ops->room(s);
+        struct slice room = l->ops->get_buffer(s);
 
         l->stalled = room.len == 0;
         if (l->stalled || l->closing)
@@ -389,7 +389,7 @@ static void link_ended(struct sock *s, enum err why)
 }
 
 static const struct sock_ops link_ops = {
-    .open = link_open, .room = link_room, .came = link_came, .closed = link_ended};
+    .open = link_open, .get_buffer = link_room, .received = link_came, .closed = link_ended};
 
 static void link_new(struct stream *s, const struct sock_ops *ops, const struct stream_tls *how)
 {

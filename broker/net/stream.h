@@ -1,7 +1,7 @@
 /* A socket whose bytes may be encrypted. Its functions and callbacks have the contract of `struct sock` (base/io.h).
  * Without TLS they are those of the socket itself: nothing is copied, and files leave by sendfile.
  *
- *   socket ──► one read buffer of the loop ──► tls ──► ops->room() and ops->came()
+ *   socket ──► one read buffer of the loop ──► tls ──► ops->get_buffer() and ops->received()
  *   socket ◄── up to STREAM_SEALED_MAX bytes ◄── tls ◄── stream_send(), in pieces
  *
  * Loop:   a NET loop.

@@ -310,7 +310,7 @@ static void peer_silent(struct timer *timer)
 static void peer_closed(struct sock *s, enum err why);
 
 static const struct sock_ops peer_ops = {
-    .open = peer_open, .room = peer_buffer, .came = peer_came, .closed = peer_closed};
+    .open = peer_open, .get_buffer = peer_buffer, .received = peer_came, .closed = peer_closed};
 
 static void peer_dial(struct peer *p)
 {

@@ -70,7 +70,7 @@ static void on_timeout(struct timer *timer)
 }
 
 static const struct sock_ops ops = {
-    .open = socket_close, .room = socket_buffer, .came = socket_came, .closed = socket_closed};
+    .open = socket_close, .get_buffer = socket_buffer, .received = socket_came, .closed = socket_closed};
 
 static void dial(struct lookup *l)
 {

@@ -232,7 +232,7 @@ TEST(loop, say_drops_rather_than_waits)
     close(fds[1]);
     io = io_uv_new();
     for (int k = 0; k < 1000; k++)
-        io_say(io, 6, slice_of(line, sizeof(line)));
+        io_log(io, 6, slice_of(line, sizeof(line)));
     pid_t reader = fork();
     if (reader == 0) {
         close(STDERR_FILENO);
@@ -261,7 +261,7 @@ TEST(loop, say_always_keeps_every_line)
     close(fds[1]);
     io = io_uv_new();
     for (; !io_log_is_behind(io) && said < 20000; said++)
-        io_say_always(io, 6, slice_of(line, sizeof(line)));
+        io_log_always(io, 6, slice_of(line, sizeof(line)));
     pid_t reader = fork();
     if (reader == 0) {
         int n = 0;

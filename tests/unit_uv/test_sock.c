@@ -8,9 +8,9 @@
 struct peer {
     struct sock s;
     uint8_t *buf;
-    size_t got, room, piece; /* piece: room() gives at most so much */
-    int rooms;               /* room() calls left before it gives nothing; < 0: no end */
-    int refusals;            /* room() calls that gave nothing */
+    size_t got, room, piece; /* piece: get_buffer() gives at most so much */
+    int rooms;               /* get_buffer() calls left before it gives nothing; < 0: no end */
+    int refusals;            /* get_buffer() calls that gave nothing */
     bool open, closed, in_call;
     enum err why;
     void (*came)(struct peer *p);
@@ -74,7 +74,8 @@ static void p_closed(struct sock *s, enum err why)
         p->ended(p);
 }
 
-static const struct sock_ops ops = {.open = p_open, .room = p_room, .came = p_came, .closed = p_closed};
+static const struct sock_ops ops = {
+    .open = p_open, .get_buffer = p_room, .received = p_came, .closed = p_closed};
 
 static void sent(struct out *out, enum err err)
 {

@@ -54,7 +54,8 @@ static void on_closed(struct sock *s, enum err why)
     loop_stop(loop, NULL);
 }
 
-static const struct sock_ops ops = {.open = on_open, .room = on_room, .came = on_came, .closed = on_closed};
+static const struct sock_ops ops = {
+    .open = on_open, .get_buffer = on_room, .received = on_came, .closed = on_closed};
 
 static void on_arrived(struct listener *l, int ticket, const struct addr *peer)
 {

@@ -339,10 +339,10 @@ bool io_notify(struct io *io, const char *text)
     return false;
 }
 
-void io_say(struct io *io, int priority, struct slice line)
+void io_log(struct io *io, int priority, struct slice line)
 {
     (void)priority;
-    bytes_add_line(&io->said, line, SAID_KEPT);
+    bytes_add_line(&io->said, line, RECENT_LOG_BYTES);
     world_event(io->s, "say", io->node, 0, (int64_t)line.len);
     world_fold_bytes(io->s, line.p, line.len);
     if (io->s->ear)
@@ -351,9 +351,9 @@ void io_say(struct io *io, int priority, struct slice line)
         printf("%12lld n%-3d | %.*s\n", (long long)io->s->now, io->node, (int)line.len, (const char *)line.p);
 }
 
-void io_say_always(struct io *io, int priority, struct slice line)
+void io_log_always(struct io *io, int priority, struct slice line)
 {
-    io_say(io, priority, line);
+    io_log(io, priority, line);
 }
 
 bool io_log_is_behind(struct io *io)
@@ -376,7 +376,7 @@ void sim_no_threads(struct sim *s, int node, bool is)
     host_of(s, node)->no_threads = is;
 }
 
-struct slice io_said(struct io *io, struct arena *a)
+struct slice io_recent_log(struct io *io, struct arena *a)
 {
     return arena_copy(a, bytes_slice(&io->said));
 }

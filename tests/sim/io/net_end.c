@@ -180,10 +180,10 @@ static void call_done(struct end *e)
 static void call_came(struct end *e)
 {
     struct pipe *q = &e->conn->pipe[!e->side];
-    struct slice room = e->sock->ops->room(e->sock);
+    struct slice room = e->sock->ops->get_buffer(e->sock);
     size_t n = room.len < q->here ? room.len : q->here;
 
-    if (e->state != END_OPEN) /* it closed the socket in room() */
+    if (e->state != END_OPEN) /* it closed the socket in get_buffer() */
         return;
     if (room.len == 0) {
         e->paused = true;
@@ -197,7 +197,7 @@ static void call_came(struct end *e)
     q->here -= n;
     ack_send(e->conn, !e->side, n);
     world_event(e->conn->s, "came", e->node, (int64_t)e->conn->id, (int64_t)n);
-    e->sock->ops->came(e->sock, n);
+    e->sock->ops->received(e->sock, n);
 }
 
 static void call_closed(struct end *e)
@@ -231,7 +231,7 @@ static void call_eof(struct end *e)
 {
     struct conn *c = e->conn;
 
-    e->paused = e->sock->ops->room(e->sock).len == 0;
+    e->paused = e->sock->ops->get_buffer(e->sock).len == 0;
     if (e->paused || e->state != END_OPEN)
         return;
     c->pipe[e->side].fin = true;

@@ -40,7 +40,7 @@ struct end {
     enum end_state state;
     enum err why;
     bool opened; /* open() is to be called */
-    bool paused; /* room() was empty */
+    bool paused; /* get_buffer() was empty */
     struct loop *loop;
     struct sock *sock;
     int ticket;

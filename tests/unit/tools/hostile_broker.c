@@ -299,7 +299,7 @@ static void on_closed(struct sock *s, enum err why)
 static void on_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     static const struct sock_ops ops = {
-        .open = on_open, .room = on_room, .came = on_came, .closed = on_closed};
+        .open = on_open, .get_buffer = on_room, .received = on_came, .closed = on_closed};
     struct hostile_broker *b = container_of(l, struct hostile_broker, listener);
     struct connection *c = heap_alloc(b->heap, sizeof(*c));
 

@@ -291,7 +291,8 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
 
     w->whole->node->authorizer = &allows;
     (void)node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
-    const char *sender = strstr(arena_str(a, io_said(w->whole->io, a)), "allowed: User:ANONYMOUS from ");
+    const char *sender =
+        strstr(arena_str(a, io_recent_log(w->whole->io, a)), "allowed: User:ANONYMOUS from ");
     CHECK(sender && strstr(sender, "CLUSTER_ACTION CLUSTER kafka-cluster (Envelope)"));
     CHECK(strstr(sender, "allowed: User:them from 10.9.8.7: CREATE TOPIC inside (CreateTopics)"));
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_audit_allowed), 2);

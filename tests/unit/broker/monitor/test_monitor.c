@@ -60,7 +60,7 @@ static void on_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops getter_ops = {
-    .open = on_open, .room = on_room, .came = on_came, .closed = on_closed};
+    .open = on_open, .get_buffer = on_room, .received = on_came, .closed = on_closed};
 
 static void dial(struct loop *loop, void *arg)
 {

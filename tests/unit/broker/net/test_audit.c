@@ -28,7 +28,7 @@ static int logged(struct node_world *w, const char *text)
     struct arena *a = &w->asks[1].arena;
     int n = 0;
 
-    for (const char *at = arena_str(a, io_said(w->whole->io, a)); (at = strstr(at, text)); at++)
+    for (const char *at = arena_str(a, io_recent_log(w->whole->io, a)); (at = strstr(at, text)); at++)
         n++;
     return n;
 }

@@ -60,7 +60,8 @@ static void closed(struct sock *s, enum err why)
 
 static void arrived(struct listener *l, int ticket, const struct addr *peer)
 {
-    static const struct sock_ops ops = {.open = opened, .room = room, .came = came, .closed = closed};
+    static const struct sock_ops ops = {
+        .open = opened, .get_buffer = room, .received = came, .closed = closed};
     struct key_server *k = container_of(l, struct key_server, listener);
 
     (void)peer;

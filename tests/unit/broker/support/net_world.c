@@ -287,7 +287,7 @@ static void raw_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops raw_ops = {
-    .open = raw_opened, .room = raw_room, .came = raw_came, .closed = raw_closed};
+    .open = raw_opened, .get_buffer = raw_room, .received = raw_came, .closed = raw_closed};
 
 static void dial_run(struct loop *loop, void *arg)
 {

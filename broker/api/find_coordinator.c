@@ -1,4 +1,4 @@
-/* FindCoordinator: says which broker coordinates a group or a transactional id. The first request creates
+/* FindCoordinator: returns the broker that coordinates a group or a transactional id. The first request creates
  * the topic that it needs (__consumer_offsets or __transaction_state). Share groups have no coordinator yet:
  * the response is COORDINATOR_NOT_AVAILABLE, after which clients try again. */
 #include "broker/api/auto_topic.h"
@@ -27,7 +27,7 @@ static enum err key_allowed(const struct request *r, int8_t type, struct slice k
     }
 }
 
-/* The leader of the key's partition. NULL: there is none now that this client can reach. */
+/* Returns the leader of the key's partition, or NULL if there is none that this client can reach. */
 static const struct node_view *coordinator_of(const struct request *r, const struct cluster_view *view,
                                               int8_t type, struct slice key)
 {

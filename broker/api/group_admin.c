@@ -58,8 +58,9 @@ struct consumers_described {
     struct ConsumerGroupDescribeResponse out;
 };
 
-/* The response has no members if the client may not describe all of their topics. */
-static bool sees_all(const struct request *r, const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
+/* True if the client may describe all topics of the group's members. Otherwise the response lists no members. */
+static bool may_describe_topics(const struct request *r,
+                                const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
 {
     for (int32_t i = 0; i < g->members.n; i++) {
         const struct ConsumerGroupDescribeResponse_Member *m = &g->members.v[i];
@@ -83,7 +84,7 @@ static void consumers_done(struct request *r)
     for (int32_t i = 0; i < in->group_ids.n; i++) {
         struct ConsumerGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
         *g = d[i].out.groups.v[0];
-        if (!sees_all(r, g)) {
+        if (!may_describe_topics(r, g)) {
             g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
             g->error_message =
                 SLICE("The group has described topic(s) that the client is not authorized to describe.");

@@ -25,7 +25,7 @@ static void call_coordinator(struct request *r, struct slice group, enum err err
         io_random(r->net->node->io, &calls->common.random, sizeof(calls->common.random));
     }
     calls->release_frame =
-        api == API_JoinGroup || api == API_SyncGroup; /* it may wait long for other members */
+        api == API_JoinGroup || api == API_SyncGroup; /* may wait a long time for other members */
     coordinator_calls_add(calls, group, r->in, r->out);
     coordinator_calls_send(calls);
 }
@@ -72,7 +72,7 @@ bool consumer_protocol_on(const struct request *r)
     return false;
 }
 
-/* Whoever subscribes to topics by name must be allowed to describe them all. */
+/* A client that subscribes to topics by name must be authorized to describe all of them. */
 static enum err subscription_check(const struct request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;

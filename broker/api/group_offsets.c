@@ -7,11 +7,11 @@
 #include "broker/coordinator/transaction_check.h"
 #include "proto_gen.h"
 
-/* The partitions in the coordinator's request. errors[i] points to the error code of the i-th in the client's response. */
+/* The partitions that are forwarded to the coordinator. errors[i] points to the i-th one's error code in the client's response. */
 struct forwarded {
     int16_t **errors;
     int32_t n;
-    int32_t results; /* that the coordinator has given so far */
+    int32_t results; /* received from the coordinator so far */
 };
 
 static void forwarded_result(struct forwarded *a, int16_t error)
@@ -27,7 +27,7 @@ static enum err topic_check(const struct request *r, const struct image_topic *t
     return topic ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* Returns true if the partition goes to the coordinator. err: the whole topic is refused with it. */
+/* Returns true if the partition is forwarded to the coordinator. `err` is the error of the whole topic, if any. */
 static bool forward_partition(struct forwarded *a, enum err err, const struct image_topic *topic,
                               int32_t partition, int16_t *error)
 {
@@ -73,7 +73,7 @@ static void commit_topic(struct request *r, struct commit *c,
     out->name = in->name;
     out->topic_id = in->topic_id;
     if (topic) {
-        known.name = arena_copy(&r->arena, topic->name); /* the image may be gone when the response comes */
+        known.name = arena_copy(&r->arena, topic->name); /* the image may be freed before the response */
         known.topic_id = topic->id;
     }
     if (!err)
@@ -106,7 +106,7 @@ static struct coordinator_calls *commit_new(struct request *r, struct OffsetComm
     return coordinator_calls_new(r, &group_coordinator, commit_returned);
 }
 
-/* err: the whole request is refused with it. */
+/* Sends the commit to the coordinator. If `err` is set, refuses the whole request with it instead. */
 static void commit_send(struct coordinator_calls *calls, const struct OffsetCommitRequest *in, enum err err)
 {
     struct request *r = calls->from;
@@ -241,7 +241,7 @@ static void commit_in_transaction(struct coordinator_calls *calls)
                                           .net = r->net};
 }
 
-/* Clients before Kafka 2.0 fail if they hear that a group is being loaded, but ask again after the other error. */
+/* Clients before Kafka 2.0 fail on COORDINATOR_LOAD_IN_PROGRESS, but retry after COORDINATOR_NOT_AVAILABLE. */
 static int16_t error_for(const struct request *r, int16_t error)
 {
     return r->version < 2 && error == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS)
@@ -401,12 +401,12 @@ typedef struct OffsetFetchRequest_OffsetFetchRequestGroup fetch_group;
 typedef struct OffsetFetchRequest_OffsetFetchRequestTopics fetch_topic;
 typedef struct OffsetFetchResponse_OffsetFetchResponseTopics fetched_topic;
 
-/* One of the groups that are asked for. */
+/* One group of an OffsetFetch request. */
 struct group_fetch {
     struct OffsetFetchRequest in;
     struct OffsetFetchResponse out;
     fetch_group group;      /* in.groups: the topics that the client may see */
-    fetched_topic *refused; /* the others */
+    fetched_topic *refused; /* the topics that get an error here */
     int32_t n_refused;
 };
 
@@ -479,8 +479,8 @@ static void fetch_topics_split(struct request *r, struct group_fetch *f, const f
     }
 }
 
-/* If the client asked for all topics, those that it may not describe are left out. So are deleted topics from version 10 on,
- * because that version needs the topic's id. */
+/* Merges the coordinator's topics with the refused ones. If the client requested all topics, those that it may not describe are omitted.
+ * From version 10 on, deleted topics are omitted too, because the response needs their ids. */
 static void fetched_topics_join(struct request *r, struct group_fetch *f,
                                 struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {

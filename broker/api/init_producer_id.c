@@ -5,17 +5,17 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-/* Requests that arrive while a new block of ids is requested wait in line. The limits for requests bound its
- * length. */
+/* A NET loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the
+ * queue's length. */
 struct producer_ids {
     struct net_loop *net;
     int64_t next;
     int64_t end;
     struct list waiting; /* struct producer_id_wait.link */
-    bool asking;
+    bool allocating;
     struct control_call call;
     struct arena arena;
-    struct AllocateProducerIdsRequest ask;
+    struct AllocateProducerIdsRequest request;
     struct AllocateProducerIdsResponse response;
 };
 
@@ -31,26 +31,26 @@ struct producer_ids *producer_ids_new(struct net_loop *net)
 
 void producer_ids_drop(struct producer_ids *ids)
 {
-    ASSERT(!ids->asking);
+    ASSERT(!ids->allocating);
     arena_drop(&ids->arena);
     heap_free(ids->net->node->heap, ids);
 }
 
-static void serve(struct producer_ids *ids);
+static void serve_waiting(struct producer_ids *ids);
 
 static void allocated(struct control_call *c)
 {
     struct producer_ids *ids = c->arg;
     enum err err = c->err ? c->err : err_of_wire(ids->response.error_code);
 
-    ids->asking = false;
+    ids->allocating = false;
     if (!err && (ids->response.producer_id_start < 0 || ids->response.producer_id_len <= 0 ||
                  ids->response.producer_id_start > INT64_MAX - ids->response.producer_id_len))
         err = E_MALFORMED;
     if (!err) {
         ids->next = ids->response.producer_id_start;
         ids->end = ids->next + ids->response.producer_id_len;
-        serve(ids);
+        serve_waiting(ids);
         return;
     }
     list_each_safe (it, &ids->waiting) {
@@ -64,17 +64,17 @@ static void allocate(struct producer_ids *ids)
 {
     const struct image_broker *self = image_broker(ids->net->image, ids->net->node->id);
 
-    ids->asking = true;
+    ids->allocating = true;
     arena_reset(&ids->arena);
-    proto_defaults(&AllocateProducerIdsRequest_type, &ids->ask);
+    proto_defaults(&AllocateProducerIdsRequest_type, &ids->request);
     proto_defaults(&AllocateProducerIdsResponse_type, &ids->response);
-    ids->ask.broker_id = ids->net->node->id;
-    ids->ask.broker_epoch = self ? self->reg.epoch : -1;
+    ids->request.broker_id = ids->net->node->id;
+    ids->request.broker_epoch = self ? self->reg.epoch : -1;
     ids->call = (struct control_call){.node = ids->net->node,
                                       .back = ids->net->loop,
                                       .handler = handler_find(API_AllocateProducerIds),
                                       .decide = decide_allocate_producer_ids,
-                                      .in = &ids->ask,
+                                      .in = &ids->request,
                                       .out = &ids->response,
                                       .arena = &ids->arena,
                                       .done = allocated,
@@ -82,21 +82,21 @@ static void allocate(struct producer_ids *ids)
     control_call(&ids->call);
 }
 
-static void serve(struct producer_ids *ids)
+static void serve_waiting(struct producer_ids *ids)
 {
     while (!list_empty(&ids->waiting) && ids->next < ids->end) {
         struct producer_id_wait *w = list_first(&ids->waiting, struct producer_id_wait, link);
         list_remove(&w->link);
         w->done(w, E_OK, ids->next++);
     }
-    if (!list_empty(&ids->waiting) && !ids->asking)
+    if (!list_empty(&ids->waiting) && !ids->allocating)
         allocate(ids);
 }
 
 void producer_id_take(struct producer_ids *ids, struct producer_id_wait *w)
 {
     list_add(&ids->waiting, &w->link);
-    serve(ids);
+    serve_waiting(ids);
 }
 
 /* ---- InitProducerId ---- */
@@ -116,7 +116,7 @@ static void respond(struct request *r, enum err err, int64_t id)
     request_reply(r);
 }
 
-static void taken(struct producer_id_wait *w, enum err err, int64_t id)
+static void id_taken(struct producer_id_wait *w, enum err err, int64_t id)
 {
     respond(container_of(w, struct init, wait)->request, err, id);
 }
@@ -147,6 +147,6 @@ void init_producer_id(struct request *r)
     }
     init = arena_alloc(&r->arena, sizeof(*init));
     init->request = r;
-    init->wait.done = taken;
+    init->wait.done = id_taken;
     producer_id_take(r->net->producer_ids, &init->wait);
 }

@@ -7,7 +7,7 @@
 struct producer_ids *producer_ids_new(struct net_loop *net);
 void producer_ids_drop(struct producer_ids *ids);
 
-/* `done` runs on this loop, at once or when the controller has responded. E_COORDINATOR_NOT_AVAILABLE: it gave no new ids. */
+/* `done` runs on this loop, at once or when the controller has responded. E_COORDINATOR_NOT_AVAILABLE: no new block was allocated. */
 struct producer_id_wait {
     struct list link;
     void (*done)(struct producer_id_wait *w, enum err err, int64_t id);

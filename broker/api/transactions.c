@@ -2,7 +2,7 @@
  * EndTxn, DescribeTransactions, ListTransactions. They check what the client is authorized for and whether the
  * partitions exist. The transaction coordinator decides the rest.
  *
- * ListTransactions asks every partition of __transaction_state that this broker leads. */
+ * ListTransactions queries every partition of __transaction_state that this broker leads. */
 #include "broker/api/transactions.h"
 #include "base/regex.h"
 #include "broker/api/cluster.h"
@@ -14,7 +14,7 @@
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
 
-/* ---- InitProducerId, and what else may need a new producer id ---- */
+/* ---- InitProducerId and EndTxn, which may need a new producer id ---- */
 
 struct producer_change {
     struct coordinator_call *call;
@@ -48,7 +48,7 @@ static void producer_changed(struct request *r)
     request_reply(r);
 }
 
-/* Sends r->in to the coordinator. If the coordinator needs a new producer id, it is asked again with one. */
+/* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request again. */
 static void producer_change(struct request *r, struct slice transactional_id)
 {
     struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, producer_changed);
@@ -284,7 +284,7 @@ void describe_transactions(struct request *r)
 
 enum { IDS_PER_STEP = 1000 };
 
-/* Takes the ids that the client may not describe out of the response, and then those that don't match its pattern. */
+/* Removes the ids from the response that the client may not describe or that don't match the request's pattern. */
 struct list_filter {
     struct msg step;
     struct request *request;

@@ -1,4 +1,4 @@
-/* InitProducerId with a transactional id, which the client may write to. */
+/* Handles InitProducerId with a transactional id. The caller has checked that the client is authorized for the id. */
 #pragma once
 #include "broker/net/request.h"
 

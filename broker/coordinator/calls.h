@@ -10,7 +10,7 @@
  *         long as the request.
  * Order:  done() runs once for each coordinator_calls_send(), and never inside it. A request that has exceeded its memory fails
  *         without done().
- * Always: a call's `out` has its result or its error, also where this broker isn't the coordinator. */
+ * Always: a call's `out` has its result or its error, even if this broker isn't the coordinator. */
 #pragma once
 #include "broker/coordinator/coordinator.h"
 #include "broker/replica/scatter.h"
@@ -21,9 +21,8 @@ struct coordinator_calls {
     const struct coordinator_kind *kind;
     /* The handler may change these three before it adds a call. */
     struct step_request
-        common; /* each call's request begins as a copy; it has the client's API, version and id */
-    bool
-        release_frame; /* the core copies what it needs, so a call that waits needn't keep the request's bytes */
+        common;         /* the template of each call's request; has the client's API, version and id */
+    bool release_frame; /* the core copies what it needs, so a waiting call frees the request's bytes */
     void (*run)(struct coordinator_call *call); /* the first step on the DISK loop: coordinator_call_run() */
     /* private */
     struct scatter *scatter;
@@ -61,7 +60,7 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 
 /* ---- On the call's DISK loop ---- */
 
-/* Has the partition's coordinator decide the call, and return it. */
+/* Passes the call to the partition's coordinator, which decides and returns it. */
 void coordinator_call_run(struct coordinator_call *call);
-/* An error replaces the response. The call may be freed from now on. */
+/* Returns the call to its NET loop, which may free it at once. An error replaces the response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);

@@ -7,7 +7,7 @@
 #include "broker/step/java_hash.h"
 
 enum {
-    STEP_BYTES = 256 << 10, /* records that one step of loading replays */
+    STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
     RECORD_MAX = 128 << 20,
     LOAD_RETRY_MS = 1000
 };
@@ -16,21 +16,21 @@ enum {
 static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator};
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
-/* The coordinators of one kind on one DISK loop. Their partitions are loaded one after the other, in steps that post themselves; the
- * loop's other work runs between them. */
+/* The coordinators of one kind on one DISK loop. Their partitions are loaded one at a time, in short steps, so that the loop's other
+ * work runs in between. */
 struct coordinator_set {
     struct disk_loop *disk;
     const struct coordinator_kind *kind;
     void *shared;
     struct list list;       /* struct coordinator.link */
-    struct step_effects fx; /* of the step under way */
+    struct step_effects fx; /* of the current step */
     struct codec_cache *codecs;
     struct coordinator *loading; /* the one that is being loaded; NULL: none */
     struct msg load;
-    struct timer retry; /* tries partitions again that couldn't be loaded */
+    struct timer retry; /* retries partitions that failed to load */
     bool posted;
     bool stopped;
-    bool registered; /* this process is, in the newest image */
+    bool registered; /* the newest image has this process's registration */
     uint8_t *buf;    /* what was read from the log of `loading` */
     size_t capacity;
     struct slice rest; /* the part of it that isn't replayed yet */
@@ -284,7 +284,7 @@ static void send_responses(struct coordinator *c)
 }
 
 /* Carries out what the core has decided, and moves the requests that must be decided again to `again`. */
-static void carry_out(struct coordinator *c, struct step_time now, struct list *again)
+static void apply_effects(struct coordinator *c, struct step_time now, struct list *again)
 {
     struct node *node = c->disk->node;
     struct step_effects *fx = c->fx;
@@ -318,15 +318,15 @@ void coordinator_finish_step(struct coordinator *c, struct step_time now)
 
     ASSERT(c->phase == COORDINATOR_ACTIVE);
     list_init(&again);
-    carry_out(c, now, &again);
+    apply_effects(c, now, &again);
     while ((call = take_call(&again))) {
         c->kind->request(c->core, &call->request, now, c->fx);
-        carry_out(c, now, &again);
+        apply_effects(c, now, &again);
     }
     set_timer(c);
 }
 
-/* Makes only one step, so that the loop's other work isn't held up. The timer is due again at once if there is more. */
+/* Runs only one step, so that the loop's other work isn't delayed. If more is due, the timer fires again at once. */
 static void tick(struct timer *timer)
 {
     struct coordinator *c = container_of(timer, struct coordinator, timer);
@@ -351,7 +351,7 @@ static void close_core(struct coordinator *c)
 
 static void load_step(struct msg *msg);
 
-/* Returns the next partition to load. NULL: there is none now, but there may be one at *later. */
+/* Returns the next partition to load, or NULL. *later is then the time of the earliest retry. */
 static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *later)
 {
     *later = INT64_MAX;
@@ -375,7 +375,7 @@ static void load_more(struct coordinator_set *set)
     loop_post(set->disk->loop, &set->load, load_step);
 }
 
-static void load_again(struct timer *t)
+static void retry_load(struct timer *t)
 {
     load_more(container_of(t, struct coordinator_set, retry));
 }
@@ -396,7 +396,7 @@ static void load_end(struct coordinator *c, enum err err)
 
     buffer_drop(set);
     set->loading = NULL;
-    if (err && !err_damaged(err)) { /* a full disk, say: there may be space later */
+    if (err && !err_damaged(err)) { /* for example a full disk, which may have space later */
         TRACE(io, coordinator_loads_later, set->kind->topic, c->partition, err_text(err));
         c->not_before_ns = loop_now(set->disk->loop) + LOAD_RETRY_MS * NS_PER_MS;
         return;
@@ -410,8 +410,8 @@ static void load_end(struct coordinator *c, enum err err)
     if (c->end > 0)
         TRACE(io, coordinator_loaded, set->kind->topic, c->partition, (long long)c->end,
               (long long)((loop_now(set->disk->loop) - c->began_ns) / NS_PER_MS));
-    if (c->unread > 0)
-        TRACE(io, coordinator_unread, set->kind->topic, c->partition, c->unread);
+    if (c->skipped > 0)
+        TRACE(io, coordinator_unread, set->kind->topic, c->partition, c->skipped);
     c->kind->loaded(c->core, now, c->fx);
     coordinator_finish_step(c, now);
 }
@@ -433,8 +433,8 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     } else {
         record_iter_open(&it, set->disk->node->heap, set->codecs, v, RECORD_MAX);
         while (!(err = record_next(&it, &r)))
-            c->unread += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value)
-                                  : set->kind->replay(c->core, r.key, r.value)) != E_OK;
+            c->skipped += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value)
+                                   : set->kind->replay(c->core, r.key, r.value)) != E_OK;
         record_iter_close(&it);
         if (err != E_EOF)
             return err;
@@ -474,8 +474,7 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     return err;
 }
 
-/* Replays batches from the buffer, as many as one step takes. The last one may be cut off; it is read
- * again. */
+/* Replays up to STEP_BYTES of batches from the buffer. If the last batch is incomplete, it is read again with the next chunk. */
 static enum err replay_chunk(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
@@ -527,7 +526,7 @@ static void load_step(struct msg *msg)
     load_more(set);
 }
 
-/* ---- coming and going ---- */
+/* ---- changes of leadership ---- */
 
 static void coordinator_begin(struct coordinator_set *set, const struct image_topic *topic,
                               const struct image_partition *ip)
@@ -566,8 +565,8 @@ static void coordinator_end(struct coordinator *c)
     heap_free(set->disk->node->heap, c);
 }
 
-/* Before this process is registered, the image shows what the last process led. After a power cut its log may lack records that the other
- * replicas have. */
+/* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the image shows the leaderships
+ * of the previous process. They don't count, because after a power failure the log may lack records that the other replicas have. */
 static const struct image_partition *led_here(const struct coordinator_set *set,
                                               const struct image_topic *topic, int32_t index)
 {
@@ -579,7 +578,7 @@ static const struct image_partition *led_here(const struct coordinator_set *set,
                : NULL;
 }
 
-/* Ends the coordinators of partitions that have another leader or epoch now, and begins those of partitions that are led here. */
+/* Stops the coordinators of partitions whose leader or epoch has changed, and starts those of partitions that this broker now leads. */
 static void follow_leaders(struct coordinator_set *set, const struct published *old,
                            const struct published *now)
 {
@@ -617,7 +616,7 @@ struct coordinators *coordinators_new(struct disk_loop *disk)
         set->kind = kinds[i];
         set->shared = set->kind->shared_new ? set->kind->shared_new(disk) : NULL;
         set->codecs = codec_cache_new(heap);
-        set->retry.fire = load_again;
+        set->retry.fire = retry_load;
         list_init(&set->retry.link);
         list_init(&set->list);
         step_effects_init(&set->fx, heap);

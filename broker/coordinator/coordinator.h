@@ -1,5 +1,5 @@
-/* The runtime of all coordinators. A coordinator keeps the state that the records of one partition of an internal topic add up to, on
- * the broker that leads the partition. A pure core decides (step/step.h). This runtime loads the partition, makes the core's steps,
+/* The runtime of all coordinators. A coordinator builds its state from the records of one partition of an internal topic, on
+ * the broker that leads the partition. A pure core decides (step/step.h). This runtime loads the partition, runs the core's steps,
  * appends their records, waits for the high watermark, keeps the timer, and unloads. Handlers send their requests by calls.h.
  *
  *              led here                  read to its end
@@ -10,7 +10,7 @@
  *        └──── another leader or epoch, topic deleted, stop ───┘
  *
  * Loop:   the DISK loop of the partition.
- * Order:  a response leaves when all records that its step may have seen have committed, also if the request only reads. Nothing is
+ * Order:  a response is sent when all records that its step may have seen have committed, even if the request only reads. Nothing is
  *         ever undone; when leadership is lost the whole state is dropped.
  * Always: 1. the core's state is the result of all records below `end`. As in Kafka, records that an admin client has
  *            produced there since the partition was loaded don't count
@@ -37,7 +37,7 @@ struct coordinator_kind {
                   uint64_t seed); /* returns an empty core; the seed is for its hash maps */
     /* Applies the next record of the log. value.p == NULL: a tombstone. A record that gives an error is skipped. */
     enum err (*replay)(void *core, struct slice key, struct slice value);
-    void (*loaded)(void *core, struct step_time now, struct step_effects *fx); /* requests come from now on */
+    void (*loaded)(void *core, struct step_time now, struct step_effects *fx); /* requests may follow */
     void (*request)(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
     int64_t (*due)(const void *core); /* when tick() has work; INT64_MAX: never */
     void (*tick)(void *core, struct step_time now, struct step_effects *fx);
@@ -47,15 +47,15 @@ struct coordinator_kind {
     void (*close)(void *core, enum err err,
                   struct step_effects *fx); /* refuses waiting requests, and frees the core */
 
-    /* All that follows is optional. If transactions write to the topic: a record that takes effect when its transaction is
-     * committed, and the transaction's marker. */
+    /* All remaining members are optional. The next two are for topics that transactions write to: they apply a record that takes effect
+     * when its transaction commits, and the transaction's marker. */
     enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value);
     void (*transaction_ended)(void *core, int64_t producer_id, bool commit);
 
     /* Work that a pure core can't do. Its state is `shared` by the kind's coordinators on one DISK loop. */
     void *(*shared_new)(struct disk_loop *disk);
     void (*adopted)(void *shared, const struct published *old, const struct published *now); /* a new image */
-    /* Runs before a request is decided. true: the kind has taken the call, and will run or refuse it (calls.h). */
+    /* Runs before a request is decided. Returns true if it has taken over the call, which it must run or refuse later (calls.h). */
     bool (*defer)(struct coordinator *c, struct coordinator_call *call);
     void (*start_task)(struct coordinator *c,
                        const void *task);         /* one of step_effects.tasks; lent during the call */
@@ -76,7 +76,7 @@ const struct image_partition *coordinator_partition(const struct image *image,
 /* ---- All coordinators of a DISK loop ---- */
 
 struct coordinators *coordinators_new(struct disk_loop *disk);
-/* After partitions_adopted(). */
+/* Starts and stops coordinators for a new metadata image. Call it after partitions_adopted(). */
 void coordinators_adopted(struct coordinators *all, const struct published *old, const struct published *now);
 /* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The NET loops must run until the call returns. */
 void coordinators_stop(struct coordinators *all, struct msg *call);
@@ -101,13 +101,14 @@ struct coordinator {
     enum coordinator_phase phase;
     struct timer timer; /* for kind->tick() */
     int64_t end;        /* offset after the last record in the core */
-    int32_t unread;     /* records that were skipped because of an error */
+    int32_t skipped;    /* records that were skipped because of an error */
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
 };
 
-/* E_NOT_COORDINATOR: this node doesn't lead that partition, or it can't be read
- * E_COORDINATOR_LOAD_IN_PROGRESS */
+/* Finds the active coordinator of a partition.
+ * E_NOT_COORDINATOR: this node doesn't lead that partition, or it can't be read
+ * E_COORDINATOR_LOAD_IN_PROGRESS: the partition is still being loaded */
 enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
                           struct coordinator **out);
 /* Iterates over the loop's coordinators of that kind that have a core, loaded or not. */
@@ -118,16 +119,15 @@ struct coordinator *coordinators_next(struct disk_loop *disk, const struct coord
 
 /* A step is one call of the core with the time and c->fx, followed by coordinator_finish_step(), which appends, applies and
  * responds. If the append fails, the core gets:
- * E_NOT_COORDINATOR            leadership is lost, or the directory
+ * E_NOT_COORDINATOR            leadership is lost, or the log directory has failed
  * E_COORDINATOR_NOT_AVAILABLE  fewer in-sync replicas than min.insync.replicas, or a full disk: it may work later
- * E_UNKNOWN_SERVER_ERROR       a record is larger than max.message.bytes, or all together than a segment or their allowance
+ * E_UNKNOWN_SERVER_ERROR       a record is larger than max.message.bytes, or the batch exceeds a segment or its allowance
  * E_INVALID_PRODUCER_EPOCH     the partition has a newer epoch of the records' producer */
 struct step_time coordinator_now(const struct coordinator *c);
 void coordinator_finish_step(struct coordinator *c, struct step_time now);
 
-/* Calls `done` when everything that the core has now is on all in-sync replicas, perhaps inside this call.
- * E_OK, E_NOT_COORDINATOR, E_COORDINATOR_NOT_AVAILABLE (after kind->commit_timeout, or too few replicas are
- * left) */
+/* Calls `done`, perhaps inside this call, when all records that the core has applied are on all in-sync replicas. The result is E_OK,
+ * E_NOT_COORDINATOR, or E_COORDINATOR_NOT_AVAILABLE after kind->commit_timeout or if too few replicas are left. */
 struct coordinator_wait {
     struct hw_wait hw;
     void (*done)(struct coordinator_wait *w, enum err err);

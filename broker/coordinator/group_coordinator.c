@@ -1,5 +1,5 @@
-/* The group coordinator's row, around the pure core in broker/group/. This file gives the core its settings and the image, and finds
- * the topics for subscriptions by regular expression, which may take too long for one step. */
+/* The group coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/group/: it gives the core its
+ * settings and the metadata image, and resolves regular expressions, which may take too long for one step. */
 #include "base/call.h"
 #include "broker/config/topic_config.h"
 #include "broker/coordinator/calls.h"
@@ -9,13 +9,13 @@
 
 enum {
     MS_PER_MINUTE = 60000,
-    REGEX_REFRESH_MS = 600000 /* how often a subscription's pattern is matched again at least */
+    REGEX_REFRESH_MS = 600000 /* a subscription's regular expression is resolved at least this often */
 };
 
-/* What the group coordinators of one DISK loop share. */
+/* State that the group coordinators of one DISK loop share. */
 struct group_shared {
     struct disk_loop *disk;
-    struct list searches; /* struct searching_call.link; they take turns */
+    struct list searches; /* struct searching_call.link; served round-robin */
     struct timer search_turn;
     const struct topic_search
         *finished; /* the search of the heartbeat that is being decided; NULL: it has none */
@@ -30,7 +30,7 @@ struct searching_call {
 
 /* ---- subscriptions by regular expression ---- */
 
-/* authorize() is for the NET loop: it uses that loop's image. */
+/* Checks the ACLs with the DISK loop's image. authorize() can't be used here, because it reads the NET loop's image. */
 static bool may_describe(const void *arg, struct slice topic)
 {
     const struct coordinator_call *call = arg;
@@ -119,7 +119,7 @@ static enum err topics_matching(void *arg, const struct image *image, struct sli
 
 /* ---- settings and the image ---- */
 
-static int32_t within(int64_t value, int64_t min, int64_t max)
+static int32_t clamp_setting(int64_t value, int64_t min, int64_t max)
 {
     return (int32_t)(value < min ? min : value > max ? max : value);
 }
@@ -135,17 +135,18 @@ static void consumer_config_of(void *arg, struct slice group, struct group_consu
 
     if (!image_configs_next(&own))
         return;
-    out->session_timeout_ms = within(group_setting(c, image, group, G_consumer_session_timeout_ms, heap),
-                                     config_int(c, C_group_consumer_min_session_timeout_ms),
-                                     config_int(c, C_group_consumer_max_session_timeout_ms));
+    out->session_timeout_ms =
+        clamp_setting(group_setting(c, image, group, G_consumer_session_timeout_ms, heap),
+                      config_int(c, C_group_consumer_min_session_timeout_ms),
+                      config_int(c, C_group_consumer_max_session_timeout_ms));
     out->heartbeat_interval_ms =
-        within(group_setting(c, image, group, G_consumer_heartbeat_interval_ms, heap),
-               config_int(c, C_group_consumer_min_heartbeat_interval_ms),
-               config_int(c, C_group_consumer_max_heartbeat_interval_ms));
+        clamp_setting(group_setting(c, image, group, G_consumer_heartbeat_interval_ms, heap),
+                      config_int(c, C_group_consumer_min_heartbeat_interval_ms),
+                      config_int(c, C_group_consumer_max_heartbeat_interval_ms));
     out->assignment_interval_ms =
-        within(group_setting(c, image, group, G_consumer_assignment_interval_ms, heap),
-               config_int(c, C_group_consumer_min_assignment_interval_ms),
-               config_int(c, C_group_consumer_max_assignment_interval_ms));
+        clamp_setting(group_setting(c, image, group, G_consumer_assignment_interval_ms, heap),
+                      config_int(c, C_group_consumer_min_assignment_interval_ms),
+                      config_int(c, C_group_consumer_max_assignment_interval_ms));
 }
 
 static struct group_config group_config_of(struct group_shared *shared)
@@ -212,7 +213,7 @@ static void adopted(void *arg, const struct published *old, const struct publish
         image_diff(old->image, now->image, &ops);
 }
 
-/* ---- the row ---- */
+/* ---- the coordinator kind ---- */
 
 static void *open_groups(struct coordinator *c, uint64_t seed)
 {

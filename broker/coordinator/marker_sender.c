@@ -5,7 +5,7 @@
 #include "proto_gen.h"
 
 enum {
-    REQUESTS_MAX = 4,   /* under way to one leader */
+    REQUESTS_MAX = 4,   /* in flight to one leader */
     MARKERS_MAX = 4000, /* of one request */
 };
 
@@ -17,8 +17,8 @@ struct ending_partition {
     int32_t partition;
     int32_t leader_epoch; /* of the partition, when it was last looked up */
     int8_t failures;
-    int64_t again_ns;                /* when it is tried again; INT64_MAX: when there is a leader */
-    struct ending_partition **asked; /* its place in a request under way */
+    int64_t retry_ns;               /* when it is tried again; INT64_MAX: when there is a leader */
+    struct ending_partition **slot; /* its slot in a request that is in flight */
 };
 
 _Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
@@ -29,7 +29,7 @@ struct marker_target {
     struct marker_sender *sender;
     int32_t broker;
     struct list queue; /* struct ending_partition.link */
-    int requests;      /* under way */
+    int requests;      /* in flight */
 };
 
 struct marker_request {
@@ -39,16 +39,16 @@ struct marker_request {
     struct WriteTxnMarkersRequest *in;
     struct node_call call;
     int32_t n;
-    /* an entry is NULL if its marker doesn't wait for this answer any more */
-    struct ending_partition **asked;
+    /* The request's markers. An entry is NULL if its marker no longer waits for this response. */
+    struct ending_partition **markers;
 };
 
 struct marker_sender {
     struct disk_loop *disk;
     struct channel *channel; /* NULL: nothing was sent yet */
     void (*written)(struct ending *e);
-    struct list fresh; /* markers to be sent */
-    struct msg send;   /* to this loop itself, so that markers of one turn share a request */
+    struct list unsent; /* markers to be sent */
+    struct msg send;    /* posted to this loop, so that the markers of one turn share a request */
     bool posted;
     struct list waiting; /* markers that have no leader or failed */
     struct timer retry;
@@ -59,30 +59,30 @@ struct marker_sender {
 
 /* ---- sending ---- */
 
-static void fresh_send(struct msg *msg);
+static void send_unsent(struct msg *msg);
 static void request_done(struct node_call *call);
 
 static void send_soon(struct marker_sender *s)
 {
-    if (s->posted || s->stopping || list_empty(&s->fresh))
+    if (s->posted || s->stopping || list_empty(&s->unsent))
         return;
     s->posted = true;
-    loop_post(s->disk->loop, &s->send, fresh_send);
+    loop_post(s->disk->loop, &s->send, send_unsent);
 }
 
 /* Removes a marker from the queue or the request that has it. */
 static void marker_take(struct ending_partition *m)
 {
     list_remove(&m->link);
-    if (m->asked)
-        *m->asked = NULL;
-    m->asked = NULL;
+    if (m->slot)
+        *m->slot = NULL;
+    m->slot = NULL;
 }
 
 static void marker_resend(struct marker_sender *s, struct ending_partition *m)
 {
     marker_take(m);
-    list_add(&s->fresh, &m->link);
+    list_add(&s->unsent, &m->link);
 }
 
 static void marker_written(struct marker_sender *s, struct ending_partition *m)
@@ -92,13 +92,13 @@ static void marker_written(struct marker_sender *s, struct ending_partition *m)
         s->written(m->ending); /* may drop it */
 }
 
-static void marker_wait(struct marker_sender *s, struct ending_partition *m, int64_t again_ns)
+static void marker_wait(struct marker_sender *s, struct ending_partition *m, int64_t retry_ns)
 {
     marker_take(m);
     list_add(&s->waiting, &m->link);
-    m->again_ns = again_ns;
-    if (again_ns != INT64_MAX && (list_empty(&s->retry.link) || again_ns < s->retry.due))
-        timer_set(s->disk->loop, &s->retry, again_ns);
+    m->retry_ns = retry_ns;
+    if (retry_ns != INT64_MAX && (list_empty(&s->retry.link) || retry_ns < s->retry.due))
+        timer_set(s->disk->loop, &s->retry, retry_ns);
 }
 
 static void marker_failed(struct marker_sender *s, struct ending_partition *m)
@@ -127,8 +127,8 @@ static struct marker_target *target_of(struct marker_sender *s, int32_t broker)
     return t;
 }
 
-static const struct image_partition *partition_now(const struct marker_sender *s,
-                                                   const struct ending_partition *m)
+static const struct image_partition *find_partition(const struct marker_sender *s,
+                                                    const struct ending_partition *m)
 {
     const struct image_topic *topic = image_topic_by_name(s->disk->image, m->topic);
 
@@ -137,7 +137,7 @@ static const struct image_partition *partition_now(const struct marker_sender *s
 
 static void marker_route(struct marker_sender *s, struct ending_partition *m)
 {
-    const struct image_partition *ip = partition_now(s, m);
+    const struct image_partition *ip = find_partition(s, m);
 
     if (!ip) {
         marker_written(s, m);
@@ -160,11 +160,11 @@ static void request_fill(struct marker_request *r)
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersRequest_WritableTxnMarker, r->in->markers, r->n);
     r->in->markers.n = 0;
     for (int32_t i = 0; i < r->n;) {
-        const struct ending *e = r->asked[i]->ending;
+        const struct ending *e = r->markers[i]->ending;
         struct WriteTxnMarkersRequest_WritableTxnMarker *w = &r->in->markers.v[r->in->markers.n++];
         int32_t end = i;
 
-        while (end < r->n && r->asked[end]->ending == e)
+        while (end < r->n && r->markers[end]->ending == e)
             end++;
         w->producer_id = e->producer_id;
         w->producer_epoch = e->epoch;
@@ -175,12 +175,12 @@ static void request_fill(struct marker_request *r)
         w->topics.n = 0;
         while (i < end) {
             struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *t = &w->topics.v[w->topics.n++];
-            struct slice name = r->asked[i]->topic;
+            struct slice name = r->markers[i]->topic;
 
             t->name = arena_copy(&r->arena, name);
             t->partition_indexes.v = &indexes[i];
-            for (; i < end && r->asked[i]->topic.p == name.p; i++)
-                t->partition_indexes.v[t->partition_indexes.n++] = r->asked[i]->partition;
+            for (; i < end && r->markers[i]->topic.p == name.p; i++)
+                t->partition_indexes.v[t->partition_indexes.n++] = r->markers[i]->partition;
         }
     }
 }
@@ -213,12 +213,12 @@ static void target_send(struct marker_target *t)
     r->target = t;
     arena_init(&r->arena, s->disk->node->heap, SIZE_MAX);
     r->in = proto_new(&WriteTxnMarkersRequest_type, &r->arena, 1);
-    r->asked = arena_alloc(&r->arena, (size_t)n * sizeof(*r->asked));
+    r->markers = arena_alloc(&r->arena, (size_t)n * sizeof(*r->markers));
     while (r->n < n) {
         struct ending_partition *m = list_first(&t->queue, struct ending_partition, link);
         marker_take(m);
-        m->asked = &r->asked[r->n++];
-        *m->asked = m;
+        m->slot = &r->markers[r->n++];
+        *m->slot = m;
     }
     request_fill(r);
     t->requests++;
@@ -231,39 +231,39 @@ static void target_send(struct marker_target *t)
     channel_send(channel_of(s), &r->call);
 }
 
-static void fresh_send(struct msg *msg)
+static void send_unsent(struct msg *msg)
 {
     struct marker_sender *s = container_of(msg, struct marker_sender, send);
 
     s->posted = false;
-    while (!s->stopping && !list_empty(&s->fresh))
-        marker_route(s, list_first(&s->fresh, struct ending_partition, link));
+    while (!s->stopping && !list_empty(&s->unsent))
+        marker_route(s, list_first(&s->unsent, struct ending_partition, link));
     list_each (it, &s->targets)
         target_send(container_of(it, struct marker_target, link));
 }
 
-static void waiting_again(struct timer *timer)
+static void retry_waiting(struct timer *timer)
 {
     struct marker_sender *s = container_of(timer, struct marker_sender, retry);
     int64_t now = loop_now(s->disk->loop), next = INT64_MAX;
 
     list_each_safe (it, &s->waiting) {
         struct ending_partition *m = container_of(it, struct ending_partition, link);
-        if (m->again_ns <= now)
+        if (m->retry_ns <= now)
             marker_resend(s, m);
         else
-            next = m->again_ns < next ? m->again_ns : next;
+            next = m->retry_ns < next ? m->retry_ns : next;
     }
     if (next != INT64_MAX)
         timer_set(s->disk->loop, &s->retry, next);
     send_soon(s);
 }
 
-/* ---- what a leader answers ---- */
+/* ---- responses ---- */
 
-/* The answer has its markers in the order of the request, so the search begins where the last one ended. */
-static enum err answer_of(const struct WriteTxnMarkersResponse *out, const struct ending_partition *m,
-                          int32_t *at)
+/* Returns the error for one marker. The response has the order of the request, so the search resumes at *at. */
+static enum err marker_error(const struct WriteTxnMarkersResponse *out, const struct ending_partition *m,
+                             int32_t *at)
 {
     for (int32_t i = 0; i < out->markers.n; i++) {
         int32_t place = (*at + i) % out->markers.n;
@@ -291,12 +291,12 @@ static void request_done(struct node_call *call)
     list_remove(&r->link);
     r->target->requests--;
     for (int32_t i = 0; i < r->n; i++) {
-        struct ending_partition *m = r->asked[i];
+        struct ending_partition *m = r->markers[i];
         enum err err;
 
         if (!m)
             continue;
-        err = r->call.err ? r->call.err : answer_of(r->call.out, m, &at);
+        err = r->call.err ? r->call.err : marker_error(r->call.out, m, &at);
         /* The partition knows a later epoch of this producer, so this transaction has already ended there. */
         if (!err || err == E_INVALID_PRODUCER_EPOCH)
             marker_written(s, m);
@@ -308,9 +308,9 @@ static void request_done(struct node_call *call)
     heap_free(s->disk->node->heap, r);
 }
 
-static void if_led_anew(struct marker_sender *s, struct ending_partition *m)
+static void resend_if_leader_changed(struct marker_sender *s, struct ending_partition *m)
 {
-    const struct image_partition *ip = partition_now(s, m);
+    const struct image_partition *ip = find_partition(s, m);
 
     if (!ip || ip->leader_epoch != m->leader_epoch)
         marker_resend(s, m);
@@ -319,24 +319,24 @@ static void if_led_anew(struct marker_sender *s, struct ending_partition *m)
 void marker_sender_adopted(struct marker_sender *s)
 {
     list_each_safe (it, &s->waiting)
-        if_led_anew(s, container_of(it, struct ending_partition, link));
+        resend_if_leader_changed(s, container_of(it, struct ending_partition, link));
     list_each (it, &s->requests) {
         struct marker_request *r = container_of(it, struct marker_request, link);
 
         for (int32_t i = 0; i < r->n; i++)
-            if (r->asked[i])
-                if_led_anew(s, r->asked[i]);
+            if (r->markers[i])
+                resend_if_leader_changed(s, r->markers[i]);
     }
     list_each (it, &s->targets) {
         struct marker_target *t = container_of(it, struct marker_target, link);
 
         list_each_safe (in, &t->queue)
-            if_led_anew(s, container_of(in, struct ending_partition, link));
+            resend_if_leader_changed(s, container_of(in, struct ending_partition, link));
     }
     send_soon(s);
 }
 
-/* ---- a transaction that ends ---- */
+/* ---- ending transactions ---- */
 
 void ending_init(struct ending *e, struct heap *heap, const struct transaction_end *end,
                  int32_t coordinator_epoch)
@@ -352,7 +352,7 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
     e->transactional_id = arena_copy(&e->arena, end->transactional_id);
     for (int32_t i = 0; i < end->topics_n; i++)
         e->n += end->topics[i].n;
-    e->left = e->n = e->n > 0 ? e->n : 1; /* without partitions: one that doesn't exist */
+    e->left = e->n = e->n > 0 ? e->n : 1; /* without partitions: a dummy, which counts as written */
     e->partitions = m = arena_alloc(&e->arena, (size_t)e->n * sizeof(*e->partitions));
     list_init(&m->link);
     m->ending = e;
@@ -371,7 +371,7 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
 void ending_begin(struct marker_sender *s, struct ending *e)
 {
     for (int32_t i = 0; i < e->n; i++)
-        list_add(&s->fresh, &e->partitions[i].link);
+        list_add(&s->unsent, &e->partitions[i].link);
     send_soon(s);
 }
 
@@ -382,7 +382,7 @@ void ending_drop(struct ending *e)
     arena_drop(&e->arena);
 }
 
-/* ---- beginning and end ---- */
+/* ---- start and stop ---- */
 
 struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(struct ending *e))
 {
@@ -390,12 +390,12 @@ struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(
 
     s->disk = disk;
     s->written = written;
-    list_init(&s->fresh);
+    list_init(&s->unsent);
     list_init(&s->waiting);
     list_init(&s->targets);
     list_init(&s->requests);
     list_init(&s->retry.link);
-    s->retry.fire = waiting_again;
+    s->retry.fire = retry_waiting;
     return s;
 }
 

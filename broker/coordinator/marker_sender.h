@@ -2,7 +2,7 @@
  * transaction.
  *
  *     DISK: ending_begin() ─► a queue for each leader ─► NET: WriteTxnMarkers ─► leader
- *     DISK: written(), when all partitions have their marker ◄─ NET: answer ◄───────┘
+ *     DISK: written(), when all partitions have their marker ◄─ NET: response ◄─────┘
  *
  * Transactions that end in the same turn of the loop share one request to each leader. A partition without a
  * leader waits until it has one. If a marker can't be written, it is tried again later, or as soon as another
@@ -21,7 +21,7 @@
 struct marker_sender;
 struct ending_partition;
 
-/* A transaction that is committed or aborted, until all its markers are written. */
+/* A transaction that is being committed or aborted. It exists until all its markers are written. */
 struct ending {
     struct arena arena;
     struct slice transactional_id;
@@ -38,7 +38,7 @@ struct ending {
 struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(struct ending *e));
 void ending_init(struct ending *e, struct heap *heap, const struct transaction_end *end,
                  int32_t coordinator_epoch);
-/* `written` runs once, never inside this call; the ending may be dropped there. */
+/* Starts writing the markers. `written` runs once, never inside this call, and may drop the ending. */
 void ending_begin(struct marker_sender *s, struct ending *e);
 /* May be called at any time. No more markers are sent for this transaction. */
 void ending_drop(struct ending *e);

@@ -15,7 +15,7 @@ struct topic_search {
     struct regex_matcher *matcher;
 };
 
-/* The names that it finds count in `allowance`. If that is exceeded, the search ends with E_NOMEM. */
+/* The matching names are charged to `allowance`. If that is exceeded, the search ends with E_NOMEM. */
 void topic_search_init(struct topic_search *s, struct heap *heap, struct allowance *allowance,
                        struct slice regex, const struct image *image);
 /* Matches only the topics for which `visible` returns true. Returns true if the search has ended. Each step may get a newer image. */

@@ -7,12 +7,12 @@ enum { VERSION_MIN = 4 /* the first version for brokers; it has verify_only */ }
 
 struct transaction_checks {
     struct net_loop *net;
-    struct channel *channel; /* NULL after the stop */
+    struct channel *channel; /* NULL once stopped */
 };
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
-static void check_answered(struct msg *msg)
+static void check_completed(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
 
@@ -27,12 +27,12 @@ static void checks_end(struct transaction_check *first)
 {
     arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
-        next = c->next; /* c may be gone as soon as its loop has it */
-        loop_post(c->disk->loop, &c->msg, check_answered);
+        next = c->next; /* the DISK loop may free c as soon as it is posted */
+        loop_post(c->disk->loop, &c->msg, check_completed);
     }
 }
 
-static void all_fail(struct transaction_check *first, enum err err)
+static void set_all_errors(struct transaction_check *first, enum err err)
 {
     for (struct transaction_check *c = first; c; c = c->next)
         for (int32_t i = 0; i < c->partitions_n; i++)
@@ -49,7 +49,7 @@ static enum err partition_error(const struct transaction_check *c, int16_t code)
     return err == E_TRANSACTION_ABORTABLE && c->old_client ? E_INVALID_TXN_STATE : err;
 }
 
-/* The answer has the partitions in the order of the request. */
+/* The response has the partitions in the order of the request. */
 static void result_read(struct transaction_check *c,
                         const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result)
 {
@@ -74,19 +74,19 @@ static void call_done(struct node_call *call)
     const struct AddPartitionsToTxnResponse *out = call->out;
 
     if (call->err) {
-        all_fail(first,
-                 call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
+        set_all_errors(first, call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE
+                                                                  : E_NETWORK_EXCEPTION);
     } else if (out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED)) {
-        all_fail(first, E_INVALID_TXN_STATE); /* the coordinator refused this broker, not the client */
+        set_all_errors(first, E_INVALID_TXN_STATE); /* the coordinator refused this broker, not the client */
     } else {
-        all_fail(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
+        set_all_errors(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
         if (out->results_by_transaction.n == 1)
             result_read(first, &out->results_by_transaction.v[0]);
     }
     checks_end(first);
 }
 
-/* ---- the question ---- */
+/* ---- the request ---- */
 
 /* Adds c's partitions to the n topics, and returns the new number of topics. */
 static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topics,
@@ -128,7 +128,7 @@ static const void *request_make(struct transaction_check *first)
     return in;
 }
 
-/* NULL: the transactional id's partition has no live leader. */
+/* Returns the broker that coordinates the transactional id, or NULL if its partition has no live leader. */
 static const struct image_broker *coordinator_of(const struct image *image, struct slice transactional_id)
 {
     const struct image_partition *p =
@@ -146,7 +146,7 @@ static void check_send(struct msg *msg)
 
     arena_init(&c->arena, c->net->node->heap, SIZE_MAX);
     if (!cs->channel || !b) {
-        all_fail(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
+        set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
         checks_end(c);
         return;
     }
@@ -164,7 +164,7 @@ void transaction_check_start(struct transaction_check *c)
     loop_post(c->net->loop, &c->msg, check_send);
 }
 
-/* ---- beginning and end ---- */
+/* ---- start and stop ---- */
 
 struct transaction_checks *transaction_checks_new(struct net_loop *net)
 {

@@ -1,21 +1,21 @@
-/* Asks the coordinator of a transaction about partitions that the producer is about to write to. Clients of
- * transaction.version 1 add the partitions to the transaction before they write, so the coordinator is only
- * asked whether it has them. For clients of version 2 the broker asks the coordinator to add them.
+/* Checks with a transaction's coordinator before the producer writes to a partition. Clients of
+ * transaction.version 1 add partitions to the transaction themselves, so the coordinator only verifies
+ * them. For clients of version 2 the coordinator adds them.
  *
  *     DISK: partition_verify() ─► transaction_check_start() ─► NET: AddPartitionsToTxn ─► coordinator
- *     DISK: done() ◄─ partition_verified() ◄────────────────── NET: answer ◄──────────────────┘
+ *     DISK: done() ◄─ partition_verified() ◄────────────────── NET: response ◄────────────────┘
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
- * last transaction is still ending, the coordinator waits for that. It answers CONCURRENT_TRANSACTIONS if
+ * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
  * that takes too long.
  *
  * Loop:   the DISK loop of the partitions. Each NET loop has its own connections to coordinators.
  * Memory: a check is lent until `done`, with all that it points to.
- * Order:  `done` runs once for each check, after partition_verified() has got the answer for each of its
+ * Order:  `done` runs once for each check, after partition_verified() has got the result for each of its
  *         partitions. It never runs inside transaction_check_start().
  * Errors: partition_verified() gets the coordinator's error for the partition. All partitions get the same
  *         error if the whole request failed: E_COORDINATOR_NOT_AVAILABLE (there is no coordinator),
- *         E_NETWORK_EXCEPTION (no answer), E_NOT_COORDINATOR, E_COORDINATOR_LOAD_IN_PROGRESS. For a fenced
+ *         E_NETWORK_EXCEPTION (no response), E_NOT_COORDINATOR, E_COORDINATOR_LOAD_IN_PROGRESS. For a fenced
  *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these: the caller
  *         translates them as Kafka does for its API. */
 #pragma once
@@ -28,23 +28,23 @@ struct transaction_check_partition {
     struct slice topic;
     struct partition_id id;
     uint64_t question; /* as partition_verify() has set it */
-    enum err err;      /* the answer */
+    enum err err;      /* the result */
 };
 
 struct transaction_check {
     struct slice transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
-    bool add; /* else they are only verified */
+    bool add; /* add the partitions to the transaction; false: only verify them */
     /* The client's version doesn't know TRANSACTION_ABORTABLE (Produce below 11, TxnOffsetCommit below 4). It
      * gets INVALID_TXN_STATE instead. */
     bool old_client;
     struct transaction_check_partition *partitions; /* grouped by topic */
     int32_t partitions_n;
-    struct disk_loop *disk; /* whose partitions they are */
+    struct disk_loop *disk; /* the loop that owns the partitions */
     struct net_loop *net;   /* any; only the first check's is used */
     void (*done)(struct transaction_check *c);
-    /* The same transaction's partitions on another DISK loop. One request asks for all. */
+    /* The same transaction's partitions on another DISK loop. One request covers the whole chain. */
     struct transaction_check *next;
     /* private */
     struct arena arena;
@@ -56,8 +56,8 @@ void transaction_check_start(struct transaction_check *first);
 
 /* One for each NET loop. */
 struct transaction_checks *transaction_checks_new(struct net_loop *net);
-/* Call this after a new image. Checks that wait for a broker that is gone end. */
+/* Call this after a new image. It fails the checks that wait for a fenced or removed broker. */
 void transaction_checks_adopted(struct transaction_checks *cs, const struct published *old);
-/* Checks under way end with E_NETWORK_EXCEPTION, and so do all that are started from now on. Then `call` is returned. */
+/* Fails all current and future checks with E_NETWORK_EXCEPTION, then returns `call`. */
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
 void transaction_checks_drop(struct transaction_checks *cs);

@@ -1,17 +1,17 @@
-/* The transaction coordinator's row, around the pure core in broker/transaction/. This file gives the core its settings. When a
- * transaction ends, it has the leaders of the transaction's partitions write the markers (marker_sender.h). */
+/* The transaction coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/transaction/ and gives it its
+ * settings. When a transaction ends, it sends the markers to the leaders of its partitions (marker_sender.h). */
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/marker_sender.h"
 #include "metadata/features.h"
 
-/* What the transaction coordinators of one DISK loop share. */
+/* State that the transaction coordinators of one DISK loop share. */
 struct transaction_shared {
     struct disk_loop *disk;
     struct marker_sender *markers;
     struct list prepared; /* struct prepared.link */
 };
 
-/* A transaction that ends. Its markers are written when the record of its end has committed. */
+/* A prepared transaction. Its markers are written once its PrepareCommit or PrepareAbort record has committed. */
 struct prepared {
     struct list link;
     struct coordinator *coordinator; /* NULL: this broker doesn't coordinate it any more */
@@ -20,7 +20,7 @@ struct prepared {
     struct ending ending;
 };
 
-/* ---- transactions that end ---- */
+/* ---- prepared transactions ---- */
 
 static void prepared_drop(struct prepared *p)
 {
@@ -111,7 +111,7 @@ static void adopted(void *arg, const struct published *old, const struct publish
     marker_sender_adopted(shared->markers);
 }
 
-/* ---- the row ---- */
+/* ---- the coordinator kind ---- */
 
 static void *open_transactions(struct coordinator *c, uint64_t seed)
 {

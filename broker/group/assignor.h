@@ -5,11 +5,11 @@
 #include "base/mem.h"
 #include "proto/uuid.h"
 
-/* Partitions in the order of topic id and number, each once and none negative. Some of them may not exist. */
+/* Assigned partitions are sorted by topic id and index, without duplicates or negative indices. Some of them may not exist. */
 struct assigned {
     struct uuid topic_id;
     int32_t partition;
-    int32_t epoch; /* of the member when it got the partition; assignors leave it 0 */
+    int32_t epoch; /* the member's epoch when it got the partition; assignors leave it 0 */
 };
 struct assignment {
     struct assigned *v;
@@ -32,15 +32,14 @@ struct assignor_member {
 };
 
 struct assignor_task {
-    struct assignor_topic *topics; /* by id */
+    struct assignor_topic *topics; /* sorted by id */
     int32_t topics_n;
     struct assignor_member *members;
     int32_t members_n;
     struct arena *arena;
 };
 
-/* Kafka's range assignor: each topic is cut into ranges, one for each member, and the first members get the
- * longer ones. */
+/* Kafka's range assignor: each topic is split into ranges, one for each member, and the first members get the longer ones. */
 void assign_range(struct assignor_task *t);
 /* Like Kafka's uniform assignor: members keep as many of their partitions as possible, and no member has two
  * more than another that could take one of them. */

@@ -22,13 +22,13 @@ enum {
         5 * 60 * 1000,     /* a member that waits for its first response can't send heartbeats */
     MEMBER_ID_SUFFIX = 37, /* -xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx */
     CLIENT_ID_MAX = 255,   /* bytes; a member id doesn't contain a longer client id */
-    JOINING_MAX = 5000,    /* ids that were given out and haven't joined */
-    JOIN_RETRY_MS = 1000   /* at least, if nobody has joined who could be the leader */
+    JOINING_MAX = 5000,    /* ids that were issued and haven't joined yet */
+    JOIN_RETRY_MS = 1000   /* minimum wait if no member has rejoined that could be the leader */
 };
 
 static void prepare_rebalance(struct step *s, struct group *g);
 
-/* Checks the counters only. To look at all members with each heartbeat would take too long. */
+/* Asserts the group's invariants from its counters only. Scanning all members on each heartbeat would be too slow. */
 static void check(const struct group *g)
 {
     bool settled = g->classic.state == GROUP_COMPLETING_REBALANCE || g->classic.state == GROUP_STABLE;
@@ -38,7 +38,7 @@ static void check(const struct group *g)
     ASSERT(!settled || (g->classic.members.count > 0 && g->classic.protocol.p));
     ASSERT(g->classic.waiting_to_join <= g->classic.members.count);
     ASSERT(g->classic.waiting_to_join == 0 || g->classic.state == GROUP_PREPARING_REBALANCE);
-    ASSERT(g->classic.yet_to_sync == 0 || settled);
+    ASSERT(g->classic.sync_pending == 0 || settled);
 }
 
 /* ---- Responses ---- */
@@ -122,9 +122,9 @@ static struct step_request *take_sync(struct member *m)
     return r;
 }
 
-/* Refuses the requests that wait. A member that is removed gets UNKNOWN_MEMBER_ID, so that it joins again if
- * it is still alive. */
-static void end_waits(struct step *s, struct group *g, struct member *m, struct slice id, enum err err)
+/* Refuses the member's waiting JoinGroup and SyncGroup. A removed member gets UNKNOWN_MEMBER_ID, so that it rejoins if it is still
+ * alive. */
+static void refuse_waiting(struct step *s, struct group *g, struct member *m, struct slice id, enum err err)
 {
     struct step_request *join = take_join(g, m), *sync = take_sync(m);
 
@@ -136,7 +136,7 @@ static void end_waits(struct step *s, struct group *g, struct member *m, struct 
 
 static void remove_member(struct step *s, struct group *g, struct member *m)
 {
-    end_waits(s, g, m, SLICE(""), E_UNKNOWN_MEMBER_ID);
+    refuse_waiting(s, g, m, SLICE(""), E_UNKNOWN_MEMBER_ID);
     group_member_remove(g, m);
 }
 
@@ -194,7 +194,7 @@ static bool all_joined(const struct group *g)
     return g->classic.members.count == g->classic.waiting_to_join && g->classic.joining.count == 0;
 }
 
-/* If the leader hasn't joined again, a member that has becomes the leader. false: there is no such member. */
+/* If the leader hasn't rejoined, picks a member that has. Returns false if there is none. */
 static bool elect_leader(struct group *g)
 {
     if (!g->classic.leader || g->classic.leader->join)
@@ -208,7 +208,7 @@ static bool elect_leader(struct group *g)
     return false;
 }
 
-/* The next generation begins with those who have joined, and static members that may come back. */
+/* Starts the next generation with the members that have rejoined, and with static members, which may still return. */
 static void complete_join(struct step *s, struct group *g)
 {
     g->classic.join_due = NEVER;
@@ -236,14 +236,14 @@ static void complete_join(struct step *s, struct group *g)
             join_respond(s, g, m, r);
         classic_renew_session(s, g, m);
         m->is_new = false;
-        m->yet_to_sync = true;
+        m->sync_pending = true;
     }
-    g->classic.yet_to_sync = g->classic.members.count;
+    g->classic.sync_pending = g->classic.members.count;
     g->classic.sync_due = s->now.ms + group_rebalance_timeout(g);
     group_wake(s->gs, g, g->classic.sync_due);
 }
 
-static void forget_assignments(struct step *s, struct group *g, enum err err)
+static void clear_assignments(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->classic.members) {
         struct step_request *r = take_sync(m);
@@ -258,10 +258,10 @@ static void forget_assignments(struct step *s, struct group *g, enum err err)
 static void prepare_rebalance(struct step *s, struct group *g)
 {
     if (g->classic.state == GROUP_COMPLETING_REBALANCE)
-        forget_assignments(s, g, E_REBALANCE_IN_PROGRESS);
+        clear_assignments(s, g, E_REBALANCE_IN_PROGRESS);
     map_each (struct member, m, &g->classic.members)
-        m->yet_to_sync = false;
-    g->classic.yet_to_sync = 0;
+        m->sync_pending = false;
+    g->classic.sync_pending = 0;
     g->classic.sync_due = NEVER;
     g->classic.initial = g->classic.state == GROUP_EMPTY;
     set_state(s, g, GROUP_PREPARING_REBALANCE);
@@ -308,7 +308,7 @@ static void wait_to_join(struct step *s, struct group *g, struct member *m, stru
 {
     struct step_request *earlier = take_join(g, m);
 
-    if (earlier) /* the client has given up this request */
+    if (earlier) /* the client has abandoned the earlier request */
         classic_join_refuse(s, earlier, m->id, E_REBALANCE_IN_PROGRESS);
     m->join = r;
     g->classic.waiting_to_join++;
@@ -362,7 +362,7 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     bool leads = g->classic.leader == m;
     struct JoinGroupResponse *out = r->out;
 
-    end_waits(s, g, m, m->id, E_FENCED_INSTANCE_ID);
+    refuse_waiting(s, g, m, m->id, E_FENCED_INSTANCE_ID);
     group_member_rename(g, m, id);
     m->is_new = false;
     classic_renew_session(s, g, m);
@@ -375,16 +375,16 @@ static void replace_static_member(struct step *s, struct group *g, struct member
         (void)take_join(g, m);
         join_fill(g, m, leads && r->version >= 9, r);
         out->skip_assignment = leads && r->version >= 9;
-        if (r->version < 9) /* it can't skip the assignment, so it mustn't see that it leads */
+        if (r->version < 9) /* it can't skip the assignment, so hide that it is the leader */
             out->leader = leader;
         classic_record(s, g, true);
         group_respond_committed(s, r);
     }
 }
 
-/* Responds to a first JoinGroup with a member id, which the client has to send in its next one. If it became a member at once, a client
- * that lost the response and tried again would be two members. */
-static void give_member_id(struct step *s, struct group *g, struct slice id, struct step_request *r)
+/* Responds to a first JoinGroup with a member id, which the client must send in its next one. If it became a member at once, a client
+ * that lost the response and retried would be a member twice. */
+static void issue_member_id(struct step *s, struct group *g, struct slice id, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct joining *j = heap_alloc(g->heap, sizeof(*j) + id.len);
@@ -426,7 +426,7 @@ static void join_new(struct step *s, struct group *g, struct step_request *r)
     else if (in->group_instance_id.p || r->version < 4)
         add_member(s, g, id, r);
     else if (g->classic.joining.count < JOINING_MAX)
-        give_member_id(s, g, id, r);
+        issue_member_id(s, g, id, r);
     else
         classic_join_refuse(s, r, SLICE(""), E_COORDINATOR_NOT_AVAILABLE); /* the client tries again */
 }
@@ -446,8 +446,7 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
         classic_join_refuse(s, r, in->member_id, err);
         return;
     }
-    /* The leader joins again to have partitions assigned anew. Any other member whose protocols are unchanged
-     * has only missed a response. */
+    /* The leader rejoins to trigger a new assignment. Any other member whose protocols are unchanged has only missed a response. */
     if (g->classic.state == GROUP_PREPARING_REBALANCE ||
         (g->classic.state == GROUP_STABLE && m == g->classic.leader) ||
         !member_protocols_same(m->protocols, in->protocols.v, in->protocols.n)) {
@@ -458,8 +457,7 @@ static void join_known(struct step *s, struct group *g, struct step_request *r)
     }
 }
 
-/* During a rebalance, the first members that join again get the places, even if the group was larger
- * before. */
+/* Checks group.max.size. During a rebalance, the members that rejoin first are admitted, even if the group was larger before. */
 static bool has_capacity(const struct groups *gs, const struct group *g, struct slice id)
 {
     const struct member *m = map_get(&g->classic.members, id);
@@ -504,9 +502,9 @@ void classic_join(struct step *s, struct group *g, struct step_request *r)
 
 /* ---- SyncGroup ---- */
 
-static bool differs(struct slice asked, struct slice have)
+static bool differs(struct slice requested, struct slice have)
 {
-    return asked.p && have.p && !slice_eq(asked, have);
+    return requested.p && have.p && !slice_eq(requested, have);
 }
 
 static enum err sync_check(const struct group *g, const struct step_request *r, struct member **out)
@@ -556,15 +554,15 @@ void classic_sync(struct step *s, struct group *g, struct step_request *r)
         sync_refuse(s, r, err);
         return;
     }
-    if (m->yet_to_sync && --g->classic.yet_to_sync == 0)
+    if (m->sync_pending && --g->classic.sync_pending == 0)
         g->classic.sync_due = NEVER;
-    m->yet_to_sync = false;
+    m->sync_pending = false;
     if (g->classic.state == GROUP_STABLE) {
         sync_respond(s, g, m, r);
         return;
     }
     earlier = take_sync(m);
-    if (earlier) /* the client has given up this request */
+    if (earlier) /* the client has abandoned the earlier request */
         sync_refuse(s, earlier, E_REBALANCE_IN_PROGRESS);
     m->sync = r;
     if (m == g->classic.leader)
@@ -575,7 +573,7 @@ void classic_assigned(struct step *s, struct group *g, enum err err)
 {
     ASSERT(g->classic.state == GROUP_COMPLETING_REBALANCE);
     if (err) {
-        forget_assignments(s, g, err);
+        clear_assignments(s, g, err);
         prepare_rebalance(s, g);
         return;
     }
@@ -665,9 +663,9 @@ void classic_leave(struct step *s, struct group *g, struct step_request *r)
 
 /* ---- Time ---- */
 
-/* A member was silent for too long: begins a rebalance, or continues the one that waited only for this
- * member. That ends the initial delay, too; a member that leaves doesn't end it. */
-static void after_silence(struct step *s, struct group *g)
+/* After a session has expired: starts a rebalance, or completes the one that waited only for that member. Unlike LeaveGroup, this also
+ * ends the initial delay. */
+static void after_session_expiry(struct step *s, struct group *g)
 {
     if (g->classic.state == GROUP_STABLE || g->classic.state == GROUP_COMPLETING_REBALANCE)
         prepare_rebalance(s, g);
@@ -675,13 +673,13 @@ static void after_silence(struct step *s, struct group *g)
         complete_join(s, g);
 }
 
-static void remove_silent(struct step *s, struct group *g)
+static void remove_expired(struct step *s, struct group *g)
 {
     map_each (struct joining, j, &g->classic.joining) {
         if (j->deadline <= s->now.ms) {
             (void)remove_joining(g, j->id);
             if (g->classic.state == GROUP_PREPARING_REBALANCE)
-                after_silence(s, g);
+                after_session_expiry(s, g);
         }
     }
     map_each (struct member, m, &g->classic.members) {
@@ -689,9 +687,9 @@ static void remove_silent(struct step *s, struct group *g)
             continue;
         if (m->is_new || (!m->join && !m->sync)) {
             remove_member(s, g, m);
-            after_silence(s, g);
+            after_session_expiry(s, g);
         } else {
-            m->deadline = NEVER; /* the response that the member waits for sets it again */
+            m->deadline = NEVER; /* restarted when its waiting request gets a response */
         }
     }
 }
@@ -700,17 +698,17 @@ static void remove_silent(struct step *s, struct group *g)
 static void sync_deadline(struct step *s, struct group *g)
 {
     g->classic.sync_due = NEVER;
-    if (g->classic.yet_to_sync == 0)
+    if (g->classic.sync_pending == 0)
         return;
     map_each (struct member, m, &g->classic.members)
-        if (m->yet_to_sync)
+        if (m->sync_pending)
             remove_member(s, g, m);
     prepare_rebalance(s, g);
 }
 
 void classic_tick(struct step *s, struct group *g)
 {
-    remove_silent(s, g);
+    remove_expired(s, g);
     if (g->classic.join_due <= s->now.ms)
         join_deadline(s, g);
     if (g->classic.sync_due <= s->now.ms)
@@ -724,7 +722,7 @@ void classic_tick(struct step *s, struct group *g)
     check(g);
 }
 
-/* ---- Loading and the end ---- */
+/* ---- Loading and unloading ---- */
 
 void classic_loaded(struct step *s, struct group *g)
 {
@@ -738,5 +736,5 @@ void classic_loaded(struct step *s, struct group *g)
 void classic_close(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->classic.members)
-        end_waits(s, g, m, m->id, err);
+        refuse_waiting(s, g, m, m->id, err);
 }

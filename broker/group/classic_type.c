@@ -2,7 +2,7 @@
 #include "base/growth.h"
 #include "broker/group/group_internal.h"
 
-/* The row of classic groups in the table of types, and DescribeGroups. classic.c has their protocol. */
+/* The classic group type (see group_type.h), and DescribeGroups. The protocol itself is in classic.c. */
 
 enum { RECORD_USUAL = 1 << 20 };
 
@@ -178,7 +178,7 @@ static enum err admit(const struct groups *gs, const struct group *g, const stru
     return exceeds_record(gs, g, *bytes) ? E_GROUP_MAX_SIZE_REACHED : E_OK;
 }
 
-/* ---- The row ---- */
+/* ---- The group type ---- */
 
 static void appended(struct step *s, enum err err)
 {

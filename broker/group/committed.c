@@ -117,7 +117,7 @@ static void committed_put(struct topic_offsets *t, struct committed *c)
     heap_free(t->group->offsets_heap, old);
 }
 
-/* If a transaction commits the same partition twice, the second offset counts. */
+/* Stores a transaction's pending offset. A second offset for the same partition replaces the first. */
 static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t producer_id, struct committed *c)
 {
     struct committed *partition = map_get(&t->partitions, key_of(c));
@@ -184,7 +184,7 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
         pending_put(gs, t, producer_id, c);
 }
 
-/* An offset that was committed later, outside the transaction, is kept. */
+/* A pending offset doesn't replace an offset whose record is later in the log. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit)
 {
     struct groups *gs = core;
@@ -211,7 +211,7 @@ void groups_transaction_ended(void *core, int64_t producer_id, bool commit)
     heap_free(gs->heap, txn);
 }
 
-void transactions_forget(struct groups *gs)
+void open_transactions_drop(struct groups *gs)
 {
     map_each (struct transaction, txn, &gs->transactions) {
         ASSERT(list_empty(&txn->pending));

@@ -3,13 +3,13 @@
 #include "proto/bigend.h"
 #include <stdlib.h>
 
-/* The new protocol (KIP-848): members say what they subscribe to, and the coordinator assigns partitions. Each
+/* The new protocol (KIP-848): members send their subscriptions, and the coordinator assigns partitions. Each
  * heartbeat has three steps:
  *  1. If a subscription or a subscribed topic has changed, the group gets a new epoch.
  *  2. If the group's epoch has no target assignment yet, one is computed.
- *  3. The member moves towards its target. It gets a partition only after its previous owner has given it up
+ *  3. The member moves towards its target. It gets a partition only after its previous owner has revoked it
  *     (reconcile.c).
- * The steps only make records, and consumer_records.c changes the group when it applies them. Only deadlines
+ * The steps only add records, and consumer_records.c changes the group when it applies them. Only deadlines
  * are changed here. */
 
 /* ---- Topics ---- */
@@ -91,16 +91,16 @@ static struct group_consumer_config settings(const struct groups *gs, struct sli
     return c;
 }
 
-/* The assignor that most members ask for, or else the broker's first. */
+/* Returns the assignor that most members request, or else the first of group.consumer.assignors. */
 static struct slice choose_assignor(const struct groups *gs, struct consumer *const *members, int32_t n)
 {
     const struct slice *have = gs->config.consumer_assignors;
-    int32_t wishes[2] = {0};
+    int32_t votes[2] = {0};
 
     for (int32_t i = 0; i < n; i++)
         for (int j = 0; j < 2; j++)
-            wishes[j] += members[i]->assignor.p && slice_eq(members[i]->assignor, have[j]);
-    return have[wishes[1] > wishes[0]];
+            votes[j] += members[i]->assignor.p && slice_eq(members[i]->assignor, have[j]);
+    return have[votes[1] > votes[0]];
 }
 
 static int topic_order(const void *a, const void *b)
@@ -113,11 +113,11 @@ static int index_order(const void *a, const void *b)
     return *(const int32_t *)a - *(const int32_t *)b;
 }
 
-/* Finds for each member the first one that shares its list of topics, which may be itself. */
+/* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
 static int32_t *first_with_list(const struct step *s, struct consumer *const *members, int32_t n)
 {
     int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
-    struct map seen; /* the address of a list's names → its first member's place in `first` */
+    struct map seen; /* address of a list's names → its first member's entry in `first` */
 
     map_init(&seen, s->gs->heap, s->gs->seed);
     for (int32_t i = 0; i < n; i++) {
@@ -135,7 +135,7 @@ static int32_t *first_with_list(const struct step *s, struct consumer *const *me
 /* Fills in the topics that exist, and which of them each member subscribes to. */
 static void task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
 {
-    struct map index; /* name → its place in t->topics */
+    struct map index; /* name → its entry in t->topics */
     struct arena *a = t->arena;
     const int32_t *first = first_with_list(s, members, t->members_n);
     const struct image_topic *it;
@@ -178,16 +178,15 @@ static void task_topics(const struct step *s, struct consumer *const *members, s
 static struct consumer *with_topics(struct arena *a, struct consumer *it, const struct names *matched,
                                     const struct consumer *like)
 {
-    struct consumer *then = arena_alloc(a, sizeof(*then));
+    struct consumer *copy = arena_alloc(a, sizeof(*copy));
 
-    *then = *it;
-    then->topics = like && topic_names_same(&like->own, &it->own) ? like->topics
+    *copy = *it;
+    copy->topics = like && topic_names_same(&like->own, &it->own) ? like->topics
                                                                   : topic_names_union(a, &it->own, matched);
-    return then;
+    return copy;
 }
 
-/* Makes the target assignment of the epoch, with `m` in the place of `old` (NULL: m is new). Returns m's
- * part. */
+/* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's target. */
 static struct assignment make_target(struct step *s, struct slice group, const struct consumer_group *cg,
                                      const struct consumer *old, struct consumer *m, int32_t epoch,
                                      const struct names *matched)
@@ -222,7 +221,7 @@ static struct assignment make_target(struct step *s, struct slice group, const s
     return task.members[task.members_n - 1].after;
 }
 
-/* `since` is negative if another coordinator made the last assignment and its clock was ahead. */
+/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was ahead. */
 static bool may_assign(const struct step *s, const struct consumer_group *cg, int32_t interval_ms)
 {
     int64_t since = cg ? s->now.wall_ms - cg->assignment_ms : 0;
@@ -260,13 +259,14 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
         return (struct refusal){E_INVALID_REQUEST, "MemberId can't be empty."};
     if (in->group_id.len == 0 || empty(in->instance_id) || empty(in->rack_id))
         return (struct refusal){E_INVALID_REQUEST, "GroupId, InstanceId and RackId can't be empty."};
-    if (in->member_epoch < CONSUMER_AWAY || (in->member_epoch == CONSUMER_AWAY && !in->instance_id.p))
+    if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY ||
+        (in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p))
         return (struct refusal){E_INVALID_REQUEST, "MemberEpoch is invalid, or needs an InstanceId."};
     if (in->member_epoch == 0 && (in->rebalance_timeout_ms == -1 || in->topic_partitions.n != 0 ||
                                   (in->subscribed_topic_names.n < 0 && !in->subscribed_topic_regex.p)))
         return (struct refusal){
             E_INVALID_REQUEST,
-            "A member joins with a RebalanceTimeoutMs, a subscription and empty TopicPartitions."};
+            "A joining member must send RebalanceTimeoutMs, a subscription and empty TopicPartitions."};
     if (in->server_assignor.p && !has_assignor(gs, in->server_assignor))
         return (struct refusal){E_UNSUPPORTED_ASSIGNOR, "The broker doesn't have this ServerAssignor."};
     if (in->subscribed_topic_regex.len > 0 &&
@@ -278,7 +278,7 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
 
 /* True if all partitions that the member owns are assigned to it. Then it only missed the response with its new
  * epoch. */
-static bool owns_part(const struct ConsumerGroupHeartbeatRequest *in, struct assignment of)
+static bool owns_only_assigned(const struct ConsumerGroupHeartbeatRequest *in, struct assignment of)
 {
     for (int32_t i = 0; i < in->topic_partitions.n; i++)
         for (int32_t j = 0; j < in->topic_partitions.v[i].partitions.n; j++)
@@ -291,14 +291,14 @@ static bool owns_part(const struct ConsumerGroupHeartbeatRequest *in, struct ass
 static struct refusal check_epoch(const struct ConsumerGroupHeartbeatRequest *in, const struct consumer *m)
 {
     if (in->member_epoch == 0 || in->member_epoch == m->epoch ||
-        (in->member_epoch < m->epoch && in->member_epoch == m->previous_epoch && owns_part(in, m->assigned)))
+        (in->member_epoch < m->epoch && in->member_epoch == m->previous_epoch &&
+         owns_only_assigned(in, m->assigned)))
         return NONE;
     return (struct refusal){E_FENCED_MEMBER_EPOCH,
                             "The member must give up all its partitions and join again."};
 }
 
-/* Finds the member that sent the request; NULL: it is new. A static member that was away comes back with
- * another id. */
+/* Finds the member that sent the request; *out is NULL for a new one. A static member that left temporarily returns with a new id. */
 static struct refusal find_member(const struct consumer_group *cg,
                                   const struct ConsumerGroupHeartbeatRequest *in, struct consumer **out)
 {
@@ -314,9 +314,10 @@ static struct refusal find_member(const struct consumer_group *cg,
         return in->member_epoch < 0 ? NONE : check_epoch(in, m);
     if (in->member_epoch != 0)
         return (struct refusal){E_FENCED_INSTANCE_ID, "Another member has this InstanceId."};
-    return m->epoch == CONSUMER_AWAY ? NONE
-                                     : (struct refusal){E_UNRELEASED_INSTANCE_ID,
-                                                        "The member that has this InstanceId hasn't left."};
+    return m->epoch == CONSUMER_LEFT_TEMPORARILY
+               ? NONE
+               : (struct refusal){E_UNRELEASED_INSTANCE_ID,
+                                  "The member that has this InstanceId hasn't left."};
 }
 
 /* ---- Responses ---- */
@@ -348,8 +349,7 @@ static void put_assignment(struct step_request *r, struct assignment has)
 
 /* ---- Heartbeat ---- */
 
-/* Updates the member from the request. Fields that the request leaves out stay. true: its record must be
- * written. */
+/* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
 static bool update(struct arena *a, const struct step_request *r, struct consumer *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
@@ -439,8 +439,8 @@ void consumer_renew_session(struct step *s, struct group *g, struct consumer *m)
         consumer_start_rebalance_timeout(s, g, m);
 }
 
-void consumer_take_place(struct step *s, struct slice group, const struct consumer *old, struct slice id,
-                         struct consumer *m)
+void consumer_init_member(struct step *s, struct slice group, const struct consumer *old, struct slice id,
+                          struct consumer *m)
 {
     m->id = id;
     m->epoch = m->previous_epoch = 0;
@@ -471,10 +471,10 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
     }
     if (old)
         m = *old;
-    if (!old || old->epoch == CONSUMER_AWAY || !slice_eq(old->id, in->member_id)) {
+    if (!old || old->epoch == CONSUMER_LEFT_TEMPORARILY || !slice_eq(old->id, in->member_id)) {
         char *id = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
         uuid_text(r->random, id);
-        consumer_take_place(s, in->group_id, old, in->member_id.len > 0 ? in->member_id : SLICE(id), &m);
+        consumer_init_member(s, in->group_id, old, in->member_id.len > 0 ? in->member_id : SLICE(id), &m);
     }
     if (old && g)
         consumer_renew_session(s, g, old);
@@ -509,15 +509,15 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
     consumer_record_group(s, g->id, group_next_epoch(cg->epoch), topics_hash(s, cg, gone, n, NULL));
 }
 
-/* A static member that will be back keeps its partitions until its session ends. */
+/* A static member that leaves temporarily keeps its partitions until its session expires. */
 static void leave(struct step *s, struct group *g, struct consumer *m, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
-    if (in->member_epoch == CONSUMER_AWAY) {
+    if (in->member_epoch == CONSUMER_LEFT_TEMPORARILY) {
         struct consumer away = *m;
-        away.epoch = CONSUMER_AWAY;
+        away.epoch = CONSUMER_LEFT_TEMPORARILY;
         away.revoking = (struct assignment){0};
         away.assigned.v = arena_alloc(&s->fx->arena, (size_t)m->assigned.n * sizeof(away.assigned.v[0]));
         for (int32_t i = 0; i < m->assigned.n; i++)
@@ -572,7 +572,7 @@ void consumer_tick(struct step *s, struct group *g)
     map_each (struct consumer, m, &cg->members) {
         if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
             gone[n++] = m;
-            /* try again then if the records can't be appended */
+            /* the time of a retry if the records can't be appended */
             m->deadline = s->now.ms + settings(s->gs, g->id).session_timeout_ms;
             m->rebalance_due = NEVER;
         }

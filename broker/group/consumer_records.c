@@ -117,8 +117,8 @@ void consumer_record_current(struct step *s, struct slice group, const struct co
 
 void consumer_record_removal(struct step *s, struct slice group, struct slice member)
 {
-    struct ConsumerGroupMemberMetadataKey key = {.group_id = group,
-                                                 .member_id = member}; /* the same for all three */
+    struct ConsumerGroupMemberMetadataKey key = {
+        .group_id = group, .member_id = member}; /* the key is the same for all three records */
 
     group_record_add(s, CONSUMER_CURRENT_RECORD, &key, 0, NULL);
     group_record_add(s, CONSUMER_TARGET_RECORD, &key, 0, NULL);
@@ -153,7 +153,7 @@ static void count_topics(struct consumer_group *cg, const struct names *names, i
     }
 }
 
-/* Finds the group's list with these topics, or makes it. */
+/* Finds the group's list with these topics, or creates it. */
 static struct topic_list *list_get(struct groups *gs, struct consumer_group *cg, const struct names *topics)
 {
     struct slice key = topic_names_key(&gs->scratch, topics);
@@ -176,7 +176,7 @@ static struct topic_list *list_get(struct groups *gs, struct consumer_group *cg,
     return l;
 }
 
-/* list == NULL: none. */
+/* Replaces the member's list of topics, and frees the old list if it is now unused. `list` may be NULL. */
 static void set_list(struct consumer_group *cg, struct consumer *m, struct topic_list *list)
 {
     struct topic_list *old = m->list;
@@ -274,7 +274,7 @@ static struct consumer *consumer_make(struct consumer_group *cg, struct slice id
     return m;
 }
 
-static void has_nothing(struct consumer_group *cg, struct consumer *m)
+static void clear_assignment(struct consumer_group *cg, struct consumer *m)
 {
     count_held(cg, m->assigned, -1);
     count_held(cg, m->revoking, -1);
@@ -284,7 +284,7 @@ static void has_nothing(struct consumer_group *cg, struct consumer *m)
 
 static void consumer_free(struct consumer_group *cg, struct consumer *m)
 {
-    has_nothing(cg, m);
+    clear_assignment(cg, m);
     set_assignment(cg, &m->target, (struct assignment){0});
     set_list(cg, m, NULL);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
@@ -326,7 +326,7 @@ void consumer_drop(struct groups *gs, struct group *g)
 
 /* ---- Replay ---- */
 
-/* NULL: the group has another type, and members. */
+/* Finds or creates the consumer group. Returns NULL if a group of another type has this id and has members. */
 static struct consumer_group *consumer_group_make(struct groups *gs, struct slice id)
 {
     struct group *g = group_find(gs, id);
@@ -398,7 +398,7 @@ static void replay_member(struct groups *gs, struct consumer_group *cg, struct s
         replay_classic(gs, cg, m, v->classic_member_metadata);
 }
 
-/* Old records have no epochs for partitions. The member's epoch takes their place. */
+/* Converts a stored assignment. Old records have no per-partition epochs, so the member's epoch is used. */
 static struct assignment read_current(struct arena *a, const current_topic *v, int32_t n, int32_t epoch)
 {
     struct assignment to = {0};
@@ -424,7 +424,7 @@ static void replay_current(struct groups *gs, struct consumer_group *cg, struct 
 {
     struct consumer *m = consumer_make(cg, id);
 
-    has_nothing(cg, m);
+    clear_assignment(cg, m);
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     m->state = (enum consumer_state)v->state;
@@ -477,7 +477,7 @@ static void replay_tombstone(struct groups *gs, int16_t type, struct slice group
         set_assignment(cg, &m->target, (struct assignment){0});
         m->has_target = false;
     } else if (type == CONSUMER_CURRENT_RECORD && m) {
-        has_nothing(cg, m);
+        clear_assignment(cg, m);
         m->epoch = m->previous_epoch = CONSUMER_LEFT;
     }
 }

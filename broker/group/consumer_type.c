@@ -1,6 +1,6 @@
 #include "broker/group/group_internal.h"
 
-/* The row of consumer groups (KIP-848) in the table of types. consumer.c has their protocol. */
+/* The consumer group type of KIP-848 (see group_type.h). The protocol itself is in consumer.c. */
 
 static const char *const states[] = {"Empty", "Assigning", "Reconciling", "Stable", NULL};
 
@@ -16,7 +16,7 @@ static bool is_empty(const struct group *g)
 
 /* ---- Offsets ---- */
 
-/* A commit may have an older epoch of the member if the member already had the partitions in that epoch. */
+/* A commit with an older member epoch is accepted if the member already owned the partitions in that epoch. */
 static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
@@ -48,7 +48,7 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
     return E_OK;
 }
 
-/* A member sends its epoch, and learns here that it has missed one. */
+/* If the OffsetFetch names a member, it must have that member's current epoch. */
 static enum err check_fetch(const struct group *g,
                             const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
 {
@@ -69,7 +69,7 @@ static void read_subscription(const struct group *g, struct subscription *out)
     out->may_expire = true;
 }
 
-/* ---- The row ---- */
+/* ---- The group type ---- */
 
 /* A member exists only once its records are applied, so its session begins here. */
 static void appended(struct step *s, enum err err)
@@ -88,11 +88,11 @@ static void appended(struct step *s, enum err err)
     m = map_get(&g->consumer->members, left->session_member);
     if (m)
         consumer_renew_session(s, g, m);
-    if (m && m->classic) /* it has joined, and must ask for its assignment */
+    if (m && m->classic) /* it has joined, and must send SyncGroup in time */
         consumer_start_rebalance_timeout(s, g, m);
 }
 
-/* Each member has three: its subscription, its target assignment and its current assignment. */
+/* Each member has three records: its subscription, its target assignment and its current assignment. */
 static size_t count_member_records(const struct group *g)
 {
     return 3 * (size_t)g->consumer->members.count;

@@ -2,11 +2,11 @@
 #include "base/text.h"
 #include "broker/group/group_internal.h"
 
-/* Decides ListGroups, and puts an error into the response of any API of groups. */
+/* Decides ListGroups, and fills in the error responses of all group APIs. */
 
 /* ---- ListGroups ---- */
 
-static bool chosen(const struct slice *filter, int32_t n, const char *word)
+static bool filter_matches(const struct slice *filter, int32_t n, const char *word)
 {
     for (int32_t i = 0; i < n; i++)
         if (slice_is_caseless(slice_trim(filter[i]), word))
@@ -14,19 +14,19 @@ static bool chosen(const struct slice *filter, int32_t n, const char *word)
     return n == 0;
 }
 
-/* Replaces a filter by those of its words that are the name or a state of a type. */
+/* Reduces a filter to the entries that are the name or a state of a group type. */
 static void filter_shorten(struct arena *a, struct slice **filter, int32_t *n)
 {
     VECTOR(struct slice) words = {0};
 
     if (*n <= 0)
         return;
-    *vector_add(a, &words) = SLICE(""); /* a filter without entries would choose all groups */
+    *vector_add(a, &words) = SLICE(""); /* an empty filter would match all groups */
     for (const struct group_type *const *type = group_types; *type; type++) {
-        if (chosen(*filter, *n, (*type)->name))
+        if (filter_matches(*filter, *n, (*type)->name))
             *vector_add(a, &words) = SLICE((*type)->name);
         for (const char *const *state = (*type)->states; *state; state++)
-            if (chosen(*filter, *n, *state))
+            if (filter_matches(*filter, *n, *state))
                 *vector_add(a, &words) = SLICE(*state);
     }
     *filter = words.v;
@@ -54,8 +54,8 @@ void groups_list(struct step *s, struct step_request *r)
         const char *state = g->type->state(g);
         struct slice protocol_type = g->type->protocol_type(g);
 
-        if (!chosen(in->states_filter.v, in->states_filter.n, state) ||
-            !chosen(in->types_filter.v, in->types_filter.n, g->type->name))
+        if (!filter_matches(in->states_filter.v, in->states_filter.n, state) ||
+            !filter_matches(in->types_filter.v, in->types_filter.n, g->type->name))
             continue;
         out->groups.v[n].group_id = arena_copy(r->arena, g->id);
         if (protocol_type.p)
@@ -190,7 +190,7 @@ void group_refuse(struct step_request *r, enum err err)
     case API_OffsetCommit:
         refuse_commit(r, code);
         break;
-    case API_OffsetFetch: /* consumers before 3.9 don't ask again after COORDINATOR_NOT_AVAILABLE */
+    case API_OffsetFetch: /* consumers before 3.9 don't retry after COORDINATOR_NOT_AVAILABLE */
         refuse_fetch(r, err == E_COORDINATOR_NOT_AVAILABLE ? err_wire(E_NOT_COORDINATOR) : code);
         break;
     case API_ConsumerGroupHeartbeat:

@@ -8,7 +8,7 @@
  *            of the log, and both by the same code.
  *         2. A classic group that is Stable has a leader among its members, a protocol that all members know, and its
  *            generation with all assignments is in the log.
- *         3. The generation never goes back, also not when a coordinator is replaced.
+ *         3. The generation never decreases, not even after a coordinator failover.
  *         4. groups_due() is never later than the first deadline. */
 #pragma once
 #include "broker/step/step.h"
@@ -41,14 +41,14 @@ struct group_config {
     bool upgrade, downgrade;            /* group.consumer.migration.policy; bidirectional: both */
     struct group_consumer_config consumer;
     int64_t regex_refresh_ms; /* group.consumer.regex.refresh.interval.ms */
-    /* Finds the topics whose whole name matches a regular expression and that the client of `by` may
-     * describe. `topics` comes from `a`. image == NULL: only checks the expression.
-     * E_INVALID_REGULAR_EXPRESSION: it has an error, or matching takes too long. E_BUSY: the topics aren't known
-     * yet; a later heartbeat asks again. NULL: regular expressions aren't supported. */
+    /* Finds the topics whose whole name matches a regular expression and that the client of `by` may describe. `topics` is allocated
+     * from `a`. With image == NULL it only validates the expression. Returns E_INVALID_REGULAR_EXPRESSION if the expression is invalid
+     * or matching takes too long, and E_BUSY if the result isn't ready; a later heartbeat tries again. NULL: regular expressions aren't
+     * supported. */
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
                                 const struct step_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n);
-    /* Puts a group's own settings over the broker's, which are in `config`. NULL: no group has its own. */
+    /* Overrides the broker's settings in `config` with those of one group. NULL: there are no per-group settings. */
     void (*consumer_of)(void *arg, struct slice group, struct group_consumer_config *config);
     void *arg;
 };
@@ -79,8 +79,8 @@ const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsReque
 /* `seed` is for hash maps. Settings may change later. */
 struct groups *groups_new(struct heap *heap, uint64_t seed, const struct group_config *config);
 void groups_configure(struct groups *gs, const struct group_config *config);
-/* The cluster's newest image says which topics there are. It is lent until the next call has returned; the first one comes before
- * groups_loaded(). Groups of the new protocol notice with their next heartbeat that their topics have changed. */
+/* Sets the metadata image in which topics are looked up. It must stay valid until the next call has returned. Call it once before
+ * groups_loaded(). Groups of the new protocol notice changed topics at their next heartbeat. */
 void groups_adopt_image(struct groups *gs, const struct image *image);
 /* For a partition that this broker doesn't lead any more, or when the broker stops: refuses the waiting
  * requests with `err` in fx->responses, and frees all state. */
@@ -94,7 +94,7 @@ enum err groups_replay(void *core, struct slice key, struct slice value);
 /* The same for a record in a transaction. It takes effect when the transaction is committed. */
 enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value);
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx);
-/* The log has the end of a transaction, now or while it is loaded. */
+/* Applies a transaction marker, whether it was just appended or is replayed. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit);
 
 /* Decides a request. It is in a list of `fx` afterwards, or waits. From then on, `in` and `client_id` of a
@@ -103,7 +103,7 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
 /* Returns the regular expression that groups_request() would match against the topics now. The caller can then do that search
  * first, in steps. Empty: none. It lasts as long as the request, or until the next change of the groups. */
 struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now);
-/* Does what is due for one group, so that a step stays short. Call it while groups_due() <= now.ms. */
+/* Handles the expired deadlines of one group only, so that a step stays short. Call it while groups_due() <= now.ms. */
 void groups_tick(void *core, struct step_time now, struct step_effects *fx);
 int64_t groups_due(const void *core); /* INT64_MAX: nothing is due */
 /* The next ticks delete the offsets that were committed for this topic, but not those for a later topic of that name. Call it while
@@ -117,7 +117,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
 
 /* ---- Reading all committed offsets in steps, for the metrics ---- */
 
-/* A place in a map: the values of map_next()'s position before and after the current value. */
+/* A position in a map: map_next()'s cursor before and after the current value. */
 struct walk_place {
     uint32_t before, after;
 };

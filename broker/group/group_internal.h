@@ -1,4 +1,4 @@
-/* What the files of broker/group/ share. README.md lists them. */
+/* Internal declarations of broker/group/. README.md lists the files. */
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
@@ -11,7 +11,7 @@
 
 #define NEVER INT64_MAX
 
-/* A classic member's subscription or assignment is a message inside bytes. It may have as many elements as a request. */
+/* A classic member's subscription or assignment is a message nested in a bytes field. It has the same element limit as a request. */
 enum { NESTED_ELEMENTS_MAX = 50000 };
 
 /* One call of the core: its time, and the records and responses that result from it. */
@@ -22,14 +22,14 @@ struct step {
     bool too_many_topics; /* its records would take a group beyond limits_allow_topics() */
 };
 
-/* What a step has left for groups_appended() to finish. */
+/* Work that a step leaves to groups_appended(), because it depends on the result of the append. */
 struct unfinished {
-    struct group *assigned; /* the record with this classic group's assignments is among the records */
-    /* The session of this group's member begins when the records are applied. */
+    struct group *assigned; /* the step's records include this classic group's assignments */
+    /* The group and the member whose session starts when the records are applied. */
     struct slice session_group;
     struct slice session_member;
     bool upgraded; /* session_group was a classic group; its members still use the classic protocol */
-    struct groups *downgraded; /* has the classic group that replaces a consumer group */
+    struct groups *downgraded; /* holds the classic group that will replace a consumer group */
     bool deletes_topic;        /* the records delete offsets of the first of groups.deleted_topics */
 };
 
@@ -40,16 +40,16 @@ struct groups {
     struct map by_id;        /* struct group */
     struct map transactions; /* producer id → struct transaction: open ones that have committed offsets */
     struct map by_topic;     /* name → the oldest struct topic_offsets of that topic, in any group */
-    uint64_t commits;        /* counts the records of offsets */
+    uint64_t commits;        /* number of offset records applied so far */
     struct arena scratch;    /* for the record that is being applied */
     const struct image *image;
-    uint32_t images;            /* grows with each adopted image */
-    uint32_t topic_sets;        /* grows when topics have been created or deleted */
+    uint32_t images;            /* incremented for each adopted image */
+    uint32_t topic_sets;        /* incremented when topics have been created or deleted */
     struct deadlines deadlines; /* struct group.due */
     int64_t check_due;          /* when to look for expired offsets */
-    uint32_t check_from;        /* where that search goes on, as in map_next() */
+    uint32_t check_from;        /* where that search resumes: a cursor of map_next() */
     struct list deleted_topics; /* struct deleted_topic.link: their offsets are still to be deleted */
-    int64_t deletion_due;       /* when the next step of that may run */
+    int64_t deletion_due;       /* when the next batch of those offsets may be deleted */
     bool loaded;
     struct unfinished unfinished; /* of the last step */
 };
@@ -58,31 +58,31 @@ struct groups {
 
 enum group_state { GROUP_EMPTY, GROUP_PREPARING_REBALANCE, GROUP_COMPLETING_REBALANCE, GROUP_STABLE };
 
-/* Which protocols the members of the classic protocol support. */
+/* Counts how many members of the classic protocol support each protocol. */
 struct votes {
     struct map protocols; /* name → struct protocol_votes */
     uint32_t members;
-    uint32_t passes; /* grows with each pass over a member's protocols */
+    uint32_t passes; /* incremented for each pass over a member's protocols */
 };
 
 /* The state of a classic group. */
 struct classic_group {
     enum group_state state;
     int32_t generation;
-    int64_t state_since_ms;     /* wall; -1: an old record didn't say */
+    int64_t state_since_ms;     /* wall clock; -1: an old record lacks it */
     struct slice protocol_type; /* null: a simple group, which has offsets and never had members */
     struct slice protocol;      /* null before the first generation and in an empty group */
 
     struct map members;        /* id → struct member */
     struct map static_members; /* group.instance.id → struct member */
-    struct map joining;        /* id → struct joining: ids that were given out and haven't joined */
+    struct map joining;        /* id → struct joining: ids that were issued and haven't joined yet */
     struct votes votes;
     struct member *leader;    /* NULL: no members */
-    uint32_t waiting_to_join; /* members with a JoinGroup that waits */
-    uint32_t yet_to_sync;     /* members of this generation that haven't sent SyncGroup */
+    uint32_t waiting_to_join; /* members with a waiting JoinGroup */
+    uint32_t sync_pending;    /* members of this generation that haven't sent SyncGroup */
 
-    /* While PREPARING_REBALANCE. A group that was empty waits for initial_delay_ms, and again while members join, until
-     * initial_left_ms are used up. */
+    /* While PREPARING_REBALANCE. A group that was empty waits for initial_delay_ms. The wait repeats as long as new members join, until
+     * initial_left_ms is used up. */
     bool initial;
     bool member_added;
     int32_t initial_delay_ms;
@@ -113,8 +113,7 @@ static inline int32_t group_next_epoch(int32_t epoch)
 
 /* Drops the state of the group's type, and makes it an empty classic group. Its offsets stay. */
 void group_clear(struct groups *gs, struct group *g);
-/* The log says that the group has ended: drops its members, and the group itself if it has no committed
- * offsets. */
+/* Applies a group's tombstone: drops its members, and the group itself if it has no committed offsets. */
 void group_end(struct groups *gs, struct group *g);
 
 const struct image_topic *group_topic_by_name(const struct groups *gs, struct slice name); /* NULL: none */
@@ -122,16 +121,17 @@ const struct image_topic *group_topic_by_id(const struct groups *gs, struct uuid
 struct group *group_find(const struct groups *gs, struct slice id);
 struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms);
 void group_drop(struct groups *gs, struct group *g);
-/* Sets a deadline for the group, unless an earlier one is set. If a deadline moves to later, as with each
- * heartbeat, the group is looked at too early once, and finds that nothing is due. */
+/* Schedules a tick for the group, unless an earlier one is scheduled. If a deadline is postponed, as with each heartbeat, the group gets
+ * one early tick that does nothing. */
 void group_wake(struct groups *gs, struct group *g, int64_t ms);
 
-/* The lists of the effects. */
+/* Queue the response: to be sent at once, or after the high watermark has passed all records so far. */
 void group_respond(struct step *s, struct step_request *r);
 void group_respond_committed(struct step *s, struct step_request *r);
 
-/* value == NULL: a tombstone. */
+/* Record types of __consumer_offsets. */
 enum { LEGACY_OFFSET_COMMIT_RECORD = 0, OFFSET_COMMIT_RECORD = 1, GROUP_METADATA_RECORD = 2 };
+/* Adds a record to the step. value == NULL: a tombstone. */
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value);
 
 /* ---- members.c ---- */
@@ -156,7 +156,7 @@ struct member {
     struct step_request *join; /* waits for the end of the rebalance */
     struct step_request *sync; /* waits for the leader's assignment */
     bool is_new;               /* never had a response to its JoinGroup, so it can't send heartbeats */
-    bool yet_to_sync;
+    bool sync_pending;
 };
 
 struct protocol_votes {
@@ -185,14 +185,14 @@ struct member *group_member_new(struct group *g, struct slice id, struct slice i
                                 struct slice client_id, struct slice client_host);
 /* Set its protocols first. It becomes the leader if there is none. */
 void group_member_add(struct group *g, struct member *m);
-/* it must have no waiting request */
+/* The member must have no waiting request. */
 void group_member_remove(struct group *g, struct member *m);
 void group_member_rename(struct group *g, struct member *m, struct slice id);
 void group_member_protocols_set(struct group *g, struct member *m, const member_protocol *v, int32_t n);
 struct slice group_member_metadata(const struct member *m, struct slice protocol);
 void group_member_assign(struct group *g, struct member *m, struct slice assignment);
 
-/* True if the group has this type, and votes_agree(). */
+/* True if the group has this protocol type, and all its members support one of the protocols in `v`. */
 bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n);
 /* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
@@ -223,7 +223,7 @@ void classic_renew_session(struct step *s, struct group *g,
 
 /* ---- classic_records.c ---- */
 
-/* members == false: the group has no generation yet. */
+/* Adds the group's metadata record to the step. members == false: the group has no generation yet. */
 void classic_record(struct step *s, const struct group *g, bool members);
 void classic_record_end(struct step *s, const struct group *g);
 enum err classic_replay(struct groups *gs, const struct proto_record *row, struct slice key,
@@ -232,7 +232,7 @@ enum err classic_replay(struct groups *gs, const struct proto_record *row, struc
 /* ---- classic_type.c ---- */
 
 void classic_init(const struct groups *gs,
-                  struct group *g); /* makes it an empty classic group; it had no state */
+                  struct group *g); /* initializes a group without state as an empty classic group */
 void classic_describe(struct step *s, struct step_request *r);
 
 /* ---- consumer_records.c ---- */
@@ -248,21 +248,21 @@ struct consumer_group {
     int32_t epoch;
     int64_t topics_hash;       /* of the topics that members subscribe to, when the epoch began */
     int32_t assignment_epoch;  /* -1: there is no target assignment yet */
-    int64_t assignment_ms;     /* wall; 0: unknown */
+    int64_t assignment_ms;     /* wall clock; 0: unknown */
     struct map members;        /* id → struct consumer */
     struct map static_members; /* group.instance.id → struct consumer */
     struct map topics;         /* name → struct subscribed_topic */
     struct map lists;          /* key → struct topic_list */
-    size_t lists_weight;       /* their topic_names_weight() together */
+    size_t lists_weight;       /* the sum of topic_names_weight() over `lists` */
     size_t subscriptions;      /* the sum of the members' topics.n */
-    struct map held; /* topic id, partition → struct held_partition: members have it, or still revoke it */
-    struct map patterns;    /* regular expression → struct pattern */
+    struct map held;     /* topic id, partition → struct held_partition: assigned, or still being revoked */
+    struct map patterns; /* regular expression → struct pattern */
     struct map subscribers; /* regular expression → struct subscribers */
     struct votes votes;
-    uint32_t images; /* groups.images when topics_hash was compared last */
+    uint32_t images; /* groups.images when topics_hash was last checked */
 };
 
-/* NULL: g is NULL, or has another type. */
+/* Returns NULL if g is NULL or isn't a consumer group. */
 static inline struct consumer_group *consumer_group_of(const struct group *g)
 {
     return g && g->type == &consumer_type ? g->consumer : NULL;
@@ -272,7 +272,7 @@ static inline struct consumer_group *consumer_group_of(const struct group *g)
 struct pattern {
     struct slice regex;
     struct names topics;
-    int64_t resolved_ms; /* wall */
+    int64_t resolved_ms; /* wall clock */
     uint32_t topic_sets; /* groups.topic_sets when it was last resolved */
     int32_t users;       /* only for patterns_record_unused() */
     uint8_t text[];
@@ -286,19 +286,19 @@ struct subscribers {
     uint8_t text[];
 };
 
-/* The members that subscribe to the same topics share one list. So the work of a step grows with the group's lists, and not with its
- * members times their topics. */
+/* Members that subscribe to the same topics share one list. So a step's work grows with the number of lists, not with members times
+ * topics. */
 struct topic_list {
     struct slice key; /* topic_names_key() */
     struct names topics;
     int32_t members;
     int32_t leaving;  /* only for topics_hash(); 0 otherwise */
-    struct slice v[]; /* the key follows; the names lie in it */
+    struct slice v[]; /* followed by the key, which the names point into */
 };
 
 struct subscribed_topic {
     struct slice name;
-    int32_t lists;   /* that have it */
+    int32_t lists;   /* number of topic lists that contain it */
     int32_t leaving; /* only for topics_hash(); 0 otherwise */
     uint8_t text[];
 };
@@ -311,7 +311,7 @@ struct held_partition {
 
 /* Numbers as in Kafka's records. */
 enum consumer_state { CONSUMER_STABLE = 0, CONSUMER_UNREVOKED = 1, CONSUMER_UNRELEASED = 2 };
-enum { CONSUMER_LEFT = -1, CONSUMER_AWAY = -2 /* a static member that will come back */ };
+enum { CONSUMER_LEFT = -1, CONSUMER_LEFT_TEMPORARILY = -2 /* a static member that has left temporarily */ };
 enum { CONSUMER_NEW_GROUP_EPOCH = 1 }; /* as in Kafka: the first member's epoch is 2 */
 
 struct consumer {
@@ -320,24 +320,24 @@ struct consumer {
     struct slice rack_id;
     struct slice client_id;
     struct slice client_host;
-    struct slice assignor;            /* that it asks for; null: any */
+    struct slice assignor;            /* the assignor that it requests; null: any */
     struct names own;                 /* topics that it subscribes to by name */
-    struct slice regex;               /* and by regular expression; null or empty: none */
-    struct names topics;              /* both together */
+    struct slice regex;               /* its subscription by regular expression; null or empty: none */
+    struct names topics;              /* `own` plus the matches of `regex` */
     struct topic_list *list;          /* owns `topics`; NULL: the member has no record yet */
     struct list by_regex;             /* subscribers.members, if it has an expression */
-    struct member_protocols *classic; /* of a member that uses the classic protocol; NULL: the new one */
+    struct member_protocols *classic; /* its protocols, if it uses the classic protocol; else NULL */
     int32_t classic_session_ms;
     int32_t rebalance_timeout_ms;
     int32_t epoch;
     int32_t previous_epoch;
     enum consumer_state state;
     struct assignment assigned;
-    struct assignment revoking; /* it has been asked to revoke them, and hasn't confirmed it */
+    struct assignment revoking; /* partitions whose revocation it hasn't confirmed yet */
     struct assignment target;
-    bool has_target;  /* there is a record of it, perhaps an empty one */
+    bool has_target;  /* a record of `target` exists, perhaps an empty one */
     int64_t deadline; /* of its session */
-    /* It is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: it needn't. */
+    /* The member is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: nothing is outstanding. */
     int64_t rebalance_due;
 };
 
@@ -369,7 +369,7 @@ size_t topic_names_size(const struct names *names);                             
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n); /* one block; sorted */
 /* The result may be x or y itself. */
 struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y);
-/* Each name behind its length in 4 bytes. */
+/* Encodes the names as a map key: each name follows its 4-byte length. */
 struct slice topic_names_key(struct arena *a, const struct names *names);
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
  * changed. `like` is NULL, or a member with the same expression that has just been updated. If both name the same topics, m takes its
@@ -379,8 +379,8 @@ void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struc
 
 /* ---- patterns.c ---- */
 
-/* Sets m->topics. Matches its regular expression with the topics if nobody has done so lately. If the result
- * is new, returns it, and its record gives it to the other members that have the expression. Otherwise NULL. */
+/* Sets m->topics, and resolves the member's regular expression unless that was done recently. If the matches have changed, returns them
+ * and adds a record, which updates the other members with that expression. Otherwise returns NULL. */
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
                                     const struct step_request *r, struct consumer *m);
 /* Removes the expressions that no member has any more. Members in `gone` don't count; m does, unless it is
@@ -395,13 +395,12 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
 
 /* ---- reconcile.c ---- */
 
-/* Takes the partitions of the first topic off `rest`. n == 0: there are none left. */
+/* Removes the partitions of the first topic from `rest` and returns them. n == 0: none are left. */
 struct assignment assignment_next_topic(struct assignment *rest);
 int32_t assignment_topics(struct assignment a);
-/* Every assignment from a client or from the log passes here. Sorts it in place, and drops partitions that are negative or
- * repeated. */
+/* Sorts an assignment in place, and drops negative and duplicate partitions. Required for every assignment from a client or the log. */
 struct assignment assignment_normalize(struct assignment a);
-/* with those that it still has to revoke */
+/* Returns the member's partitions, including those that it still has to revoke. */
 struct assignment assignment_of(struct arena *a, const struct consumer *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
 bool assignment_same(struct assignment a, struct assignment b); /* compares their epochs, too */
@@ -417,7 +416,7 @@ struct reconcile {
     const struct ConsumerGroupHeartbeatRequest *in; /* says which partitions the member owns */
     struct arena *arena;
 };
-/* Changes m's assignment, state and epoch as far as they can change now. */
+/* Moves m's assignment, state and epoch as close to the target as is possible now. */
 void reconcile(const struct reconcile *r, struct consumer *m);
 
 /* ---- consumer.c ---- */
@@ -431,9 +430,9 @@ void consumer_tick(struct step *s, struct group *g);
 void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
                       const struct step_request *r, struct consumer *m, bool force_record);
 /* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
-void consumer_take_place(struct step *s, struct slice group, const struct consumer *old, struct slice id,
-                         struct consumer *m);
-/* Decides a ConsumerGroupHeartbeat. g == NULL: `cg` is the group as the records so far will make it. */
+void consumer_init_member(struct step *s, struct slice group, const struct consumer *old, struct slice id,
+                          struct consumer *m);
+/* Decides a ConsumerGroupHeartbeat. If g == NULL, `cg` is the group as it will be once the step's records are applied. */
 void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
                                struct step_request *r);
 void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
@@ -448,10 +447,10 @@ const char *consumer_group_state(const struct group *g);
 bool migration_may_upgrade(const struct groups *gs, const struct group *g);
 /* Turns a classic group into one of the new protocol, because a member that uses the new protocol joins it. */
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r);
-/* Makes the records that turn a group into a classic one. false: the members that are left don't all use the
- * classic protocol, or have no assignor in common. */
+/* Adds the records that turn a group into a classic one. Returns false if the remaining members don't all use the classic protocol, or
+ * have no assignor in common. */
 bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
-/* Those records have been appended, or the append failed with `err`. */
+/* Finishes a downgrade after its records have been appended, or the append has failed with `err`. */
 void migration_downgraded(struct step *s, enum err err);
 /* Members of the classic protocol in a group of the new one. */
 void mixed_join(struct step *s, struct group *g, struct step_request *r);
@@ -467,7 +466,7 @@ void offsets_delete(struct step *s, struct step_request *r);
 void groups_delete(struct step *s, struct step_request *r);
 /* Deletes expired offsets, beginning where the last such step ended. true: all groups have been looked at. */
 bool offsets_expire(struct step *s);
-/* Deletes offsets of a deleted topic, but not more than one step may. It adds no record if none are left. */
+/* Deletes a limited batch of a deleted topic's offsets. Adds no record if none are left. */
 void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id);
 
 /* ---- committed.c ---- */
@@ -476,7 +475,7 @@ struct topic_offsets {
     struct group *group;
     struct slice name;
     struct map partitions;  /* struct committed */
-    struct list same_topic; /* a ring of those of all groups, which groups.by_topic points into */
+    struct list same_topic; /* ring of this topic's offsets in all groups; groups.by_topic points into it */
     uint8_t text[];
 };
 
@@ -486,7 +485,7 @@ struct committed {
     int64_t offset;
     int64_t commit_ms;
     int64_t expire_ms; /* -1: offsets.retention.minutes applies */
-    /* number of its record in the log's order; 0: nothing is committed yet, there is only `pending` */
+    /* Sequence number of its record in the log. 0: nothing is committed yet, there are only pending offsets. */
     uint64_t count;
     struct uuid topic_id; /* zero: the record doesn't have it */
     struct slice metadata;
@@ -515,24 +514,24 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
                     const struct OffsetCommitValue *v);
 void offsets_drop(struct groups *gs, struct group *g);
 void offsets_move(struct group *from, struct group *to); /* `to` must have none */
-/* call it when no group is left */
-void transactions_forget(struct groups *gs);
+/* Frees the open transactions. Call it after all groups have been dropped. */
+void open_transactions_drop(struct groups *gs);
 
 /* ---- limits.c ---- */
 
 enum {
-    ENTRY_BYTES = 64,  /* a row of a map, and what the allocator adds to a block */
-    MAP_BYTES = 400,   /* a map with its first rows */
+    ENTRY_BYTES = 64,  /* a map entry, plus the allocator's overhead for one block */
+    MAP_BYTES = 400,   /* a map with its initial entries */
     RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
 };
 
-/* g == NULL: the group is new. */
+/* True if the memory limit lets the group grow by `bytes`. g == NULL: the group is new. */
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
 /* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */
 size_t topic_names_weight(const struct names *names);
 /* True if the group's lists_weight and subscriptions may grow by so much. cg == NULL: the group is new. */
 bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t subscriptions);
-/* The same for one member's new subscription. old == NULL: the member is new. */
+/* Checks these limits for one member's new subscription. old == NULL: the member is new. */
 bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
                                const struct names *topics);
 /* Call this before a request is decided. false: the request has been refused. */

@@ -1,7 +1,7 @@
-/* The table of group types. The code that all groups share (offsets, lists, deletion, deadlines, records, limits) asks a group's row,
- * and never looks into the state of a type.
+/* The table of group types. The code that all groups share (offsets, lists, deletion, deadlines, records, limits)
+ * calls through a group's row, and never looks into the state of a type.
  *
- * A group begins as an empty classic group, which is what a group is that only has offsets. group_clear() makes it one again; a type
+ * A group begins as an empty classic group, like any group that only has offsets. group_clear() resets it to that. A type
  * takes over such a group by setting group.type and its own state. */
 #pragma once
 #include "base/map.h"
@@ -12,12 +12,12 @@ struct groups;
 struct step;
 struct OffsetFetchRequest_OffsetFetchRequestGroup;
 
-/* Which of a group's offsets are in use. Those aren't deleted and don't expire. */
+/* Describes which of a group's offsets are in use. Those can't be deleted and don't expire. */
 struct subscription {
     const struct map *topics; /* the topics that members subscribe to, by name; NULL: unknown */
     bool consumers;           /* the members are consumers, and not connectors or others */
     bool may_expire;          /* false: no offset expires now */
-    int64_t empty_since_ms;   /* wall; offsets age from then on. -1: each ages from its commit */
+    int64_t empty_since_ms;   /* wall clock; offsets age from then on. -1: each ages from its commit */
     struct map own;           /* an empty map and an arena, for a type that has to compute `topics` */
     struct arena arena;
 };
@@ -30,8 +30,8 @@ struct group_type {
     struct slice (*protocol_type)(const struct group *g); /* null: none */
     bool (*is_empty)(const struct group *g);
 
-    /* Requests of the classic protocol, which may name a group of any type. Only the classic row gets g == NULL: there is no such
-     * group. Only it gets a JoinGroup for an empty group. */
+    /* Requests of the classic protocol, which may name a group of any type. The classic type also handles requests for unknown groups (g
+     * == NULL), and every JoinGroup for an empty group. */
     void (*join)(struct step *s, struct group *g, struct step_request *r);
     void (*sync)(struct step *s, struct group *g, struct step_request *r);
     void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
@@ -46,7 +46,7 @@ struct group_type {
     /* Time */
     void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
     void (*tick)(struct step *s,
-                 struct group *g); /* after group_wake(); calls that again for the next deadline */
+                 struct group *g); /* runs at the time set by group_wake(), and sets the next */
 
     /* Records */
     uint64_t records; /* RECORD_BIT() of each type of record that it owns */
@@ -61,16 +61,17 @@ struct group_type {
         struct step *s,
         const struct group *g); /* the records that delete an empty group, but not its offsets */
 
-    /* Limits. A type that is changed by records is measured by them; it gives the type of the record that adds a member, and how many
-     * records its members have. Another type estimates the bytes that a request adds to `g` (NULL: a new group), or refuses it. */
+    /* Memory limits. A type with changed_by_records is measured by its records: it gives the record type that adds a member, and the
+     * number of its members' records. Other types have admit(), which estimates the bytes that a request adds to `g` (NULL: a new
+     * group), or refuses it. */
     int16_t member_record;
     size_t (*count_member_records)(const struct group *g);
     enum err (*admit)(const struct groups *gs, const struct group *g, const struct step_request *r,
                       size_t *bytes);
 
-    /* The end */
+    /* Unloading */
     void (*refuse_waiting)(struct step *s, struct group *g,
-                           enum err err);             /* optional: the requests that members hold */
+                           enum err err);             /* optional: refuses the members' waiting requests */
     void (*drop)(struct groups *gs, struct group *g); /* frees the type's state; no request waits */
 };
 

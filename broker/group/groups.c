@@ -38,7 +38,8 @@ void group_respond_committed(struct step *s, struct step_request *r)
 
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value)
 {
-    /* Only offset records can be much larger than their request. Other records are never skipped: the step may read them again. */
+    /* Once the allowance is exceeded, skip offset records, which alone can be much larger than their request. Other records are never
+     * skipped, because the step may read them again. */
     if (type == OFFSET_COMMIT_RECORD && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
         return;
     step_add_record(s->fx, proto_record_find(SLICE(TOPIC), type), key, value_version, value, s->now.wall_ms);
@@ -212,7 +213,7 @@ void groups_close(void *core, enum err err, struct step_effects *fx)
     }
     map_drop(&gs->by_id);
     map_drop(&gs->by_topic);
-    transactions_forget(gs);
+    open_transactions_drop(gs);
     list_each_safe (it, &gs->deleted_topics)
         deleted_topic_drop(gs, container_of(it, struct deleted_topic, link));
     deadlines_drop(&gs->deadlines);

@@ -5,8 +5,8 @@
 /* Refuses requests for which there is no memory (base/growth.h). The groups' heaps measure the memory in use. Only the growth by
  * one request is estimated, so errors of the estimates don't accumulate. */
 
-/* Each record has the group's id in its key, and the records that remove all members or offsets are made in one step. So a long id
- * counts once for each of them. */
+/* Returns the memory that a group is charged for. Each record has the group id in its key, and one step builds the tombstones of all
+ * members or offsets. So the id is charged once for each of them. */
 static size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
@@ -23,9 +23,9 @@ bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes
     return growth_fits(growth, heap_used(gs->heap), gs->config.memory_max);
 }
 
-/* ---- Before a request is decided: from the request ---- */
+/* ---- Estimates from the request, before it is decided ---- */
 
-/* A partition with a committed offset may have one pending offset for free, so transactions still commit when memory is full. */
+/* The first pending offset of a partition with a committed offset isn't charged, so that transactions can commit at the memory limit. */
 static size_t commit_growth(const struct group *g, const struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
@@ -49,7 +49,7 @@ static size_t commit_growth(const struct group *g, const struct step_request *r)
     return bytes;
 }
 
-/* Null: the request can't add to a group. */
+/* Returns the id of the group that the request may enlarge, or null. */
 static struct slice growing_group(const struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *beat = r->in;
@@ -128,11 +128,11 @@ bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, 
                                growth_between(old ? (size_t)old->topics.n : 0, (size_t)topics->n));
 }
 
-/* ---- After a request is decided: from its records ---- */
+/* ---- Estimates from the records, after a request is decided ---- */
 
 /* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
- * members, which must go on in a large group and when memory is full. They can add the new partitions of a topic, too, so they stop at
- * one and a half times the total limit. A record counts in full even if it replaces an older one. */
+ * members, which must keep working in a large group and at the memory limit. Since they can also add a topic's new partitions, they are
+ * refused at 1.5 times the total limit. A record counts in full even if it replaces an older one. */
 void limits_review(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);

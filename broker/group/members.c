@@ -86,8 +86,8 @@ bool group_supports(const struct group *g, struct slice protocol_type, const mem
            votes_agree(&g->classic.votes, v, n);
 }
 
-/* Each member votes for the first of its protocols that all support. Where votes are equal, Kafka takes the one that comes first
- * in a HashMap. */
+/* Each member votes for the first of its protocols that all members support. Ties are broken as in Kafka, by the order of a Java
+ * HashMap. */
 struct slice group_choose_protocol(struct group *g)
 {
     const struct protocol_votes *best = NULL;
@@ -147,8 +147,8 @@ void group_member_remove(struct group *g, struct member *m)
         map_remove(&g->classic.static_members, m->instance_id);
     if (g->classic.leader == m)
         g->classic.leader = map_next(&g->classic.members, &first);
-    if (m->yet_to_sync)
-        g->classic.yet_to_sync--;
+    if (m->sync_pending)
+        g->classic.sync_pending--;
     heap_free(g->heap, m->id.p);
     heap_free(g->heap, m->instance_id.p);
     heap_free(g->heap, m->client_id.p);
@@ -172,7 +172,7 @@ void group_member_protocols_set(struct group *g, struct member *m, const member_
 
     if (m->protocols) { /* else the member is new, and group_member_add() follows */
         votes_add(&g->classic.votes,
-                  new); /* first, so that a protocol that stays isn't freed and made again */
+                  new); /* first, so that a retained protocol isn't freed and reallocated */
         votes_remove(&g->classic.votes, m->protocols);
     }
     heap_free(g->heap, m->protocols);

@@ -9,9 +9,9 @@
  *
  * In between, the consumer group has members of both protocols. The classic members use their old requests:
  *
- *  - JoinGroup tells the coordinator which partitions the member owns and which topics it subscribes to.
+ *  - JoinGroup reports which partitions the member owns and which topics it subscribes to.
  *  - SyncGroup returns the member's assignment.
- *  - Heartbeat tells the member when it must join again.
+ *  - Heartbeat returns REBALANCE_IN_PROGRESS when the member must rejoin.
  *
  * No classic member is the group's leader, because the coordinator computes all assignments. */
 
@@ -32,7 +32,7 @@ static bool read_subscription(struct arena *a, struct slice metadata,
                                  &used);
 }
 
-/* false: it can't be read, or it has data of a client's own assignor, which would be lost. */
+/* Parses a classic assignment. Returns false if it is malformed, or has user data of a custom assignor, which would be lost. */
 static bool read_assignment(const struct step *s, struct slice bytes, int32_t epoch, struct assignment *out)
 {
     struct arena *a = &s->fx->arena;
@@ -61,7 +61,7 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
     return true;
 }
 
-/* Uses the version of the member's own subscription. */
+/* Encodes an assignment for a classic member, in the version of that member's subscription. */
 static struct slice write_assignment(const struct step *s, struct arena *a, struct assignment has,
                                      struct slice metadata)
 {
@@ -126,8 +126,8 @@ static bool read_member(struct step *s, const struct group *g, struct slice prot
     return read_assignment(s, m->assignment, g->classic.generation, &to->assigned);
 }
 
-/* The members keep their partitions and their generation. false: a subscription or an assignment can't be
- * read, or there are too many topics for a group of the new protocol. */
+/* Adds the records that convert a classic group. The members keep their partitions and their generation. Returns false if a subscription
+ * or an assignment can't be read, or if there are too many topics for a consumer group. */
 static bool record_upgrade(struct step *s, struct group *g)
 {
     struct slice protocol = group_choose_protocol(g);
@@ -154,7 +154,7 @@ static bool record_upgrade(struct step *s, struct group *g)
     map_drop(&lists);
     if (!ok)
         return false;
-    /* the epoch after this one begins with the member that joins */
+    /* the joining member then starts the next epoch */
     consumer_record_group(s, g->id, g->classic.generation, 0);
     consumer_record_target_epoch(s, g->id, g->classic.generation, 0);
     return true;
@@ -163,7 +163,7 @@ static bool record_upgrade(struct step *s, struct group *g)
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
-    struct groups *then; /* the group as the records make it, for the member that joins */
+    struct groups *converted; /* a temporary copy with the records applied, for the joining member */
     int32_t first;
 
     classic_record_end(s, g);
@@ -174,16 +174,16 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
         group_respond(s, r);
         return;
     }
-    then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
-        ASSERT(!groups_replay(then, fx->records.v[i].key, fx->records.v[i].value));
-    consumer_decide_heartbeat(s, NULL, group_find(then, g->id)->consumer, r);
+        ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value));
+    consumer_decide_heartbeat(s, NULL, group_find(converted, g->id)->consumer, r);
     s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
         classic_close(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
     else
-        fx->records.n = 0; /* it was refused */
-    groups_close(then, E_NOT_COORDINATOR, fx);
+        fx->records.n = 0; /* the heartbeat was refused */
+    groups_close(converted, E_NOT_COORDINATOR, fx);
 }
 
 /* ---- Back to the classic protocol ---- */
@@ -219,20 +219,19 @@ static struct member *classic_member(struct group *g, const struct consumer *c)
     return m;
 }
 
-/* The classic group begins with a rebalance, because a member has left. The log already has the generation
- * that follows, without assignments: if the coordinator dies meanwhile, all members must join again before
- * any gets a partition. */
+/* The classic group starts with a rebalance, because a member has left. Its record already has the next generation, without assignments.
+ * So if the coordinator crashes meanwhile, all members must rejoin before any gets a partition. */
 bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
 {
     struct consumer_group *cg = g->consumer;
-    struct groups *then;
+    struct groups *converted;
     struct group *to;
     struct map leaving;
 
     if (!may_downgrade(s->gs, cg, gone, n))
         return false;
-    then = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
-    to = group_new(then, g->id, s->now.wall_ms);
+    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    to = group_new(converted, g->id, s->now.wall_ms);
     to->classic.state = GROUP_STABLE;
     to->classic.generation = group_next_epoch(cg->epoch);
     to->classic.protocol_type = heap_copy(to->heap, SLICE("consumer"));
@@ -245,7 +244,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
     map_drop(&leaving);
     to->classic.protocol = heap_copy(to->heap, group_choose_protocol(to));
     if (!to->classic.protocol.p) {
-        groups_close(then, E_NOT_COORDINATOR, s->fx);
+        groups_close(converted, E_NOT_COORDINATOR, s->fx);
         return false;
     }
     map_each (struct consumer, c, &cg->members)
@@ -260,19 +259,19 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
             to, m,
             write_assignment(s, &s->fx->arena, assignment_of(&s->fx->arena, c), c->classic->v[0].metadata));
     }
-    s->gs->unfinished.downgraded = then;
+    s->gs->unfinished.downgraded = converted;
     return true;
 }
 
 void migration_downgraded(struct step *s, enum err err)
 {
-    struct groups *then = s->gs->unfinished.downgraded;
+    struct groups *converted = s->gs->unfinished.downgraded;
     uint32_t first = 0;
-    struct group *g = map_next(&then->by_id, &first), *had = group_find(s->gs, g->id);
+    struct group *g = map_next(&converted->by_id, &first), *had = group_find(s->gs, g->id);
 
     s->gs->unfinished.downgraded = NULL;
     if (!err) {
-        map_remove(&then->by_id, g->id);
+        map_remove(&converted->by_id, g->id);
         if (had) { /* it has offsets */
             offsets_move(had, g);
             group_drop(s->gs, had);
@@ -281,14 +280,14 @@ void migration_downgraded(struct step *s, enum err err)
         classic_loaded(s, g);
         classic_rebalance(s, g);
     }
-    groups_close(then, E_NOT_COORDINATOR, s->fx);
+    groups_close(converted, E_NOT_COORDINATOR, s->fx);
 }
 
 /* ---- Classic members in a consumer group ---- */
 
-/* True if all other classic members support one of the protocols. So the group can become a classic one
- * later. */
-static bool fits(struct consumer_group *cg, const struct JoinGroupRequest *in, const struct consumer *old)
+/* True if all other classic members support one of the request's protocols. This keeps a later downgrade possible. */
+static bool protocols_compatible(struct consumer_group *cg, const struct JoinGroupRequest *in,
+                                 const struct consumer *old)
 {
     const struct member_protocols *had = old ? old->classic : NULL;
     bool agree;
@@ -370,7 +369,7 @@ static void join(struct step *s, struct group *g, struct consumer *old, struct s
     m.classic = lent_protocols(&s->fx->arena, in);
     m.classic_session_ms = in->session_timeout_ms;
     if (!old || !slice_eq(old->id, id))
-        consumer_take_place(s, g->id, old, id, &m);
+        consumer_init_member(s, g->id, old, id, &m);
     as_heartbeat(s, r, sub, &beat);
     as.in = &beat;
     consumer_advance(s, in->group_id, g->consumer, old, &as, &m, force_record);
@@ -403,12 +402,12 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
     if (!in->group_instance_id.p)
         old = map_get(&cg->members, id);
     else if (unknown)
-        old = map_get(&cg->static_members, in->group_instance_id); /* its process has started again */
+        old = map_get(&cg->static_members, in->group_instance_id); /* a static member has restarted */
     else
         err = find_static(cg, id, in->group_instance_id, &old);
     if (!err && !old && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         err = E_GROUP_MAX_SIZE_REACHED;
-    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !fits(cg, in, old) ||
+    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old) ||
                  !read_subscription(&s->fx->arena, in->protocols.v[0].metadata, &sub)))
         err = E_INCONSISTENT_GROUP_PROTOCOL;
     if (!err && unknown && !in->group_instance_id.p && r->version >= 4)

@@ -5,8 +5,8 @@
 /* Decides OffsetCommit, OffsetFetch, OffsetDelete and DeleteGroups. Deletes offsets that have expired or whose
  * topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */
 
-enum { STEP_RECORDS = 1000 /* about as much as one step of expiry deletes, so that it stays short */ };
-enum { STEP_BYTES = 1 << 20 /* and the size of the groups that it looks at */ };
+enum { STEP_RECORDS = 1000 /* approximate limit on the tombstones of one step, so that it stays short */ };
+enum { STEP_BYTES = 1 << 20 /* limit on the total size of the groups that one step of expiry scans */ };
 
 static void record_deletion(struct step *s, const struct group *g, struct slice topic, int32_t partition)
 {
@@ -30,7 +30,7 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
     return g->type->check_commit(s, g, r);
 }
 
-/* expire_ms: when the offset expires, which requests up to version 4 can say; else -1. */
+/* expire_ms: when the offset expires, which requests up to version 4 can set; else -1. */
 static enum err commit_one(struct step *s, const struct OffsetCommitRequest *in,
                            const struct OffsetCommitRequest_OffsetCommitRequestTopic *topic,
                            const struct OffsetCommitRequest_OffsetCommitRequestPartition *p,
@@ -55,7 +55,7 @@ static enum err commit_one(struct step *s, const struct OffsetCommitRequest *in,
     return E_OK;
 }
 
-/* -1: the request doesn't say when the offset expires. */
+/* Returns the expiry time for a request's retention time, or -1 if it has none. */
 static int64_t expires_ms(int64_t now_ms, int64_t retention_ms)
 {
     if (retention_ms == -1)
@@ -98,7 +98,7 @@ void offsets_commit(struct step *s, struct step_request *r)
 
 typedef struct OffsetFetchResponse_OffsetFetchResponsePartitions fetched_partition;
 
-/* c == NULL: nothing is committed. stable: the client wants to wait for open transactions. */
+/* Fills in one partition of the response. c == NULL: nothing is committed. `stable`: pending offsets give an error. */
 static void fetched_fill(struct arena *a, const struct committed *c, bool stable, fetched_partition *to)
 {
     to->committed_offset = -1;
@@ -113,13 +113,13 @@ static void fetched_fill(struct arena *a, const struct committed *c, bool stable
 }
 
 /* True if the offset was committed for an earlier topic of the same name, which has been deleted. */
-static bool other_topic(struct uuid have, struct uuid asked)
+static bool is_other_topic(struct uuid have, struct uuid requested)
 {
-    return !uuid_is_zero(have) && !uuid_is_zero(asked) && !uuid_eq(have, asked);
+    return !uuid_is_zero(have) && !uuid_is_zero(requested) && !uuid_eq(have, requested);
 }
 
-/* The id of the topic that has this name now; zero: there is none. Offsets for earlier ones may still be here,
- * because this partition had no leader when their topic was deleted. */
+/* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may still be stored, if this
+ * partition had no leader when they were deleted. */
 static struct uuid id_by_name(const struct groups *gs, struct slice name)
 {
     const struct image_topic *t = group_topic_by_name(gs, name);
@@ -143,7 +143,7 @@ static void fetch_all(const struct groups *gs, struct arena *a, const struct gro
         PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponsePartitions, to->partitions,
                         (int32_t)t->partitions.count);
         map_each (struct committed, c, &t->partitions) {
-            if (c->count == 0 || other_topic(c->topic_id, id))
+            if (c->count == 0 || is_other_topic(c->topic_id, id))
                 continue;
             to->partitions.v[i].partition_index = committed_partition(c);
             fetched_fill(a, c, stable, &to->partitions.v[i++]);
@@ -172,7 +172,7 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
         for (int32_t j = 0; j < from->partition_indexes.n; j++) {
             const struct committed *c =
                 any ? committed_find(g, from->name, from->partition_indexes.v[j]) : NULL;
-            if (c && other_topic(c->topic_id, id) && !(stable && c->pending))
+            if (c && is_other_topic(c->topic_id, id) && !(stable && c->pending))
                 c = NULL;
             to->partitions.v[j].partition_index = from->partition_indexes.v[j];
             fetched_fill(a, c, stable, &to->partitions.v[j]);
@@ -180,8 +180,8 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
     }
 }
 
-/* Adds a record that changes nothing, and the response waits until it has committed. Only the partition's
- * leader can commit it. So a broker that was replaced without knowing it can't respond with old offsets. */
+/* Adds a no-op record, so that the response waits until it has committed. Only the current leader can commit it. So a broker that has
+ * lost leadership without knowing it can't return stale offsets. */
 static void prove_leadership(struct step *s, struct slice group)
 {
     struct OffsetCommitKey key = {.group = group, .topic = SLICE(""), .partition = -1};
@@ -214,7 +214,7 @@ void offsets_fetch(struct step *s, struct step_request *r)
 
 /* ---- Reading in steps ---- */
 
-/* The value at that place, or the next one. *same: the last call returned it, too. */
+/* Returns the map's value at `place`, or the next one. Sets *same if the previous call returned that value, too. */
 static void *value_at(const struct map *m, struct walk_place *place, bool *same)
 {
     uint32_t at = place->before;
@@ -250,7 +250,7 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, str
     while (!uuid_is_zero(out->topic_id) && out->seen < out->capacity &&
            (c = map_next(&t->partitions, &walk->partition))) {
         out->seen++;
-        if (c->count > 0 && c->offset >= 0 && !other_topic(c->topic_id, out->topic_id))
+        if (c->count > 0 && c->offset >= 0 && !is_other_topic(c->topic_id, out->topic_id))
             out->v[out->n++] = (struct partition_offset){committed_partition(c), c->offset};
     }
     if (!c)
@@ -350,14 +350,14 @@ void groups_delete(struct step *s, struct step_request *r)
     group_respond_committed(s, r);
 }
 
-/* ---- Old offsets, deleted topics ---- */
+/* ---- Expired offsets, deleted topics ---- */
 
 static bool is_full(const struct step_effects *fx)
 {
     return fx->records.n >= STEP_RECORDS;
 }
 
-static bool is_old(const struct step *s, const struct subscription *sub, const struct committed *c)
+static bool is_expired(const struct step *s, const struct subscription *sub, const struct committed *c)
 {
     int64_t from = sub->empty_since_ms != -1 ? sub->empty_since_ms : c->commit_ms;
 
@@ -366,7 +366,7 @@ static bool is_old(const struct step *s, const struct subscription *sub, const s
     return s->now.wall_ms - from >= s->gs->config.offsets_retention_ms;
 }
 
-/* Deletes a group's expired offsets, but not more than one step may. true: no offsets are left. */
+/* Deletes a group's expired offsets, up to the limit of one step. Returns true if the group has no offsets left. */
 static bool expire_topics(struct step *s, const struct group *g)
 {
     struct subscription sub;
@@ -379,7 +379,7 @@ static bool expire_topics(struct step *s, const struct group *g)
         map_each (struct topic_offsets, t, &g->topics) {
             bool keep = subscribed(&sub, t->name);
             map_each (struct committed, c, &t->partitions) {
-                if (keep || c->pending || !is_old(s, &sub, c) || is_full(s->fx))
+                if (keep || c->pending || !is_expired(s, &sub, c) || is_full(s->fx))
                     all = false;
                 else
                     record_deletion(s, g, t->name, committed_partition(c));
@@ -399,7 +399,7 @@ bool offsets_expire(struct step *s)
         if (expire_topics(s, g) && g->type->is_empty(g))
             g->type->record_end(s, g);
         if (is_full(s->fx)) {
-            s->gs->check_from = from; /* it may have more */
+            s->gs->check_from = from; /* the group may have more expired offsets */
             return false;
         }
         bytes += sizeof(*g) + heap_used(g->heap) + heap_used(g->offsets_heap);
@@ -415,7 +415,7 @@ bool offsets_expire(struct step *s)
 static bool pending_for_another(const struct committed *c, struct uuid topic_id)
 {
     for (const struct pending *p = c->pending; p; p = p->next)
-        if (other_topic(p->commit->topic_id, topic_id))
+        if (is_other_topic(p->commit->topic_id, topic_id))
             return true;
     return false;
 }
@@ -429,7 +429,7 @@ void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_
     do {
         map_each (struct committed, c, &t->partitions) {
             const struct committed *of = c->count > 0 ? c : c->pending->commit;
-            if (other_topic(of->topic_id, topic_id) || pending_for_another(c, topic_id))
+            if (is_other_topic(of->topic_id, topic_id) || pending_for_another(c, topic_id))
                 continue;
             if (is_full(s->fx))
                 return;

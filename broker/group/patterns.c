@@ -30,7 +30,7 @@ size_t topic_names_size(const struct names *names)
     return size;
 }
 
-/* Sorts the names, and drops those that are repeated. Those of a record are nearly always in order already. */
+/* Sorts the names and drops duplicates. Names from a record are nearly always sorted already. */
 static void names_normalize(struct names *names)
 {
     struct slice *v = names->v;
@@ -47,7 +47,7 @@ static void names_normalize(struct names *names)
             v[names->n++] = v[i];
 }
 
-/* Sorts the names, because Kafka's records have them in the order of UTF-16. */
+/* The copy must be sorted again, because Kafka's records have the names in UTF-16 order. */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n)
 {
     struct names from = {(struct slice *)v, n}, to = {heap_alloc(heap, topic_names_size(&from)), n};
@@ -112,7 +112,7 @@ struct slice topic_names_key(struct arena *a, const struct names *names)
     return slice_of(key, len);
 }
 
-/* ---- The members of an expression ---- */
+/* ---- Subscribers of a regular expression ---- */
 
 void subscribers_add(struct consumer_group *cg, struct consumer *m)
 {
@@ -189,7 +189,7 @@ struct slice groups_regex_due(const struct groups *gs, const struct step_request
     return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;
 }
 
-/* How many lists the members of an expression have at most: those that name the same topics beside it share one. */
+/* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same topics share a list. */
 static size_t subscribers_lists(const struct consumer_group *cg, struct slice regex)
 {
     const struct subscribers *all = map_get(&cg->subscribers, regex);
@@ -206,7 +206,7 @@ static size_t subscribers_lists(const struct consumer_group *cg, struct slice re
     return n;
 }
 
-/* True if the group's limits allow that the expression matches `found` instead of the topics of p, which may be NULL. */
+/* True if the group stays within its limits when `found` replaces the expression's old matches in p, which may be NULL. */
 static bool has_capacity(const struct step *s, struct slice group, const struct consumer_group *cg,
                          struct slice regex, const struct pattern *p, const struct names *found)
 {
@@ -238,7 +238,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
         err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
     if (err != E_BUSY) {
         if (err) {
-            v = p ? p->topics.v : NULL; /* stays, so that not each heartbeat tries it again */
+            v = p ? p->topics.v : NULL; /* keep the old matches, so that not every heartbeat retries */
             n = p ? p->topics.n : 0;
         }
         found = arena_alloc(a, sizeof(*found));
@@ -294,7 +294,7 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
         new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
         new->topics = topic_names_copy(cg->heap, v->topics.v, v->topics.n);
         new->resolved_ms = stored_time(v->timestamp);
-        /* One that is loaded from the log may be older than the last topic: the next heartbeat resolves it. */
+        /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves it again. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
         (void)map_put(&cg->patterns, new->regex, new);
         if (all)

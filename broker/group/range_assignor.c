@@ -2,7 +2,7 @@
 #include "broker/group/assignor.h"
 #include <stdlib.h>
 
-/* Static members come first, so that ranges stay where they are while dynamic ones come and go. */
+/* Static members sort first, so that their ranges don't move when dynamic members join or leave. */
 static int member_order(const void *x, const void *y)
 {
     const struct assignor_member *a = *(struct assignor_member *const *)x,
@@ -19,7 +19,7 @@ void assign_range(struct assignor_task *t)
 {
     struct assignor_member **order = arena_alloc(t->arena, (size_t)t->members_n * sizeof(order[0]));
     int32_t *served =
-        arena_alloc(t->arena, (size_t)t->topics_n * sizeof(served[0])); /* members of each topic */
+        arena_alloc(t->arena, (size_t)t->topics_n * sizeof(served[0])); /* per topic: members so far */
 
     for (int32_t i = 0; i < t->members_n; i++)
         order[i] = &t->members[i];

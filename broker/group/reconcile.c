@@ -2,12 +2,12 @@
 #include <stdlib.h>
 
 /* Takes a member of a consumer group from its current assignment to its target assignment (KIP-848). The
- * member first gives up the partitions that aren't in its target. It gets new ones when other members have
- * given them up.
+ * member first revokes the partitions that aren't in its target. It gets new ones when other members have
+ * revoked them.
  *
- *     a STABLE member has a new target, an UNREVOKED one has given up its partitions, an UNRELEASED one waits
+ *     a STABLE member has a new target, an UNREVOKED one has revoked its partitions, an UNRELEASED one waits
  *       │
- *       ├─ it has partitions to give up ────────────► UNREVOKED    keeps its epoch, and gets no new partitions
+ *       ├─ it has partitions to revoke ─────────────► UNREVOKED    keeps its epoch, and gets no new partitions
  *       ├─ others still have some of its target ────► UNRELEASED   gets the epoch of the target, and what is free
  *       └─ neither ─────────────────────────────────► STABLE       gets the epoch of the target, and all of it
  *
@@ -132,7 +132,7 @@ static bool subscribes(const struct reconcile *r, struct uuid topic)
     return false;
 }
 
-/* A member that doesn't say what it owns may still own all of them. */
+/* True if the member still owns one of these partitions. If the heartbeat omits its partitions, it is assumed to own them all. */
 static bool still_owns(const struct reconcile *r, struct assignment some)
 {
     if (r->in->topic_partitions.n < 0)
@@ -175,7 +175,7 @@ static void next_assignment(const struct reconcile *r, struct consumer *m)
         else if (subscribes(r, want->topic_id))
             add(&keep, want, r->target_epoch);
     }
-    if (still_owns(r, revoke)) { /* the member gets new partitions only when it has given up these */
+    if (still_owns(r, revoke)) { /* the member gets new partitions only after revoking these */
         int32_t n = 0;
         for (int32_t k = 0; k < keep.n; k++)
             if (assignment_find(m->assigned, keep.v[k].topic_id, keep.v[k].partition))

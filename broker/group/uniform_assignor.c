@@ -8,23 +8,23 @@
  *  3. Partitions move one by one from members with many to members with few, until no move makes the group more even. */
 
 enum { NOBODY = -1 };
-/* Searches for chains end after so many steps in all. Chains only even out members that can't take each other's partitions. */
+/* Total budget for the searches of move_along_chain(). They only matter for members that can't take each other's partitions directly. */
 enum { CHAIN_STEPS_MAX = 3000000 };
 
 struct topic {
     int32_t first;        /* its partitions are shares[first …] */
     int32_t *subscribers; /* as indices in assignor_task.members */
     int32_t subscribers_n;
-    int32_t at;      /* in `subscribers`: the last one that was found to have the fewest partitions */
-    int32_t low;     /* how many it had */
-    uint32_t looked; /* equals work.look: all subscribers have been looked at since the last move */
+    int32_t at;      /* index in `subscribers` of the last least loaded member */
+    int32_t low;     /* that member's load at the time */
+    uint32_t looked; /* equals work.look if all subscribers were scanned since the last move */
 };
 
 /* One partition. */
 struct share {
     int32_t topic;
     int32_t owner;
-    int32_t prev, next; /* in the ring of its owner's partitions */
+    int32_t prev, next; /* in the circular list of its owner's partitions */
 };
 
 struct work {
@@ -32,12 +32,12 @@ struct work {
     struct topic *topics;
     struct share *shares;
     int32_t shares_n;
-    int32_t *load; /* of each member */
-    int32_t *head; /* one of its partitions, if it has any */
-    int32_t *by;   /* for pass_on(): two entries for each member */
-    /* The members that may still give a partition away. It serves as a priority queue: the one with the most comes first. */
+    int32_t *load; /* number of partitions of each member */
+    int32_t *head; /* for each member, one of its partitions, if it has any */
+    int32_t *by;   /* for move_along_chain(): two entries for each member */
+    /* The members that may still give a partition away, as a priority queue with the most loaded member first. */
     struct deadlines givers;
-    struct deadline *turns; /* of each member */
+    struct deadline *giver_entries; /* each member's entry in `givers` */
     int64_t chain_steps;
     uint32_t look;
 };
@@ -57,7 +57,7 @@ static void work_init(struct work *w, struct assignor_task *t)
     w->load = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->head = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
     w->by = arena_alloc(t->arena, 2 * (size_t)t->members_n * sizeof(int32_t));
-    w->turns = arena_alloc(t->arena, (size_t)t->members_n * sizeof(w->turns[0]));
+    w->giver_entries = arena_alloc(t->arena, (size_t)t->members_n * sizeof(w->giver_entries[0]));
     for (int32_t m = 0; m < t->members_n; m++) {
         for (int32_t i = 0; i < t->members[m].topics_n; i++) {
             struct topic *topic = &w->topics[t->members[m].topics[i]];
@@ -100,8 +100,8 @@ static void keep(struct work *w, int32_t m)
     }
 }
 
-/* Finds a subscriber that has no more partitions than the one found last, or else the one with the fewest. The search goes on where the
- * last one ended, so one round gives a partition to each of the subscribers with the fewest. */
+/* Finds a subscriber that has no more partitions than the last result had, or else the least loaded one. The search resumes where the
+ * last one ended, so one pass gives a partition to each of the least loaded subscribers. */
 static int32_t least_loaded(struct work *w, struct topic *topic)
 {
     int32_t least = 0;
@@ -122,12 +122,12 @@ static int32_t least_loaded(struct work *w, struct topic *topic)
 
 static void giver_add(struct work *w, int32_t m)
 {
-    deadline_set(&w->givers, &w->turns[m], -(int64_t)w->load[m] * w->t->members_n + m);
+    deadline_set(&w->givers, &w->giver_entries[m], -(int64_t)w->load[m] * w->t->members_n + m);
 }
 
 static void giver_remove(struct work *w, int32_t m)
 {
-    deadline_set(&w->givers, &w->turns[m], INT64_MAX);
+    deadline_set(&w->givers, &w->giver_entries[m], INT64_MAX);
 }
 
 static void move(struct work *w, int32_t share, int32_t to)
@@ -137,25 +137,25 @@ static void move(struct work *w, int32_t share, int32_t to)
 
     w->shares[s->prev].next = s->next;
     w->shares[s->next].prev = s->prev;
-    /* give() goes on here, so it doesn't look at the same partitions for each move */
+    /* move_directly() resumes here, so that it doesn't rescan the same partitions for each move */
     w->head[from] = s->next;
     w->load[from]--;
     take(w, to, share);
-    if (w->turns[from].at)
+    if (w->giver_entries[from].at)
         giver_add(w, from);
-    if (w->turns[to].at)
+    if (w->giver_entries[to].at)
         giver_add(w, to);
 }
 
 /* Moves one of m's partitions to a member that has at least two fewer. false: there is no such member. */
-static bool give(struct work *w, int32_t m)
+static bool move_directly(struct work *w, int32_t m)
 {
     w->look++;
     for (int32_t i = 0, share = w->head[m]; i < w->load[m]; i++, share = w->shares[share].next) {
         struct topic *topic = &w->topics[w->shares[share].topic];
         int32_t to;
 
-        if (topic->low + 2 > w->load[m]) /* too many; a subscriber may have fewer by now */
+        if (topic->low + 2 > w->load[m]) /* `low` is too high; a subscriber may have fewer by now */
             topic->low = w->load[m] - 2;
         to = least_loaded(w, topic);
         if (w->load[to] + 2 <= w->load[m]) {
@@ -166,10 +166,10 @@ static bool give(struct work *w, int32_t m)
     return false;
 }
 
-/* If subscriptions differ, m may have to give a partition to a member that then gives one to another. Finds
- * the shortest such chain from m to a member that has at least two fewer. m has the most partitions of all givers, so if there is no
- * chain, there is none from the members that the search has reached either. */
-static bool pass_on(struct work *w, int32_t m)
+/* If subscriptions differ, m may have to give a partition to a member that gives another one to a third. Finds the shortest such chain
+ * from m to a member with at least two partitions fewer, and makes its moves. m is the most loaded giver, so if it has no chain, neither
+ * has any member that the search reached. */
+static bool move_along_chain(struct work *w, int32_t m)
 {
     int32_t n = w->t->members_n, head = 0, tail = 0, to = NOBODY;
     int32_t *by = w->by, *queue = w->by + n; /* by: the partition by which each member is reached */
@@ -224,8 +224,8 @@ static void balance(struct work *w)
             least = w->load[i] < least ? w->load[i] : least;
         }
         while ((first = deadlines_first(&w->givers)) &&
-               w->load[m = (int32_t)(first - w->turns)] >= least + 2) {
-            if (give(w, m) || pass_on(w, m))
+               w->load[m = (int32_t)(first - w->giver_entries)] >= least + 2) {
+            if (move_directly(w, m) || move_along_chain(w, m))
                 moved = true;
             else
                 giver_remove(w, m);

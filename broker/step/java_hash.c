@@ -1,7 +1,7 @@
 #include "broker/step/java_hash.h"
 
-/* Where bytes are no UTF-8, Java puts one U+FFFD in the place of as many as could have begun one, and in
- * the place of a whole surrogate. */
+/* Decodes a non-ASCII code point. Like Java, it returns one U+FFFD for the longest valid prefix of an invalid sequence, and for an
+ * encoded surrogate. */
 static uint32_t next_beyond_ascii(struct slice *rest)
 {
     uint8_t first = rest->p[0];

@@ -8,6 +8,6 @@ size_t java_length(struct slice utf8); /* of the String, in UTF-16 code units */
 /* The key's bucket in a small HashMap. Such a map lists its keys by bucket. */
 int32_t java_bucket(struct slice utf8);
 
-/* The partition of __consumer_offsets that has a group, or that of __transaction_state that has a transactional id: as Kafka's
- * Utils.abs(id.hashCode()) % partitions. 0 if the topic has no partitions. */
+/* Returns the partition of __consumer_offsets for a group id, or of __transaction_state for a transactional id. It is Kafka's
+ * Utils.abs(id.hashCode()) % partitions, or 0 if the topic has no partitions. */
 int32_t key_partition(struct slice id, int32_t partitions);

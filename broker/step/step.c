@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "proto/stored_record.h"
 
-/* In one step a record is copied, compressed, written and applied. So it counts as several times its size. */
+/* A step copies, compresses, writes and applies each record, so a record is charged at several times its size. */
 enum { RECORD_COST = 8 };
 
 void step_effects_init(struct step_effects *fx, struct heap *heap)

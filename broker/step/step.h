@@ -1,5 +1,5 @@
-/* What goes into the pure core of a coordinator, and what comes out. A core (group/, transaction/) keeps the state of one partition
- * of an internal topic, and has no clock, socket, file or log. It works in steps, which broker/coordinator/ makes in this order:
+/* The inputs and outputs of a coordinator's pure core. A core (group/, transaction/) keeps the state of one partition
+ * of an internal topic, and has no clock, socket, file or log. It works in steps, which broker/coordinator/ runs in this order:
  *
  *     1. decide    the core gets a request or a tick, and fills a struct step_effects
  *     2. append    the records go into the log, all of them or none
@@ -18,7 +18,7 @@
 #include "proto/batch.h"
 #include "proto/uuid.h"
 
-/* Deadlines go by `ms`, which is monotonic; timestamps in records, and ages, by `wall_ms`. */
+/* Deadlines use `ms`, which is monotonic. Timestamps in records, and ages, use `wall_ms`. */
 struct step_time {
     int64_t ms;
     int64_t wall_ms;
@@ -32,25 +32,25 @@ struct step_producer {
 
 /* A request, or the part of one that concerns one partition. The core's header says what `in` and `out` are for each API. */
 struct step_request {
-    struct list link; /* the core's while the request waits; then in a list of the effects */
+    struct list link; /* used by the core while the request waits; then in a list of the effects */
     int16_t api;      /* API_JoinGroup … */
     int16_t version;
     const void *in;
     void *out;           /* with defaults; the core fills it in */
     struct arena *arena; /* for what `out` points to */
-    int64_t deadline_ms; /* the core's while the request waits */
+    int64_t deadline_ms; /* used by the core while the request waits */
 
-    /* What a core can't find out by itself. A handler sets the fields that its API needs. */
+    /* Inputs that a pure core can't obtain itself. A handler sets the fields that its API needs. */
     struct slice client_id;               /* null is "" */
     struct slice client_host;             /* as Kafka writes it: "/127.0.0.1" */
-    struct uuid random;                   /* never the same: a new member's id is made of it */
-    const struct step_producer *producer; /* the request is part of this transaction; NULL: of none */
+    struct uuid random;                   /* unique; used for a new member's id */
+    const struct step_producer *producer; /* the request's transaction; NULL: none */
     int64_t new_producer_id;              /* an unused producer id; -1: none */
     bool wants_producer_id; /* set instead of a response: send the request again with new_producer_id */
     bool matched_earlier;   /* its regular expression was matched with the topics of an older image */
 };
 
-/* What the caller has to do for a step. */
+/* The results of a step, which the caller carries out. */
 struct step_effects {
     VECTOR(struct batch_record) records; /* a value that is null deletes the key */
     struct step_producer producer;       /* the records belong to its transaction */
@@ -59,8 +59,8 @@ struct step_effects {
     struct list again;          /* requests whose wait is over: each is decided again, in a step of its own */
     VECTOR(const void *) tasks; /* work outside the partition; the core's header gives their type */
     struct slice
-        no_memory_for; /* the group or id that wasn't allowed to grow; null: none. Lent by the request */
-    /* The records count in it; NULL: in none. If it is exceeded, records may be missing, so the caller must append none. */
+        no_memory_for; /* the group or id that hit the memory limit; null: none. Lent by the request */
+    /* The records are charged to it; NULL: no limit. If it is exceeded, records may be missing, so the caller must append none. */
     struct allowance *allowance;
     struct arena arena;   /* for records, tasks, and whatever else the step needs */
     struct bytes scratch; /* for step_add_record() */

@@ -22,12 +22,13 @@ static bool is_complete(int8_t status)
     return status == TRANSACTION_COMPLETE_COMMIT || status == TRANSACTION_COMPLETE_ABORT;
 }
 
-static bool is_used_up(const struct TransactionLogValue *v)
+static bool epochs_exhausted(const struct TransactionLogValue *v)
 {
     return v->producer_epoch >= EPOCH_MAX;
 }
 
-/* Returns NO_ID if the request has no new producer id yet. The caller then gets one and asks again. */
+/* Takes the unused producer id that came with the request. If there is none, returns NO_ID; the handler then gets one and resubmits the
+ * request. */
 static int64_t take_producer_id(struct step *s, struct step_request *r)
 {
     int64_t id = r->new_producer_id;
@@ -39,10 +40,10 @@ static int64_t take_producer_id(struct step *s, struct step_request *r)
     return id;
 }
 
-/* A copy of the last record with the present time, for the next record. */
-static struct TransactionLogValue changed(const struct step *s, const struct transaction *t)
+/* Returns a copy of the last record with the current time, as the basis of the next record. */
+static struct TransactionLogValue next_record(const struct step *s, const struct transaction *t)
 {
-    struct TransactionLogValue v = t->is;
+    struct TransactionLogValue v = t->state;
 
     v.previous_producer_id = v.producer_id;
     v.transaction_last_update_timestamp_ms = s->now.wall_ms;
@@ -63,7 +64,7 @@ static void wait_for_end(struct step *s, struct transaction *t, struct step_requ
     deadline_set_earlier(&s->ts->deadlines, &t->due, r->deadline_ms);
 }
 
-/* false: there is no memory for that, and the request has been refused. */
+/* Checks the memory limit. Returns false after refusing the request if the growth doesn't fit. */
 static bool admit(struct step *s, struct step_request *r, struct slice id, struct growth growth)
 {
     if (growth_fits(growth, heap_used(s->ts->heap), s->ts->config.memory_max))
@@ -86,12 +87,12 @@ static void set_complete(struct TransactionLogValue *v)
     v->next_producer_id = NO_ID;
 }
 
-/* The record that commits or aborts a transaction. A transaction without partitions needs no markers, so it
- * is complete at once. fence: the producer gets a newer epoch, so that it can't go on. */
-static struct TransactionLogValue ended(const struct step *s, const struct transaction *t, bool commit,
-                                        int16_t version, bool fence, int64_t next_producer_id)
+/* Returns the record that commits or aborts a transaction. A transaction without partitions needs no markers, so it is complete at once.
+ * `fence` raises the epoch, which fences the producer. */
+static struct TransactionLogValue end_record(const struct step *s, const struct transaction *t, bool commit,
+                                             int16_t version, bool fence, int64_t next_producer_id)
 {
-    struct TransactionLogValue v = changed(s, t);
+    struct TransactionLogValue v = next_record(s, t);
 
     v.client_transaction_version = version >= 2 ? version : 0;
     v.next_producer_id = next_producer_id;
@@ -109,16 +110,16 @@ static struct TransactionLogValue ended(const struct step *s, const struct trans
 
 void transaction_complete(struct step *s, struct transaction *t)
 {
-    struct TransactionLogValue v = changed(s, t);
+    struct TransactionLogValue v = next_record(s, t);
 
     set_complete(&v);
     transaction_record(s, t->id, &v);
 }
 
-/* The producer's next request fails. If its epochs are used up, it gets a new producer id then. */
+/* Aborts a transaction that has timed out. The producer's next request fails. If its epochs are used up, it gets a new producer id then. */
 void transaction_time_out(struct step *s, struct transaction *t)
 {
-    struct TransactionLogValue v = ended(s, t, false, s->ts->config.version, true, NO_ID);
+    struct TransactionLogValue v = end_record(s, t, false, s->ts->config.version, true, NO_ID);
 
     transaction_record(s, t->id, &v);
 }
@@ -149,16 +150,16 @@ static void end_version_1(struct step *s, struct step_request *r, struct transac
     int8_t same = in->committed ? TRANSACTION_COMPLETE_COMMIT : TRANSACTION_COMPLETE_ABORT;
     struct TransactionLogValue v;
 
-    if (t->is.producer_id != in->producer_id) {
+    if (t->state.producer_id != in->producer_id) {
         transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
-    } else if (t->is.producer_epoch != in->producer_epoch) {
+    } else if (t->state.producer_epoch != in->producer_epoch) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
-    } else if (is_ending(t->is.transaction_status)) {
+    } else if (is_ending(t->state.transaction_status)) {
         wait_for_end(s, t, r);
-    } else if (t->is.transaction_status != TRANSACTION_ONGOING) {
-        transaction_respond(s, r, t->is.transaction_status == same ? E_OK : E_INVALID_TXN_STATE);
+    } else if (t->state.transaction_status != TRANSACTION_ONGOING) {
+        transaction_respond(s, r, t->state.transaction_status == same ? E_OK : E_INVALID_TXN_STATE);
     } else {
-        v = ended(s, t, in->committed, 0, false, NO_ID);
+        v = end_record(s, t, in->committed, 0, false, NO_ID);
         transaction_record(s, t->id, &v);
         transaction_respond(s, r, E_OK);
     }
@@ -169,28 +170,29 @@ static void end_version_1(struct step *s, struct step_request *r, struct transac
 static void end_version_2(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct EndTxnRequest *in = r->in;
-    const struct TransactionLogValue *is = &t->is;
-    bool is_new = has_new_id(is, in->producer_id, in->producer_epoch);
-    bool again = is_new || in->producer_epoch + 1 == is->producer_epoch;
-    struct TransactionLogValue v = changed(s, t);
+    const struct TransactionLogValue *state = &t->state;
+    bool is_new = has_new_id(state, in->producer_id, in->producer_epoch);
+    bool again = is_new || in->producer_epoch + 1 == state->producer_epoch;
+    struct TransactionLogValue v = next_record(s, t);
     int64_t id = NO_ID;
 
-    if (is_ending(is->transaction_status)) {
+    if (is_ending(state->transaction_status)) {
         wait_for_end(s, t, r);
-    } else if (is->producer_id != in->producer_id && !is_new) {
+    } else if (state->producer_id != in->producer_id && !is_new) {
         transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
-    } else if (again ? !is_complete(is->transaction_status) : in->producer_epoch != is->producer_epoch) {
+    } else if (again ? !is_complete(state->transaction_status)
+                     : in->producer_epoch != state->producer_epoch) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
-    } else if (again ? in->committed != (is->transaction_status == TRANSACTION_COMPLETE_COMMIT)
-                     : in->committed && is->transaction_status != TRANSACTION_ONGOING) {
+    } else if (again ? in->committed != (state->transaction_status == TRANSACTION_COMPLETE_COMMIT)
+                     : in->committed && state->transaction_status != TRANSACTION_ONGOING) {
         transaction_respond(s, r, E_INVALID_TXN_STATE);
-    } else if (again && is->producer_epoch <= EPOCH_MAX) {
-        respond_ended(s, r, *is);
-    } else if (!is_used_up(is) || (id = take_producer_id(s, r)) != NO_ID) {
+    } else if (again && state->producer_epoch <= EPOCH_MAX) {
+        respond_ended(s, r, *state);
+    } else if (!epochs_exhausted(state) || (id = take_producer_id(s, r)) != NO_ID) {
         if (again)
             replace_producer_id(&v, id); /* it timed out with its last epoch */
         else
-            v = ended(s, t, in->committed, 2, false, id);
+            v = end_record(s, t, in->committed, 2, false, id);
         transaction_record(s, t->id, &v);
         respond_ended(s, r, v);
     }
@@ -222,7 +224,7 @@ static void verify(struct step *s, struct step_request *r, const struct transact
     transaction_respond(s, r, E_OK);
     for (int32_t i = 0; i < in->topics.n; i++)
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            if (!transaction_has(&t->is, in->topics.v[i].name, in->topics.v[i].partitions.v[j]))
+            if (!transaction_has(&t->state, in->topics.v[i].name, in->topics.v[i].partitions.v[j]))
                 out->topic_results.v[i].results_by_partition.v[j].partition_error_code =
                     err_wire(E_TRANSACTION_ABORTABLE);
 }
@@ -230,12 +232,12 @@ static void verify(struct step *s, struct step_request *r, const struct transact
 static void add(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
-    bool is_new = t->is.transaction_status != TRANSACTION_ONGOING;
-    struct TransactionLogValue v = changed(s, t);
+    bool is_new = t->state.transaction_status != TRANSACTION_ONGOING;
+    struct TransactionLogValue v = next_record(s, t);
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
         size_t size = transaction_partitions_size(&v);
-        struct growth growth = {.bytes = size - transaction_partitions_size(&t->is), .owner_bytes = size};
+        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .owner_bytes = size};
 
         if (!admit(s, r, in->transactional_id, growth))
             return;
@@ -248,11 +250,11 @@ static void add(struct step *s, struct step_request *r, const struct transaction
     transaction_respond(s, r, E_OK);
 }
 
-/* Brokers send the requests of all their producers over one connection, and the responses keep the order. So
- * producers whose transaction takes long to end ask again, and don't hold up the others. */
-static void wait_shortly(struct step *s, struct transaction *t, struct step_request *r)
+/* Waits only if the transaction began to end recently. A broker sends the requests of all its producers over one connection, and
+ * responses keep their order, so a long wait would block the other producers. */
+static void wait_briefly(struct step *s, struct transaction *t, struct step_request *r)
 {
-    if (s->now.wall_ms - t->is.transaction_last_update_timestamp_ms < s->ts->config.wait_ms)
+    if (s->now.wall_ms - t->state.transaction_last_update_timestamp_ms < s->ts->config.wait_ms)
         wait_for_end(s, t, r);
     else
         transaction_respond_now(s, r, E_CONCURRENT_TRANSACTIONS);
@@ -262,18 +264,18 @@ void transaction_add_partitions(struct step *s, struct step_request *r)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     struct transaction *t = transaction_find(s->ts, in->transactional_id);
-    bool ending = t && is_ending(t->is.transaction_status);
+    bool ending = t && is_ending(t->state.transaction_status);
 
     if (in->transactional_id.len == 0)
         transaction_respond_now(s, r, E_INVALID_REQUEST);
     else if (ending && !in->verify_only)
-        wait_shortly(s, t, r); /* the producer may already use the id and epoch that it gets at the end */
-    else if (!t || t->is.producer_id != in->producer_id)
+        wait_briefly(s, t, r); /* the producer may already use the id and epoch that it gets at the end */
+    else if (!t || t->state.producer_id != in->producer_id)
         transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
-    else if (t->is.producer_epoch != in->producer_epoch)
+    else if (t->state.producer_epoch != in->producer_epoch)
         transaction_respond(s, r, E_PRODUCER_FENCED);
     else if (ending)
-        wait_shortly(s, t, r);
+        wait_briefly(s, t, r);
     else if (in->verify_only)
         verify(s, r, t);
     else
@@ -297,7 +299,7 @@ static enum err init_check(const struct transaction_config *c, const struct Init
 }
 
 /* Responds to InitProducerId with the producer id and epoch in `v`. */
-static void give(struct step *s, struct step_request *r, struct TransactionLogValue v)
+static void respond_init(struct step *s, struct step_request *r, struct TransactionLogValue v)
 {
     const struct InitProducerIdRequest *in = r->in;
     struct InitProducerIdResponse *out = r->out;
@@ -318,21 +320,21 @@ static void give(struct step *s, struct step_request *r, struct TransactionLogVa
 static void next_epoch(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;
-    struct TransactionLogValue v = changed(s, t);
-    bool goes_on = in->producer_id != NO_ID;
+    struct TransactionLogValue v = next_record(s, t);
+    bool resumes = in->producer_id != NO_ID;
     bool present = in->producer_id == v.producer_id && in->producer_epoch == v.producer_epoch;
     bool again =
         in->producer_epoch == v.last_producer_epoch &&
-        (in->producer_id == v.producer_id || has_new_id(&t->is, in->producer_id, in->producer_epoch));
+        (in->producer_id == v.producer_id || has_new_id(&t->state, in->producer_id, in->producer_epoch));
     int64_t id;
 
-    if (goes_on && !present && !again) {
+    if (resumes && !present && !again) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
         return;
     }
     if (again && v.producer_epoch <= EPOCH_MAX) {
-        v.previous_producer_id = t->is.previous_producer_id; /* it may ask once more */
-    } else if (is_used_up(&v)) {
+        v.previous_producer_id = t->state.previous_producer_id; /* the producer may retry again */
+    } else if (epochs_exhausted(&v)) {
         id = take_producer_id(s, r);
         if (id == NO_ID)
             return;
@@ -340,12 +342,12 @@ static void next_epoch(struct step *s, struct step_request *r, const struct tran
     } else {
         v.producer_epoch++;
     }
-    v.last_producer_epoch = goes_on ? in->producer_epoch : NO_EPOCH;
-    give(s, r, v);
+    v.last_producer_epoch = resumes ? in->producer_epoch : NO_EPOCH;
+    respond_init(s, r, v);
 }
 
 /* A new producer uses the transactional id. The open transaction of the previous one is aborted first. */
-static void take_over(struct step *s, struct step_request *r, struct transaction *t)
+static void fence_old_producer(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;
     int16_t version = s->ts->config.version;
@@ -354,16 +356,16 @@ static void take_over(struct step *s, struct step_request *r, struct transaction
 
     /* An old epoch means a late request, which must not abort this transaction. Kafka would abort it. */
     if (in->producer_id != NO_ID &&
-        (in->producer_id != t->is.producer_id || in->producer_epoch != t->is.producer_epoch)) {
+        (in->producer_id != t->state.producer_id || in->producer_epoch != t->state.producer_epoch)) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
         return;
     }
-    if (version >= 2 && is_used_up(&t->is)) {
+    if (version >= 2 && epochs_exhausted(&t->state)) {
         id = take_producer_id(s, r);
         if (id == NO_ID)
             return;
     }
-    v = ended(s, t, false, version, true, id);
+    v = end_record(s, t, false, version, true, id);
     transaction_record(s, t->id, &v);
     wait_for_end(s, t, r);
 }
@@ -384,11 +386,11 @@ void transaction_init_producer(struct step *s, struct step_request *r)
         proto_defaults(&TransactionLogValue_type, &v);
         v.producer_id = take_producer_id(s, r);
         if (v.producer_id != NO_ID)
-            give(s, r, v);
-    } else if (is_ending(t->is.transaction_status)) {
+            respond_init(s, r, v);
+    } else if (is_ending(t->state.transaction_status)) {
         wait_for_end(s, t, r);
-    } else if (t->is.transaction_status == TRANSACTION_ONGOING) {
-        take_over(s, r, t);
+    } else if (t->state.transaction_status == TRANSACTION_ONGOING) {
+        fence_old_producer(s, r, t);
     } else {
         next_epoch(s, r, t);
     }

@@ -11,14 +11,14 @@ static const char *const names[] = {
     [TRANSACTION_PREPARE_ABORT] = "PrepareAbort",
     [TRANSACTION_COMPLETE_COMMIT] = "CompleteCommit",
     [TRANSACTION_COMPLETE_ABORT] = "CompleteAbort",
-    [6] = "Dead", /* these two last only for a moment, and only in Kafka */
+    [6] = "Dead", /* these two are transient states that only Kafka uses */
     [7] = "PrepareEpochFence",
 };
 enum { NAMES = sizeof(names) / sizeof(names[0]) };
 
 /* ---- ListTransactions ---- */
 
-/* NAMES: it isn't a state. */
+/* Returns the state with this name, or NAMES if there is none. */
 static uint32_t state_of(struct slice name)
 {
     uint32_t state = 0;
@@ -65,63 +65,63 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
     return to;
 }
 
-/* The states that are asked for, as bits. */
-static uint32_t states_asked(const struct ListTransactionsRequest *in)
+/* Returns the request's state filter as a bit mask. */
+static uint32_t requested_states(const struct ListTransactionsRequest *in)
 {
-    uint32_t asked = in->state_filters.n > 0 ? 0 : UINT32_MAX;
+    uint32_t wanted = in->state_filters.n > 0 ? 0 : UINT32_MAX;
 
     for (int32_t i = 0; i < in->state_filters.n; i++)
-        asked |= 1u << state_of(in->state_filters.v[i]);
-    return asked;
+        wanted |= 1u << state_of(in->state_filters.v[i]);
+    return wanted;
 }
 
-static bool is_asked(const struct ListTransactionsRequest *in, const struct TransactionLogValue *is,
-                     uint32_t states, int64_t now_ms)
+static bool matches_filters(const struct ListTransactionsRequest *in, const struct TransactionLogValue *state,
+                            uint32_t states, int64_t now_ms)
 {
-    bool asked = in->producer_id_filters.n <= 0 ||
-                 bsearch(&is->producer_id, in->producer_id_filters.v, (size_t)in->producer_id_filters.n,
-                         sizeof(int64_t), id_compare);
+    bool wanted = in->producer_id_filters.n <= 0 ||
+                  bsearch(&state->producer_id, in->producer_id_filters.v, (size_t)in->producer_id_filters.n,
+                          sizeof(int64_t), id_compare);
 
-    return asked && (states >> is->transaction_status & 1) &&
-           (in->duration_filter < 0 || now_ms - is->transaction_start_timestamp_ms > in->duration_filter);
+    return wanted && (states >> state->transaction_status & 1) &&
+           (in->duration_filter < 0 || now_ms - state->transaction_start_timestamp_ms > in->duration_filter);
 }
 
 void transactions_list(struct step *s, struct step_request *r)
 {
     const struct ListTransactionsRequest *in = r->in;
     struct ListTransactionsResponse *out = r->out;
-    uint32_t states = states_asked(in);
+    uint32_t states = requested_states(in);
     struct slice *ids = arena_alloc(&s->fx->arena, s->ts->by_id.count * sizeof(ids[0]));
     int32_t n = 0;
 
     map_each (struct transaction, t, &s->ts->by_id)
-        if (is_asked(in, &t->is, states, s->now.wall_ms))
+        if (matches_filters(in, &t->state, states, s->now.wall_ms))
             ids[n++] = t->id;
     PROTO_ARRAY_NEW(r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
     for (int32_t i = 0; i < n; i++) {
         const struct transaction *t = transaction_find(s->ts, ids[i]);
         out->transaction_states.v[i].transactional_id = arena_copy(r->arena, t->id);
-        out->transaction_states.v[i].producer_id = t->is.producer_id;
-        out->transaction_states.v[i].transaction_state = SLICE(names[t->is.transaction_status]);
+        out->transaction_states.v[i].producer_id = t->state.producer_id;
+        out->transaction_states.v[i].transaction_state = SLICE(names[t->state.transaction_status]);
     }
     transaction_respond(s, r, E_OK);
 }
 
 /* ---- DescribeTransactions ---- */
 
-static void describe(struct arena *a, const struct TransactionLogValue *is,
+static void describe(struct arena *a, const struct TransactionLogValue *state,
                      struct DescribeTransactionsResponse_TransactionState *to)
 {
-    int32_t n = is->transaction_partitions.n;
+    int32_t n = state->transaction_partitions.n;
 
-    to->transaction_state = SLICE(names[is->transaction_status]);
-    to->transaction_timeout_ms = is->transaction_timeout_ms;
-    to->transaction_start_time_ms = is->transaction_start_timestamp_ms;
-    to->producer_id = is->producer_id;
-    to->producer_epoch = is->producer_epoch;
+    to->transaction_state = SLICE(names[state->transaction_status]);
+    to->transaction_timeout_ms = state->transaction_timeout_ms;
+    to->transaction_start_time_ms = state->transaction_start_timestamp_ms;
+    to->producer_id = state->producer_id;
+    to->producer_epoch = state->producer_epoch;
     PROTO_ARRAY_NEW(a, DescribeTransactionsResponse_TopicData, to->topics, n > 0 ? n : 0);
     for (int32_t i = 0; i < n; i++) {
-        const struct TransactionLogValue_PartitionsSchema *from = &is->transaction_partitions.v[i];
+        const struct TransactionLogValue_PartitionsSchema *from = &state->transaction_partitions.v[i];
         struct slice ids = slice_of(from->partition_ids.v, (size_t)from->partition_ids.n * sizeof(int32_t));
         to->topics.v[i].topic = arena_copy(a, from->topic);
         to->topics.v[i].partitions.v = (int32_t *)(void *)arena_copy(a, ids).p;
@@ -142,7 +142,7 @@ void transactions_describe(struct step *s, struct step_request *r)
         if (!t)
             continue;
         out->transaction_states.v[i].error_code = 0;
-        describe(r->arena, &t->is, &out->transaction_states.v[i]);
+        describe(r->arena, &t->state, &out->transaction_states.v[i]);
     }
     transaction_respond(s, r, E_OK);
 }

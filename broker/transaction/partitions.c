@@ -49,7 +49,7 @@ static bool has_all(const struct TransactionLogValue *v, const added_topic *topi
     return true;
 }
 
-/* Makes one entry of n entries for the same topic. It has each of their partitions once. */
+/* Merges n entries for the same topic into one, without duplicate partitions. */
 static topic_partitions merge(struct arena *a, const topic_partitions *same, int32_t n)
 {
     topic_partitions to = {.topic = same[0].topic};

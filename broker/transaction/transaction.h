@@ -51,8 +51,8 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
                                                                 struct ListTransactionsResponse *out,
                                                                 struct arena *a);
 
-/* Each partition of a transaction reserves so many bytes for the caller, who needs them while it writes the marker. Otherwise transactions
- * that time out together would take many times config.memory_max. */
+/* Each partition of a transaction reserves this many bytes for writing its marker. Otherwise transactions that time out together could
+ * use many times config.memory_max. */
 enum { TRANSACTION_MARKER_BYTES = 72 };
 
 /* A transaction that ends, and the partitions that need a marker. Partitions are known only by name. One that
@@ -80,14 +80,14 @@ void transactions_configure(struct transactions *ts, const struct transaction_co
  * refused with `err`, in fx->responses. */
 void transactions_close(void *core, enum err err, struct step_effects *fx);
 
-/* Loading: each record of the partition in its order, then transactions_loaded(), after which fx->tasks has the transactions that the
- * former coordinator had prepared. A null value is a tombstone. Any error means that the record can't be read; nothing of it was
- * applied and loading may go on. */
+/* To load the partition, replay each record in order, then call transactions_loaded(). It puts the transactions that the previous
+ * coordinator had prepared into fx->tasks. A null value is a tombstone. A record that can't be read returns an error and changes
+ * nothing; loading may continue. */
 enum err transactions_replay(void *core, struct slice key, struct slice value);
 void transactions_loaded(void *core, struct step_time now, struct step_effects *fx);
 
 void transactions_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
-/* All in-sync replicas have the markers of that producer's transaction. */
+/* Completes the producer's transaction. Call it when all in-sync replicas have its markers. */
 void transactions_marked(struct transactions *ts, struct slice transactional_id, int64_t producer_id,
                          int16_t epoch, struct step_time now, struct step_effects *fx);
 /* Does what is due: aborts transactions that took too long, refuses requests that waited too long, and

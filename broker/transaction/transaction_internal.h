@@ -1,4 +1,4 @@
-/* What the files of broker/transaction/ share.
+/* Internal declarations of broker/transaction/.
  *   transactions.c  all transactional ids of a partition: requests, loading, records, deadlines
  *   decide.c        the next state of a transaction after a request, a marker or a timeout
  *   partitions.c    the partitions of a transaction
@@ -9,7 +9,7 @@
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
 
-/* As Kafka stores them. */
+/* The numbers are those in Kafka's records. */
 enum transaction_status {
     TRANSACTION_EMPTY,
     TRANSACTION_ONGOING,
@@ -37,7 +37,7 @@ enum {
     NO_TIMEOUT = INT32_MAX
 };
 
-/* A transactional id with its last record. What fields of the record mean here:
+/* A transactional id with its last record. The record's fields mean:
  *   producer_epoch          of the markers, while the transaction ends
  *   last_producer_epoch     the epoch that the same producer had before; it may repeat a request with it if
  *                           the response was lost. -1: another producer had it. Stored in a tagged field of
@@ -48,11 +48,10 @@ enum {
  *   transaction_partitions  topics are sorted, and so are their partitions */
 struct transaction {
     struct slice id;
-    struct TransactionLogValue is;
-    /* struct step_request.link: requests that wait for the transaction's end; the first has the first
-     * deadline */
+    struct TransactionLogValue state;
+    /* Requests that wait for the transaction to end, in the order of their deadlines (struct step_request.link). */
     struct list waiting;
-    bool marked; /* all markers are written, but the record that says so isn't yet */
+    bool marked; /* all markers are written, but the Complete record isn't yet */
     struct deadline due;
     uint8_t text[];
 };
@@ -75,7 +74,7 @@ struct step {
 /* ---- transactions.c ---- */
 
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
-/* v == NULL: deletes the id. */
+/* Adds a record with the id's new state to the step. v == NULL: deletes the id. */
 void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
 /* Responds when all in-sync replicas have everything that the response depends on. E_OK: `out` is
  * filled in. */

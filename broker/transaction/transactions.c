@@ -7,7 +7,7 @@
  *
  * After each record that this coordinator has appended, for its transactional id (check_step()):
  * 1. A transaction that is ending can only complete, and as it was prepared: by a commit or by an abort.
- * 2. The epoch of a producer id never goes back.
+ * 2. The epoch of a producer id never decreases.
  * 3. Only an open or ending transaction has partitions.
  * 4. Requests wait only while a transaction is ending. */
 
@@ -46,25 +46,25 @@ void transaction_record(struct step *s, struct slice id, const struct Transactio
     step_add_record(s->fx, record_row(), &key, 1, v, s->now.wall_ms);
 }
 
-static void add_ended(struct step_effects *fx, const struct transaction *t)
+static void add_marker_task(struct step_effects *fx, const struct transaction *t)
 {
-    struct TransactionLogValue is = t->is;
-    int32_t n = is.transaction_partitions.n;
+    struct TransactionLogValue state = t->state;
+    int32_t n = state.transaction_partitions.n;
     struct transaction_topic *topics = arena_alloc(&fx->arena, (size_t)n * sizeof(topics[0]));
     struct transaction_end *end = arena_alloc(&fx->arena, sizeof(*end));
 
     for (int32_t i = 0; i < n; i++) {
-        const struct TransactionLogValue_PartitionsSchema *from = &is.transaction_partitions.v[i];
+        const struct TransactionLogValue_PartitionsSchema *from = &state.transaction_partitions.v[i];
         struct slice ids = slice_of(from->partition_ids.v, (size_t)from->partition_ids.n * sizeof(int32_t));
         topics[i].name = arena_copy(&fx->arena, from->topic);
         topics[i].partitions = (const int32_t *)(const void *)arena_copy(&fx->arena, ids).p;
         topics[i].n = from->partition_ids.n;
     }
     *end = (struct transaction_end){.transactional_id = arena_copy(&fx->arena, t->id),
-                                    .producer_id = is.producer_id,
-                                    .epoch = is.producer_epoch,
-                                    .version = is.client_transaction_version,
-                                    .commit = is.transaction_status == TRANSACTION_PREPARE_COMMIT,
+                                    .producer_id = state.producer_id,
+                                    .epoch = state.producer_epoch,
+                                    .version = state.client_transaction_version,
+                                    .commit = state.transaction_status == TRANSACTION_PREPARE_COMMIT,
                                     .topics = topics,
                                     .topics_n = n};
     *vector_add(fx->arena.heap, &fx->tasks) = end;
@@ -95,12 +95,12 @@ struct transaction *transaction_find(const struct transactions *ts, struct slice
     return map_get(&ts->by_id, id);
 }
 
-static void forget(struct transactions *ts, struct transaction *t)
+static void transaction_free(struct transactions *ts, struct transaction *t)
 {
     ASSERT(list_empty(&t->waiting));
     deadline_set(&ts->deadlines, &t->due, NEVER);
     map_remove(&ts->by_id, t->id);
-    heap_free(ts->heap, t->is.transaction_partitions.v);
+    heap_free(ts->heap, t->state.transaction_partitions.v);
     heap_free(ts->heap, t);
 }
 
@@ -117,7 +117,7 @@ void transactions_close(void *core, enum err err, struct step_effects *fx)
 
     map_each (struct transaction, t, &ts->by_id) {
         refuse_waiting(t, err, fx);
-        forget(ts, t);
+        transaction_free(ts, t);
     }
     map_drop(&ts->by_id);
     deadlines_drop(&ts->deadlines);
@@ -130,20 +130,21 @@ void transactions_close(void *core, enum err err, struct step_effects *fx)
 /* Sets the deadline of a transactional id. A step whose append failed is repeated at retry_ms. */
 static void schedule(struct transactions *ts, struct transaction *t, struct step_time now, int64_t retry_ms)
 {
-    const struct TransactionLogValue *is = &t->is;
+    const struct TransactionLogValue *state = &t->state;
     const struct step_request *first = list_first(&t->waiting, struct step_request, link);
     int64_t due, wall;
 
-    if (is_ending(is->transaction_status)) {
+    if (is_ending(state->transaction_status)) {
         due = t->marked ? retry_ms : NEVER;
         if (first && first->deadline_ms < due)
             due = first->deadline_ms;
-    } else if (is->transaction_status == TRANSACTION_ONGOING && is->transaction_timeout_ms == NO_TIMEOUT) {
+    } else if (state->transaction_status == TRANSACTION_ONGOING &&
+               state->transaction_timeout_ms == NO_TIMEOUT) {
         due = NEVER;
     } else {
-        wall = is->transaction_status == TRANSACTION_ONGOING
-                   ? is->transaction_start_timestamp_ms + is->transaction_timeout_ms
-                   : is->transaction_last_update_timestamp_ms + ts->config.expiration_ms;
+        wall = state->transaction_status == TRANSACTION_ONGOING
+                   ? state->transaction_start_timestamp_ms + state->transaction_timeout_ms
+                   : state->transaction_last_update_timestamp_ms + ts->config.expiration_ms;
         due = now.ms + wall - now.wall_ms;
         if (due < retry_ms)
             due = retry_ms;
@@ -163,7 +164,7 @@ static void expire(struct step *s)
 {
     struct transaction *t = first_due(s->ts, s->now);
 
-    while (t && is_idle(t->is.transaction_status) && s->fx->records.n < EXPIRE_MAX) {
+    while (t && is_idle(t->state.transaction_status) && s->fx->records.n < EXPIRE_MAX) {
         deadline_set(&s->ts->deadlines, &t->due, NEVER);
         transaction_record(s, t->id, NULL);
         t = first_due(s->ts, s->now);
@@ -179,11 +180,11 @@ void transactions_tick(void *core, struct step_time now, struct step_effects *fx
 
     if (!t)
         return;
-    if (is_idle(t->is.transaction_status)) {
+    if (is_idle(t->state.transaction_status)) {
         expire(&s);
         return;
     }
-    if (t->is.transaction_status == TRANSACTION_ONGOING) {
+    if (t->state.transaction_status == TRANSACTION_ONGOING) {
         transaction_time_out(&s, t);
         return;
     }
@@ -240,7 +241,7 @@ static enum err apply(struct transactions *ts, struct slice key, struct slice va
     t = transaction_find(ts, k.transactional_id);
     if (!value.p) {
         if (t)
-            forget(ts, t);
+            transaction_free(ts, t);
         return E_OK;
     }
     if (v.transaction_status < 0 || v.transaction_status >= TRANSACTION_STATUSES)
@@ -252,11 +253,11 @@ static enum err apply(struct transactions *ts, struct slice key, struct slice va
         list_init(&t->waiting);
         (void)map_put(&ts->by_id, t->id, t);
     }
-    *was = t->is;
-    heap_free(ts->heap, t->is.transaction_partitions.v);
-    t->is = v;
-    normalize(&t->is);
-    (void)transaction_copy_partitions(ts->heap, &t->is);
+    *was = t->state;
+    heap_free(ts->heap, t->state.transaction_partitions.v);
+    t->state = v;
+    normalize(&t->state);
+    (void)transaction_copy_partitions(ts->heap, &t->state);
     t->marked = false;
     *out = t;
     return E_OK;
@@ -276,15 +277,16 @@ void transactions_loaded(void *core, struct step_time now, struct step_effects *
     struct transactions *ts = core;
 
     map_each (struct transaction, t, &ts->by_id) {
-        if (is_ending(t->is.transaction_status))
-            add_ended(fx, t);
+        if (is_ending(t->state.transaction_status))
+            add_marker_task(fx, t);
         schedule(ts, t, now, now.ms);
     }
 }
 
 /* Refuses the requests that wait for an abort that couldn't be appended. Requests that wait for markers still
  * wait. */
-static void not_appended(struct transactions *ts, struct step_effects *fx, enum err err, struct step_time now)
+static void handle_failed_append(struct transactions *ts, struct step_effects *fx, enum err err,
+                                 struct step_time now)
 {
     struct TransactionLogKey k;
 
@@ -292,7 +294,7 @@ static void not_appended(struct transactions *ts, struct step_effects *fx, enum 
         struct transaction *t;
         ASSERT(!proto_record_key_read(record_row(), fx->records.v[i].key, &ts->scratch, &k));
         t = transaction_find(ts, k.transactional_id);
-        if (t && !is_ending(t->is.transaction_status))
+        if (t && !is_ending(t->state.transaction_status))
             refuse_waiting(t, err, fx);
         if (t)
             schedule(ts, t, now, now.ms + RETRY_MS);
@@ -302,16 +304,16 @@ static void not_appended(struct transactions *ts, struct step_effects *fx, enum 
 
 static void check_step(const struct transaction *t, const struct TransactionLogValue *was)
 {
-    const struct TransactionLogValue *is = &t->is;
+    const struct TransactionLogValue *state = &t->state;
     int8_t complete = was->transaction_status == TRANSACTION_PREPARE_COMMIT ? TRANSACTION_COMPLETE_COMMIT
                                                                             : TRANSACTION_COMPLETE_ABORT;
 
-    ASSERT(!is_ending(was->transaction_status) || is->transaction_status == complete);
+    ASSERT(!is_ending(was->transaction_status) || state->transaction_status == complete);
     /* A producer whose epochs are used up gets a new id. That may equal its old id if a client has forged the stored record. */
-    ASSERT(is->producer_id != was->producer_id || is->producer_epoch >= was->producer_epoch ||
+    ASSERT(state->producer_id != was->producer_id || state->producer_epoch >= was->producer_epoch ||
            was->producer_epoch >= INT16_MAX - 1);
-    ASSERT(!is_idle(is->transaction_status) || is->transaction_partitions.n <= 0);
-    ASSERT(is_ending(is->transaction_status) || list_empty(&t->waiting));
+    ASSERT(!is_idle(state->transaction_status) || state->transaction_partitions.n <= 0);
+    ASSERT(is_ending(state->transaction_status) || list_empty(&t->waiting));
 }
 
 void transactions_appended(void *core, struct step_effects *fx, enum err err, struct step_time now)
@@ -319,7 +321,7 @@ void transactions_appended(void *core, struct step_effects *fx, enum err err, st
     struct transactions *ts = core;
 
     if (err) {
-        not_appended(ts, fx, err, now);
+        handle_failed_append(ts, fx, err, now);
         return;
     }
     for (int32_t i = 0; i < fx->records.n; i++) {
@@ -328,8 +330,8 @@ void transactions_appended(void *core, struct step_effects *fx, enum err err, st
         ASSERT(!apply(ts, fx->records.v[i].key, fx->records.v[i].value, &t, &was));
         if (!t)
             continue;
-        if (is_ending(t->is.transaction_status))
-            add_ended(fx, t);
+        if (is_ending(t->state.transaction_status))
+            add_marker_task(fx, t);
         else
             list_take(&fx->again, &t->waiting);
         check_step(t, &was);
@@ -371,9 +373,9 @@ void transactions_marked(struct transactions *ts, struct slice transactional_id,
     struct step s = {.ts = ts, .now = now, .fx = fx};
     struct transaction *t = transaction_find(ts, transactional_id);
 
-    if (!t || !is_ending(t->is.transaction_status) || t->is.producer_id != producer_id ||
-        t->is.producer_epoch != epoch)
-        return; /* this was reported before */
+    if (!t || !is_ending(t->state.transaction_status) || t->state.producer_id != producer_id ||
+        t->state.producer_epoch != epoch)
+        return; /* a duplicate report */
     t->marked = true;
     transaction_complete(&s, t);
 }

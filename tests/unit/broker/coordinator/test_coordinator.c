@@ -1,14 +1,14 @@
-/* The runtime of coordinators (broker/coordinator/): the leader of a group's partition serves the group, from what its log
- * says, when the replicas in sync have it too. */
+/* Tests of the coordinator runtime (broker/coordinator/). The leader of a group's partition serves the group from its log, and responds
+ * once the in-sync replicas have the records. */
 #include "base/trace.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
-enum { COMMIT = 9, FETCH = 8, JOIN = 5 /* versions that name topics, or need no member id first */ };
+enum { COMMIT = 9, FETCH = 8, JOIN = 5 /* API versions that use topic names */ };
 
 /* ---- requests ---- */
 
-/* Offset `offset` of partition 0 of t0, committed without members. */
+/* Builds an OffsetCommit without a member id for partition 0 of t0. */
 static const void *commit_of(struct wire_ask *a, int64_t offset)
 {
     struct OffsetCommitRequest *in = wire_in(a, API_OffsetCommit);
@@ -22,9 +22,9 @@ static const void *commit_of(struct wire_ask *a, int64_t offset)
     return in;
 }
 
-static int16_t commit_error(const void *answer)
+static int16_t commit_error(const void *response)
 {
-    const struct OffsetCommitResponse *out = answer;
+    const struct OffsetCommitResponse *out = response;
 
     CHECK(out->topics.n == 1 && out->topics.v[0].partitions.n == 1);
     return out->topics.v[0].partitions.v[0].error_code;
@@ -40,10 +40,10 @@ static const void *fetch_of(struct wire_ask *a)
     return in;
 }
 
-/* The offset that is committed; or -1 and *err. */
-static int64_t fetched_offset(const void *answer, int16_t *err)
+/* Returns the committed offset, or -1. Stores the group's error in *err. */
+static int64_t fetched_offset(const void *response, int16_t *err)
 {
-    const struct OffsetFetchResponse *out = answer;
+    const struct OffsetFetchResponse *out = response;
 
     CHECK_EQ(out->groups.n, 1);
     *err = out->groups.v[0].error_code;
@@ -68,15 +68,15 @@ static const void *join_of(struct wire_ask *a, const char *member)
 
 /* ---- three nodes ---- */
 
-struct asking {
+struct send_args {
     struct trio *w;
     int i, version;
     const void *in;
 };
 
-static void ask_run(struct loop *loop, void *arg)
+static void send_on_loop(struct loop *loop, void *arg)
 {
-    struct asking *a = arg;
+    struct send_args *a = arg;
 
     a->w->answered[a->i] = false;
     CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
@@ -84,20 +84,20 @@ static void ask_run(struct loop *loop, void *arg)
 
 static void send(struct trio *w, int i, int version, const void *in)
 {
-    struct asking a = {w, i, version, in};
+    struct send_args a = {w, i, version, in};
 
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &a));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_loop, &a));
 }
 
-static const void *answer(struct trio *w, int i)
+static const void *response(struct trio *w, int i)
 {
     CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     return w->asks[i].out;
 }
 
-/* The coordinator of "g" as node i reports it, 0 to 2; waits until it reports one other than `not`. */
-static int coordinator(struct trio *w, int i, int not )
+/* Polls node i until it reports a coordinator of "g" other than `not`, and returns that node's index. */
+static int coordinator(struct trio *w, int i, int excluded)
 {
     for (int tries = 0; tries < 300; tries++) {
         struct FindCoordinatorRequest *in = wire_in(&w->asks[i], API_FindCoordinator);
@@ -105,8 +105,8 @@ static int coordinator(struct trio *w, int i, int not )
 
         in->key = SLICE("g");
         send(w, i, 3, in);
-        out = answer(w, i);
-        if (out->error_code == 0 && out->node_id - 1 != not )
+        out = response(w, i);
+        if (out->error_code == 0 && out->node_id - 1 != excluded)
             return out->node_id - 1;
         CHECK(out->error_code == 0 || out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE));
         trio_run(w, 100);
@@ -115,8 +115,8 @@ static int coordinator(struct trio *w, int i, int not )
     return -1;
 }
 
-/* The coordinator has just begun, or doesn't know yet that it is one: clients wait that out. */
-static bool not_yet(int16_t err)
+/* True for the errors of a coordinator that is loading or doesn't know its role yet. Clients retry them. */
+static bool is_starting_up(int16_t err)
 {
     return err == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || err == err_wire(E_NOT_COORDINATOR);
 }
@@ -127,9 +127,9 @@ static int16_t commit_at(struct trio *w, int i, int64_t offset)
 
     for (int tries = 0; tries < 100; tries++) {
         send(w, i, COMMIT, commit_of(&w->asks[i], offset));
-        err = commit_error(answer(w, i));
-        if (!not_yet(err) &&
-            err != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION)) /* that broker hasn't heard of it */
+        err = commit_error(response(w, i));
+        if (!is_starting_up(err) &&
+            err != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION)) /* the broker doesn't know the topic yet */
             return err;
         trio_run(w, 50);
     }
@@ -144,10 +144,10 @@ static int64_t offset_at(struct trio *w, int i)
         int64_t offset;
 
         send(w, i, FETCH, fetch_of(&w->asks[i]));
-        offset = fetched_offset(answer(w, i), &err);
+        offset = fetched_offset(response(w, i), &err);
         if (!err)
             return offset;
-        CHECK(not_yet(err));
+        CHECK(is_starting_up(err));
         trio_run(w, 50);
     }
     test_fail(__FILE__, __LINE__, "error %d remains", err);
@@ -159,8 +159,8 @@ static const char *const replicated[] = {"offsets.topic.replication.factor=3",
                                          "group.initial.rebalance.delay.ms=30000"};
 enum { REPLICATED = 4 };
 
-/* A committed offset outlives the coordinator that confirmed it. */
-TEST(coordinator, committed_offsets_survive_the_death_of_the_coordinator)
+/* A committed offset survives a crash of the coordinator that acknowledged it. */
+TEST(coordinator, committed_offsets_survive_a_coordinator_crash)
 {
     struct trio w;
     int at, next, other;
@@ -203,8 +203,8 @@ TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
     trio_drop(&w);
 }
 
-/* A member that waits in a group whose coordinator moves gets NOT_COORDINATOR at once. */
-TEST(coordinator, who_waits_hears_that_leadership_is_lost)
+/* A waiting JoinGroup gets NOT_COORDINATOR as soon as its broker learns that it has lost leadership. */
+TEST(coordinator, waiting_join_fails_when_leadership_is_lost)
 {
     struct trio w;
     const struct JoinGroupResponse *out;
@@ -221,15 +221,15 @@ TEST(coordinator, who_waits_hears_that_leadership_is_lost)
     sim_pause(w.sim, at + 1, true);
     (void)coordinator(&w, (at + 1) % N, at);
     sim_pause(w.sim, at + 1, false);
-    out = answer(&w, at);
+    out = response(&w, at);
     CHECK_EQ(out->error_code, err_wire(E_NOT_COORDINATOR));
     trio_drop(&w);
 }
 
 /* ---- one node ---- */
 
-/* One node, one partition of offsets, a topic to commit for; the coordinator is there. */
-static struct node_world *lone(const struct sim_options *o, const char *one, const char *other)
+/* Starts one node with topic t0 and one partition of __consumer_offsets, and waits for the coordinator. */
+static struct node_world *single_node(const struct sim_options *o, const char *one, const char *other)
 {
     const char *sets[] = {"offsets.topic.num.partitions=1", one, other};
     struct node_world *w = node_world_with(o, 1, sets, other ? 3 : one ? 2 : 1);
@@ -243,7 +243,7 @@ static struct node_world *lone(const struct sim_options *o, const char *one, con
     return w;
 }
 
-/* While the partition is being loaded, no request is served from a part of its records. */
+/* While the partition loads, requests get COORDINATOR_LOAD_IN_PROGRESS and never see partial state. */
 TEST(coordinator, loading_is_reported)
 {
     struct sim_options o = sim_plain(4);
@@ -252,7 +252,7 @@ TEST(coordinator, loading_is_reported)
     int loading = 0;
 
     o.file = (struct sim_range){100000, 100000};
-    w = lone(&o, "offsets.load.buffer.size=1", NULL);
+    w = single_node(&o, "offsets.load.buffer.size=1", NULL);
     for (int i = 1; i <= 1000; i++)
         CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], i))), 0);
     node_world_stop(w);
@@ -266,11 +266,11 @@ TEST(coordinator, loading_is_reported)
     node_world_drop(w);
 }
 
-/* A member that waits holds up neither the end of the broker nor that of its connection. */
-TEST(coordinator, a_waiting_member_does_not_hold_up_the_stop)
+/* A waiting JoinGroup doesn't delay the broker's shutdown. */
+TEST(coordinator, waiting_join_does_not_delay_shutdown)
 {
     struct sim_options o = sim_plain(5);
-    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=60000", NULL);
+    struct node_world *w = single_node(&o, "group.initial.rebalance.delay.ms=60000", NULL);
     int64_t began;
 
     node_send(w, 0, 3, join_of(&w->asks[0], ""));
@@ -286,7 +286,7 @@ TEST(coordinator, a_waiting_member_does_not_hold_up_the_stop)
 TEST(coordinator, a_full_disk_refuses_commits_until_there_is_space)
 {
     struct sim_options o = sim_plain(6);
-    struct node_world *w = lone(&o, NULL, NULL);
+    struct node_world *w = single_node(&o, NULL, NULL);
     int64_t last = 1;
     int16_t err;
 
@@ -303,11 +303,12 @@ TEST(coordinator, a_full_disk_refuses_commits_until_there_is_space)
     node_world_drop(w);
 }
 
-/* Members that wait for each other, however much they sent, leave memory for other requests. */
+/* Large JoinGroup requests that wait for a rebalance don't use up queued.max.request.bytes, so other requests are still served. */
 TEST(coordinator, waiting_members_do_not_fill_the_budget)
 {
     struct sim_options o = sim_plain(7);
-    struct node_world *w = lone(&o, "queued.max.request.bytes=2700000", "socket.request.max.bytes=1000000");
+    struct node_world *w =
+        single_node(&o, "queued.max.request.bytes=2700000", "socket.request.max.bytes=1000000");
     enum { BYTES = 800000 };
     struct JoinGroupRequest *in;
 
@@ -324,12 +325,12 @@ TEST(coordinator, waiting_members_do_not_fill_the_budget)
     node_world_drop(w);
 }
 
-/* What is decoded of a request is gone as soon as the group has its copy. */
-TEST(coordinator, a_waiting_member_keeps_what_its_group_needs)
+/* A waiting JoinGroup frees its decoded request as soon as the group has copied the data. */
+TEST(coordinator, waiting_join_frees_its_decoded_request)
 {
     enum { PROTOCOLS = 10000, COPY = sizeof(struct slice) * 2 + 5 };
     struct sim_options o = sim_plain(7);
-    struct node_world *w = lone(&o, NULL, NULL);
+    struct node_world *w = single_node(&o, NULL, NULL);
     struct JoinGroupRequest *in = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
     size_t before = heap_used(io_heap(w->whole->io));
 
@@ -342,7 +343,7 @@ TEST(coordinator, a_waiting_member_keeps_what_its_group_needs)
     node_run(w, 500);
     CHECK(!node_answered(w, 0));
     CHECK(heap_used(io_heap(w->whole->io)) - before <
-          PROTOCOLS * COPY * 3 / 2); /* the frame is kept for the next */
+          PROTOCOLS * COPY * 3 / 2); /* the frame's buffer is kept for reuse */
     node_world_drop(w);
 }
 
@@ -358,7 +359,8 @@ TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
 {
     enum { PARTITIONS = 100, GROUP_BYTES = 30000 };
     struct sim_options o = sim_plain(7);
-    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct node_world *w =
+        single_node(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
     struct OffsetCommitRequest *in = (struct OffsetCommitRequest *)commit_of(&w->asks[1], 5);
     struct OffsetFetchRequest *asked = (struct OffsetFetchRequest *)fetch_of(&w->asks[0]);
     struct slice group = slice_of(arena_alloc(&w->asks[1].arena, GROUP_BYTES), GROUP_BYTES);
@@ -379,7 +381,8 @@ TEST(coordinator, a_repeated_group_counts_each_time)
 {
     enum { BYTES = 25000, REPEATS = 500 };
     struct sim_options o = sim_plain(7);
-    struct node_world *w = lone(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
+    struct node_world *w =
+        single_node(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
     struct JoinGroupRequest *join = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
     struct DescribeGroupsRequest *in = wire_in(&w->asks[1], API_DescribeGroups);
 
@@ -409,8 +412,8 @@ static void grow(struct node_world *w, int partitions)
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
-/* A commit may wait for the disk until the metadata in which its topic was found is gone. It still names the topic then. */
-TEST(coordinator, a_commit_outlives_the_metadata_that_it_came_with)
+/* An OffsetCommit that waits for the disk keeps a valid topic name, even after the metadata image that it used has been freed. */
+TEST(coordinator, commit_outlives_its_metadata_image)
 {
     struct sim_options o = sim_plain(8);
     const struct node_batch b = {.producer_id = -1, .n = 1};
@@ -419,9 +422,9 @@ TEST(coordinator, a_commit_outlives_the_metadata_that_it_came_with)
     int16_t err;
 
     o.file = (struct sim_range){5000000, 5000000};
-    w = lone(&o, "num.io.threads=1", NULL);
+    w = single_node(&o, "num.io.threads=1", NULL);
     CHECK_EQ(node_topic(w, "busy", 2, NULL, 0), 0);
-    for (int i = 0; i < 2; i++) { /* the first records of a partition take long */
+    for (int i = 0; i < 2; i++) { /* a partition's first append is slow */
         node_produce_make(w, 1 + i, "busy", i, 1, &b, &in);
         node_send(w, 1 + i, 9, in);
     }
@@ -450,11 +453,11 @@ static void limit_messages(struct node_world *w, const char *bytes)
     CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, 1, in))->responses.v[0].error_code, 0);
 }
 
-/* A group is deleted with all its offsets at once, however many there are: max.message.bytes limits each record, not all together. */
+/* A group can be deleted even if its tombstones together exceed max.message.bytes, because that limit applies to each record. */
 TEST(coordinator, a_large_group_is_deleted)
 {
     struct sim_options o = sim_plain(10);
-    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=100", NULL);
+    struct node_world *w = single_node(&o, "group.initial.rebalance.delay.ms=100", NULL);
     struct DeleteGroupsRequest *in;
     struct slice name = SLICE("g");
     int16_t err;
@@ -469,11 +472,11 @@ TEST(coordinator, a_large_group_is_deleted)
     node_world_drop(w);
 }
 
-/* Members get their responses, also while the offsets of a deleted topic can't be removed from the log. */
-TEST(coordinator, groups_go_on_while_old_offsets_stay)
+/* Members can still join while the tombstones for a deleted topic's offsets can't be appended. */
+TEST(coordinator, failed_offset_deletion_does_not_block_groups)
 {
     struct sim_options o = sim_plain(9);
-    struct node_world *w = lone(&o, "group.initial.rebalance.delay.ms=100", NULL);
+    struct node_world *w = single_node(&o, "group.initial.rebalance.delay.ms=100", NULL);
     struct DeleteTopicsRequest *remove;
     struct slice name = SLICE("t0");
     int16_t err;

@@ -1,4 +1,4 @@
-/* A coordinator's topic begins when the first client looks for the coordinator. */
+/* A coordinator's internal topic is created when the first client sends FindCoordinator. */
 #include "broker/security/authorize.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -28,7 +28,8 @@ static bool has_topic(void *arg)
     return image_topic_by_name(control_image(whole_control(w->v[0])), SLICE("__consumer_offsets")) != NULL;
 }
 
-TEST(coordinator_topics, begin_for_a_client_that_may_not_create_topics)
+/* FindCoordinator creates __consumer_offsets even if the client isn't authorized to create topics. */
+TEST(coordinator_topics, are_created_without_create_permission)
 {
     static const char client[] = "10.0.0.9";
     struct FindCoordinatorRequest *in;

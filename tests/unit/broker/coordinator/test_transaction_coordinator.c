@@ -1,10 +1,10 @@
-/* The transaction coordinator of a whole node: transactional ids are served from what __transaction_state says, and transactions
- * that end get their markers, whatever happens to topics and brokers meanwhile. */
+/* Tests of the transaction coordinator in a complete node. It serves transactional ids from __transaction_state, and writes markers even
+ * if topics are deleted or brokers fail. */
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"
 
-enum { END = 4 /* of clients of transaction.version 1 */ };
+enum { END = 4 /* EndTxn version for transaction.version 1 */ };
 
 /* ---- requests ---- */
 
@@ -29,9 +29,9 @@ static const void *describe_of(struct wire_ask *a)
     return in;
 }
 
-static bool is_in_state(const void *answer, const char *state)
+static bool is_in_state(const void *response, const char *state)
 {
-    const struct DescribeTransactionsResponse *out = answer;
+    const struct DescribeTransactionsResponse *out = response;
 
     CHECK_EQ(out->transaction_states.n, 1);
     return slice_eq(out->transaction_states.v[0].transaction_state, SLICE(state));
@@ -39,7 +39,7 @@ static bool is_in_state(const void *answer, const char *state)
 
 /* ---- one node ---- */
 
-static struct node_world *lone_with(uint64_t seed, const char *setting)
+static struct node_world *single_node_with(uint64_t seed, const char *setting)
 {
     struct node_world *w = node_world_new(seed, 1, &setting, 1);
 
@@ -49,9 +49,9 @@ static struct node_world *lone_with(uint64_t seed, const char *setting)
     return w;
 }
 
-static struct node_world *lone(uint64_t seed)
+static struct node_world *single_node(uint64_t seed)
 {
-    return lone_with(seed, "transaction.state.log.num.partitions=1");
+    return single_node_with(seed, "transaction.state.log.num.partitions=1");
 }
 
 static struct txn_producer init(struct node_world *w, int32_t timeout_ms)
@@ -75,8 +75,8 @@ static int16_t end(struct node_world *w, struct txn_producer p, bool commit)
     return out->error_code;
 }
 
-/* Waits for the state; how long that took. */
-static int64_t state_comes(struct node_world *w, const char *state, int64_t within_ms)
+/* Waits until the transaction is in `state`. Returns the milliseconds that this took. */
+static int64_t wait_for_state(struct node_world *w, const char *state, int64_t within_ms)
 {
     int64_t began = sim_now(w->sim);
 
@@ -87,26 +87,26 @@ static int64_t state_comes(struct node_world *w, const char *state, int64_t with
     return (sim_now(w->sim) - began) / NS_PER_MS;
 }
 
-/* A transaction that its producer has committed or aborted gets its markers at once, and the next one begins. */
-TEST(transaction_coordinator, a_transaction_ends_as_its_producer_says)
+/* After EndTxn the markers are written at once, and the producer can begin its next transaction. */
+TEST(transaction_coordinator, end_txn_completes_the_transaction)
 {
-    struct node_world *w = lone(1);
+    struct node_world *w = single_node(1);
     struct txn_producer p = init(w, 60000);
 
     CHECK_EQ(add(w, p, "t"), 0);
     CHECK(is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), "Ongoing"));
     CHECK_EQ(end(w, p, true), 0);
-    (void)state_comes(w, "CompleteCommit", 20);
+    (void)wait_for_state(w, "CompleteCommit", 20);
     CHECK_EQ(add(w, p, "t"), 0);
     CHECK_EQ(end(w, p, false), 0);
-    (void)state_comes(w, "CompleteAbort", 20);
+    (void)wait_for_state(w, "CompleteAbort", 20);
     node_world_drop(w);
 }
 
-/* A partition that doesn't exist can't be added, and then none of the request is. */
-TEST(transaction_coordinator, only_what_exists_is_added)
+/* AddPartitionsToTxn refuses unknown and internal topics, and starts no transaction then. */
+TEST(transaction_coordinator, unknown_partitions_are_not_added)
 {
-    struct node_world *w = lone(2);
+    struct node_world *w = single_node(2);
     struct txn_producer p = init(w, 60000);
 
     CHECK_EQ(add(w, p, "nowhere"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
@@ -115,10 +115,10 @@ TEST(transaction_coordinator, only_what_exists_is_added)
     node_world_drop(w);
 }
 
-/* A transaction ends although a topic that it has written to is gone. */
-TEST(transaction_coordinator, a_deleted_topic_does_not_hold_up_the_end)
+/* A transaction completes even if one of its topics has been deleted. */
+TEST(transaction_coordinator, deleted_topic_does_not_block_completion)
 {
-    struct node_world *w = lone(3);
+    struct node_world *w = single_node(3);
     struct txn_producer p = init(w, 60000);
     struct DeleteTopicsRequest *in;
 
@@ -130,28 +130,28 @@ TEST(transaction_coordinator, a_deleted_topic_does_not_hold_up_the_end)
     in->timeout_ms = 5000;
     (void)node_ask(w, 0, 5, in);
     CHECK_EQ(end(w, p, true), 0);
-    (void)state_comes(w, "CompleteCommit", 20);
+    (void)wait_for_state(w, "CompleteCommit", 20);
     node_world_drop(w);
 }
 
-/* Nobody waits for a producer that is gone: its transaction is aborted when its timeout has passed, and not before. */
+/* If a producer disappears, its transaction is aborted when its timeout expires, and not earlier. */
 TEST(transaction_coordinator, a_transaction_times_out)
 {
-    struct node_world *w = lone(4);
+    struct node_world *w = single_node(4);
     struct txn_producer p = init(w, 3000);
     int64_t took;
 
     CHECK_EQ(add(w, p, "t"), 0);
-    took = state_comes(w, "CompleteAbort", 4000);
+    took = wait_for_state(w, "CompleteAbort", 4000);
     CHECK(took > 2900 && took < 3100);
     CHECK_EQ(end(w, p, true), err_wire(E_PRODUCER_FENCED));
     node_world_drop(w);
 }
 
-/* Of two producers with the same transactional id only the later one goes on; what the other had begun is aborted. */
+/* A second producer with the same transactional id fences the first one and aborts its transaction. */
 TEST(transaction_coordinator, a_second_producer_fences_the_first)
 {
-    struct node_world *w = lone(5);
+    struct node_world *w = single_node(5);
     struct txn_producer first = init(w, 60000), second;
 
     CHECK_EQ(add(w, first, "t"), 0);
@@ -160,15 +160,15 @@ TEST(transaction_coordinator, a_second_producer_fences_the_first)
     CHECK_EQ(end(w, first, true), err_wire(E_PRODUCER_FENCED));
     CHECK_EQ(add(w, second, "t"), 0);
     CHECK_EQ(end(w, second, true), 0);
-    (void)state_comes(w, "CompleteCommit", 20);
+    (void)wait_for_state(w, "CompleteCommit", 20);
     node_world_drop(w);
 }
 
-/* A transaction whose end was confirmed to its producer is complete after a restart, too. */
-TEST(transaction_coordinator, what_has_ended_is_complete_after_a_crash)
+/* If the node crashes after it has acknowledged EndTxn, it completes the transaction after the restart. */
+TEST(transaction_coordinator, acknowledged_commit_completes_after_a_crash)
 {
     for (uint64_t seed = 6; seed < 14; seed++) {
-        struct node_world *w = lone(seed);
+        struct node_world *w = single_node(seed);
         struct txn_producer p = init(w, 60000);
 
         CHECK_EQ(add(w, p, "t"), 0);
@@ -176,16 +176,16 @@ TEST(transaction_coordinator, what_has_ended_is_complete_after_a_crash)
         node_world_crash(w, SIM_PROCESS);
         node_world_start(w);
         node_run(w, 1000);
-        (void)state_comes(w, "CompleteCommit", 1000);
+        (void)wait_for_state(w, "CompleteCommit", 1000);
         node_world_drop(w);
     }
 }
 
-/* A damaged partition of __transaction_state is left out of the list, which has the other partitions' transactions. */
+/* ListTransactions skips a damaged partition of __transaction_state and returns the transactions of the other partitions. */
 TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
 {
     static const char segment[] = "/data/0/__transaction_state-0/00000000000000000000.log";
-    struct node_world *w = lone_with(14, "transaction.state.log.num.partitions=2");
+    struct node_world *w = single_node_with(14, "transaction.state.log.num.partitions=2");
     const struct ListTransactionsResponse *out;
     struct InitProducerIdRequest *other;
 
@@ -211,39 +211,39 @@ TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
 
 /* ---- three nodes ---- */
 
-struct asking {
+struct send_args {
     struct trio *w;
     int i, version;
     const void *in;
 };
 
-static void ask_run(struct loop *loop, void *arg)
+static void send_on_loop(struct loop *loop, void *arg)
 {
-    struct asking *a = arg;
+    struct send_args *a = arg;
 
     (void)loop;
     a->w->answered[a->i] = false;
     CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
 }
 
-static const void *ask(struct trio *w, int i, int version, const void *in)
+static const void *send_and_wait(struct trio *w, int i, int version, const void *in)
 {
-    struct asking a = {w, i, version, in};
+    struct send_args a = {w, i, version, in};
 
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &a));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_loop, &a));
     CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     return w->asks[i].out;
 }
 
-/* The coordinator of "x" as node i reports it, 0 to 2; waits until it reports one other than `not`. */
-static int coordinator(struct trio *w, int i, int not )
+/* Polls node i until it reports a coordinator of "x" other than `not`, and returns that node's index. */
+static int coordinator(struct trio *w, int i, int excluded)
 {
     for (int tries = 0; tries < 300; tries++) {
         const struct FindCoordinatorResponse *out =
-            ask(w, i, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[i]));
+            send_and_wait(w, i, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[i]));
 
-        if (out->error_code == 0 && out->node_id - 1 != not )
+        if (out->error_code == 0 && out->node_id - 1 != excluded)
             return out->node_id - 1;
         trio_run(w, 100);
     }
@@ -255,7 +255,7 @@ static struct txn_producer trio_producer(struct trio *w, int at)
 {
     for (int tries = 0; tries < 100; tries++) {
         const struct InitProducerIdResponse *out =
-            ask(w, at, INIT_VERSION, txn_init_request(&w->asks[at], 60000));
+            send_and_wait(w, at, INIT_VERSION, txn_init_request(&w->asks[at], 60000));
 
         if (out->error_code == 0)
             return (struct txn_producer){out->producer_id, out->producer_epoch};
@@ -265,17 +265,17 @@ static struct txn_producer trio_producer(struct trio *w, int at)
     return (struct txn_producer){0};
 }
 
-static void trio_state_comes(struct trio *w, int at, const char *state, int64_t within_ms)
+static void trio_wait_for_state(struct trio *w, int at, const char *state, int64_t within_ms)
 {
     int64_t began = sim_now(w->sim);
 
-    while (!is_in_state(ask(w, at, 0, describe_of(&w->asks[at])), state)) {
+    while (!is_in_state(send_and_wait(w, at, 0, describe_of(&w->asks[at])), state)) {
         CHECK(sim_now(w->sim) - began < within_ms * NS_PER_MS);
         trio_run(w, 50);
     }
 }
 
-/* The topic "r", which node `leader` leads and the others follow. */
+/* Creates topic "r", with node `leader` as its leader and the other nodes as followers. */
 static void replicated_topic(struct trio *w, int leader)
 {
     struct CreateTopicsRequest *in = wire_in(&w->asks[leader], API_CreateTopics);
@@ -292,11 +292,12 @@ static void replicated_topic(struct trio *w, int leader)
     to->broker_ids.n = N;
     for (int i = 0; i < N; i++)
         to->broker_ids.v[i] = (leader + i) % N + 1;
-    CHECK_EQ(((const struct CreateTopicsResponse *)ask(w, leader, 5, in))->topics.v[0].error_code, 0);
+    CHECK_EQ(((const struct CreateTopicsResponse *)send_and_wait(w, leader, 5, in))->topics.v[0].error_code,
+             0);
     trio_run(w, 500);
 }
 
-/* A leader that stands still holds up the end of a transaction only until another one leads. */
+/* If a partition's leader hangs, the coordinator sends the marker to the new leader once one is elected. */
 TEST(transaction_coordinator, markers_follow_the_leader)
 {
     static const char *const sets[] = {"transaction.state.log.replication.factor=1",
@@ -311,19 +312,19 @@ TEST(transaction_coordinator, markers_follow_the_leader)
     leader = (at + 1) % N;
     replicated_topic(&w, leader);
     p = trio_producer(&w, at);
-    CHECK_EQ(txn_add_error(ask(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "r"))), 0);
+    CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "r"))), 0);
     sim_pause(w.sim, leader + 1, true);
-    ended = ask(&w, at, END, end_of(&w.asks[at], p, true));
+    ended = send_and_wait(&w, at, END, end_of(&w.asks[at], p, true));
     CHECK_EQ(ended->error_code, 0);
-    CHECK(is_in_state(ask(&w, at, 0, describe_of(&w.asks[at])), "PrepareCommit"));
-    trio_state_comes(&w, at, "CompleteCommit", 10000); /* broker.session.timeout.ms is 6000 */
+    CHECK(is_in_state(send_and_wait(&w, at, 0, describe_of(&w.asks[at])), "PrepareCommit"));
+    trio_wait_for_state(&w, at, "CompleteCommit", 10000); /* broker.session.timeout.ms is 6000 */
     sim_pause(w.sim, leader + 1, false);
     trio_run(&w, 1000);
     trio_drop(&w);
 }
 
-/* A transaction that its coordinator was about to end when it was killed is ended by the next one. */
-TEST(transaction_coordinator, the_next_coordinator_goes_on)
+/* If the coordinator crashes right after EndTxn, the next coordinator completes the transaction. */
+TEST(transaction_coordinator, next_coordinator_completes_the_commit)
 {
     static const char *const sets[] = {"transaction.state.log.replication.factor=3",
                                        "transaction.state.log.num.partitions=1",
@@ -340,14 +341,14 @@ TEST(transaction_coordinator, the_next_coordinator_goes_on)
         trio_created(&w, 0, 5000);
         at = coordinator(&w, 0, -1);
         p = trio_producer(&w, at);
-        CHECK_EQ(txn_add_error(ask(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "t0"))), 0);
-        ended = ask(&w, at, END, end_of(&w.asks[at], p, true));
+        CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "t0"))), 0);
+        ended = send_and_wait(&w, at, END, end_of(&w.asks[at], p, true));
         CHECK_EQ(ended->error_code, 0);
         whole_crash(w.v[at], SIM_PROCESS);
         next = coordinator(&w, (at + 1) % N, at);
         whole_start(w.v[at]); /* it may have the only replica of t0-0 */
         CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
-        trio_state_comes(&w, next, "CompleteCommit", 5000);
+        trio_wait_for_state(&w, next, "CompleteCommit", 5000);
         trio_drop(&w);
     }
 }
@@ -373,7 +374,7 @@ static bool note_memory(void *arg)
 TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
 {
     enum { TOPICS = 1500 };
-    struct node_world *w = lone(21);
+    struct node_world *w = single_node(21);
     struct CreateTopicsRequest *create = node_in(w, 1, API_CreateTopics);
     struct AddPartitionsToTxnRequest *in;
     struct memory_watch m = {.heap = w->whole->node->heap};

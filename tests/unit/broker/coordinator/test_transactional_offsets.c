@@ -1,4 +1,4 @@
-/* Offsets within transactions on a whole node: from TxnOffsetCommit by way of __consumer_offsets and markers to OffsetFetch. */
+/* Transactional offsets in a complete node: TxnOffsetCommit, markers in __consumer_offsets, and OffsetFetch. */
 #include "tests/unit/broker/support/node_world.h"
 
 struct txn_producer {
@@ -52,7 +52,7 @@ static void group_add(struct node_world *w, struct txn_producer p)
     CHECK_EQ(out->error_code, 0);
 }
 
-/* Partition 0 of `topic`. */
+/* Sends TxnOffsetCommit for partition 0 of `topic`. */
 static int16_t commit(struct node_world *w, int version, struct txn_producer p, const char *topic,
                       int64_t offset)
 {
@@ -86,7 +86,7 @@ static void end(struct node_world *w, struct txn_producer p, bool commits)
     CHECK_EQ(out->error_code, 0);
 }
 
-/* -1: none. *err: of the partition, if its offset must be stable. */
+/* Fetches the stable offset, or returns -1. *err is the group's or the partition's error. */
 static int64_t fetch(struct node_world *w, int16_t *err)
 {
     struct OffsetFetchRequest *in = node_in(w, 0, API_OffsetFetch);
@@ -110,7 +110,7 @@ static int64_t fetch(struct node_world *w, int16_t *err)
     return out->groups.v[0].topics.v[0].partitions.v[0].committed_offset;
 }
 
-/* As a consumer does before it reads on. */
+/* Retries until the offset is stable, as a consumer does. */
 static int64_t fetch_when_stable(struct node_world *w)
 {
     int64_t offset;
@@ -128,8 +128,8 @@ static int64_t fetch_when_stable(struct node_world *w)
     return -1;
 }
 
-/* In each version an offset counts when its transaction is committed. Since version 5 nobody has to add the group first. */
-TEST(txn_offsets, count_when_the_transaction_is_committed)
+/* In every version of TxnOffsetCommit, an offset becomes visible when its transaction commits. Version 5 needs no AddOffsetsToTxn. */
+TEST(txn_offsets, are_visible_after_commit)
 {
     struct node_world *w = world_new(1);
     int16_t err;
@@ -150,7 +150,7 @@ TEST(txn_offsets, count_when_the_transaction_is_committed)
     node_world_drop(w);
 }
 
-/* A producer that hasn't added the group to its transaction can't commit for it: no marker would ever come. */
+/* TxnOffsetCommit is refused if the group wasn't added to the transaction, because the offset would never get a marker. */
 TEST(txn_offsets, are_refused_outside_the_transaction)
 {
     struct node_world *w = world_new(2);
@@ -163,8 +163,8 @@ TEST(txn_offsets, are_refused_outside_the_transaction)
     node_world_drop(w);
 }
 
-/* A node that is killed while an offset is pending knows it when it is back, and what has become of earlier ones. */
-TEST(txn_offsets, outlive_the_coordinators)
+/* Pending and committed transactional offsets survive a crash of the node. */
+TEST(txn_offsets, survive_a_crash)
 {
     struct node_world *w = world_new(3);
     struct txn_producer p = init(w);

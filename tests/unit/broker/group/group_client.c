@@ -26,7 +26,7 @@ static void fill_owned(struct group_world *w, const struct group_client *c,
     }
 }
 
-int16_t group_client_beat(struct group_world *w, struct group_client *c)
+int16_t group_client_heartbeat(struct group_world *w, struct group_client *c)
 {
     struct ConsumerGroupHeartbeatRequest *in = proto_new(&ConsumerGroupHeartbeatRequest_type, &w->arena, 1);
     const struct ConsumerGroupHeartbeatResponse *out;
@@ -38,7 +38,7 @@ int16_t group_client_beat(struct group_world *w, struct group_client *c)
     in->topic_partitions.n = 0;
     if (c->epoch > 0)
         fill_owned(w, c, in);
-    if (c->epoch == 0 || c->told != c->topics) {
+    if (c->epoch == 0 || c->topics_sent != c->topics) {
         in->rebalance_timeout_ms = 30000;
         in->subscribed_topic_regex = c->regex ? SLICE(c->regex) : SLICE_NULL;
         in->server_assignor = c->assignor ? SLICE(c->assignor) : SLICE_NULL;
@@ -48,7 +48,7 @@ int16_t group_client_beat(struct group_world *w, struct group_client *c)
             if (c->topics >> t & 1)
                 in->subscribed_topic_names.v[in->subscribed_topic_names.n++] = SLICE(group_client_topics[t]);
     }
-    out = GROUP_OUT(group_world_ask(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat);
+    out = GROUP_OUT(group_world_send(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat);
     if (out->error_code) {
         if (out->error_code != err_wire(E_COORDINATOR_NOT_AVAILABLE)) {
             c->epoch = 0;
@@ -56,7 +56,7 @@ int16_t group_client_beat(struct group_world *w, struct group_client *c)
         }
         return out->error_code;
     }
-    c->told = c->topics;
+    c->topics_sent = c->topics;
     c->epoch = out->member_epoch;
     if (!out->assignment)
         return 0;
@@ -84,7 +84,7 @@ void group_clients_run(struct group_world *w, struct group_client *c, int n, int
     for (int i = 0; i < times; i++) {
         for (int j = 0; j < n; j++)
             if (c[j].id) {
-                CHECK_EQ(group_client_beat(w, &c[j]), 0);
+                CHECK_EQ(group_client_heartbeat(w, &c[j]), 0);
                 group_clients_check_owners(c, n);
             }
         group_world_run(w, 5000);
@@ -95,7 +95,7 @@ const char *group_client_state(struct group_world *w)
 {
     struct slice id = SLICE("g");
     struct ConsumerGroupDescribeRequest in = {.group_ids = {&id, 1}};
-    struct group_ask *a = group_world_ask(w, API_ConsumerGroupDescribe, 1, &in);
+    struct group_request *a = group_world_send(w, API_ConsumerGroupDescribe, 1, &in);
 
     return arena_str(&a->arena, GROUP_OUT(a, ConsumerGroupDescribe)->groups.v[0].group_state);
 }

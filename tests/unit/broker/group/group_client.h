@@ -1,4 +1,4 @@
-/* Consumers of the new protocol as libraries write them, in group g of a group_world. */
+/* Test clients that behave like the consumers of client libraries. They join group "g" of a group_world. */
 #pragma once
 #include "group_world.h"
 
@@ -6,26 +6,26 @@ enum { PARTITIONS_MAX = 64, TOPICS = 3 };
 extern const char *const group_client_topics[TOPICS]; /* a, b, c */
 
 struct group_client {
-    const char *id;    /* NULL: it doesn't run */
+    const char *id;    /* NULL: the client isn't running */
     const char *group; /* NULL: g */
     const char *instance;
     const char *assignor;
-    const char *regex; /* NULL: it doesn't say; see matching() */
-    int topics;        /* bits: which of group_client_topics it subscribes to */
-    int told;          /* … as the group knows */
+    const char *regex; /* NULL: none is sent. See matching() */
+    int topics;        /* a bit for each of group_client_topics that it subscribes to */
+    int topics_sent;   /* the value of `topics` that the group has accepted */
     int32_t epoch;
     bool has[TOPICS][PARTITIONS_MAX];
 
-    /* Of one that uses the classic protocol, and topic a alone. It gives up all it has before it joins again. */
+    /* Only for a client of the classic protocol, which subscribes to topic "a". It revokes all its partitions before it rejoins. */
     bool classic, member;
-    struct group_ask *join, *sync;
+    struct group_request *join, *sync;
 };
 
-/* One heartbeat. A member that is fenced gives up all it has and joins again with the next one. */
-int16_t group_client_beat(struct group_world *w, struct group_client *c);
+/* Sends one heartbeat. A fenced member drops all its partitions and rejoins with the next heartbeat. */
+int16_t group_client_heartbeat(struct group_world *w, struct group_client *c);
 int group_client_owned(const struct group_client *c);
-/* Among the members that run, nobody consumes what another one does. */
+/* Checks that no two running clients own the same partition. */
 void group_clients_check_owners(const struct group_client *c, int n);
-/* So many heartbeats of each, 5 s apart. */
+/* Each client sends `times` heartbeats, 5 s apart. */
 void group_clients_run(struct group_world *w, struct group_client *c, int n, int times);
 const char *group_client_state(struct group_world *w);

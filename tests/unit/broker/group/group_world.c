@@ -20,7 +20,7 @@ void group_world_init(struct group_world *w)
     w->state = heap_part(w->heap);
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
-    list_init(&w->asks);
+    list_init(&w->requests);
     free_list_init(&w->free_list, w->heap);
     w->image = image_new(&w->free_list);
     image_seal(w->image);
@@ -29,43 +29,43 @@ void group_world_init(struct group_world *w)
     groups_loaded(w->groups, w->now, &w->fx);
 }
 
-static struct group_ask *ask_of(struct list *link)
+static struct group_request *request_of(struct list *link)
 {
-    return container_of(link, struct group_ask, r.link);
+    return container_of(link, struct group_request, r.link);
 }
 
-/* A handler has to turn the response into the form of old versions. */
+/* In the broker, the handler converts these responses to their old layout, so they can't be encoded here. */
 static bool has_old_form(const struct step_request *r)
 {
     return r->api == API_OffsetFetch && r->version < 8;
 }
 
-static void take_answers(struct group_world *w, struct list *from)
+static void take_responses(struct group_world *w, struct list *from)
 {
     struct bytes frame;
 
     bytes_init(&frame, w->heap);
     list_each (it, from) {
-        const struct step_request *r = &ask_of(it)->r;
+        const struct step_request *r = &request_of(it)->r;
         frame.len = 0;
         if (!has_old_form(r))
             CHECK_OK(proto_response_frame(proto_api(r->api), r->version, 1, r->out, &frame, NULL));
-        CHECK(!ask_of(it)->answered);
-        ask_of(it)->answered = true;
-        w->answered++;
+        CHECK(!request_of(it)->responded);
+        request_of(it)->responded = true;
+        w->responded++;
     }
     bytes_drop(&frame);
-    list_take(&w->asks, from);
+    list_take(&w->requests, from);
 }
 
 void group_world_drop(struct group_world *w)
 {
     step_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.responses);
-    CHECK_EQ(w->answered, w->asked);
-    list_each_safe (it, &w->asks)
-        arena_drop(&ask_of(it)->arena);
+    take_responses(w, &w->fx.responses);
+    CHECK_EQ(w->responded, w->sent);
+    list_each_safe (it, &w->requests)
+        arena_drop(&request_of(it)->arena);
     step_effects_drop(&w->fx);
     image_unref(w->image, &w->free_list);
     while (free_list_step(&w->free_list, 1000))
@@ -73,34 +73,34 @@ void group_world_drop(struct group_world *w)
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
     heap_drop(w->state);
-    heap_drop(w->heap); /* nothing is left */
+    heap_drop(w->heap); /* checks for leaks */
 }
 
-static void log_add(struct group_world *w, struct group_logged l)
+static void log_add(struct group_world *w, struct group_log_entry l)
 {
-    if (w->log_n == w->log_room) {
-        w->log_room = w->log_room ? 2 * w->log_room : 64;
-        w->log = heap_resize(w->heap, w->log, (size_t)w->log_room * sizeof(w->log[0]));
+    if (w->log_n == w->log_capacity) {
+        w->log_capacity = w->log_capacity ? 2 * w->log_capacity : 64;
+        w->log = heap_resize(w->heap, w->log, (size_t)w->log_capacity * sizeof(w->log[0]));
     }
     w->log[w->log_n++] = l;
 }
 
-/* What the caller of the core does after each step. */
+/* Appends and applies the step's records and collects its responses, as the coordinator runtime does. */
 static void finish_step(struct group_world *w)
 {
     struct step_effects *fx = &w->fx;
 
     for (int i = 0; !w->append && i < fx->records.n; i++)
-        log_add(w, (struct group_logged){.key = arena_copy(&w->arena, fx->records.v[i].key),
-                                         .value = arena_copy(&w->arena, fx->records.v[i].value),
-                                         .producer_id = fx->producer.id});
+        log_add(w, (struct group_log_entry){.key = arena_copy(&w->arena, fx->records.v[i].key),
+                                            .value = arena_copy(&w->arena, fx->records.v[i].value),
+                                            .producer_id = fx->producer.id});
     w->appends += fx->records.n > 0;
     if (fx->records.n > 0)
         groups_appended(w->groups, fx, w->append, w->now);
-    take_answers(w, &fx->responses);
+    take_responses(w, &fx->responses);
     list_each (it, &fx->responses_committed)
-        ask_of(it)->committed = true;
-    take_answers(w, &fx->responses_committed);
+        request_of(it)->committed = true;
+    take_responses(w, &fx->responses_committed);
 }
 
 static void tick(struct group_world *w)
@@ -128,11 +128,11 @@ void group_world_failover(struct group_world *w)
 {
     step_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.responses);
+    take_responses(w, &w->fx.responses);
     w->groups = groups_new(w->state, 8, &w->config);
     groups_adopt_image(w->groups, w->image);
     for (int i = 0; i < w->log_n; i++) {
-        const struct group_logged *l = &w->log[i];
+        const struct group_log_entry *l = &w->log[i];
 
         if (l->what != LOGGED_RECORD)
             groups_transaction_ended(w->groups, l->producer_id, l->what == LOGGED_COMMIT);
@@ -146,8 +146,8 @@ void group_world_failover(struct group_world *w)
 
 void group_world_transaction_ended(struct group_world *w, int64_t producer_id, bool commit)
 {
-    log_add(w,
-            (struct group_logged){.producer_id = producer_id, .what = commit ? LOGGED_COMMIT : LOGGED_ABORT});
+    log_add(w, (struct group_log_entry){.producer_id = producer_id,
+                                        .what = commit ? LOGGED_COMMIT : LOGGED_ABORT});
     groups_transaction_ended(w->groups, producer_id, commit);
 }
 
@@ -179,9 +179,9 @@ void group_world_topic(struct group_world *w, const char *name, int32_t partitio
     image_unref(old, &w->free_list);
 }
 
-struct group_ask *group_world_ask(struct group_world *w, int16_t api, int16_t version, const void *in)
+struct group_request *group_world_send(struct group_world *w, int16_t api, int16_t version, const void *in)
 {
-    struct group_ask *a = arena_alloc(&w->arena, sizeof(*a));
+    struct group_request *a = arena_alloc(&w->arena, sizeof(*a));
 
     arena_init(&a->arena, w->heap, SIZE_MAX);
     a->arena.allowance = w->allowance;
@@ -194,7 +194,7 @@ struct group_ask *group_world_ask(struct group_world *w, int16_t api, int16_t ve
                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
                                  .arena = &a->arena};
     put_be32(a->r.random.b, ++w->ids);
-    w->asked++;
+    w->sent++;
     step_effects_reset(&w->fx);
     groups_request(w->groups, &a->r, w->now, &w->fx);
     finish_step(w);
@@ -226,7 +226,7 @@ static struct slice subscription(struct group_world *w, const char *topic)
     return copy;
 }
 
-struct group_ask *group_world_join_as(struct group_world *w, struct group_member m)
+struct group_request *group_world_join_as(struct group_world *w, struct group_member m)
 {
     struct JoinGroupRequest *in = proto_new(&JoinGroupRequest_type, &w->arena, 1);
     int n = 0;
@@ -246,31 +246,31 @@ struct group_ask *group_world_join_as(struct group_world *w, struct group_member
         in->protocols.v[i].name = text(m.protocols[i]);
         in->protocols.v[i].metadata = subscription(w, m.topic ? m.topic : "t");
     }
-    return group_world_ask(w, API_JoinGroup, m.version ? m.version : 9, in);
+    return group_world_send(w, API_JoinGroup, m.version ? m.version : 9, in);
 }
 
-const char *ask_member(const struct group_ask *joined)
+const char *joined_member_id(const struct group_request *joined)
 {
     struct slice id = GROUP_OUT(joined, JoinGroup)->member_id;
 
     return arena_str((struct arena *)&joined->arena, id);
 }
 
-struct group_ask *group_world_enter(struct group_world *w, const char *group)
+struct group_request *group_world_join_new(struct group_world *w, const char *group)
 {
-    struct group_ask *first = JOIN(w, .group = group);
+    struct group_request *first = JOIN(w, .group = group);
 
     CHECK_EQ(GROUP_OUT(first, JoinGroup)->error_code, err_wire(E_MEMBER_ID_REQUIRED));
-    return JOIN(w, .group = group, .id = ask_member(first));
+    return JOIN(w, .group = group, .id = joined_member_id(first));
 }
 
-struct group_ask *group_world_sync(struct group_world *w, const char *group, const struct group_ask *joined,
-                                   const char *assignment)
+struct group_request *group_world_sync(struct group_world *w, const char *group,
+                                       const struct group_request *joined, const char *assignment)
 {
     const struct JoinGroupResponse *j = GROUP_OUT(joined, JoinGroup);
     struct SyncGroupRequest *in = proto_new(&SyncGroupRequest_type, &w->arena, 1);
 
-    CHECK(joined->answered);
+    CHECK(joined->responded);
     in->group_id = text(group);
     in->member_id = j->member_id;
     in->generation_id = j->generation_id;
@@ -281,7 +281,7 @@ struct group_ask *group_world_sync(struct group_world *w, const char *group, con
         in->assignments.v[i].member_id = j->members.v[i].member_id;
         in->assignments.v[i].assignment = text(assignment);
     }
-    return group_world_ask(w, API_SyncGroup, 5, in);
+    return group_world_send(w, API_SyncGroup, 5, in);
 }
 
 int16_t group_world_heartbeat(struct group_world *w, const char *group, const char *member,
@@ -292,13 +292,13 @@ int16_t group_world_heartbeat(struct group_world *w, const char *group, const ch
     in->group_id = text(group);
     in->member_id = text(member);
     in->generation_id = generation;
-    return GROUP_OUT(group_world_ask(w, API_Heartbeat, 4, in), Heartbeat)->error_code;
+    return GROUP_OUT(group_world_send(w, API_Heartbeat, 4, in), Heartbeat)->error_code;
 }
 
-void group_world_stable(struct group_world *w, const char *group, struct group_ask **joined, int n)
+void group_world_stable(struct group_world *w, const char *group, struct group_request **joined, int n)
 {
     for (int i = 0; i < n; i++)
-        joined[i] = group_world_enter(w, group);
+        joined[i] = group_world_join_new(w, group);
     group_world_run(w, 6000);
     for (int i = 0; i < n; i++)
         (void)group_world_sync(w, group, joined[i], "some partitions");
@@ -308,12 +308,12 @@ void group_world_stable(struct group_world *w, const char *group, struct group_a
 const char *group_world_state(struct group_world *w, const char *group)
 {
     struct DescribeGroupsRequest *in = proto_new(&DescribeGroupsRequest_type, &w->arena, 1);
-    struct group_ask *a;
+    struct group_request *a;
 
     in->groups.v = arena_alloc(&w->arena, sizeof(struct slice));
     in->groups.v[0] = text(group);
     in->groups.n = 1;
-    a = group_world_ask(w, API_DescribeGroups, 6, in);
+    a = group_world_send(w, API_DescribeGroups, 6, in);
     return arena_str(&a->arena, GROUP_OUT(a, DescribeGroups)->groups.v[0].group_state);
 }
 
@@ -331,7 +331,7 @@ int16_t group_world_commit(struct group_world *w, const char *group, const char 
                     1);
     in->topics.v[0].partitions.v[0].partition_index = partition;
     in->topics.v[0].partitions.v[0].committed_offset = offset;
-    return GROUP_OUT(group_world_ask(w, API_OffsetCommit, 9, in), OffsetCommit)
+    return GROUP_OUT(group_world_send(w, API_OffsetCommit, 9, in), OffsetCommit)
         ->topics.v[0]
         .partitions.v[0]
         .error_code;
@@ -350,7 +350,7 @@ int64_t group_world_committed(struct group_world *w, const char *group, const ch
     t->partition_indexes.v = arena_alloc(&w->arena, sizeof(int32_t));
     t->partition_indexes.v[0] = partition;
     t->partition_indexes.n = 1;
-    return GROUP_OUT(group_world_ask(w, API_OffsetFetch, 9, in), OffsetFetch)
+    return GROUP_OUT(group_world_send(w, API_OffsetFetch, 9, in), OffsetFetch)
         ->groups.v[0]
         .topics.v[0]
         .partitions.v[0]

@@ -4,7 +4,7 @@
 enum { MEMBERS_MAX = 1001 };
 
 struct group_spec {
-    int partitions[3]; /* of the topics a, b, c; 0: there is none */
+    int partitions[3]; /* of the topics a, b, c; 0: no such topic */
     struct {
         const char *id, *instance;
         int topics; /* bits */
@@ -62,8 +62,8 @@ static const struct {
      "b12"},
 };
 
-/* The range assignor gives each member what Kafka's gives it. */
-TEST_EACH(assignor, range_is_kafkas, ranges)
+/* The range assignor produces the same assignments as Kafka's. */
+TEST_EACH(assignor, range_matches_kafka, ranges)
 {
     static struct task k;
     struct bytes out;
@@ -85,7 +85,7 @@ TEST_EACH(assignor, range_is_kafkas, ranges)
     heap_drop(k.heap);
 }
 
-static int moved(const struct task *k)
+static int count_moved(const struct task *k)
 {
     int n = 0;
 
@@ -99,14 +99,14 @@ static int moved(const struct task *k)
     return n;
 }
 
-static void again(struct task *k)
+static void reassign(struct task *k)
 {
     for (int i = 0; i < k->t.members_n; i++)
         k->members[i].before = k->members[i].after;
     assign_uniform(&k->t);
 }
 
-/* A member that joins takes its share from those who have most, and nothing else moves. */
+/* A new member takes its share from the members with the most partitions. No other partition moves. */
 TEST(assignor, uniform_moves_only_the_share_of_a_new_member)
 {
     static struct task k;
@@ -114,19 +114,19 @@ TEST(assignor, uniform_moves_only_the_share_of_a_new_member)
     task_init(&k, (int[3]){30, 10});
     for (int i = 0; i < 4; i++)
         add_member(&k, "old", NULL, 3);
-    again(&k);
-    CHECK_EQ(moved(&k), 40);
+    reassign(&k);
+    CHECK_EQ(count_moved(&k), 40);
     add_member(&k, "new", NULL, 3);
-    again(&k);
+    reassign(&k);
     for (int i = 0; i < 5; i++)
         CHECK_EQ(k.members[i].after.n, 8);
-    CHECK_EQ(moved(&k), 8);
-    again(&k);
-    CHECK_EQ(moved(&k), 0);
+    CHECK_EQ(count_moved(&k), 8);
+    reassign(&k);
+    CHECK_EQ(count_moved(&k), 0);
     heap_drop(k.heap);
 }
 
-/* Members share evenly also where some can only take what others have to pass on. */
+/* The uniform assignor balances a group even if that takes a chain of moves between members with different subscriptions. */
 TEST(assignor, uniform_balances_different_subscriptions)
 {
     static struct task k;
@@ -135,13 +135,13 @@ TEST(assignor, uniform_balances_different_subscriptions)
     add_member(&k, "a", NULL, 1);
     add_member(&k, "ab", NULL, 3);
     add_member(&k, "bc", NULL, 6);
-    again(&k);
+    reassign(&k);
     for (int i = 0; i < 3; i++)
         CHECK_EQ(k.members[i].after.n, 3);
     heap_drop(k.heap);
 }
 
-/* 1,000 members and 10,000 partitions take no time that others would notice. */
+/* The uniform assignor handles 1,000 members and 10,000 partitions quickly. */
 TEST(assignor, uniform_is_fast_with_many_members)
 {
     static struct task k;
@@ -149,16 +149,16 @@ TEST(assignor, uniform_is_fast_with_many_members)
     task_init(&k, (int[3]){10000});
     for (int i = 0; i < MEMBERS_MAX - 1; i++)
         add_member(&k, "one", NULL, 1);
-    again(&k);
+    reassign(&k);
     add_member(&k, "new", NULL, 1);
-    again(&k);
-    CHECK_EQ(moved(&k), 9);
+    reassign(&k);
+    CHECK_EQ(count_moved(&k), 9);
     heap_drop(k.heap);
 }
 
-/* Whatever members subscribe to and had before, each partition gets an owner, and no member has two more than one that could take one
- * of them. */
-TEST(assignor, uniform_leaves_no_move_that_makes_a_group_more_even)
+/* With random subscriptions and earlier assignments, every partition gets an owner. No member has two partitions more than another
+ * member that could take one of them. */
+TEST(assignor, uniform_balances_random_subscriptions)
 {
     static struct task k;
     struct test_random r;
@@ -176,7 +176,7 @@ TEST(assignor, uniform_leaves_no_move_that_makes_a_group_more_even)
 
             for (int n = 1 + (int)test_random_below(&r, 6); n > 0; n--)
                 add_member(&k, "next", NULL, (int)test_random_below(&r, 8));
-            again(&k);
+            reassign(&k);
             for (const struct assignor_member *a = k.members; a < k.members + k.t.members_n; a++) {
                 assigned += a->after.n;
                 for (const struct assignor_member *b = k.members; b < k.members + k.t.members_n; b++)

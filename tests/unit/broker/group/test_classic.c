@@ -2,65 +2,65 @@
 
 /* ---- Joining ---- */
 
-/* A dynamic member gets an id first, and joins with it: a retry of a lost request leaves no member behind. */
-TEST(group, member_id_comes_before_joining)
+/* A dynamic member must first get a member id and then join with it, so that a retried JoinGroup leaves no orphaned member. */
+TEST(group, member_needs_an_id_before_joining)
 {
     struct group_world w;
-    struct group_ask *first;
+    struct group_request *first;
 
     group_world_init(&w);
     first = JOIN(&w, .group = "g");
     CHECK_EQ(GROUP_OUT(first, JoinGroup)->error_code, err_wire(E_MEMBER_ID_REQUIRED));
-    CHECK_STR(ask_member(first), "client-00000001-0000-0000-0000-000000000000");
-    CHECK(!JOIN(&w, .id = ask_member(first))->answered);
-    CHECK(!JOIN(&w, .version = 3)->answered); /* which knows no such error */
+    CHECK_STR(joined_member_id(first), "client-00000001-0000-0000-0000-000000000000");
+    CHECK(!JOIN(&w, .id = joined_member_id(first))->responded);
+    CHECK(!JOIN(&w, .version = 3)->responded); /* version 3 has no MEMBER_ID_REQUIRED */
     group_world_drop(&w);
 }
 
-/* Members that join meanwhile prolong the initial delay, so that a group of many begins with one rebalance. */
+/* Members that join during the initial rebalance delay extend it, so that a large group starts with a single rebalance. */
 TEST(group, joining_members_prolong_the_initial_delay)
 {
     struct group_world w;
-    struct group_ask *a[3];
+    struct group_request *a[3];
 
     group_world_init(&w);
     for (int i = 0; i < 3; i++) {
-        a[i] = group_world_enter(&w, "g");
+        a[i] = group_world_join_new(&w, "g");
         group_world_run(&w, 2000);
     }
-    CHECK(!a[0]->answered);
+    CHECK(!a[0]->responded);
     group_world_run(&w, 6000);
     for (int i = 0; i < 3; i++) {
-        CHECK(a[i]->answered);
+        CHECK(a[i]->responded);
         CHECK_EQ(GROUP_OUT(a[i], JoinGroup)->generation_id, 1);
         CHECK_EQ(GROUP_OUT(a[i], JoinGroup)->members.n, i == 0 ? 3 : 0); /* the leader assigns */
     }
     group_world_drop(&w);
 }
 
-/* The initial delay ends with the rebalance timeout at the latest. */
-TEST(group, initial_delay_has_an_end)
+/* The initial rebalance delay never lasts longer than the rebalance timeout. */
+TEST(group, initial_delay_is_bounded)
 {
     struct group_world w;
-    struct group_ask *first;
+    struct group_request *first;
 
     group_world_init(&w);
-    first = group_world_enter(&w, "g");
+    first = group_world_join_new(&w, "g");
     for (int i = 0; i < 29; i++) {
         group_world_run(&w, 1000);
-        CHECK(!first->answered);
-        (void)group_world_enter(&w, "g");
+        CHECK(!first->responded);
+        (void)group_world_join_new(&w, "g");
     }
     group_world_run(&w, 1000);
     CHECK_EQ(GROUP_OUT(first, JoinGroup)->members.n, 30);
     group_world_drop(&w);
 }
 
-/* Of the protocols that all members know, the one with most votes is chosen. */
+/* Among the protocols that all members support, the coordinator chooses the one that most members prefer. */
 TEST(group, protocol_is_chosen_by_votes)
 {
     struct group_world w;
-    struct group_ask *a;
+    struct group_request *a;
 
     group_world_init(&w);
     a = JOIN(&w, .instance = "1", .protocols = {"sticky", "range", "roundrobin"});
@@ -71,7 +71,7 @@ TEST(group, protocol_is_chosen_by_votes)
     group_world_drop(&w);
 }
 
-/* Where protocols have as many votes, the choice is Kafka's. */
+/* If two protocols get the same number of votes, the coordinator chooses the same one as Kafka. */
 static const struct {
     const char *first, *second, *chosen;
 } ties[] = {
@@ -84,7 +84,7 @@ TEST_EACH(group, tie_of_votes_is_decided_as_by_kafka, ties)
     for (int turn = 0; turn < 2; turn++) {
         const char *x = turn ? row->first : row->second, *y = turn ? row->second : row->first;
         struct group_world w;
-        struct group_ask *a;
+        struct group_request *a;
         group_world_init(&w);
         a = JOIN(&w, .instance = "1", .protocols = {x, y});
         (void)JOIN(&w, .instance = "2", .protocols = {y, x});
@@ -94,7 +94,7 @@ TEST_EACH(group, tie_of_votes_is_decided_as_by_kafka, ties)
     }
 }
 
-/* Each wrong JoinGroup gets the error that Kafka has for it, and disturbs nobody. */
+/* An invalid JoinGroup gets the same error as in Kafka and causes no rebalance. */
 static const struct {
     const char *what;
     struct group_member member;
@@ -102,25 +102,25 @@ static const struct {
 } refused[] = {
     {"short session", {.session_ms = 5999}, E_INVALID_SESSION_TIMEOUT},
     {"long session", {.session_ms = 1800001}, E_INVALID_SESSION_TIMEOUT},
-    {"id that nobody gave out", {.id = "stranger"}, E_UNKNOWN_MEMBER_ID},
-    {"id of a group that isn't there", {.group = "other", .id = "stranger"}, E_UNKNOWN_MEMBER_ID},
+    {"unknown member id", {.id = "stranger"}, E_UNKNOWN_MEMBER_ID},
+    {"member id for an unknown group", {.group = "other", .id = "stranger"}, E_UNKNOWN_MEMBER_ID},
     {"another protocol", {.protocols = {"sticky"}}, E_INCONSISTENT_GROUP_PROTOCOL},
     {"another type", {.type = "connect"}, E_INCONSISTENT_GROUP_PROTOCOL},
     {"no type", {.group = "other", .type = ""}, E_INCONSISTENT_GROUP_PROTOCOL},
-    {"stranger that claims an instance", {.id = "stranger", .instance = "i"}, E_FENCED_INSTANCE_ID},
+    {"wrong member id for an instance", {.id = "stranger", .instance = "i"}, E_FENCED_INSTANCE_ID},
     {"unknown instance with an id", {.id = "stranger", .instance = "j"}, E_UNKNOWN_MEMBER_ID},
 };
-TEST_EACH(group, wrong_join_is_refused, refused)
+TEST_EACH(group, invalid_join_is_refused, refused)
 {
     struct group_world w;
-    struct group_ask *a, *b;
+    struct group_request *a, *b;
 
     group_world_init(&w);
     a = JOIN(&w, .instance = "i");
     group_world_run(&w, 3000);
     (void)group_world_sync(&w, "g", a, "all");
     b = group_world_join_as(&w, row->member);
-    CHECK(b->answered);
+    CHECK(b->responded);
     CHECK_EQ(GROUP_OUT(b, JoinGroup)->error_code, err_wire(row->err));
     CHECK_STR(group_world_state(&w, "g"), "Stable");
     group_world_drop(&w);
@@ -130,7 +130,7 @@ TEST_EACH(group, wrong_join_is_refused, refused)
 TEST(group, size_is_limited)
 {
     struct group_world w;
-    struct group_ask *a[2], *c;
+    struct group_request *a[2], *c;
 
     group_world_init(&w);
     w.config.max_size = 2;
@@ -138,21 +138,21 @@ TEST(group, size_is_limited)
     group_world_stable(&w, "g", a, 2);
     c = JOIN(&w, .group = "g");
     CHECK_EQ(GROUP_OUT(c, JoinGroup)->error_code, err_wire(E_GROUP_MAX_SIZE_REACHED));
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), 0);
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1), 0);
     group_world_drop(&w);
 }
 
-/* Each version of JoinGroup gets a response that it can carry, whether it joins or is refused. */
+/* The response to JoinGroup can be encoded in every version, both on success and on error. */
 static const int16_t versions[] = {1, 2, 3, 4, 5, 6, 7, 8, 9};
-TEST_EACH(group, join_is_answered_in_each_version, versions)
+TEST_EACH(group, join_response_encodes_in_each_version, versions)
 {
     struct group_world w; /* encodes all responses */
-    struct group_ask *a, *b;
+    struct group_request *a, *b;
 
     group_world_init(&w);
     a = JOIN(&w, .instance = *row >= 5 ? "i" : NULL, .version = *row);
     if (*row == 4)
-        a = JOIN(&w, .id = ask_member(a), .version = *row);
+        a = JOIN(&w, .id = joined_member_id(a), .version = *row);
     b = JOIN(&w, .id = "stranger", .version = *row);
     CHECK_EQ(GROUP_OUT(b, JoinGroup)->error_code, err_wire(E_UNKNOWN_MEMBER_ID));
     group_world_run(&w, 3000);
@@ -162,34 +162,35 @@ TEST_EACH(group, join_is_answered_in_each_version, versions)
 
 /* ---- Assignments ---- */
 
-/* Followers wait for the leader's assignment, and each gets its own when it is in the log. */
+/* A follower's SyncGroup waits until the leader has sent the assignments and they are in the log. */
 TEST(group, followers_wait_for_the_leader)
 {
     struct group_world w;
-    struct group_ask *a[2], *follower, *leader;
+    struct group_request *a[2], *follower, *leader;
 
     group_world_init(&w);
-    a[0] = group_world_enter(&w, "g");
-    a[1] = group_world_enter(&w, "g");
+    a[0] = group_world_join_new(&w, "g");
+    a[1] = group_world_join_new(&w, "g");
     group_world_run(&w, 6000);
     follower = group_world_sync(&w, "g", a[1], NULL);
-    CHECK(!follower->answered);
+    CHECK(!follower->responded);
     leader = group_world_sync(&w, "g", a[0], "p0");
-    CHECK(follower->answered && leader->answered);
+    CHECK(follower->responded && leader->responded);
     CHECK(slice_eq(GROUP_OUT(follower, SyncGroup)->assignment, SLICE("p0")));
     CHECK(slice_eq(GROUP_OUT(follower, SyncGroup)->protocol_name, SLICE("range")));
     group_world_drop(&w);
 }
 
-/* Assignments that couldn't be stored are given to nobody; all members get an error, and the group becomes stable when the disk has space again. */
-TEST(group, unstored_assignment_is_given_to_nobody)
+/* If the assignments can't be appended to the log, all members get an error and no assignment. The group becomes stable once appends
+ * succeed again. */
+TEST(group, failed_append_sends_no_assignment)
 {
     struct group_world w;
-    struct group_ask *a[2], *b[2], *follower, *leader;
+    struct group_request *a[2], *b[2], *follower, *leader;
 
     group_world_init(&w);
-    a[0] = group_world_enter(&w, "g");
-    a[1] = group_world_enter(&w, "g");
+    a[0] = group_world_join_new(&w, "g");
+    a[1] = group_world_join_new(&w, "g");
     group_world_run(&w, 6000);
     follower = group_world_sync(&w, "g", a[1], NULL);
     w.append = E_COORDINATOR_NOT_AVAILABLE;
@@ -199,100 +200,101 @@ TEST(group, unstored_assignment_is_given_to_nobody)
     CHECK_EQ(GROUP_OUT(follower, SyncGroup)->assignment.len, 0);
     w.append = E_OK;
     for (int i = 0; i < 2; i++)
-        b[i] = JOIN(&w, .id = ask_member(a[i]));
+        b[i] = JOIN(&w, .id = joined_member_id(a[i]));
     for (int i = 0; i < 2; i++)
         CHECK_EQ(GROUP_OUT(group_world_sync(&w, "g", b[i], "p0"), SyncGroup)->error_code, 0);
     CHECK_STR(group_world_state(&w, "g"), "Stable");
     group_world_drop(&w);
 }
 
-/* A member that never asks for its assignment is removed after the rebalance timeout, and the others go on. */
+/* A member that never sends SyncGroup is removed after the rebalance timeout, and the other members rebalance. */
 TEST(group, member_that_never_syncs_is_removed)
 {
     struct group_world w;
-    struct group_ask *a[2];
+    struct group_request *a[2];
 
     group_world_init(&w);
-    a[0] = group_world_enter(&w, "g");
-    a[1] = group_world_enter(&w, "g");
+    a[0] = group_world_join_new(&w, "g");
+    a[1] = group_world_join_new(&w, "g");
     group_world_run(&w, 9000);
     (void)group_world_sync(&w, "g", a[0], "p0");
     for (int i = 0; i < 6; i++) {
-        CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[0]), 1), 0);
-        CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), 0);
+        CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1), 0);
+        CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1), 0);
         group_world_run(&w, 4500);
     }
     group_world_run(&w, 3000);
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[0]), 1), err_wire(E_REBALANCE_IN_PROGRESS));
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1), err_wire(E_REBALANCE_IN_PROGRESS));
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
     group_world_drop(&w);
 }
 
 /* ---- Rebalances of a stable group ---- */
 
-/* A silent member loses its place after its session timeout, and the others hear of it by their heartbeats. */
+/* A member that sends no heartbeats is removed after its session timeout. The other members get REBALANCE_IN_PROGRESS. */
 TEST(group, silent_member_is_removed)
 {
     struct group_world w;
-    struct group_ask *a[2], *again;
+    struct group_request *a[2], *again;
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 2);
     group_world_run(&w, 6000);
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[0]), 1), 0);
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1), 0);
     group_world_run(&w, 3999);
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[0]), 1), 0);
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1), 0);
     group_world_run(&w, 1);
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[0]), 1), err_wire(E_REBALANCE_IN_PROGRESS));
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
-    again = JOIN(&w, .id = ask_member(a[0]));
-    CHECK(again->answered); /* nobody else is waited for */
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1), err_wire(E_REBALANCE_IN_PROGRESS));
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
+    again = JOIN(&w, .id = joined_member_id(a[0]));
+    CHECK(again->responded); /* there is no other member to wait for */
     CHECK_EQ(GROUP_OUT(again, JoinGroup)->generation_id, 2);
     CHECK_EQ(GROUP_OUT(again, JoinGroup)->members.n, 1);
     group_world_drop(&w);
 }
 
-/* A member that doesn't join again within the rebalance timeout loses its place, though it sends heartbeats. */
-TEST(group, rebalance_waits_for_its_timeout_only)
+/* A member that doesn't rejoin within the rebalance timeout is removed, even if it sends heartbeats. */
+TEST(group, member_that_does_not_rejoin_is_removed)
 {
     struct group_world w;
-    struct group_ask *a[2], *again;
+    struct group_request *a[2], *again;
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 2);
-    again = JOIN(&w, .id = ask_member(a[0])); /* the leader */
+    again = JOIN(&w, .id = joined_member_id(a[0])); /* the leader */
     for (int i = 0; i < 6; i++) {
-        CHECK(!again->answered);
-        CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), err_wire(E_REBALANCE_IN_PROGRESS));
+        CHECK(!again->responded);
+        CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1),
+                 err_wire(E_REBALANCE_IN_PROGRESS));
         group_world_run(&w, 5000);
     }
     CHECK_EQ(GROUP_OUT(again, JoinGroup)->members.n, 1);
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[1]), 1), err_wire(E_UNKNOWN_MEMBER_ID));
     group_world_drop(&w);
 }
 
-/* A follower that joins again with nothing new only missed a response; with a new subscription it starts a rebalance. */
-TEST(group, follower_without_news_starts_no_rebalance)
+/* A follower that rejoins with the same subscription gets the current generation. A changed subscription starts a rebalance. */
+TEST(group, unchanged_follower_starts_no_rebalance)
 {
     struct group_world w;
-    struct group_ask *a[2], *again;
+    struct group_request *a[2], *again;
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 2);
-    again = JOIN(&w, .id = ask_member(a[1]));
-    CHECK(again->answered);
+    again = JOIN(&w, .id = joined_member_id(a[1]));
+    CHECK(again->responded);
     CHECK_EQ(GROUP_OUT(again, JoinGroup)->generation_id, 1);
     CHECK_STR(group_world_state(&w, "g"), "Stable");
-    CHECK(!JOIN(&w, .id = ask_member(a[1]), .topic = "other")->answered);
+    CHECK(!JOIN(&w, .id = joined_member_id(a[1]), .topic = "other")->responded);
     CHECK_STR(group_world_state(&w, "g"), "PreparingRebalance");
     group_world_drop(&w);
 }
 
-/* Members that leave are gone at once, each with its own response, and a group without members is empty. */
+/* One LeaveGroup request removes several members and has an error code for each. The group is then Empty. */
 TEST(group, members_leave_in_one_request)
 {
     struct group_world w;
-    struct group_ask *a[2], *left;
+    struct group_request *a[2], *left;
     struct LeaveGroupRequest *in;
 
     group_world_init(&w);
@@ -300,10 +302,10 @@ TEST(group, members_leave_in_one_request)
     in = proto_new(&LeaveGroupRequest_type, &w.arena, 1);
     in->group_id = SLICE("g");
     PROTO_ARRAY_NEW(&w.arena, LeaveGroupRequest_MemberIdentity, in->members, 3);
-    in->members.v[0].member_id = SLICE(ask_member(a[0]));
+    in->members.v[0].member_id = SLICE(joined_member_id(a[0]));
     in->members.v[1].member_id = SLICE("stranger");
-    in->members.v[2].member_id = SLICE(ask_member(a[1]));
-    left = group_world_ask(&w, API_LeaveGroup, 5, in);
+    in->members.v[2].member_id = SLICE(joined_member_id(a[1]));
+    left = group_world_send(&w, API_LeaveGroup, 5, in);
     CHECK_EQ(GROUP_OUT(left, LeaveGroup)->error_code, 0);
     CHECK_EQ(GROUP_OUT(left, LeaveGroup)->members.v[0].error_code, 0);
     CHECK_EQ(GROUP_OUT(left, LeaveGroup)->members.v[1].error_code, err_wire(E_UNKNOWN_MEMBER_ID));
@@ -314,11 +316,11 @@ TEST(group, members_leave_in_one_request)
 
 /* ---- Static members ---- */
 
-/* A static member that starts again gets its old assignment without a rebalance; the process before it is fenced. */
-TEST(group, static_member_comes_back_without_a_rebalance)
+/* A static member that restarts gets its old assignment without a rebalance. Its old member id is fenced. */
+TEST(group, static_member_restarts_without_a_rebalance)
 {
     struct group_world w;
-    struct group_ask *a, *b, *again, *sync;
+    struct group_request *a, *b, *again, *sync;
     struct HeartbeatRequest old = {
         .group_id = SLICE("g"), .generation_id = 1, .group_instance_id = SLICE("two")};
 
@@ -334,18 +336,18 @@ TEST(group, static_member_comes_back_without_a_rebalance)
     sync = group_world_sync(&w, "g", again, NULL);
     CHECK(slice_eq(GROUP_OUT(sync, SyncGroup)->assignment, SLICE("p")));
     old.member_id = GROUP_OUT(b, JoinGroup)->member_id;
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_Heartbeat, 4, &old), Heartbeat)->error_code,
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_Heartbeat, 4, &old), Heartbeat)->error_code,
              err_wire(E_FENCED_INSTANCE_ID));
     group_world_failover(&w); /* the new id is in the log */
-    CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(again), 1), 0);
+    CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(again), 1), 0);
     group_world_drop(&w);
 }
 
-/* A static leader that comes back skips the assignment, or, if its version can't skip it, doesn't learn that it is the leader. */
-TEST(group, static_leader_comes_back_without_assigning)
+/* A static leader that restarts gets skip_assignment. If its JoinGroup version lacks that field, it is treated as a follower. */
+TEST(group, static_leader_restarts_without_assigning)
 {
     struct group_world w;
-    struct group_ask *a, *again, *older;
+    struct group_request *a, *again, *older;
 
     group_world_init(&w);
     a = JOIN(&w, .instance = "one");
@@ -361,13 +363,13 @@ TEST(group, static_leader_comes_back_without_assigning)
     group_world_drop(&w);
 }
 
-/* ---- Coordinators that die ---- */
+/* ---- Coordinator failover ---- */
 
-/* A stable group outlives its coordinator: nobody joins again, and session timeouts start anew. */
-TEST(group, stable_group_outlives_its_coordinator)
+/* A stable group survives a coordinator failover: no member has to rejoin, and session timeouts restart. */
+TEST(group, stable_group_survives_failover)
 {
     struct group_world w;
-    struct group_ask *a[2], *sync;
+    struct group_request *a[2], *sync;
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 2);
@@ -375,44 +377,44 @@ TEST(group, stable_group_outlives_its_coordinator)
     group_world_failover(&w);
     group_world_run(&w, 9000);
     for (int i = 0; i < 2; i++)
-        CHECK_EQ(group_world_heartbeat(&w, "g", ask_member(a[i]), 1), 0);
+        CHECK_EQ(group_world_heartbeat(&w, "g", joined_member_id(a[i]), 1), 0);
     sync = group_world_sync(&w, "g", a[1], NULL);
     CHECK(slice_eq(GROUP_OUT(sync, SyncGroup)->assignment, SLICE("some partitions")));
     CHECK_STR(group_world_state(&w, "g"), "Stable");
     group_world_run(&w, 10000);
-    CHECK_STR(group_world_state(&w, "g"), "Empty"); /* they are silent now */
+    CHECK_STR(group_world_state(&w, "g"), "Empty"); /* the sessions have expired */
     group_world_drop(&w);
 }
 
-/* A group that became empty goes on with the next generation, whichever broker has it then. */
-TEST(group, generation_never_goes_back)
+/* An empty group continues with the next generation, even after a coordinator failover. */
+TEST(group, generation_never_decreases)
 {
     struct group_world w;
-    struct group_ask *a[2];
+    struct group_request *a[2];
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 2);
     group_world_run(&w, 10000);
     CHECK_STR(group_world_state(&w, "g"), "Empty");
     group_world_failover(&w);
-    a[0] = group_world_enter(&w, "g");
+    a[0] = group_world_join_new(&w, "g");
     group_world_run(&w, 3000);
     CHECK_EQ(GROUP_OUT(a[0], JoinGroup)->generation_id, 3);
     group_world_drop(&w);
 }
 
-/* Whoever waits when the partition moves away is sent to the new coordinator. */
+/* When the coordinator moves, waiting JoinGroup and SyncGroup requests get NOT_COORDINATOR. */
 TEST(group, waiting_members_are_sent_to_the_new_coordinator)
 {
     struct group_world w;
-    struct group_ask *a, *b, *sync;
+    struct group_request *a, *b, *sync;
 
     group_world_init(&w);
-    a = group_world_enter(&w, "g");
-    b = group_world_enter(&w, "g");
+    a = group_world_join_new(&w, "g");
+    b = group_world_join_new(&w, "g");
     group_world_run(&w, 6000);
     sync = group_world_sync(&w, "g", b, NULL);
-    a = group_world_enter(&w, "h");
+    a = group_world_join_new(&w, "h");
     group_world_failover(&w);
     CHECK_EQ(GROUP_OUT(a, JoinGroup)->error_code, err_wire(E_NOT_COORDINATOR));
     CHECK_EQ(GROUP_OUT(sync, SyncGroup)->error_code, err_wire(E_NOT_COORDINATOR));
@@ -421,16 +423,16 @@ TEST(group, waiting_members_are_sent_to_the_new_coordinator)
 
 /* ---- Size ---- */
 
-/* 1,000 members that join at once are one generation when the initial delay has ended. */
-TEST(group, thousand_members_settle_at_once)
+/* 1,000 members that join at the same time form one generation when the initial delay ends. */
+TEST(group, thousand_members_need_one_rebalance)
 {
     enum { N = 1000 };
     struct group_world w;
-    struct group_ask *a[N];
+    struct group_request *a[N];
 
     group_world_init(&w);
     for (int i = 0; i < N; i++)
-        a[i] = group_world_enter(&w, "g");
+        a[i] = group_world_join_new(&w, "g");
     group_world_run(&w, 6000);
     for (int i = N - 1; i >= 0; i--)
         (void)group_world_sync(&w, "g", a[i], "p");
@@ -439,8 +441,8 @@ TEST(group, thousand_members_settle_at_once)
     group_world_drop(&w);
 }
 
-/* A group of one member costs less than 4 KiB. */
-TEST(group, small_group_is_small)
+/* A group with one member uses less than 4 KiB of memory. */
+TEST(group, small_group_uses_little_memory)
 {
     enum { N = 200 };
     struct group_world w;
@@ -452,7 +454,7 @@ TEST(group, small_group_is_small)
     group_world_init(&w);
     config = w.config;
     for (int i = 0; i < N; i++) {
-        struct group_ask *a;
+        struct group_request *a;
         snprintf(names[i], sizeof(names[i]), "group-%d", i);
         a = JOIN(&w, .group = names[i], .instance = "one", .protocols = {"range", "cooperative-sticky"});
         group_world_run(&w, 3000);
@@ -470,29 +472,30 @@ TEST(group, small_group_is_small)
     group_world_drop(&w);
 }
 
-/* ---- All at once ---- */
+/* ---- Random events ---- */
 
 enum { CLIENTS = 8 };
 
-/* One client as libraries write them: joins, syncs, and joins again when the coordinator says so. */
+/* A client that behaves like a client library: it joins, syncs, and rejoins when the coordinator demands it. */
 struct client {
-    struct group_ask *join, *sync;
+    struct group_request *join, *sync;
     const char *id;
     int32_t generation;
     bool member;
-    int assigned; /* how often */
+    int assigned; /* number of assignments received */
 };
 
 static void client_step(struct group_world *w, struct client *c, struct test_random *random)
 {
-    if (c->join && c->join->answered) {
+    if (c->join && c->join->responded) {
         const struct JoinGroupResponse *out = GROUP_OUT(c->join, JoinGroup);
         c->sync = out->error_code ? NULL : group_world_sync(w, "g", c->join, "p");
-        c->id =
-            out->error_code && out->error_code != err_wire(E_MEMBER_ID_REQUIRED) ? NULL : ask_member(c->join);
+        c->id = out->error_code && out->error_code != err_wire(E_MEMBER_ID_REQUIRED)
+                    ? NULL
+                    : joined_member_id(c->join);
         c->generation = out->generation_id;
         c->join = NULL;
-    } else if (c->sync && c->sync->answered) {
+    } else if (c->sync && c->sync->responded) {
         c->member = GROUP_OUT(c->sync, SyncGroup)->error_code == 0;
         c->assigned += c->member;
         c->sync = NULL;
@@ -504,9 +507,9 @@ static void client_step(struct group_world *w, struct client *c, struct test_ran
     }
 }
 
-/* Whatever members, the disk and the time do, every request gets one response, and the group becomes stable once the faults stop. */
+/* Under random joins, failed appends and failovers, every request gets one response. The group becomes Empty once the clients stop. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
-TEST_EACH(group, any_order_of_events_is_survived, seeds)
+TEST_EACH(group, survives_random_events, seeds)
 {
     struct group_world w;
     struct client c[CLIENTS] = {{0}};
@@ -534,12 +537,12 @@ TEST_EACH(group, any_order_of_events_is_survived, seeds)
     group_world_drop(&w);
 }
 
-/* Clients that ask for a member id and never join take only a limited amount of memory. */
-TEST(group, ids_that_never_join_are_limited)
+/* The coordinator limits the number of member ids that clients have requested but not used to join. */
+TEST(group, pending_member_ids_are_limited)
 {
     enum { LIMIT = 5000 };
     struct group_world w;
-    struct group_ask *a;
+    struct group_request *a;
 
     group_world_init(&w);
     for (int i = 0; i < LIMIT; i++)
@@ -551,11 +554,11 @@ TEST(group, ids_that_never_join_are_limited)
     group_world_drop(&w);
 }
 
-/* A silent static member without a rebalance timeout doesn't keep the coordinator busy until its session ends. */
-TEST(group, without_a_leader_the_coordinator_waits)
+/* If a rebalance waits only for a silent static member without a rebalance timeout, the coordinator doesn't tick in a busy loop. */
+TEST(group, rebalance_without_a_leader_does_not_spin)
 {
     struct group_world w;
-    struct group_ask *a, *b;
+    struct group_request *a, *b;
 
     group_world_init(&w);
     a = JOIN(&w, .instance = "a", .rebalance_ms = -1, .session_ms = 1800000);

@@ -2,32 +2,32 @@
 
 /* ---- Assignments ---- */
 
-/* A first member has all partitions with its first heartbeat; a second one gets its share when the first has given it up. */
-TEST(consumer_group, partitions_are_given_up_before_they_are_given)
+/* The first member gets all partitions with its first heartbeat. A second member gets its share only after the first has revoked it. */
+TEST(consumer_group, partitions_are_revoked_before_reassignment)
 {
     struct group_world w;
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
     CHECK_EQ(group_client_owned(&c[0]), 6);
     CHECK_EQ(c[0].epoch, 2);
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     CHECK_EQ(group_client_owned(&c[1]), 0);
     CHECK_STR(group_client_state(&w), "Reconciling");
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0); /* is told to give up three */
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0); /* must revoke three partitions */
     CHECK_EQ(group_client_owned(&c[0]), 3);
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     CHECK_EQ(group_client_owned(&c[1]), 0);
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0); /* has done so */
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0); /* confirms the revocation */
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     CHECK_EQ(group_client_owned(&c[1]), 3);
     CHECK_STR(group_client_state(&w), "Stable");
     group_world_drop(&w);
 }
 
-/* A topic that grows, or is made after its subscribers, is assigned with their next heartbeats. */
+/* Partitions of a new or expanded topic are assigned to its subscribers with their next heartbeats. */
 TEST(consumer_group, new_partitions_are_assigned)
 {
     struct group_world w;
@@ -45,7 +45,7 @@ TEST(consumer_group, new_partitions_are_assigned)
     group_world_drop(&w);
 }
 
-/* What a member doesn't subscribe to any more goes to others. */
+/* When a member unsubscribes from a topic, its partitions of that topic move to other members. */
 TEST(consumer_group, subscription_may_change)
 {
     struct group_world w;
@@ -62,7 +62,7 @@ TEST(consumer_group, subscription_may_change)
     group_world_drop(&w);
 }
 
-/* The broker's part: an expression is a set of letters here, and matches the topics that begin with one of them. */
+/* Stands in for the broker's regex matching. Here an expression is a set of letters, and matches topics that begin with one of them. */
 static enum err matching(void *arg, const struct image *image, struct slice regex,
                          const struct step_request *by, struct arena *a, struct slice **topics, int32_t *n)
 {
@@ -79,34 +79,34 @@ static enum err matching(void *arg, const struct image *image, struct slice rege
         if (memchr(regex.p, t->name.p[0], regex.len))
             (*topics)[(*n)++] = t->name;
     if (*n == 0)
-        *topics = NULL; /* as from the broker */
+        *topics = NULL; /* as the broker returns it */
     ++*(int *)arg;
     return E_OK;
 }
 
-/* Members that subscribe by regular expression share the topics that match, also those that are made later; and they are looked
- * for once, and not by each member. */
+/* Members that subscribe by regular expression share the matching topics, including topics created later. The expression is resolved
+ * once for the group, not for each member. */
 TEST(consumer_group, topics_are_found_by_regular_expression)
 {
     struct group_world w;
     struct group_client c[3] = {
         {.id = "one", .regex = "bc"}, {.id = "two", .regex = "bc"}, {.id = "three", .topics = 1}};
     struct group_client wrong = {.id = "four", .regex = "("};
-    int looked = 0;
+    int searches = 0;
 
     group_world_init(&w);
     w.config.topics_matching = matching;
-    w.config.arg = &looked;
+    w.config.arg = &searches;
     w.config.regex_refresh_ms = 600000;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 2);
     group_world_topic(&w, "b", 4);
     group_clients_run(&w, c, 3, 4);
-    CHECK_EQ(looked, 1);
+    CHECK_EQ(searches, 1);
     CHECK_EQ(group_client_owned(&c[0]), 2);
     CHECK_EQ(group_client_owned(&c[1]), 2);
     CHECK_EQ(group_client_owned(&c[2]), 2);
-    CHECK_EQ(group_client_beat(&w, &wrong), err_wire(E_INVALID_REGULAR_EXPRESSION));
+    CHECK_EQ(group_client_heartbeat(&w, &wrong), err_wire(E_INVALID_REGULAR_EXPRESSION));
     group_world_topic(&w, "c", 4);
     group_world_failover(&w);
     group_clients_run(&w, c, 3, 5);
@@ -114,24 +114,24 @@ TEST(consumer_group, topics_are_found_by_regular_expression)
     CHECK_EQ(group_client_owned(&c[1]), 4);
     CHECK_EQ(group_client_owned(&c[2]), 2);
     c[0].epoch = c[1].epoch = -1;
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
-    CHECK_EQ(w.log[w.log_n - 2].value.len, 0); /* nobody has the expression any more */
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
+    CHECK_EQ(w.log[w.log_n - 2].value.len, 0); /* a tombstone for the unused expression */
     group_clients_run(&w, &c[2], 1, 2);
     CHECK_EQ(group_client_owned(&c[2]), 2);
     group_world_drop(&w);
 }
 
-/* An expression that matches no topic is fine: its members wait for one. */
+/* A member may subscribe with a regular expression that matches no topic. It gets no partitions. */
 TEST(consumer_group, an_expression_may_match_no_topic)
 {
     struct group_world w;
     struct group_client c = {.id = "one", .regex = "b"};
-    int looked = 0;
+    int searches = 0;
 
     group_world_init(&w);
     w.config.topics_matching = matching;
-    w.config.arg = &looked;
+    w.config.arg = &searches;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 2);
     group_clients_run(&w, &c, 1, 2);
@@ -141,7 +141,7 @@ TEST(consumer_group, an_expression_may_match_no_topic)
 
 /* ---- Members that fail ---- */
 
-/* The partitions of a silent member go to the others after its session timeout. */
+/* If a member stops sending heartbeats, its partitions move to the other members after its session timeout. */
 TEST(consumer_group, silent_member_is_removed)
 {
     struct group_world w;
@@ -158,7 +158,7 @@ TEST(consumer_group, silent_member_is_removed)
     group_world_drop(&w);
 }
 
-/* A member that doesn't give up its partitions within its rebalance timeout is fenced, though it sends heartbeats. */
+/* A member that doesn't revoke its partitions within its rebalance timeout is fenced, even if it sends heartbeats. */
 TEST(consumer_group, member_that_keeps_partitions_is_fenced)
 {
     struct group_world w;
@@ -166,22 +166,22 @@ TEST(consumer_group, member_that_keeps_partitions_is_fenced)
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     for (int i = 0; i < 6; i++) {
         stuck = c[0];
-        CHECK_EQ(group_client_beat(&w, &stuck), 0);
-        CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &stuck), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
         CHECK_EQ(group_client_owned(&c[1]), 0);
         group_world_run(&w, 5000);
     }
-    CHECK_EQ(group_client_beat(&w, &c[0]), err_wire(E_UNKNOWN_MEMBER_ID));
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), err_wire(E_UNKNOWN_MEMBER_ID));
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     CHECK_EQ(group_client_owned(&c[1]), 6);
     group_world_drop(&w);
 }
 
-/* A member whose response was lost goes on with its old epoch; one that is further behind must join again. */
+/* A member that missed a heartbeat response may use its previous epoch, unless it claims partitions that it no longer owns. */
 TEST(consumer_group, old_epoch_is_accepted_after_a_lost_response)
 {
     struct group_world w;
@@ -193,14 +193,14 @@ TEST(consumer_group, old_epoch_is_accepted_after_a_lost_response)
     before = c[0];
     group_clients_run(&w, c, 2, 3);
     c[0].epoch = before.epoch; /* with the partitions that it has now */
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
     CHECK_EQ(c[0].epoch, before.epoch + 1);
-    CHECK_EQ(group_client_beat(&w, &before), err_wire(E_FENCED_MEMBER_EPOCH));
-    CHECK_EQ(group_client_beat(&w, &before), 0); /* joins again */
+    CHECK_EQ(group_client_heartbeat(&w, &before), err_wire(E_FENCED_MEMBER_EPOCH));
+    CHECK_EQ(group_client_heartbeat(&w, &before), 0); /* joins again */
     group_world_drop(&w);
 }
 
-/* A static member that is away for a moment finds its partitions again, under whatever member id. */
+/* A static member that leaves temporarily gets the same partitions back, even with a new member id. */
 TEST(consumer_group, static_member_keeps_its_partitions)
 {
     struct group_world w;
@@ -211,20 +211,20 @@ TEST(consumer_group, static_member_keeps_its_partitions)
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
     group_clients_run(&w, c, 2, 4);
-    CHECK_EQ(group_client_beat(&w, &again), err_wire(E_UNRELEASED_INSTANCE_ID));
+    CHECK_EQ(group_client_heartbeat(&w, &again), err_wire(E_UNRELEASED_INSTANCE_ID));
     old = c[0];
     c[0].epoch = -2;
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
     group_clients_run(&w, &c[1], 1, 1);
     CHECK_EQ(group_client_owned(&c[1]), 3);
-    CHECK_EQ(group_client_beat(&w, &again), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &again), 0);
     CHECK(memcmp(again.has, old.has, sizeof(old.has)) == 0);
-    CHECK_EQ(group_client_beat(&w, &old), err_wire(E_FENCED_INSTANCE_ID));
+    CHECK_EQ(group_client_heartbeat(&w, &old), err_wire(E_FENCED_INSTANCE_ID));
     group_world_drop(&w);
 }
 
-/* A group outlives its coordinator: epochs and assignments are the same, and nobody moves. */
-TEST(consumer_group, group_outlives_its_coordinator)
+/* After a coordinator failover, members keep their epochs and assignments. */
+TEST(consumer_group, group_survives_failover)
 {
     struct group_world w;
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}}, before[2];
@@ -235,13 +235,13 @@ TEST(consumer_group, group_outlives_its_coordinator)
     memcpy(before, c, sizeof(c));
     group_world_run(&w, 30000);
     group_world_failover(&w);
-    group_world_run(&w, 30000); /* session timeouts start anew */
+    group_world_run(&w, 30000); /* session timeouts restart */
     group_clients_run(&w, c, 2, 2);
     CHECK(memcmp(before, c, sizeof(c)) == 0);
     group_world_drop(&w);
 }
 
-/* A member gets its epoch only when that has committed, also with a heartbeat that changes nothing: no member is ahead of the log. */
+/* Even a heartbeat that writes no record waits for the high watermark, so a member never sees an uncommitted epoch. */
 TEST(consumer_group, epoch_is_sent_when_it_has_committed)
 {
     struct group_world w;
@@ -255,15 +255,15 @@ TEST(consumer_group, epoch_is_sent_when_it_has_committed)
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     in.member_epoch = c.epoch;
     appends = w.appends;
-    CHECK(group_world_ask(&w, API_ConsumerGroupHeartbeat, 1, &in)->committed);
+    CHECK(group_world_send(&w, API_ConsumerGroupHeartbeat, 1, &in)->committed);
     CHECK_EQ(w.appends, appends);
     group_world_drop(&w);
 }
 
-/* Kafka's tools read the pattern without asking whether it is null. */
+/* ConsumerGroupDescribe reports a missing regular expression as "", because Kafka's tools don't check it for null. */
 TEST(consumer_group, member_without_pattern_has_an_empty_one)
 {
     struct slice id = SLICE("g");
@@ -274,13 +274,13 @@ TEST(consumer_group, member_without_pattern_has_an_empty_one)
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
-    out = GROUP_OUT(group_world_ask(&w, API_ConsumerGroupDescribe, 1, &in), ConsumerGroupDescribe);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
+    out = GROUP_OUT(group_world_send(&w, API_ConsumerGroupDescribe, 1, &in), ConsumerGroupDescribe);
     CHECK(out->groups.v[0].members.v[0].subscribed_topic_regex.p != NULL);
     group_world_drop(&w);
 }
 
-/* ---- Requests that are wrong ---- */
+/* ---- Invalid requests ---- */
 
 static const struct {
     const char *what;
@@ -291,15 +291,16 @@ static const struct {
     {"no subscription", {.member_id = {(uint8_t *)"x", 1}, .rebalance_timeout_ms = 5}, E_INVALID_REQUEST},
     {"unknown member", {.member_id = {(uint8_t *)"x", 1}, .member_epoch = 1}, E_UNKNOWN_MEMBER_ID},
     {"unknown member leaves", {.member_id = {(uint8_t *)"x", 1}, .member_epoch = -1}, E_UNKNOWN_MEMBER_ID},
-    {"epoch to come", {.member_id = {(uint8_t *)"one", 3}, .member_epoch = 9}, E_FENCED_MEMBER_EPOCH},
-    {"assignor that isn't there",
+    {"future epoch", {.member_id = {(uint8_t *)"one", 3}, .member_epoch = 9}, E_FENCED_MEMBER_EPOCH},
+    {"unknown assignor",
      {.member_id = {(uint8_t *)"one", 3}, .member_epoch = 2, .server_assignor = {(uint8_t *)"x", 1}},
      E_UNSUPPORTED_ASSIGNOR},
     {"another group",
      {.group_id = {(uint8_t *)"h", 1}, .member_id = {(uint8_t *)"x", 1}, .member_epoch = 1},
      E_GROUP_ID_NOT_FOUND},
 };
-TEST_EACH(consumer_group, wrong_heartbeat_is_refused, refused)
+/* An invalid ConsumerGroupHeartbeat gets the matching error and doesn't affect the group's member. */
+TEST_EACH(consumer_group, invalid_heartbeat_is_refused, refused)
 {
     struct group_world w;
     struct group_client c = {.id = "one", .topics = 1};
@@ -307,16 +308,16 @@ TEST_EACH(consumer_group, wrong_heartbeat_is_refused, refused)
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     if (!in.group_id.p)
         in.group_id = SLICE("g");
     if (!in.member_id.p)
         in.member_id = SLICE("");
     in.subscribed_topic_names.n = -1;
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_ConsumerGroupHeartbeat, 1, &in), ConsumerGroupHeartbeat)
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_ConsumerGroupHeartbeat, 1, &in), ConsumerGroupHeartbeat)
                  ->error_code,
              err_wire(row->err));
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     group_world_drop(&w);
 }
 
@@ -334,14 +335,14 @@ static int16_t commit(struct group_world *w, const char *member, int32_t epoch, 
     PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
                     1);
     in->topics.v[0].partitions.v[0].partition_index = partition;
-    return GROUP_OUT(group_world_ask(w, API_OffsetCommit, 9, in), OffsetCommit)
+    return GROUP_OUT(group_world_send(w, API_OffsetCommit, 9, in), OffsetCommit)
         ->topics.v[0]
         .partitions.v[0]
         .error_code;
 }
 
-/* A commit with an older epoch counts if its member had the partition then already. */
-TEST(consumer_group, commit_with_an_older_epoch_counts_for_old_partitions)
+/* An OffsetCommit with an older member epoch is accepted for partitions that the member already owned in that epoch. */
+TEST(consumer_group, stale_epoch_may_commit_retained_partitions)
 {
     struct group_world w;
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
@@ -367,28 +368,28 @@ TEST(consumer_group, commit_with_an_older_epoch_counts_for_old_partitions)
     group_world_drop(&w);
 }
 
-/* An empty group may go on with the other protocol, and keeps its offsets. */
+/* An empty group can switch between the classic and the consumer protocol, and keeps its offsets. */
 TEST(consumer_group, empty_group_changes_its_protocol)
 {
     struct group_world w;
     struct group_client c = {.id = "one", .topics = 1};
-    struct group_ask *a[1];
+    struct group_request *a[1];
 
     group_world_init(&w);
     group_world_topic(&w, "a", 6);
     group_world_stable(&w, "g", a, 1);
-    CHECK_EQ(group_client_beat(&w, &c), err_wire(E_GROUP_ID_NOT_FOUND));
+    CHECK_EQ(group_client_heartbeat(&w, &c), err_wire(E_GROUP_ID_NOT_FOUND));
     group_world_run(&w, 10000);
     CHECK_EQ(group_world_commit(&w, "g", "a", 0, 5), 0);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK_STR(group_client_state(&w), "Stable");
     CHECK_EQ(GROUP_OUT(JOIN(&w, .group = "g"), JoinGroup)->error_code,
              err_wire(E_INCONSISTENT_GROUP_PROTOCOL));
     group_world_failover(&w);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK_EQ(group_world_committed(&w, "g", "a", 0), 5);
     c.epoch = -1;
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK_STR(group_client_state(&w), "Empty");
     group_world_stable(&w, "g", a, 1);
     group_world_failover(&w);
@@ -397,8 +398,8 @@ TEST(consumer_group, empty_group_changes_its_protocol)
     group_world_drop(&w);
 }
 
-/* A group of one member costs less than 4 KiB. */
-TEST(consumer_group, small_group_is_small)
+/* A group with one member uses less than 4 KiB of memory. */
+TEST(consumer_group, small_group_uses_little_memory)
 {
     enum { N = 100 };
     struct group_world w;
@@ -411,7 +412,7 @@ TEST(consumer_group, small_group_is_small)
     for (int i = 0; i < N; i++) {
         struct group_client c = {.id = "a-uuid-in-base64-is-22", .group = names[i], .topics = 1};
         snprintf(names[i], sizeof(names[i]), "group-%d", i);
-        CHECK_EQ(group_client_beat(&w, &c), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     }
     loaded = groups_new(heap, 1, &w.config);
     for (int i = 0; i < w.log_n; i++)
@@ -425,8 +426,8 @@ TEST(consumer_group, small_group_is_small)
     group_world_drop(&w);
 }
 
-/* 1,000 members that join at once have their partitions two heartbeats and 2 s later. */
-TEST(consumer_group, thousand_members_settle_soon)
+/* If 1,000 members join at the same time, the group is stable after 2 s and two more heartbeats of each member. */
+TEST(consumer_group, thousand_members_stabilize_quickly)
 {
     enum { N = 1000 };
     static struct group_client c[N];
@@ -441,12 +442,12 @@ TEST(consumer_group, thousand_members_settle_soon)
     for (int i = 0; i < N; i++) {
         snprintf(ids[i], sizeof(ids[i]), "m%d", i);
         c[i] = (struct group_client){.id = ids[i], .topics = 1};
-        CHECK_EQ(group_client_beat(&w, &c[i]), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &c[i]), 0);
     }
     group_world_run(&w, 2000);
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < N; i++)
-            CHECK_EQ(group_client_beat(&w, &c[i]), 0);
+            CHECK_EQ(group_client_heartbeat(&w, &c[i]), 0);
         group_world_run(&w, 5000);
     }
     for (int i = 0; i < N; i++) {
@@ -458,14 +459,14 @@ TEST(consumer_group, thousand_members_settle_soon)
     group_world_drop(&w);
 }
 
-/* ---- All at once ---- */
+/* ---- Random events ---- */
 
 enum { CLIENTS = 8 };
 
-/* Whatever happens to members, coordinator and disk, a partition has one consumer at a time; and when they are left alone, each
- * partition has one, and all have their share. */
+/* Under random member crashes, failovers and failed appends, a partition never has two owners. Once the faults stop, every partition has
+ * an owner. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
-TEST_EACH(consumer_group, one_owner_whatever_happens, seeds)
+TEST_EACH(consumer_group, one_owner_under_random_faults, seeds)
 {
     struct group_world w;
     struct group_client c[CLIENTS] = {{0}};
@@ -488,7 +489,7 @@ TEST_EACH(consumer_group, one_owner_whatever_happens, seeds)
             sizes[t] += sizes[t] < 20;
             group_world_topic(&w, group_client_topics[t], sizes[t]);
         } else if (what == 2 && one->id) {
-            memset(one, 0, sizeof(*one)); /* it dies, and says nothing */
+            memset(one, 0, sizeof(*one)); /* crashes without leaving the group */
         } else if (what == 3 && one->id) {
             one->topics = 1 + (int)test_random_below(&random, 7);
         } else if (what < 20 && !one->id) {
@@ -497,7 +498,7 @@ TEST_EACH(consumer_group, one_owner_whatever_happens, seeds)
         } else if (what < 60) {
             group_world_run(&w, (int64_t)test_random_below(&random, 1000));
         } else if (one->id) {
-            (void)group_client_beat(&w, one);
+            (void)group_client_heartbeat(&w, one);
         }
         group_clients_check_owners(c, CLIENTS);
     }
@@ -507,7 +508,7 @@ TEST_EACH(consumer_group, one_owner_whatever_happens, seeds)
     for (int i = 0; i < 30; i++) {
         for (int j = 0; j < CLIENTS; j++)
             if (c[j].id)
-                (void)group_client_beat(&w, &c[j]);
+                (void)group_client_heartbeat(&w, &c[j]);
         group_world_run(&w, 5000);
     }
     group_clients_run(&w, c, CLIENTS, 3);
@@ -519,8 +520,8 @@ TEST_EACH(consumer_group, one_owner_whatever_happens, seeds)
     group_world_drop(&w);
 }
 
-/* A coordinator whose clock lies behind that of the last one goes on assigning. */
-TEST(consumer_group, a_clock_that_lies_behind_holds_up_no_assignment)
+/* The coordinator still computes assignments after the wall clock has jumped back, as it can in a failover. */
+TEST(consumer_group, clock_jump_does_not_delay_assignment)
 {
     struct group_world w;
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};

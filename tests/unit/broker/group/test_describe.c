@@ -12,15 +12,15 @@ static int list(struct group_world *w, const char *state, const char *type,
     in->states_filter.n = state[0] != 0;
     in->types_filter.v = filters + 1;
     in->types_filter.n = type[0] != 0;
-    *out = GROUP_OUT(group_world_ask(w, API_ListGroups, 5, in), ListGroups);
+    *out = GROUP_OUT(group_world_send(w, API_ListGroups, 5, in), ListGroups);
     return (*out)->groups.n;
 }
 
-/* Groups are listed with state and type, and filtered by both in any case. */
+/* ListGroups reports each group's state and type, and its filters for both ignore case. */
 TEST(group, list_is_filtered)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
     const struct ListGroupsResponse *out;
 
     group_world_init(&w);
@@ -38,11 +38,11 @@ TEST(group, list_is_filtered)
     group_world_drop(&w);
 }
 
-/* A stable group is described with its protocol, and each member with client, host and assignment. */
+/* DescribeGroups reports a stable group's protocol, and each member's client id, host and assignment. */
 TEST(group, description_has_the_members)
 {
     struct group_world w;
-    struct group_ask *a;
+    struct group_request *a;
     struct slice names[2] = {SLICE("g"), SLICE("nobody")};
     struct DescribeGroupsRequest in = {.groups = {names, 2}};
     const struct DescribeGroupsResponse_DescribedGroup *out;
@@ -52,7 +52,7 @@ TEST(group, description_has_the_members)
     a = JOIN(&w, .instance = "i");
     group_world_run(&w, 3000);
     (void)group_world_sync(&w, "g", a, "p0");
-    out = GROUP_OUT(group_world_ask(&w, API_DescribeGroups, 6, &in), DescribeGroups)->groups.v;
+    out = GROUP_OUT(group_world_send(&w, API_DescribeGroups, 6, &in), DescribeGroups)->groups.v;
     CHECK(slice_eq(out[0].protocol_data, SLICE("range")));
     CHECK_EQ(out[0].members.n, 1);
     m = out[0].members.v;
@@ -63,14 +63,14 @@ TEST(group, description_has_the_members)
     CHECK(m->member_metadata.len > 0);
     CHECK_EQ(out[1].error_code, err_wire(E_GROUP_ID_NOT_FOUND));
     CHECK(slice_eq(out[1].error_message, SLICE("Group nobody not found.")));
-    out = GROUP_OUT(group_world_ask(&w, API_DescribeGroups, 5, &in), DescribeGroups)->groups.v;
+    out = GROUP_OUT(group_world_send(&w, API_DescribeGroups, 5, &in), DescribeGroups)->groups.v;
     CHECK_EQ(out[1].error_code, 0);
     CHECK(slice_eq(out[1].group_state, SLICE("Dead")));
     group_world_drop(&w);
 }
 
-/* A coordinator that isn't available gives each API the error from which its clients recover. */
-TEST(group, refusal_fits_the_api)
+/* An unavailable coordinator returns, for each API, the error that its clients can recover from. */
+TEST(group, unavailable_error_depends_on_the_api)
 {
     struct group_world w;
     int32_t partition = 7;
@@ -79,18 +79,18 @@ TEST(group, refusal_fits_the_api)
     struct OffsetFetchRequest_OffsetFetchRequestGroup g = {.group_id = SLICE("g"), .topics = {&t, 1}};
     struct OffsetFetchRequest fetch = {.groups = {&g, 1}};
     struct HeartbeatRequest heartbeat = {.group_id = SLICE("g"), .member_id = SLICE("m")};
-    struct group_ask *a;
+    struct group_request *a;
 
     group_world_init(&w);
-    a = group_world_ask(&w, API_OffsetFetch, 9, &fetch);
+    a = group_world_send(&w, API_OffsetFetch, 9, &fetch);
     group_refuse(&a->r, E_COORDINATOR_NOT_AVAILABLE);
     CHECK_EQ(GROUP_OUT(a, OffsetFetch)->groups.v[0].error_code, err_wire(E_NOT_COORDINATOR));
     CHECK_EQ(GROUP_OUT(a, OffsetFetch)->groups.v[0].topics.n, 0);
-    a = group_world_ask(&w, API_OffsetFetch, 1, &fetch); /* has no place for a group's error */
+    a = group_world_send(&w, API_OffsetFetch, 1, &fetch); /* version 1 has no group-level error */
     group_refuse(&a->r, E_COORDINATOR_LOAD_IN_PROGRESS);
     CHECK_EQ(GROUP_OUT(a, OffsetFetch)->groups.v[0].topics.v[0].partitions.v[0].error_code,
              err_wire(E_COORDINATOR_LOAD_IN_PROGRESS));
-    a = group_world_ask(&w, API_Heartbeat, 4, &heartbeat);
+    a = group_world_send(&w, API_Heartbeat, 4, &heartbeat);
     group_refuse(&a->r, E_COORDINATOR_LOAD_IN_PROGRESS);
     CHECK_EQ(GROUP_OUT(a, Heartbeat)->error_code, 0);
     group_world_drop(&w);

@@ -1,4 +1,4 @@
-/* What every row of the table of group types must satisfy. */
+/* Invariants of every row in the table of group types. */
 #include "broker/group/group_internal.h"
 #include "group_world.h"
 
@@ -14,7 +14,7 @@ TEST(group_types, each_record_has_one_owner)
     }
 }
 
-/* The number of words that are left of a filter with one word. */
+/* Returns how often `word` remains in a one-word filter after groups_list_prepare(). */
 static int words_kept(struct arena *a, const char *word)
 {
     struct slice filter = SLICE(word);
@@ -28,7 +28,7 @@ static int words_kept(struct arena *a, const char *word)
     return kept;
 }
 
-/* ListGroups can filter by the name and by each state of every type. An unknown word chooses no group. */
+/* ListGroups can filter by the name and by each state of every group type. An unknown filter value matches no group. */
 TEST(group_types, list_filters_know_all_names_and_states)
 {
     struct group_world w;

@@ -1,4 +1,4 @@
-/* Groups with very many topics: what a step does for them is limited. */
+/* Groups with very many topics: the work of one step stays bounded. */
 #include "broker/group/group_internal.h"
 #include "group_world.h"
 
@@ -21,12 +21,12 @@ static int16_t subscribe(struct group_world *w, int member, int first, int n)
     in->subscribed_topic_names.n = n;
     for (int i = 0; i < n; i++)
         in->subscribed_topic_names.v[i] = name_of(&w->arena, "t", first + i);
-    return GROUP_OUT(group_world_ask(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)
+    return GROUP_OUT(group_world_send(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)
         ->error_code;
 }
 
-/* The different subscriptions of a group are limited. A member that subscribes to the same topics as another one adds nothing to them. */
-TEST(group_topics, a_group_has_limited_different_subscriptions)
+/* The total size of a group's distinct subscriptions is limited. Members with identical subscriptions count once. */
+TEST(group_topics, distinct_subscriptions_are_limited)
 {
     enum { N = 40000 };
     const int16_t full = err_wire(E_GROUP_MAX_SIZE_REACHED);
@@ -44,7 +44,7 @@ TEST(group_topics, a_group_has_limited_different_subscriptions)
     group_world_drop(&w);
 }
 
-/* A stored group is loaded even if it is beyond that limit, and members with its subscriptions can join. */
+/* A stored group is loaded even if it exceeds the limit on subscriptions, and new members can join with an existing subscription. */
 TEST(group_topics, a_stored_group_may_have_more_subscriptions)
 {
     enum { N = 40000, MEMBERS = 6 };
@@ -70,7 +70,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
     group_world_drop(&w);
 }
 
-/* Matches as many topics as `arg` says. */
+/* A regex matcher that returns *arg topics. */
 static enum err matches_many(void *arg, const struct image *image, struct slice regex,
                              const struct step_request *by, struct arena *a, struct slice **topics,
                              int32_t *n)
@@ -84,9 +84,9 @@ static enum err matches_many(void *arg, const struct image *image, struct slice 
     return E_OK;
 }
 
-/* Members have the same regular expression, and each names another topic beside it. The expression keeps its old topics if the new
- * ones would multiply beyond the limit. */
-TEST(group_topics, an_expression_does_not_multiply_beyond_the_limit)
+/* Members share a regular expression, and each also subscribes to a topic of its own. The expression keeps its old matches if the new
+ * ones would push the group's subscriptions over the limit. */
+TEST(group_topics, regex_matches_respect_the_subscription_limit)
 {
     enum { MEMBERS = 300 };
     struct group_world w;
@@ -110,7 +110,7 @@ TEST(group_topics, an_expression_does_not_multiply_beyond_the_limit)
         in->subscribed_topic_names.v = &in->member_id;
         in->subscribed_topic_names.n = 1;
         in->subscribed_topic_regex = SLICE("r.*");
-        CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)
+        CHECK_EQ(GROUP_OUT(group_world_send(&w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)
                      ->error_code,
                  0);
     }
@@ -118,7 +118,8 @@ TEST(group_topics, an_expression_does_not_multiply_beyond_the_limit)
     group_world_drop(&w);
 }
 
-/* A request may delete thousands of topics. The offsets of each are found without a walk over all groups, which this test hides. */
+/* The offsets of a deleted topic are found without scanning all groups, because one request may delete thousands of topics. The test
+ * hides the map of groups to prove it. */
 TEST(group_topics, offsets_of_a_deleted_topic_are_found_by_its_name)
 {
     static const char *const groups[] = {"a", "b", "c"};

@@ -22,9 +22,9 @@ static struct slice classic_assignment(struct group_world *w, int member, int me
     return copy;
 }
 
-/* The leader of a classic group deals the partitions out in turn. */
-static struct group_ask *classic_sync(struct group_world *w, const struct JoinGroupResponse *j,
-                                      int partitions)
+/* Sends SyncGroup. As the leader, the client assigns the partitions round-robin. */
+static struct group_request *classic_sync(struct group_world *w, const struct JoinGroupResponse *j,
+                                          int partitions)
 {
     struct SyncGroupRequest *in = proto_new(&SyncGroupRequest_type, &w->arena, 1);
 
@@ -38,7 +38,7 @@ static struct group_ask *classic_sync(struct group_world *w, const struct JoinGr
         in->assignments.v[i].member_id = j->members.v[i].member_id;
         in->assignments.v[i].assignment = classic_assignment(w, i, j->members.n, partitions);
     }
-    return group_world_ask(w, API_SyncGroup, 5, in);
+    return group_world_send(w, API_SyncGroup, 5, in);
 }
 
 static void classic_assigned(struct group_world *w, struct group_client *c, struct slice bytes)
@@ -55,18 +55,18 @@ static void classic_assigned(struct group_world *w, struct group_client *c, stru
             c->has[0][in.assigned_partitions.v[i].partitions.v[j]] = true;
 }
 
-static void classic_beat(struct group_world *w, struct group_client *c, int partitions)
+static void classic_client_step(struct group_world *w, struct group_client *c, int partitions)
 {
-    if (c->join && c->join->answered) {
+    if (c->join && c->join->responded) {
         const struct JoinGroupResponse *out = GROUP_OUT(c->join, JoinGroup);
         if (out->error_code == err_wire(E_UNKNOWN_MEMBER_ID))
             c->id = "";
         else
-            c->id = ask_member(c->join);
+            c->id = joined_member_id(c->join);
         c->epoch = out->generation_id;
         c->sync = out->error_code ? NULL : classic_sync(w, out, partitions);
         c->join = NULL;
-    } else if (c->sync && c->sync->answered) {
+    } else if (c->sync && c->sync->responded) {
         c->member = GROUP_OUT(c->sync, SyncGroup)->error_code == 0;
         if (c->member)
             classic_assigned(w, c, GROUP_OUT(c->sync, SyncGroup)->assignment);
@@ -88,32 +88,32 @@ static void leave_group(struct group_world *w, struct group_client *c)
         in->group_id = SLICE("g");
         PROTO_ARRAY_NEW(&w->arena, LeaveGroupRequest_MemberIdentity, in->members, 1);
         in->members.v[0].member_id = SLICE(c->id);
-        CHECK_EQ(GROUP_OUT(group_world_ask(w, API_LeaveGroup, 5, in), LeaveGroup)->members.v[0].error_code,
+        CHECK_EQ(GROUP_OUT(group_world_send(w, API_LeaveGroup, 5, in), LeaveGroup)->members.v[0].error_code,
                  0);
     } else {
         c->epoch = -1;
-        CHECK_EQ(group_client_beat(w, c), 0);
+        CHECK_EQ(group_client_heartbeat(w, c), 0);
     }
     memset(c, 0, sizeof(*c));
 }
 
-enum { MOVERS = 4 };
+enum { CLIENTS = 4 };
 
-/* Until each partition has an owner. */
-static void settle(struct group_world *w, struct group_client *c, int partitions)
+/* Runs the clients until every partition has an owner. */
+static void run_until_assigned(struct group_world *w, struct group_client *c, int partitions)
 {
     int sum = 0;
 
     for (int i = 0; i < 200 && sum < partitions; i++) {
         sum = 0;
-        for (int j = 0; j < MOVERS; j++) {
+        for (int j = 0; j < CLIENTS; j++) {
             if (c[j].classic)
-                classic_beat(w, &c[j], partitions);
+                classic_client_step(w, &c[j], partitions);
             else
-                CHECK_EQ(group_client_beat(w, &c[j]), 0);
-            group_clients_check_owners(c, MOVERS);
+                CHECK_EQ(group_client_heartbeat(w, &c[j]), 0);
+            group_clients_check_owners(c, CLIENTS);
         }
-        for (int j = 0; j < MOVERS; j++)
+        for (int j = 0; j < CLIENTS; j++)
             sum += group_client_owned(&c[j]);
         group_world_run(w, 500);
     }
@@ -123,64 +123,64 @@ static void settle(struct group_world *w, struct group_client *c, int partitions
 static const char *group_type(struct group_world *w)
 {
     struct ListGroupsRequest in = {.states_filter = {NULL, 0}};
-    struct group_ask *a = group_world_ask(w, API_ListGroups, 5, &in);
+    struct group_request *a = group_world_send(w, API_ListGroups, 5, &in);
 
     return GROUP_OUT(a, ListGroups)->groups.n == 0
                ? "none"
                : arena_str(&a->arena, GROUP_OUT(a, ListGroups)->groups.v[0].group_type);
 }
 
-/* Consumers change to the new protocol and back one by one, and all partitions are consumed after each step, by one each. A new
- * coordinator in the middle changes nothing. */
+/* Consumers migrate one by one to the new protocol and back. After each step every partition has exactly one owner, with or without a
+ * coordinator failover. */
 static const bool failovers[] = {false, true};
 TEST_EACH(consumer_group, consumers_change_protocol_one_by_one, failovers)
 {
-    static const char *const ids[MOVERS] = {"new-0", "new-1", "new-2", "new-3"};
-    struct group_client c[MOVERS] = {{0}};
+    static const char *const ids[CLIENTS] = {"new-0", "new-1", "new-2", "new-3"};
+    struct group_client c[CLIENTS] = {{0}};
     struct group_world w;
 
     group_world_init(&w);
     w.config.upgrade = w.config.downgrade = true;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 8);
-    for (int i = 0; i < MOVERS; i++)
+    for (int i = 0; i < CLIENTS; i++)
         c[i] = (struct group_client){.id = "", .classic = true};
-    settle(&w, c, 8);
+    run_until_assigned(&w, c, 8);
     CHECK_STR(group_type(&w), "classic");
-    for (int i = 0; i < MOVERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         leave_group(&w, &c[i]);
         c[i] = (struct group_client){.id = ids[i], .topics = 1};
-        settle(&w, c, 8);
+        run_until_assigned(&w, c, 8);
         CHECK_STR(group_type(&w), "consumer");
         if (*row)
             group_world_failover(&w);
     }
-    for (int i = 0; i < MOVERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         leave_group(&w, &c[i]);
         c[i] = (struct group_client){.id = "", .classic = true};
-        settle(&w, c, 8);
-        CHECK_STR(group_type(&w), i < MOVERS - 1 ? "consumer" : "classic");
+        run_until_assigned(&w, c, 8);
+        CHECK_STR(group_type(&w), i < CLIENTS - 1 ? "consumer" : "classic");
         if (*row)
             group_world_failover(&w);
     }
     group_world_drop(&w);
 }
 
-/* A transaction that was open when the group changed its protocol ends in the new one, with all that was committed. */
+/* Pending transactional offsets survive a change of the group's protocol, and are dropped when their transaction aborts. */
 TEST(consumer_group, offsets_move_to_the_other_protocol)
 {
     static const struct step_producer producer = {.id = 100};
-    struct group_client c[MOVERS] = {{.id = "m", .topics = 1}};
+    struct group_client c[CLIENTS] = {{.id = "m", .topics = 1}};
     struct group_world w;
 
     group_world_init(&w);
     w.config.upgrade = w.config.downgrade = true;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 8);
-    for (int i = 1; i < MOVERS; i++)
+    for (int i = 1; i < CLIENTS; i++)
         c[i] = (struct group_client){.id = "", .classic = true};
-    while (group_client_owned(&c[MOVERS - 1]) == 0)
-        settle(&w, c, 8);
+    while (group_client_owned(&c[CLIENTS - 1]) == 0)
+        run_until_assigned(&w, c, 8);
     CHECK_STR(group_type(&w), "consumer");
     w.producer = &producer;
     CHECK_EQ(group_world_commit(&w, "g", "a", 0, 5), 0);
@@ -188,7 +188,7 @@ TEST(consumer_group, offsets_move_to_the_other_protocol)
     w.producer = NULL;
     leave_group(&w, &c[0]);
     c[0] = (struct group_client){.id = "", .classic = true};
-    settle(&w, c, 8);
+    run_until_assigned(&w, c, 8);
     CHECK_STR(group_type(&w), "classic");
     group_world_transaction_ended(&w, producer.id, false);
     CHECK_EQ(group_world_committed(&w, "g", "a", 0), -1);
@@ -196,11 +196,11 @@ TEST(consumer_group, offsets_move_to_the_other_protocol)
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
-/* A partition has one consumer at a time, whatever members of both protocols, coordinator and disk do. */
+/* In a group with members of both protocols, a partition never has two owners, despite crashes, failovers and failed appends. */
 TEST_EACH(consumer_group, one_owner_in_mixed_groups, seeds)
 {
     struct group_world w;
-    struct group_client c[MOVERS] = {{0}};
+    struct group_client c[CLIENTS] = {{0}};
     struct test_random random;
     char ids[4000][16];
     int next = 0, migrations = 0;
@@ -212,13 +212,13 @@ TEST_EACH(consumer_group, one_owner_in_mixed_groups, seeds)
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 8);
     for (int i = 0; i < 4000; i++) {
-        struct group_client *one = &c[test_random_below(&random, MOVERS)];
+        struct group_client *one = &c[test_random_below(&random, CLIENTS)];
         uint64_t what = test_random_below(&random, 200);
         w.append = what > 20 && test_random_below(&random, 20) == 0 ? E_COORDINATOR_NOT_AVAILABLE : E_OK;
         if (what == 0) {
             group_world_failover(&w);
         } else if (what <= 2) {
-            memset(one, 0, sizeof(*one)); /* it dies, and says nothing */
+            memset(one, 0, sizeof(*one)); /* crashes without leaving the group */
         } else if (what < 15 && !one->id) {
             snprintf(ids[next], sizeof(ids[next]), "m%d", next);
             *one = (struct group_client){
@@ -227,37 +227,37 @@ TEST_EACH(consumer_group, one_owner_in_mixed_groups, seeds)
         } else if (what < 60) {
             group_world_run(&w, (int64_t)test_random_below(&random, 1000));
         } else if (one->id && one->classic) {
-            classic_beat(&w, one, 8);
+            classic_client_step(&w, one, 8);
         } else if (one->id) {
-            (void)group_client_beat(&w, one);
+            (void)group_client_heartbeat(&w, one);
         }
-        group_clients_check_owners(c, MOVERS);
+        group_clients_check_owners(c, CLIENTS);
         if (i % 50 == 0 && i > 50) {
             migrations += consumer != (strcmp(group_type(&w), "consumer") == 0);
             consumer = strcmp(group_type(&w), "consumer") == 0;
         }
     }
     w.append = E_OK;
-    for (int i = 0; i < MOVERS; i++)
+    for (int i = 0; i < CLIENTS; i++)
         if (!c[i].id)
             c[i] = (struct group_client){.id = "", .classic = true};
     group_world_run(&w, 1);
     for (int i = 0; i < 200; i++) {
-        for (int j = 0; j < MOVERS; j++) {
+        for (int j = 0; j < CLIENTS; j++) {
             if (c[j].classic)
-                classic_beat(&w, &c[j], 8);
+                classic_client_step(&w, &c[j], 8);
             else
-                (void)group_client_beat(&w, &c[j]);
+                (void)group_client_heartbeat(&w, &c[j]);
         }
         group_world_run(&w, 500);
     }
-    settle(&w, c, 8);
+    run_until_assigned(&w, c, 8);
     CHECK(migrations > 0);
     group_world_drop(&w);
 }
 
-/* A classic member that a consumer group refuses learns neither a protocol nor an id, as in Kafka. */
-TEST(consumer_group, refused_classic_member_learns_nothing)
+/* If a consumer group refuses a classic member, the response has neither a protocol name nor a member id, as in Kafka. */
+TEST(consumer_group, refused_classic_member_gets_no_id)
 {
     struct group_client c = {.id = "m", .topics = 1};
     const struct JoinGroupResponse *out;
@@ -267,15 +267,15 @@ TEST(consumer_group, refused_classic_member_learns_nothing)
     w.config.upgrade = w.config.downgrade = true;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 1);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     out = GROUP_OUT(JOIN(&w, .id = "nobody", .type = "connect", .session_ms = 45000), JoinGroup);
     CHECK_EQ(out->error_code, err_wire(E_INCONSISTENT_GROUP_PROTOCOL));
     CHECK(out->protocol_name.p == NULL && out->member_id.len == 0);
     group_world_drop(&w);
 }
 
-/* The leader of a classic group may assign any numbers. When the group changes to the new protocol, a member keeps each partition
- * once, and none that is negative. */
+/* The leader of a classic group can assign arbitrary partition numbers. An upgrade to the new protocol drops negative and duplicate
+ * ones. */
 TEST(consumer_group, upgrade_drops_negative_and_repeated_partitions)
 {
     static const char assignment[] = "\0\0\0\0\0\1\0\1a\0\0\0\4"
@@ -284,7 +284,7 @@ TEST(consumer_group, upgrade_drops_negative_and_repeated_partitions)
         .assignment = slice_of(assignment, sizeof(assignment) - 1)};
     struct SyncGroupRequest sync = {.group_id = SLICE("g"), .assignments = {&to, 1}};
     struct group_client classic = {0}, c = {.id = "m"};
-    struct group_ask *joined;
+    struct group_request *joined;
     struct group_world w;
 
     group_world_init(&w);
@@ -295,39 +295,39 @@ TEST(consumer_group, upgrade_drops_negative_and_repeated_partitions)
     group_world_run(&w, 10000);
     sync.member_id = to.member_id = GROUP_OUT(joined, JoinGroup)->member_id;
     sync.generation_id = GROUP_OUT(joined, JoinGroup)->generation_id;
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_SyncGroup, 3, &sync), SyncGroup)->error_code, 0);
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_SyncGroup, 3, &sync), SyncGroup)->error_code, 0);
     c.topics = 2;
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK_STR(group_type(&w), "consumer");
-    joined = JOIN(&w, .id = ask_member(joined), .topic = "a", .session_ms = 45000);
+    joined = JOIN(&w, .id = joined_member_id(joined), .topic = "a", .session_ms = 45000);
     classic_assigned(&w, &classic,
                      GROUP_OUT(classic_sync(&w, GROUP_OUT(joined, JoinGroup), 0), SyncGroup)->assignment);
     CHECK_EQ(group_client_owned(&classic), 2);
     group_world_drop(&w);
 }
 
-static bool count_nothing(struct allowance *a, size_t bytes)
+static bool deny_allocation(struct allowance *a, size_t bytes)
 {
     return false;
 }
 
-/* A heartbeat that exceeds its memory while it upgrades a classic group leaves the group as it was. */
+/* If a heartbeat exceeds its memory allowance while it upgrades a classic group, the group stays unchanged. */
 TEST(consumer_group, an_upgrade_without_memory_changes_nothing)
 {
-    struct allowance none = {.count = count_nothing};
-    struct group_client c[MOVERS] = {{0}}, newcomer = {.id = "new-0"};
+    struct allowance none = {.count = deny_allocation};
+    struct group_client c[CLIENTS] = {{0}}, newcomer = {.id = "new-0"};
     struct group_world w;
 
     group_world_init(&w);
     w.config.upgrade = true;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 8);
-    for (int i = 0; i < MOVERS; i++)
+    for (int i = 0; i < CLIENTS; i++)
         c[i] = (struct group_client){.id = "", .classic = true};
-    settle(&w, c, 8);
+    run_until_assigned(&w, c, 8);
     w.allowance = &none;
-    w.append = E_UNKNOWN_SERVER_ERROR; /* as the coordinator does then */
-    CHECK_EQ(group_client_beat(&w, &newcomer), err_wire(E_UNKNOWN_SERVER_ERROR));
+    w.append = E_UNKNOWN_SERVER_ERROR; /* as the coordinator does when an allowance is exceeded */
+    CHECK_EQ(group_client_heartbeat(&w, &newcomer), err_wire(E_UNKNOWN_SERVER_ERROR));
     w.allowance = NULL;
     w.append = E_OK;
     CHECK_STR(group_type(&w), "classic");

@@ -4,8 +4,8 @@ static const int64_t A_DAY_MS = 86400000;
 
 /* ---- Commits ---- */
 
-/* What a group has committed is the same after its coordinator has died, with metadata and leader epoch. */
-TEST(group, committed_offsets_outlive_their_coordinator)
+/* Committed offsets survive a coordinator failover, with their metadata and leader epoch. */
+TEST(group, committed_offsets_survive_failover)
 {
     struct group_world w;
     struct OffsetCommitRequest_OffsetCommitRequestPartition p[2] = {
@@ -26,10 +26,10 @@ TEST(group, committed_offsets_outlive_their_coordinator)
     const struct OffsetFetchResponse_OffsetFetchResponseTopics *got;
 
     group_world_init(&w);
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetCommit, 9, &in), OffsetCommit)->topics.v[0].partitions.n,
-             2);
+    CHECK_EQ(
+        GROUP_OUT(group_world_send(&w, API_OffsetCommit, 9, &in), OffsetCommit)->topics.v[0].partitions.n, 2);
     group_world_failover(&w);
-    got = GROUP_OUT(group_world_ask(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.v;
+    got = GROUP_OUT(group_world_send(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.v;
     CHECK(slice_eq(got->name, SLICE("t")));
     CHECK_EQ(got->partitions.n, 2);
     CHECK_EQ(got->partitions.v[0].partition_index, 3);
@@ -40,8 +40,8 @@ TEST(group, committed_offsets_outlive_their_coordinator)
     group_world_drop(&w);
 }
 
-/* A commit that isn't in the log doesn't count. */
-TEST(group, unstored_commit_is_refused)
+/* If the append fails, OffsetCommit returns an error and the old offset stays. */
+TEST(group, failed_append_refuses_the_commit)
 {
     struct group_world w;
 
@@ -53,10 +53,10 @@ TEST(group, unstored_commit_is_refused)
     group_world_drop(&w);
 }
 
-/* Who may commit: members of the current generation, and anybody while a group has no members. */
+/* Only members of the current generation may commit offsets. If the group has no members, any client may. */
 static const struct {
     const char *what;
-    bool member; /* says who it is */
+    bool member; /* the request has a member id */
     int32_t generation;
     int16_t version;
     const char *group;
@@ -64,16 +64,16 @@ static const struct {
 } committers[] = {
     {"member of this generation", true, 1, 9, "g", E_OK},
     {"member of an old generation", true, 0, 9, "g", E_ILLEGAL_GENERATION},
-    {"nobody, where there are members", false, -1, 9, "g", E_UNKNOWN_MEMBER_ID},
-    {"stranger with a generation", false, 1, 9, "g", E_UNKNOWN_MEMBER_ID},
-    {"nobody, in a new group", false, -1, 9, "new", E_OK},
-    {"generation of no group", false, 1, 9, "new", E_GROUP_ID_NOT_FOUND},
-    {"generation of no group, older", false, 1, 8, "new", E_ILLEGAL_GENERATION},
+    {"no member id, group has members", false, -1, 9, "g", E_UNKNOWN_MEMBER_ID},
+    {"no member id, but a generation", false, 1, 9, "g", E_UNKNOWN_MEMBER_ID},
+    {"no member id, new group", false, -1, 9, "new", E_OK},
+    {"unknown group", false, 1, 9, "new", E_GROUP_ID_NOT_FOUND},
+    {"unknown group, old version", false, 1, 8, "new", E_ILLEGAL_GENERATION},
 };
 TEST_EACH(group, only_members_commit_in_a_live_group, committers)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
     struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};
     struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE("t"), .partitions = {&p, 1}};
     struct OffsetCommitRequest in = {.group_id = SLICE(row->group),
@@ -83,8 +83,8 @@ TEST_EACH(group, only_members_commit_in_a_live_group, committers)
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 1);
-    in.member_id = row->member ? SLICE(ask_member(a[0])) : SLICE("");
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetCommit, row->version, &in), OffsetCommit)
+    in.member_id = row->member ? SLICE(joined_member_id(a[0])) : SLICE("");
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetCommit, row->version, &in), OffsetCommit)
                  ->topics.v[0]
                  .partitions.v[0]
                  .error_code,
@@ -93,26 +93,26 @@ TEST_EACH(group, only_members_commit_in_a_live_group, committers)
     group_world_drop(&w);
 }
 
-/* A member that commits is alive, also without heartbeats. */
-TEST(group, commit_is_a_sign_of_life)
+/* An OffsetCommit renews the member's session, like a heartbeat. */
+TEST(group, commit_renews_the_session)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
     struct OffsetCommitRequest in = {
         .group_id = SLICE("g"), .generation_id_or_member_epoch = 1, .retention_time_ms = -1};
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 1);
-    in.member_id = SLICE(ask_member(a[0]));
+    in.member_id = SLICE(joined_member_id(a[0]));
     for (int i = 0; i < 5; i++) {
         group_world_run(&w, 9000);
-        (void)group_world_ask(&w, API_OffsetCommit, 9, &in);
+        (void)group_world_send(&w, API_OffsetCommit, 9, &in);
     }
     CHECK_STR(group_world_state(&w, "g"), "Stable");
     group_world_drop(&w);
 }
 
-/* offset.metadata.max.bytes counts characters, as in Kafka, and refuses one partition without the others. */
+/* offset.metadata.max.bytes counts characters, as in Kafka. Only the partition whose metadata is too long is refused. */
 TEST(group, metadata_of_an_offset_is_limited)
 {
     struct group_world w;
@@ -133,7 +133,7 @@ TEST(group, metadata_of_an_offset_is_limited)
     group_world_init(&w);
     w.config.offset_metadata_max_bytes = 4;
     groups_configure(w.groups, &w.config);
-    out = GROUP_OUT(group_world_ask(&w, API_OffsetCommit, 9, &in), OffsetCommit)->topics.v;
+    out = GROUP_OUT(group_world_send(&w, API_OffsetCommit, 9, &in), OffsetCommit)->topics.v;
     CHECK_EQ(out->partitions.v[0].error_code, 0);
     CHECK_EQ(out->partitions.v[1].error_code, err_wire(E_OFFSET_METADATA_TOO_LARGE));
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 1);
@@ -141,19 +141,19 @@ TEST(group, metadata_of_an_offset_is_limited)
     group_world_drop(&w);
 }
 
-/* ---- What is deleted ---- */
+/* ---- Expiry and deletion ---- */
 
-/* An empty group's offsets are forgotten offsets.retention.minutes after it became empty, and then the group. */
+/* A group's offsets expire offsets.retention.minutes after it became empty. Then the group is deleted, too. */
 TEST(group, offsets_of_an_empty_group_expire)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
 
     group_world_init(&w);
     (void)group_world_commit(&w, "g", "t", 0, 5);
     group_world_run(&w, 6 * A_DAY_MS);
     group_world_stable(&w, "g", a, 1);
-    group_world_run(&w, 6 * A_DAY_MS); /* it fell silent at the beginning */
+    group_world_run(&w, 6 * A_DAY_MS); /* the member's session expires early on */
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 5);
     CHECK_STR(group_world_state(&w, "g"), "Empty");
     group_world_run(&w, A_DAY_MS + 700000);
@@ -164,18 +164,18 @@ TEST(group, offsets_of_an_empty_group_expire)
     group_world_drop(&w);
 }
 
-/* In a live group only offsets of topics expire that no member subscribes to. */
+/* In a group with members, offsets expire only for topics that no member subscribes to. */
 TEST(group, offsets_of_consumed_topics_stay)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
 
     group_world_init(&w);
     (void)group_world_commit(&w, "g", "t", 0, 5);
     (void)group_world_commit(&w, "g", "old", 0, 6);
     group_world_stable(&w, "g", a, 1);
     for (int64_t ms = 0; ms < 8 * A_DAY_MS; ms += 9000)
-        if (group_world_heartbeat(&w, "g", ask_member(a[0]), 1) == 0)
+        if (group_world_heartbeat(&w, "g", joined_member_id(a[0]), 1) == 0)
             group_world_run(&w, 9000);
     CHECK_STR(group_world_state(&w, "g"), "Stable");
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 5);
@@ -183,7 +183,7 @@ TEST(group, offsets_of_consumed_topics_stay)
     group_world_drop(&w);
 }
 
-/* A round through very many old offsets is made in short steps, and reaches all of them. */
+/* The coordinator deletes a large number of expired offsets in several short steps, and misses none. */
 TEST(group, many_offsets_expire_in_steps)
 {
     enum { GROUPS = 3, PARTITIONS = 900 };
@@ -203,8 +203,8 @@ TEST(group, many_offsets_expire_in_steps)
     group_world_drop(&w);
 }
 
-/* With a topic go its offsets in every group, but not what was committed for a new topic with its name. */
-TEST(group, offsets_go_with_their_topic)
+/* Deleting a topic deletes its offsets in every group, but keeps those of a new topic with the same name. */
+TEST(group, offsets_are_deleted_with_their_topic)
 {
     struct group_world w;
     struct uuid old = {.b = {1}}, new = {.b = {2}};
@@ -218,10 +218,10 @@ TEST(group, offsets_go_with_their_topic)
     group_world_init(&w);
     in.group_id = SLICE("a");
     t.topic_id = old;
-    (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
+    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
     in.group_id = SLICE("b");
     t.topic_id = new;
-    (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
+    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
     step_effects_reset(&w.fx);
     groups_topic_deleted(w.groups, SLICE("t"), old);
     groups_tick(w.groups, w.now, &w.fx);
@@ -232,11 +232,12 @@ TEST(group, offsets_go_with_their_topic)
     group_world_drop(&w);
 }
 
-/* If the offsets of a deleted topic can't be deleted, that is tried again a second later. Sessions still expire meanwhile. */
-TEST(group, deletion_of_a_topics_offsets_is_retried_and_holds_up_no_group)
+/* If the tombstones for a deleted topic's offsets can't be appended, the coordinator retries a second later. Sessions still expire
+ * meanwhile. */
+TEST(group, offset_deletion_is_retried_without_blocking_groups)
 {
     struct group_world w;
-    struct group_ask *joined;
+    struct group_request *joined;
 
     group_world_init(&w);
     group_world_stable(&w, "live", &joined, 1);
@@ -255,8 +256,8 @@ TEST(group, deletion_of_a_topics_offsets_is_retried_and_holds_up_no_group)
     group_world_drop(&w);
 }
 
-/* A topic that is deleted while the groups are being loaded loses its offsets, although their records come later. */
-TEST(group, offsets_go_with_a_topic_that_is_deleted_during_loading)
+/* If a topic is deleted while the coordinator loads, its offsets are deleted too, even those that are replayed later. */
+TEST(group, topic_deleted_during_loading_loses_its_offsets)
 {
     struct group_world w;
 
@@ -274,7 +275,7 @@ TEST(group, offsets_go_with_a_topic_that_is_deleted_during_loading)
     group_world_drop(&w);
 }
 
-/* A consumer that names a topic by its id gets nothing that was committed for another topic of that name. */
+/* OffsetFetch by topic id doesn't return offsets of another topic with the same name. */
 TEST(group, offset_of_another_topic_is_not_returned)
 {
     struct group_world w;
@@ -297,15 +298,15 @@ TEST(group, offset_of_another_topic_is_not_returned)
     const struct OffsetFetchResponse_OffsetFetchResponseTopics *got;
 
     group_world_init(&w);
-    (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
-    got = GROUP_OUT(group_world_ask(&w, API_OffsetFetch, 10, &fetch), OffsetFetch)->groups.v[0].topics.v;
+    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
+    got = GROUP_OUT(group_world_send(&w, API_OffsetFetch, 10, &fetch), OffsetFetch)->groups.v[0].topics.v;
     CHECK_EQ(got[0].partitions.v[0].committed_offset, 4);
     CHECK_EQ(got[1].partitions.v[0].committed_offset, -1);
     group_world_drop(&w);
 }
 
-/* A client that names topics, or asks for all, gets no offset of an earlier topic either. It is still stored if its partition had no
- * leader when the topic was deleted. */
+/* OffsetFetch by name, or for all topics, doesn't return offsets of a deleted topic with the same name. Such offsets remain stored if
+ * the coordinator's partition had no leader when the topic was deleted. */
 TEST(group, offset_of_an_earlier_topic_is_not_returned_by_name)
 {
     struct group_world w;
@@ -321,16 +322,16 @@ TEST(group, offset_of_an_earlier_topic_is_not_returned_by_name)
     struct OffsetFetchRequest fetch = {.groups = {&all, 1}};
 
     group_world_init(&w);
-    (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
+    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 4);
     group_world_topic(&w, "t", 1); /* has another id */
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), -1);
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
              0);
     t.topic_id = (struct uuid){.b = {'t'}};
-    (void)group_world_ask(&w, API_OffsetCommit, 10, &in);
+    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 4);
-    CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
              1);
     group_world_drop(&w);
 }
@@ -345,15 +346,15 @@ static int16_t delete_offset(struct group_world *w, const char *group, const cha
     in->topics.v[0].name = SLICE(topic);
     PROTO_ARRAY_NEW(&w->arena, OffsetDeleteRequest_OffsetDeleteRequestPartition, in->topics.v[0].partitions,
                     1);
-    out = GROUP_OUT(group_world_ask(w, API_OffsetDelete, 0, in), OffsetDelete);
+    out = GROUP_OUT(group_world_send(w, API_OffsetDelete, 0, in), OffsetDelete);
     return out->error_code ? out->error_code : out->topics.v[0].partitions.v[0].error_code;
 }
 
-/* Offsets that a live group needs can't be deleted, others can. */
+/* OffsetDelete refuses topics that the group's members subscribe to, and deletes the offsets of other topics. */
 TEST(group, offsets_in_use_are_not_deleted)
 {
     struct group_world w;
-    struct group_ask *a[1], *connect;
+    struct group_request *a[1], *connect;
 
     group_world_init(&w);
     (void)group_world_commit(&w, "g", "t", 0, 5);
@@ -366,15 +367,15 @@ TEST(group, offsets_in_use_are_not_deleted)
     CHECK_EQ(delete_offset(&w, "nobody", "t"), err_wire(E_GROUP_ID_NOT_FOUND));
     connect = JOIN(&w, .group = "c", .type = "connect", .instance = "1");
     CHECK_EQ(delete_offset(&w, "c", "t"), err_wire(E_NON_EMPTY_GROUP));
-    CHECK(!connect->answered);
+    CHECK(!connect->responded);
     group_world_drop(&w);
 }
 
-/* Only a group without members can be deleted, and nothing of it is left. */
+/* DeleteGroups deletes only groups without members, and also deletes their offsets. */
 TEST(group, only_empty_groups_are_deleted)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
     struct slice names[3] = {SLICE("live"), SLICE("idle"), SLICE("nobody")};
     struct DeleteGroupsRequest in = {.groups_names = {names, 3}};
     const struct DeleteGroupsResponse *out;
@@ -382,7 +383,7 @@ TEST(group, only_empty_groups_are_deleted)
     group_world_init(&w);
     (void)group_world_commit(&w, "idle", "t", 0, 5);
     group_world_stable(&w, "live", a, 1);
-    out = GROUP_OUT(group_world_ask(&w, API_DeleteGroups, 2, &in), DeleteGroups);
+    out = GROUP_OUT(group_world_send(&w, API_DeleteGroups, 2, &in), DeleteGroups);
     CHECK_EQ(out->results.v[0].error_code, err_wire(E_NON_EMPTY_GROUP));
     CHECK_EQ(out->results.v[1].error_code, 0);
     CHECK_EQ(out->results.v[2].error_code, err_wire(E_GROUP_ID_NOT_FOUND));
@@ -413,7 +414,7 @@ static void print_record(struct group_world *w, int i, struct bytes *out)
     arena_drop(&a);
 }
 
-/* With ' in the place of ". */
+/* The expected JSON, with ' instead of ". */
 static const char records[] =
     "{'group':'g'} v3 {'protocolType':'','generation':0,'protocol':null,'leader':null,'currentStateT"
     "imestamp':1700000000000,'members':[]}\n"
@@ -425,11 +426,11 @@ static const char records[] =
     "{'group':'h','topic':'t','partition':2} v4 {'offset':41,'leaderEpoch':-1,'metadata':'','commitT"
     "imestamp':1700000003000}\n";
 
-/* Records have the versions and the content that Kafka 4.3.1 writes, so that its formatters and brokers read them. */
-TEST(group, records_are_kafkas)
+/* Records have the same versions and content as in Kafka 4.3.1, so that its formatters and brokers can read them. */
+TEST(group, records_match_kafka)
 {
     struct group_world w;
-    struct group_ask *a;
+    struct group_request *a;
     struct bytes out;
 
     group_world_init(&w);

@@ -1,10 +1,10 @@
-/* Offsets that are committed within transactions: they count when the transaction is committed, and never did if it is aborted. */
+/* Offsets that are committed in a transaction take effect when it commits, and are dropped if it aborts. */
 #include "group_client.h"
 
 static const int64_t A_DAY_MS = 86400000;
 enum { FIRST = 100, SECOND = 200 /* producers */ };
 
-/* Sends what TxnOffsetCommit says, for partition 0 of t. */
+/* Sends the equivalent of TxnOffsetCommit for partition 0 of topic t. */
 static int16_t commit_as(struct group_world *w, int64_t producer_id, const char *group, const char *member,
                          int32_t generation, int64_t offset)
 {
@@ -21,7 +21,7 @@ static int16_t commit_as(struct group_world *w, int64_t producer_id, const char 
                     1);
     in->topics.v[0].partitions.v[0].committed_offset = offset;
     w->producer = &producer;
-    out = GROUP_OUT(group_world_ask(w, API_OffsetCommit, 8, in), OffsetCommit);
+    out = GROUP_OUT(group_world_send(w, API_OffsetCommit, 8, in), OffsetCommit);
     w->producer = NULL;
     return out->topics.v[0].partitions.v[0].error_code;
 }
@@ -36,7 +36,7 @@ static int64_t committed(struct group_world *w)
     return group_world_committed(w, "g", "t", 0);
 }
 
-/* What a consumer hears that wants to wait for open transactions. topics == NULL: it asks for all that the group has committed. */
+/* Sends OffsetFetch with require_stable. topics == NULL: requests all offsets of the group. */
 static const struct OffsetFetchResponse_OffsetFetchResponseGroup *fetch_stable(
     struct group_world *w, struct OffsetFetchRequest_OffsetFetchRequestTopics *topics)
 {
@@ -47,7 +47,7 @@ static const struct OffsetFetchResponse_OffsetFetchResponseGroup *fetch_stable(
     in->groups.v[0].group_id = SLICE("g");
     in->groups.v[0].topics.v = topics;
     in->groups.v[0].topics.n = topics ? 1 : -1;
-    return &GROUP_OUT(group_world_ask(w, API_OffsetFetch, 9, in), OffsetFetch)->groups.v[0];
+    return &GROUP_OUT(group_world_send(w, API_OffsetFetch, 9, in), OffsetFetch)->groups.v[0];
 }
 
 static bool is_stable(struct group_world *w)
@@ -61,7 +61,7 @@ static bool is_stable(struct group_world *w)
     return err == 0;
 }
 
-/* A consumer of committed records that begins with an old offset would copy records twice. */
+/* A coordinator that has lost leadership doesn't return stable offsets. A stale offset would make a consumer process records twice. */
 TEST(group_transactions, stable_offset_is_returned_by_the_leader_only)
 {
     struct group_world w;
@@ -76,8 +76,8 @@ TEST(group_transactions, stable_offset_is_returned_by_the_leader_only)
     group_world_drop(&w);
 }
 
-/* An offset counts from the moment when its transaction is committed, and not before. */
-TEST(group_transactions, offset_counts_when_its_transaction_is_committed)
+/* A transactional offset becomes visible only when its transaction commits. */
+TEST(group_transactions, offset_is_visible_after_commit)
 {
     struct group_world w;
 
@@ -90,8 +90,8 @@ TEST(group_transactions, offset_counts_when_its_transaction_is_committed)
     group_world_drop(&w);
 }
 
-/* Of an aborted transaction nothing is left, not even a group's first offset. */
-TEST(group_transactions, aborted_offset_never_counts)
+/* An aborted transaction leaves no offset behind, even if the group had no offset before. */
+TEST(group_transactions, aborted_offset_is_dropped)
 {
     struct group_world w;
 
@@ -107,8 +107,8 @@ TEST(group_transactions, aborted_offset_never_counts)
     group_world_drop(&w);
 }
 
-/* The next coordinator knows what was pending when the last one died, and how transactions have ended. */
-TEST(group_transactions, pending_offset_outlives_the_coordinator)
+/* After a failover, the new coordinator knows the pending offsets and the outcome of earlier transactions. */
+TEST(group_transactions, pending_offset_survives_failover)
 {
     struct group_world w;
 
@@ -128,7 +128,7 @@ TEST(group_transactions, pending_offset_outlives_the_coordinator)
     group_world_drop(&w);
 }
 
-/* An offset that was committed later, without a transaction, stays however the transaction ends. */
+/* A later non-transactional commit overrides a pending offset, whether the transaction commits or aborts. */
 TEST(group_transactions, newer_offset_stays)
 {
     struct group_world w;
@@ -145,8 +145,8 @@ TEST(group_transactions, newer_offset_stays)
     }
 }
 
-/* Two transactions that commit the same partition end one by one. Which of them committed later counts, and not which ended later. */
-TEST(group_transactions, two_of_the_same_partition_end_by_themselves)
+/* If two transactions commit offsets for the same partition, the offset that was written later wins, whichever transaction ends first. */
+TEST(group_transactions, later_offset_wins_between_two_transactions)
 {
     struct group_world w;
 
@@ -167,7 +167,7 @@ TEST(group_transactions, two_of_the_same_partition_end_by_themselves)
     group_world_drop(&w);
 }
 
-/* A producer that commits a partition twice in its transaction means the second offset. */
+/* If a transaction commits two offsets for the same partition, the second one wins. */
 TEST(group_transactions, last_commit_of_a_transaction_counts)
 {
     struct group_world w;
@@ -180,7 +180,8 @@ TEST(group_transactions, last_commit_of_a_transaction_counts)
     group_world_drop(&w);
 }
 
-/* A consumer that asks for stable offsets learns which ones may still change; one that asks for all gets only committed ones. */
+/* OffsetFetch with require_stable returns UNSTABLE_OFFSET_COMMIT for a pending offset. A fetch of all offsets lists only partitions that
+ * have a committed offset. */
 TEST(group_transactions, unstable_offsets_are_reported)
 {
     struct group_world w;
@@ -201,8 +202,8 @@ TEST(group_transactions, unstable_offsets_are_reported)
     group_world_drop(&w);
 }
 
-/* An offset whose record isn't in the log isn't pending either. */
-TEST(group_transactions, unstored_offset_is_refused)
+/* If the append fails, the transactional commit returns an error and leaves no pending offset. */
+TEST(group_transactions, failed_append_leaves_no_pending_offset)
 {
     struct group_world w;
 
@@ -216,40 +217,40 @@ TEST(group_transactions, unstored_offset_is_refused)
     group_world_drop(&w);
 }
 
-/* ---- Who may commit ---- */
+/* ---- Membership checks ---- */
 
-/* A consumer that has lost its partitions can't commit. Old clients don't say who they are, and are believed. */
+/* A transactional commit is refused for an unknown member or an old generation. Old clients send no member id and aren't checked. */
 static const struct {
     const char *what;
-    const char *member; /* "" or a stranger; NULL: the member */
+    const char *member; /* "" or an unknown id; NULL: the real member's id */
     int32_t generation;
     const char *group;
     enum err err;
 } committers[] = {
     {"member of this generation", NULL, 1, "g", E_OK},
     {"member of an old generation", NULL, 0, "g", E_ILLEGAL_GENERATION},
-    {"stranger", "x", 1, "g", E_UNKNOWN_MEMBER_ID},
+    {"unknown member", "x", 1, "g", E_UNKNOWN_MEMBER_ID},
     {"old client", "", -1, "g", E_OK},
     {"old client, new group", "", -1, "new", E_OK},
-    {"generation of no group", "x", 1, "new", E_ILLEGAL_GENERATION},
+    {"unknown group", "x", 1, "new", E_ILLEGAL_GENERATION},
 };
 TEST_EACH(group_transactions, only_members_commit, committers)
 {
     struct group_world w;
-    struct group_ask *a[1];
+    struct group_request *a[1];
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 1);
-    CHECK_EQ(
-        commit_as(&w, FIRST, row->group, row->member ? row->member : ask_member(a[0]), row->generation, 5),
-        err_wire(row->err));
+    CHECK_EQ(commit_as(&w, FIRST, row->group, row->member ? row->member : joined_member_id(a[0]),
+                       row->generation, 5),
+             err_wire(row->err));
     group_world_transaction_ended(&w, FIRST, true);
     CHECK_EQ(group_world_committed(&w, row->group, "t", 0), row->err ? -1 : 5);
     group_world_drop(&w);
 }
 
-/* The same for members of the new protocol, whose epoch takes the place of the generation. The error is the old one, because the
- * producer that commits for them knows no other. */
+/* With the new protocol, a transactional commit with a stale member epoch is refused. The error is ILLEGAL_GENERATION, because producers
+ * don't know STALE_MEMBER_EPOCH. */
 TEST(group_transactions, only_members_of_the_new_protocol_commit)
 {
     struct group_world w;
@@ -257,7 +258,7 @@ TEST(group_transactions, only_members_of_the_new_protocol_commit)
 
     group_world_init(&w);
     group_world_topic(&w, "a", 1);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK_EQ(commit_as(&w, FIRST, "g", "m", c.epoch, 5), 0);
     CHECK_EQ(commit_as(&w, FIRST, "g", "m", c.epoch - 1, 6), err_wire(E_ILLEGAL_GENERATION));
     CHECK_EQ(commit_as(&w, FIRST, "g", "x", c.epoch, 6), err_wire(E_UNKNOWN_MEMBER_ID));
@@ -267,9 +268,9 @@ TEST(group_transactions, only_members_of_the_new_protocol_commit)
     group_world_drop(&w);
 }
 
-/* ---- What is deleted ---- */
+/* ---- Expiry and deletion ---- */
 
-/* An offset doesn't expire, nor does its group, while a transaction may still commit a new one. */
+/* An offset and its group don't expire while an open transaction has a pending offset for the partition. */
 TEST(group_transactions, pending_offset_does_not_expire)
 {
     struct group_world w;
@@ -286,7 +287,7 @@ TEST(group_transactions, pending_offset_does_not_expire)
     group_world_drop(&w);
 }
 
-/* What is deleted doesn't come back when the transaction is committed. */
+/* Deleting the group, the offset or the topic also deletes a pending offset. Committing the transaction doesn't restore it. */
 TEST(group_transactions, deleted_offset_does_not_come_back)
 {
     struct slice name = SLICE("g");
@@ -301,12 +302,12 @@ TEST(group_transactions, deleted_offset_does_not_come_back)
         group_world_init(&w);
         CHECK_EQ(commit(&w, FIRST, 5), 0);
         if (how == 0) {
-            CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_DeleteGroups, 2, &group), DeleteGroups)
+            CHECK_EQ(GROUP_OUT(group_world_send(&w, API_DeleteGroups, 2, &group), DeleteGroups)
                          ->results.v[0]
                          .error_code,
                      0);
         } else if (how == 1) {
-            CHECK_EQ(GROUP_OUT(group_world_ask(&w, API_OffsetDelete, 0, &offset), OffsetDelete)->error_code,
+            CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetDelete, 0, &offset), OffsetDelete)->error_code,
                      0);
         } else {
             step_effects_reset(&w.fx);

@@ -100,7 +100,7 @@ static void join_consumer(struct group_world *w, int member, int topics, bool by
     if (by_regex)
         in->subscribed_topic_regex = in->member_id;
     CHECK_EQ(
-        GROUP_OUT(group_world_ask(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)->error_code,
+        GROUP_OUT(group_world_send(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)->error_code,
         0);
 }
 
@@ -115,7 +115,7 @@ static clock_t leave_and_drop(struct group_world *w, int n)
     for (int i = 0; i < n; i++)
         in->members.v[i].member_id = name_of(&w->arena, "m", i);
     from = clock();
-    CHECK_EQ(GROUP_OUT(group_world_ask(w, API_LeaveGroup, 5, in), LeaveGroup)->members.v[n - 1].error_code,
+    CHECK_EQ(GROUP_OUT(group_world_send(w, API_LeaveGroup, 5, in), LeaveGroup)->members.v[n - 1].error_code,
              0);
     from = clock() - from;
     group_world_drop(w);
@@ -178,7 +178,7 @@ static int16_t join_classic(struct group_world *w, const char *prefix, int proto
     for (int i = 0; i < protocols; i++)
         in->protocols.v[i].name = name_of(&w->arena, prefix, i);
     in->protocols.v[0].metadata = subscription_of(&w->arena, topics);
-    return GROUP_OUT(group_world_ask(w, API_JoinGroup, 3, in), JoinGroup)->error_code;
+    return GROUP_OUT(group_world_send(w, API_JoinGroup, 3, in), JoinGroup)->error_code;
 }
 
 static clock_t join_a_consumer_group_with_other_protocols(int n)
@@ -208,7 +208,7 @@ static void commit_in_transaction(struct group_world *w, int64_t producer, int t
     PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
                     times);
     w->producer = &(struct step_producer){.id = producer};
-    CHECK_EQ(GROUP_OUT(group_world_ask(w, API_OffsetCommit, 8, in), OffsetCommit)
+    CHECK_EQ(GROUP_OUT(group_world_send(w, API_OffsetCommit, 8, in), OffsetCommit)
                  ->topics.v[0]
                  .partitions.v[0]
                  .error_code,

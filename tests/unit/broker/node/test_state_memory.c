@@ -22,7 +22,7 @@ static void limited_init(struct group_world *w, size_t limit)
     group_world_topic(w, "a", 8);
 }
 
-static int16_t join_error(const struct group_ask *a)
+static int16_t join_error(const struct group_request *a)
 {
     int16_t code = GROUP_OUT(a, JoinGroup)->error_code;
 
@@ -43,7 +43,7 @@ static int16_t add_consumer(struct group_world *w, const char *group, int i)
 {
     struct group_client c = {.id = long_name(&w->arena, i, 2000), .group = group, .topics = 1};
 
-    return group_client_beat(w, &c);
+    return group_client_heartbeat(w, &c);
 }
 
 static int16_t add_offset(struct group_world *w, const char *group, int i)
@@ -86,13 +86,13 @@ TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
 {
     struct group_client c[2] = {{.id = "one", .group = "new", .topics = 1},
                                 {.id = "two", .group = "new", .topics = 1}};
-    struct group_ask *joined[2];
+    struct group_request *joined[2];
     struct group_world w;
     int16_t code = 0;
 
     limited_init(&w, LIMIT);
     CHECK_EQ(add_offset(&w, "classic", 0), 0);
-    CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
     for (int i = 0; i < TRIES_MAX && !code; i++)
         code = row->add(&w, long_name(&w.arena, i, 1000), 0);
     CHECK_EQ(code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
@@ -109,7 +109,7 @@ TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
 TEST(state_memory, what_adds_nothing_works_beyond_the_limit)
 {
     struct group_client c = {.id = "one", .group = "new", .topics = 1};
-    struct group_ask *joined;
+    struct group_request *joined;
     struct group_world w;
 
     limited_init(&w, LIMIT);
@@ -121,15 +121,15 @@ TEST(state_memory, what_adds_nothing_works_beyond_the_limit)
     CHECK_EQ(add_offset(&w, "simple", 1), err_wire(E_COORDINATOR_NOT_AVAILABLE));
     CHECK_EQ(add_offset(&w, "simple", 0), 0);
     CHECK_EQ(add_pending_offset(&w, "simple", 7), 0);
-    joined = JOIN(&w, .group = "classic", .id = ask_member(joined));
+    joined = JOIN(&w, .group = "classic", .id = joined_member_id(joined));
     CHECK_EQ(join_error(joined), 0);
     CHECK_EQ(
         GROUP_OUT(group_world_sync(&w, "classic", joined, "more than it had before"), SyncGroup)->error_code,
         err_wire(E_COORDINATOR_NOT_AVAILABLE));
     CHECK_EQ(GROUP_OUT(group_world_sync(&w, "classic", joined, "some partitions"), SyncGroup)->error_code, 0);
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     c.epoch = -1;
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     group_world_drop(&w);
 }
 
@@ -146,10 +146,10 @@ TEST(state_memory, partitions_move_beyond_the_limit)
     w.config.memory_max = heap_used(w.state) / 10 * 9;
     group_world_failover(&w);
     c[1].epoch = -1;
-    CHECK_EQ(group_client_beat(&w, &c[1]), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c[1]), 0);
     for (int i = 0; i < 3; i++) {
         group_world_run(&w, 5000);
-        CHECK_EQ(group_client_beat(&w, &c[0]), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &c[0]), 0);
     }
     CHECK_EQ(group_client_owned(&c[0]), 8);
     group_world_drop(&w);
@@ -171,7 +171,7 @@ TEST(state_memory, classic_group_is_limited_by_its_record)
 /* A node with 512 MB has room for a group of 1,000 members. */
 TEST(state_memory, large_group_fits_on_a_small_node)
 {
-    struct group_ask *joined[1000];
+    struct group_request *joined[1000];
     struct group_world w;
 
     limited_init(&w, 32 << 20);
@@ -205,10 +205,10 @@ TEST(state_memory, pattern_does_not_multiply_beyond_the_limit)
     groups_configure(w.groups, &w.config);
     for (int i = 0; i < 100; i++) {
         c = (struct group_client){.id = long_name(&w.arena, i, 3), .regex = ".*"};
-        CHECK_EQ(group_client_beat(&w, &c), 0);
+        CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     }
     topics = 100;
-    CHECK_EQ(group_client_beat(&w, &c), 0);
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
     CHECK(heap_used(w.state) < LIMIT / 4);
     group_world_drop(&w);
 }

@@ -1,7 +1,7 @@
 #include "broker/step/java_hash.h"
 #include "tests/check.h"
 
-/* Found with String.hashCode() of Java 21, Utils.abs and 50 partitions. */
+/* Computed with String.hashCode() of Java 21, Utils.abs and 50 partitions. */
 static const struct {
     const char *id;
     int32_t partition;
@@ -14,7 +14,7 @@ static const struct {
     {"polygenelubricants", 0},      /* its hash is -2^31 */
     {"\xd0\x9f\xd0\xbe\xd1\x82\xd1\x80\xd0\xb5\xd0\xb1\xd0\xb8\xd1\x82\xd0\xb5\xd0\xbb\xd0\xb8", 47},
     {"", 0},
-    /* no UTF-8 */
+    /* invalid UTF-8 */
     {"\xff", 33},
     {"\xe2\x82", 33},
     {"\xe2\x82\x41", 38},
@@ -26,8 +26,8 @@ static const struct {
     {"\xf5\x80", 6},
 };
 
-/* A group is looked for where Kafka put it, whatever its id. */
-TEST_EACH(group, partition_is_kafkas, places)
+/* Every group id maps to the same partition as in Kafka, even if it isn't valid UTF-8. */
+TEST_EACH(group, partition_matches_kafka, places)
 {
     CHECK_EQ(key_partition(SLICE(row->id), 50), row->partition);
 }

@@ -2,7 +2,7 @@
 
 /* ---- ListTransactions ---- */
 
-/* Three ids: a is Ongoing since 10 s, b CompleteCommit and c Empty. */
+/* Creates three transactional ids: a has been Ongoing for 10 s, b is CompleteCommit and c is Empty. */
 static void three_ids(struct transaction_world *w)
 {
     struct producer a, b;
@@ -18,7 +18,7 @@ static void three_ids(struct transaction_world *w)
     transaction_world_run(w, 2000);
 }
 
-/* Each filter leaves out what it doesn't match; a state that doesn't exist is named in the response. */
+/* ListTransactions filters by state, producer id and duration. The response lists unknown states of the filter. */
 static const struct {
     const char *state;
     int64_t producer_id; /* 0: any */
@@ -44,8 +44,8 @@ TEST_EACH(transaction, list_is_filtered, filters)
     char found[4] = "";
 
     three_ids(&w);
-    out = transaction_world_ask(&w, API_ListTransactions, 2,
-                                transactions_list_prepare(&in, &prepared, &w.arena))
+    out = transaction_world_send(&w, API_ListTransactions, 2,
+                                 transactions_list_prepare(&in, &prepared, &w.arena))
               ->r.out;
     for (int32_t i = 0; i < out->transaction_states.n; i++)
         found[i] = (char)out->transaction_states.v[i].transactional_id.p[0];
@@ -57,7 +57,7 @@ TEST_EACH(transaction, list_is_filtered, filters)
 
 /* ---- DescribeTransactions ---- */
 
-/* Tools see the producer, the timeout and the partitions of an open transaction; and for each other id why there is nothing. */
+/* DescribeTransactions reports the producer, timeout and partitions of an open transaction, and an error for an unknown or empty id. */
 TEST(transaction, describe_shows_the_open_transaction)
 {
     struct slice ids[] = {SLICE("nobody"), SLICE("a"), SLICE("")};
@@ -66,8 +66,8 @@ TEST(transaction, describe_shows_the_open_transaction)
     struct transaction_world w;
 
     three_ids(&w);
-    got = ((const struct DescribeTransactionsResponse *)transaction_world_ask(&w, API_DescribeTransactions, 0,
-                                                                              &in)
+    got = ((const struct DescribeTransactionsResponse *)transaction_world_send(&w, API_DescribeTransactions,
+                                                                               0, &in)
                ->r.out)
               ->transaction_states.v;
     CHECK_EQ(got[0].error_code, err_wire(E_TRANSACTIONAL_ID_NOT_FOUND));
@@ -85,7 +85,7 @@ TEST(transaction, describe_shows_the_open_transaction)
 
 /* ---- Stored records ---- */
 
-/* What Kafka 4.3.1 wrote for a transaction of producer 7 that was about to be committed in s-0, t-5 and t-1. */
+/* Records that Kafka 4.3.1 wrote for a transaction of producer 7 in PrepareCommit, with the partitions s-0, t-5 and t-1. */
 static const struct {
     int16_t version; /* of the value */
     const char *value;
@@ -110,7 +110,7 @@ static struct slice from_hex(struct transaction_world *w, const char *hex)
     return s;
 }
 
-/* A log that Kafka wrote is taken over: its transactions end as they were decided. */
+/* The coordinator loads a record that Kafka wrote, and completes the transaction that Kafka had prepared. */
 TEST_EACH(transaction, log_of_kafka_is_loaded, stored)
 {
     struct transaction_world w;
@@ -118,7 +118,7 @@ TEST_EACH(transaction, log_of_kafka_is_loaded, stored)
 
     transaction_world_init(&w, 2);
     w.log = heap_resize(w.heap, NULL, 64 * sizeof(w.log[0]));
-    w.log_room = 64;
+    w.log_capacity = 64;
     w.log[w.log_n++] =
         (struct batch_record){.key = from_hex(&w, "0000000161"), .value = from_hex(&w, row->value)};
     w.hold_markers = true;
@@ -129,12 +129,12 @@ TEST_EACH(transaction, log_of_kafka_is_loaded, stored)
     CHECK_EQ(w.ends[0].epoch, 3);
     CHECK_EQ(w.ends[0].partitions, 3);
     CHECK_EQ(w.ends[0].version, row->version == 0 ? 0 : 2);
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     CHECK_EQ(add_partition(&w, "a", p, 1), 0);
     transaction_world_drop(&w);
 }
 
-/* A record that makes no sense is left out, and those behind it are read. */
+/* A record that can't be parsed is skipped, and later records are still replayed. */
 TEST(transaction, unreadable_record_changes_nothing)
 {
     struct transaction_world w;

@@ -1,41 +1,41 @@
 #include "transaction_world.h"
 
-/* Producers that come and go, ask twice, and lose responses; a log that can't be written now and then; coordinators that die. A judge
- * checks each response and each end of a transaction. */
+/* A randomized test: producers restart, repeat requests and lose responses, appends fail, and coordinators crash. A checker verifies
+ * each response and the end of each transaction. */
 
-enum { IDS = 4, PRODUCERS = 3 /* that fight for each id */, PARTITIONS = 6, PAST = 8, STEPS = 10000 };
+enum { IDS = 4, PRODUCERS = 3 /* that compete for each id */, PARTITIONS = 6, PAST = 8, STEPS = 10000 };
 
 struct contender {
     int id;
     struct producer p;
-    int turn; /* of the id, when it got it */
-    bool loses_answer;
+    int turn; /* checker.turns[id] when it took the id over */
+    bool loses_response;
 };
 
-struct judge {
+struct checker {
     struct transaction_world w;
     struct test_random random;
     struct contender producers[IDS * PRODUCERS];
     int turns[IDS];        /* how often a producer took the id over */
     uint32_t written[IDS]; /* partitions of the open transaction, as bits */
     struct pending_end last[IDS];
-    struct step_request past[PAST]; /* as they were sent */
+    struct step_request past[PAST]; /* earlier requests, to be sent again */
     int commits, aborts;
 };
 
 static const char *const ids[IDS] = {"a", "b", "c", "d"};
 
-static struct judge *judge_of(struct transaction_world *w)
+static struct checker *checker_of(struct transaction_world *w)
 {
-    return container_of(w, struct judge, w);
+    return container_of(w, struct checker, w);
 }
 
-static bool happens(struct judge *j, int one_in)
+static bool happens(struct checker *j, int one_in)
 {
     return test_random_below(&j->random, (uint64_t)one_in) == 0;
 }
 
-static int16_t error_of(const struct transaction_ask *a)
+static int16_t error_of(const struct transaction_request *a)
 {
     const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out = a->r.out;
 
@@ -44,12 +44,12 @@ static int16_t error_of(const struct transaction_ask *a)
                : producer_of(a).error;
 }
 
-static void on_answer(struct transaction_world *w, struct transaction_ask *a)
+static void on_response(struct transaction_world *w, struct transaction_request *a)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *add = a->r.in;
     const struct InitProducerIdRequest *init = a->r.in;
-    struct judge *j = judge_of(w);
-    struct contender *c = a->who;
+    struct checker *j = checker_of(w);
+    struct contender *c = a->sender;
     int16_t error = c ? error_of(a) : 0;
 
     if (!c)
@@ -62,7 +62,7 @@ static void on_answer(struct transaction_world *w, struct transaction_ask *a)
     }
     if (a->r.api == API_InitProducerId && init->producer_id == -1)
         c->turn = ++j->turns[c->id];
-    CHECK_EQ(c->turn, j->turns[c->id]); /* whoever was replaced gets nothing done */
+    CHECK_EQ(c->turn, j->turns[c->id]); /* a fenced producer never succeeds */
     if (a->r.api == API_AddPartitionsToTxn) {
         j->written[c->id] |= 1u << add->topics.v[0].partitions.v[0];
         return;
@@ -70,7 +70,7 @@ static void on_answer(struct transaction_world *w, struct transaction_ask *a)
     CHECK_EQ(j->written[c->id], 0);
     if (a->r.api == API_EndTxn && a->r.version < 5)
         return;
-    if (!c->loses_answer)
+    if (!c->loses_response)
         c->p = producer_of(a);
     else if (a->r.api == API_InitProducerId && init->producer_id == -1)
         c->p = NEW_PRODUCER;
@@ -78,10 +78,10 @@ static void on_answer(struct transaction_world *w, struct transaction_ask *a)
 
 static void on_end(struct transaction_world *w, const struct pending_end *e, bool loading)
 {
-    struct judge *j = judge_of(w);
+    struct checker *j = checker_of(w);
     int id = e->id[0] - 'a';
 
-    if (loading) { /* it ends as it was decided */
+    if (loading) { /* the new coordinator keeps the old one's decision */
         CHECK_EQ(e->producer_id, j->last[id].producer_id);
         CHECK_EQ(e->epoch, j->last[id].epoch);
         CHECK_EQ(e->commit, j->last[id].commit);
@@ -94,23 +94,23 @@ static void on_end(struct transaction_world *w, const struct pending_end *e, boo
     *(e->commit ? &j->commits : &j->aborts) += 1;
 }
 
-/* What ListTransactions and DescribeTransactions return for all ids. Nothing else happens meanwhile. */
-static const char *everything(struct judge *j)
+/* Returns the DescribeTransactions response for all ids as JSON, without letting the state change. */
+static const char *describe_all(struct checker *j)
 {
     bool hold = j->w.hold_markers;
     enum err append = j->w.append;
     struct DescribeTransactionsRequest *in = proto_new(&DescribeTransactionsRequest_type, &j->w.arena, 1);
-    struct transaction_ask *a;
+    struct transaction_request *a;
     struct bytes text;
     const char *copy;
 
     in->transactional_ids.v = arena_alloc(&j->w.arena, IDS * sizeof(struct slice));
     for (int i = 0; i < IDS; i++)
         in->transactional_ids.v[in->transactional_ids.n++] = SLICE(ids[i]);
-    j->w.who = NULL;
+    j->w.sender = NULL;
     j->w.hold_markers = true;
     j->w.append = E_COORDINATOR_NOT_AVAILABLE;
-    a = transaction_world_ask(&j->w, API_DescribeTransactions, 0, in);
+    a = transaction_world_send(&j->w, API_DescribeTransactions, 0, in);
     j->w.hold_markers = hold;
     j->w.append = append;
     bytes_init(&text, j->w.heap);
@@ -120,22 +120,22 @@ static const char *everything(struct judge *j)
     return copy;
 }
 
-static void fail_over(struct judge *j)
+static void fail_over(struct checker *j)
 {
     bool hold = j->w.hold_markers;
     enum err append = j->w.append;
-    const char *before = everything(j);
+    const char *before = describe_all(j);
 
     j->w.hold_markers = true;
     j->w.append = E_COORDINATOR_NOT_AVAILABLE;
     transaction_world_failover(&j->w);
-    CHECK_STR(everything(j), before);
+    CHECK_STR(describe_all(j), before);
     j->w.hold_markers = hold;
     j->w.append = append;
 }
 
-/* In version 2 a request that arrives after its producer has gone on changes nothing. */
-static void repeat_past(struct judge *j)
+/* Resends an old EndTxn. With transaction.version 2 it must change nothing once its producer has a newer epoch. */
+static void resend_old_request(struct checker *j)
 {
     const struct step_request *r = &j->past[test_random_below(&j->random, PAST)];
     const struct EndTxnRequest *in = r->in;
@@ -151,49 +151,49 @@ static void repeat_past(struct judge *j)
             return;
     if (!j->written[id])
         return;
-    before = everything(j);
+    before = describe_all(j);
     j->w.hold_markers = true;
-    (void)transaction_world_ask(&j->w, r->api, r->version, in);
-    CHECK_STR(everything(j), before);
+    (void)transaction_world_send(&j->w, r->api, r->version, in);
+    CHECK_STR(describe_all(j), before);
 }
 
-static void act(struct judge *j, struct contender *c)
+static void send_random_request(struct checker *j, struct contender *c)
 {
     uint64_t what = test_random_below(&j->random, 16);
     bool version_2 = j->w.config.version >= 2;
-    struct transaction_ask *a;
+    struct transaction_request *a;
 
     if (c->p.id == -1 && !happens(j, 30))
         return;
-    j->w.who = c;
-    c->loses_answer = happens(j, 8);
+    j->w.sender = c;
+    c->loses_response = happens(j, 8);
     if (c->p.id == -1 || what == 0)
-        a = ask_init(&j->w, ids[c->id], c->p);
+        a = send_init(&j->w, ids[c->id], c->p);
     else if (what < 10)
-        a = ask_add(&j->w, ids[c->id], c->p, (int32_t)test_random_below(&j->random, PARTITIONS));
+        a = send_add(&j->w, ids[c->id], c->p, (int32_t)test_random_below(&j->random, PARTITIONS));
     else
-        a = ask_end(&j->w, ids[c->id], c->p, what < 14, version_2 ? 5 : 4);
+        a = send_end(&j->w, ids[c->id], c->p, what < 14, version_2 ? 5 : 4);
     j->past[test_random_below(&j->random, PAST)] = a->r;
-    if (!a->answered && happens(j, 2))
-        transaction_world_mark(&j->w);
-    if (!a->answered)
+    if (!a->responded && happens(j, 2))
+        transaction_world_write_markers(&j->w);
+    if (!a->responded)
         transaction_world_run(&j->w, j->w.config.wait_ms);
-    CHECK(a->answered);
+    CHECK(a->responded);
 }
 
-/* Whatever happens: a producer that was replaced gets nothing done, a transaction ends with all its partitions and as it was decided,
- * and a new coordinator knows what the former one did. */
+/* Under random faults, a fenced producer never succeeds, each transaction ends as decided and on all its partitions, and a failover
+ * loses no state. */
 static const struct {
     int16_t version;
     uint64_t seed;
 } runs[] = {{1, 1}, {1, 2}, {1, 3}, {1, 4}, {2, 1}, {2, 2}, {2, 3}, {2, 4}, {2, 5}, {2, 6}};
-TEST_EACH(transaction, random_run_keeps_all_promises, runs)
+TEST_EACH(transaction, invariants_hold_under_random_faults, runs)
 {
-    static struct judge j;
+    static struct checker j;
 
     transaction_world_init(&j.w, row->version);
     test_random_init(&j.random, row->seed);
-    j.w.on_answer = on_answer;
+    j.w.on_response = on_response;
     j.w.on_end = on_end;
     for (int i = 0; i < IDS * PRODUCERS; i++)
         j.producers[i] = (struct contender){.id = i % IDS, .p = NEW_PRODUCER};
@@ -206,8 +206,8 @@ TEST_EACH(transaction, random_run_keeps_all_promises, runs)
         if (happens(&j, 10))
             transaction_world_run(&j.w, happens(&j, 20) ? 70000 : 300);
         if (happens(&j, 4))
-            repeat_past(&j);
-        act(&j, &j.producers[test_random_below(&j.random, IDS * PRODUCERS)]);
+            resend_old_request(&j);
+        send_random_request(&j, &j.producers[test_random_below(&j.random, IDS * PRODUCERS)]);
     }
     CHECK(j.commits > 50 && j.aborts > 50);
     transaction_world_drop(&j.w);

@@ -1,6 +1,6 @@
 #include "transaction_world.h"
 
-/* ---- The usual life ---- */
+/* ---- Normal operation ---- */
 
 static const struct {
     int16_t version;     /* transaction.version */
@@ -8,7 +8,7 @@ static const struct {
     int16_t epoch;       /* after the first transaction */
 } versions[] = {{1, 3, 0}, {2, 5, 1}};
 
-/* A transaction commits or aborts, its partition gets a marker, and the producer goes on. */
+/* A producer commits one transaction and aborts the next. The partition gets a marker. */
 TEST_EACH(transaction, producer_has_one_transaction_after_another, versions)
 {
     struct transaction_world w;
@@ -33,15 +33,15 @@ TEST_EACH(transaction, producer_has_one_transaction_after_another, versions)
 
 /* ---- EndTxn ---- */
 
-/* EndTxn's response in each state: to the producer's present epoch, and to the one before. As in Kafka 4.3.1. */
+/* In each state, EndTxn with the current or the previous epoch gets the same response as in Kafka 4.3.1. */
 enum at { EMPTY, ONGOING, COMMITTED, ABORTED };
 static const struct {
     int16_t version;
     enum at at;
-    bool before; /* asks with the epoch before */
+    bool before; /* the request has the previous epoch */
     bool commit;
     enum err err;
-    int16_t more; /* epochs that the producer gets */
+    int16_t more; /* increase of the epoch in the response */
 } ends[] = {
     {5, EMPTY, false, true, E_INVALID_TXN_STATE, 0},
     {5, EMPTY, false, false, E_OK, 1},
@@ -71,7 +71,7 @@ static const struct {
     {4, ABORTED, false, true, E_INVALID_TXN_STATE, 0},
     {4, ABORTED, false, false, E_OK, 0},
 };
-TEST_EACH(transaction, end_is_answered_as_by_kafka, ends)
+TEST_EACH(transaction, end_txn_response_matches_kafka, ends)
 {
     struct transaction_world w;
     struct producer p, got;
@@ -84,18 +84,18 @@ TEST_EACH(transaction, end_is_answered_as_by_kafka, ends)
         p = end_transaction(&w, "a", p, row->at == COMMITTED, row->version);
     got = p;
     got.epoch = (int16_t)(got.epoch - row->before);
-    got = producer_of(ask_end(&w, "a", got, row->commit, row->version));
+    got = producer_of(send_end(&w, "a", got, row->commit, row->version));
     CHECK_EQ(got.error, err_wire(row->err));
     CHECK_EQ(got.id, row->err || row->version < 5 ? -1 : p.id);
     CHECK_EQ(got.epoch, row->err || row->version < 5 ? -1 : p.epoch + row->more);
     transaction_world_drop(&w);
 }
 
-/* A producer that ends a transaction twice while markers are written hears the result, and not that it has to ask again. */
+/* An EndTxn that is retried while markers are being written waits for them and succeeds, instead of getting CONCURRENT_TRANSACTIONS. */
 TEST_EACH(transaction, repeated_end_waits_for_the_markers, versions)
 {
     struct transaction_world w;
-    struct transaction_ask *again;
+    struct transaction_request *again;
     struct producer p, next;
 
     transaction_world_init(&w, row->version);
@@ -104,21 +104,21 @@ TEST_EACH(transaction, repeated_end_waits_for_the_markers, versions)
     w.hold_markers = true;
     next = end_transaction(&w, "a", p, true, row->end_version);
     CHECK_EQ(next.error, 0);
-    again = ask_end(&w, "a", p, true, row->end_version);
-    CHECK(!again->answered);
-    transaction_world_mark(&w);
+    again = send_end(&w, "a", p, true, row->end_version);
+    CHECK(!again->responded);
+    transaction_world_write_markers(&w);
     CHECK_EQ(producer_of(again).error, 0);
     if (row->version >= 2)
         CHECK_EQ(producer_of(again).epoch, next.epoch);
     transaction_world_drop(&w);
 }
 
-/* If markers take longer than that, the client gets a retriable error. From then on it gets that at once, because other producers'
- * requests may come over the same connection. */
-TEST(transaction, nobody_waits_for_markers_for_ever)
+/* A request waits at most wait_ms for markers and then gets a retriable error. Later requests get the error at once, because they could
+ * block other producers on the same connection. */
+TEST(transaction, wait_for_markers_times_out)
 {
     struct transaction_world w;
-    struct transaction_ask *a;
+    struct transaction_request *a;
     struct producer p;
 
     transaction_world_init(&w, 2);
@@ -126,19 +126,19 @@ TEST(transaction, nobody_waits_for_markers_for_ever)
     CHECK_EQ(add_partition(&w, "a", p, 0), 0);
     w.hold_markers = true;
     p = end_transaction(&w, "a", p, true, 5);
-    a = ask_add(&w, "a", p, 1);
+    a = send_add(&w, "a", p, 1);
     transaction_world_run(&w, w.config.wait_ms - 1);
-    CHECK(!a->answered);
+    CHECK(!a->responded);
     transaction_world_run(&w, 1);
-    CHECK(a->answered);
+    CHECK(a->responded);
     CHECK_EQ(add_partition(&w, "a", p, 1), err_wire(E_CONCURRENT_TRANSACTIONS));
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     CHECK_EQ(add_partition(&w, "a", p, 1), 0);
     transaction_world_drop(&w);
 }
 
-/* Markers that are reported twice, or for a transaction that is over, end nothing. */
-TEST(transaction, late_markers_end_nothing)
+/* A duplicate report that an earlier transaction's markers are written doesn't end the current transaction. */
+TEST(transaction, late_marker_report_is_ignored)
 {
     struct transaction_world w;
     struct pending_end old;
@@ -150,17 +150,17 @@ TEST(transaction, late_markers_end_nothing)
     w.hold_markers = true;
     CHECK_EQ(end_transaction(&w, "a", p, true, 4).error, 0);
     old = w.ends[0];
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     CHECK_EQ(add_partition(&w, "a", p, 0), 0);
     w.ends[w.ends_n++] = old;
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     CHECK_STR(transaction_state(&w, "a"), "Ongoing");
     transaction_world_drop(&w);
 }
 
 /* ---- Partitions ---- */
 
-/* A broker that got a batch learns whether its partition is in the producer's open transaction. */
+/* A verify-only AddPartitionsToTxn succeeds only if the partition is in the producer's open transaction. */
 TEST(transaction, only_added_partitions_are_verified)
 {
     struct transaction_world w;
@@ -182,7 +182,7 @@ TEST(transaction, only_added_partitions_are_verified)
     transaction_world_drop(&w);
 }
 
-/* A partition that the transaction has already costs no record. */
+/* Adding a partition that is already in the transaction writes no record. */
 TEST(transaction, known_partition_is_not_stored_again)
 {
     struct transaction_world w;
@@ -198,7 +198,7 @@ TEST(transaction, known_partition_is_not_stored_again)
     transaction_world_drop(&w);
 }
 
-/* Without memory a transaction gets no more partitions and no id is created, but the transaction still ends. */
+/* At the memory limit, new partitions and new transactional ids are refused, but an open transaction can still end. */
 TEST(transaction, ends_when_memory_is_used_up)
 {
     struct transaction_world w;
@@ -217,39 +217,38 @@ TEST(transaction, ends_when_memory_is_used_up)
     transaction_world_drop(&w);
 }
 
-/* ---- Who has the id ---- */
+/* ---- Fencing ---- */
 
-/* A new producer ends the epoch of the one before, and its open transaction, before it gets its response. */
+/* InitProducerId from a new producer fences the old one. The response waits until the old producer's open transaction is aborted. */
 TEST_EACH(transaction, new_producer_takes_over, versions)
 {
     struct transaction_world w;
-    struct transaction_ask *taker;
+    struct transaction_request *new_init;
     struct producer old, p;
 
     transaction_world_init(&w, row->version);
     old = init_producer(&w, "a", NEW_PRODUCER);
     CHECK_EQ(add_partition(&w, "a", old, 0), 0);
     w.hold_markers = true;
-    taker = ask_init(&w, "a", NEW_PRODUCER);
-    CHECK(!taker->answered);
+    new_init = send_init(&w, "a", NEW_PRODUCER);
+    CHECK(!new_init->responded);
     CHECK_EQ(w.ends_n, 1);
     CHECK(!w.ends[0].commit);
     CHECK_EQ(w.ends[0].epoch, old.epoch + 1);
     CHECK_EQ(w.ends[0].version, row->version == 2 ? 2 : 0);
-    transaction_world_mark(&w);
-    p = producer_of(taker);
+    transaction_world_write_markers(&w);
+    p = producer_of(new_init);
     CHECK_EQ(p.error, 0);
     CHECK_EQ(p.id, old.id);
     CHECK_EQ(p.epoch, old.epoch + 2);
     CHECK_EQ(add_partition(&w, "a", old, 0), err_wire(E_PRODUCER_FENCED));
-    CHECK_EQ(producer_of(ask_end(&w, "a", old, true, row->end_version)).error, err_wire(E_PRODUCER_FENCED));
+    CHECK_EQ(producer_of(send_end(&w, "a", old, true, row->end_version)).error, err_wire(E_PRODUCER_FENCED));
     CHECK_EQ(init_producer(&w, "a", old).error, err_wire(E_PRODUCER_FENCED));
     CHECK_EQ(add_partition(&w, "a", p, 0), 0);
     transaction_world_drop(&w);
 }
 
-/* A producer that goes on after an error gets the next epoch, and the same one if it has to ask twice. Also when the coordinator died
- * in between. */
+/* A producer that bumps its epoch gets the same new epoch if it retries InitProducerId, even after a coordinator failover. */
 TEST(transaction, lost_response_to_init_is_repeated)
 {
     struct transaction_world w;
@@ -267,7 +266,7 @@ TEST(transaction, lost_response_to_init_is_repeated)
     transaction_world_drop(&w);
 }
 
-/* A request of a producer's past doesn't abort its present transaction. */
+/* A delayed InitProducerId with an old epoch doesn't abort the producer's current transaction. */
 TEST(transaction, late_init_does_not_abort)
 {
     struct transaction_world w;
@@ -299,6 +298,7 @@ static const struct {
     {"prepared transaction", "a", {-1, -1, 0}, 1000, false, true, E_UNSUPPORTED_VERSION},
     {"producer of an id that has expired", "a", {5, 7, 0}, 1000, false, false, E_OK},
 };
+/* InitProducerId validates its fields and returns the same errors as Kafka. */
 TEST_EACH(transaction, init_is_checked_as_by_kafka, inits)
 {
     struct InitProducerIdRequest in = {SLICE(row->id), row->timeout_ms, row->p.id,
@@ -307,18 +307,18 @@ TEST_EACH(transaction, init_is_checked_as_by_kafka, inits)
     struct producer p;
 
     transaction_world_init(&w, 2);
-    p = producer_of(transaction_world_ask(&w, API_InitProducerId, 6, &in));
+    p = producer_of(transaction_world_send(&w, API_InitProducerId, 6, &in));
     CHECK_EQ(p.error, err_wire(row->err));
     CHECK_EQ(p.epoch, row->err ? -1 : 0);
     CHECK_EQ(p.id, row->err ? -1 : 1000);
     transaction_world_drop(&w);
 }
 
-/* ---- Epochs run out ---- */
+/* ---- Epoch exhaustion ---- */
 
 enum { LAST_EPOCH = INT16_MAX - 1 };
 
-/* The producer has its last epoch then, and its transaction is open. */
+/* Returns a producer that has the highest epoch and an open transaction. */
 static struct producer with_last_epoch(struct transaction_world *w)
 {
     struct producer p = init_producer(w, "a", NEW_PRODUCER);
@@ -330,7 +330,7 @@ static struct producer with_last_epoch(struct transaction_world *w)
     return p;
 }
 
-/* A producer whose epochs are used up gets a new id with the end of its transaction, also if it has to ask twice. */
+/* A producer whose epochs are exhausted gets a new producer id from EndTxn. A retry gets the same id. */
 TEST(transaction, used_up_producer_id_is_replaced_at_the_end)
 {
     struct transaction_world w;
@@ -351,7 +351,7 @@ TEST(transaction, used_up_producer_id_is_replaced_at_the_end)
     transaction_world_drop(&w);
 }
 
-/* A timeout in the last epoch doesn't shut the producer out: it aborts, or asks for an epoch, and goes on with a new id. */
+/* If a transaction times out in the highest epoch, its producer can abort or send InitProducerId, and continues with a new producer id. */
 static const bool yes_no[] = {false, true};
 TEST_EACH(transaction, timeout_in_the_last_epoch_is_survived, yes_no)
 {
@@ -370,7 +370,7 @@ TEST_EACH(transaction, timeout_in_the_last_epoch_is_survived, yes_no)
     transaction_world_drop(&w);
 }
 
-/* Whoever takes over from a producer in its last epoch gets a new id. */
+/* A producer that fences one with the highest epoch gets a new producer id. */
 TEST_EACH(transaction, last_epoch_can_be_taken_over, versions)
 {
     struct transaction_world w;
@@ -393,7 +393,7 @@ TEST_EACH(transaction, last_epoch_can_be_taken_over, versions)
 
 /* ---- Time ---- */
 
-/* A transaction that is open for too long is aborted. Its producer can go on in version 2, and is fenced in version 1. */
+/* A transaction is aborted after its timeout. Its producer can continue with transaction.version 2, and is fenced with version 1. */
 TEST_EACH(transaction, old_transaction_is_aborted, versions)
 {
     struct transaction_world w;
@@ -407,14 +407,14 @@ TEST_EACH(transaction, old_transaction_is_aborted, versions)
     transaction_world_run(&w, 1);
     CHECK_STR(transaction_state(&w, "a"), "CompleteAbort");
     CHECK_EQ(w.marked, 1);
-    CHECK_EQ(producer_of(ask_end(&w, "a", p, true, row->end_version)).error,
+    CHECK_EQ(producer_of(send_end(&w, "a", p, true, row->end_version)).error,
              err_wire(row->version >= 2 ? E_INVALID_TXN_STATE : E_PRODUCER_FENCED));
-    CHECK_EQ(producer_of(ask_end(&w, "a", p, false, row->end_version)).error,
+    CHECK_EQ(producer_of(send_end(&w, "a", p, false, row->end_version)).error,
              err_wire(row->version >= 2 ? E_OK : E_PRODUCER_FENCED));
     transaction_world_drop(&w);
 }
 
-/* An EndTxn of version 5 recognises the abort also where transaction.version is 1. */
+/* After a transaction has timed out, EndTxn version 5 can confirm the abort even with transaction.version 1. */
 TEST(transaction, timeout_in_version_1_is_reported_to_new_clients)
 {
     struct transaction_world w;
@@ -429,7 +429,7 @@ TEST(transaction, timeout_in_version_1_is_reported_to_new_clients)
     transaction_world_drop(&w);
 }
 
-/* With two-phase commit somebody else decides when a transaction ends. */
+/* A transaction with two-phase commit never times out, because an external coordinator decides its outcome. */
 TEST(transaction, two_phase_commit_has_no_timeout)
 {
     struct InitProducerIdRequest in = {SLICE("a"), 1000, -1, -1, true, false};
@@ -439,14 +439,14 @@ TEST(transaction, two_phase_commit_has_no_timeout)
     transaction_world_init(&w, 2);
     w.config.two_phase_commit = true;
     transactions_configure(w.ts, &w.config);
-    p = producer_of(transaction_world_ask(&w, API_InitProducerId, 6, &in));
+    p = producer_of(transaction_world_send(&w, API_InitProducerId, 6, &in));
     CHECK_EQ(add_partition(&w, "a", p, 0), 0);
     transaction_world_run(&w, 30 * 86400000ll);
     CHECK_EQ(end_transaction(&w, "a", p, true, 5).error, 0);
     transaction_world_drop(&w);
 }
 
-/* An id that nobody uses is forgotten, also if many are at the same time. One with an open transaction isn't. */
+/* Unused transactional ids expire, even thousands at the same time. An id with an open transaction doesn't expire. */
 TEST(transaction, unused_ids_expire)
 {
     struct transaction_world w;
@@ -479,12 +479,12 @@ TEST(transaction, unused_ids_expire)
 
 /* ---- Failures ---- */
 
-/* A transaction that was ending when its coordinator died is ended by the next one, as it was decided. */
+/* If the coordinator crashes after it has prepared a commit or an abort, the next coordinator completes it. */
 static const struct {
     bool commit;
     const char *state;
 } decisions[] = {{true, "CompleteCommit"}, {false, "CompleteAbort"}};
-TEST_EACH(transaction, next_coordinator_ends_what_was_decided, decisions)
+TEST_EACH(transaction, next_coordinator_completes_prepared_transaction, decisions)
 {
     struct transaction_world w;
     struct producer p, next;
@@ -499,14 +499,14 @@ TEST_EACH(transaction, next_coordinator_ends_what_was_decided, decisions)
     CHECK_EQ(w.ends_n, 1);
     CHECK_EQ(w.ends[0].commit, row->commit);
     CHECK_EQ(w.ends[0].partitions, 2);
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     CHECK_STR(transaction_state(&w, "a"), row->state);
     CHECK_EQ(end_transaction(&w, "a", p, row->commit, 5).epoch, next.epoch);
     transaction_world_drop(&w);
 }
 
-/* What isn't in the log hasn't happened, and can be asked for again. */
-TEST(transaction, unstored_request_changes_nothing)
+/* A request whose append fails changes nothing, and the client can retry it. */
+TEST(transaction, failed_append_changes_nothing)
 {
     struct transaction_world w;
     int16_t unavailable = err_wire(E_COORDINATOR_NOT_AVAILABLE);
@@ -527,8 +527,8 @@ TEST(transaction, unstored_request_changes_nothing)
     transaction_world_drop(&w);
 }
 
-/* Markers are written once. If the record that says so can't be stored, it is tried again by itself. */
-TEST(transaction, end_is_stored_as_soon_as_possible)
+/* If the CompleteCommit record can't be appended, the coordinator retries it without writing the markers again. */
+TEST(transaction, complete_record_is_retried)
 {
     struct transaction_world w;
     struct producer p;
@@ -539,7 +539,7 @@ TEST(transaction, end_is_stored_as_soon_as_possible)
     w.hold_markers = true;
     CHECK_EQ(end_transaction(&w, "a", p, true, 5).error, 0);
     w.append = E_COORDINATOR_NOT_AVAILABLE;
-    transaction_world_mark(&w);
+    transaction_world_write_markers(&w);
     transaction_world_run(&w, 5000);
     CHECK_STR(transaction_state(&w, "a"), "PrepareCommit");
     w.append = E_OK;

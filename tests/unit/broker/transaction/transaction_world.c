@@ -14,47 +14,47 @@ void transaction_world_init(struct transaction_world *w, int16_t version)
     };
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
-    list_init(&w->asks);
+    list_init(&w->requests);
     w->ts = transactions_new(w->heap, 7, &w->config);
     transactions_loaded(w->ts, w->now, &w->fx);
 }
 
-static struct transaction_ask *ask_of(struct list *link)
+static struct transaction_request *request_of(struct list *link)
 {
-    return container_of(link, struct transaction_ask, r.link);
+    return container_of(link, struct transaction_request, r.link);
 }
 
-static void take_answers(struct transaction_world *w, struct list *from)
+static void take_responses(struct transaction_world *w, struct list *from)
 {
     list_each (it, from) {
-        CHECK(!ask_of(it)->answered);
-        ask_of(it)->answered = true;
-        w->answered++;
-        if (w->on_answer)
-            w->on_answer(w, ask_of(it));
+        CHECK(!request_of(it)->responded);
+        request_of(it)->responded = true;
+        w->responded++;
+        if (w->on_response)
+            w->on_response(w, request_of(it));
     }
-    list_take(&w->asks, from);
+    list_take(&w->requests, from);
 }
 
 void transaction_world_drop(struct transaction_world *w)
 {
     step_effects_reset(&w->fx);
     transactions_close(w->ts, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.responses);
-    CHECK_EQ(w->answered, w->asked);
-    list_each_safe (it, &w->asks)
-        arena_drop(&ask_of(it)->arena);
+    take_responses(w, &w->fx.responses);
+    CHECK_EQ(w->responded, w->sent);
+    list_each_safe (it, &w->requests)
+        arena_drop(&request_of(it)->arena);
     step_effects_drop(&w->fx);
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
-    heap_drop(w->heap); /* nothing is left */
+    heap_drop(w->heap); /* checks for leaks */
 }
 
 static void log_add(struct transaction_world *w, const struct batch_record *r)
 {
-    if (w->log_n == w->log_room) {
-        w->log_room = w->log_room ? 2 * w->log_room : 64;
-        w->log = heap_resize(w->heap, w->log, (size_t)w->log_room * sizeof(w->log[0]));
+    if (w->log_n == w->log_capacity) {
+        w->log_capacity = w->log_capacity ? 2 * w->log_capacity : 64;
+        w->log = heap_resize(w->heap, w->log, (size_t)w->log_capacity * sizeof(w->log[0]));
     }
     w->log[w->log_n++] =
         (struct batch_record){.key = arena_copy(&w->arena, r->key), .value = arena_copy(&w->arena, r->value)};
@@ -78,9 +78,9 @@ static void take_ends(struct transaction_world *w, bool loading)
     }
 }
 
-static void request(struct transaction_world *w, struct transaction_ask *a);
+static void request(struct transaction_world *w, struct transaction_request *a);
 
-/* What the caller of the core does after each step. */
+/* Appends and applies the step's records and collects its responses, as the coordinator runtime does. */
 static void finish_step(struct transaction_world *w)
 {
     struct step_effects *fx = &w->fx;
@@ -93,32 +93,32 @@ static void finish_step(struct transaction_world *w)
     take_ends(w, false);
     list_init(&again);
     list_each_safe (it, &fx->responses) {
-        if (!ask_of(it)->r.wants_producer_id)
+        if (!request_of(it)->r.wants_producer_id)
             continue;
         list_remove(it);
-        ask_of(it)->r.new_producer_id = w->producer_ids++;
+        request_of(it)->r.new_producer_id = w->producer_ids++;
         list_add(&again, it);
     }
-    take_answers(w, &fx->responses);
+    take_responses(w, &fx->responses);
     list_each (it, &fx->responses_committed)
-        ask_of(it)->committed = true;
-    take_answers(w, &fx->responses_committed);
+        request_of(it)->committed = true;
+    take_responses(w, &fx->responses_committed);
     list_take(&again, &fx->again);
     while (!list_empty(&again)) {
-        struct transaction_ask *a = ask_of(again.next);
+        struct transaction_request *a = request_of(again.next);
         list_remove(&a->r.link);
         request(w, a);
     }
 }
 
-static void request(struct transaction_world *w, struct transaction_ask *a)
+static void request(struct transaction_world *w, struct transaction_request *a)
 {
     step_effects_reset(&w->fx);
     transactions_request(w->ts, &a->r, w->now, &w->fx);
     finish_step(w);
 }
 
-void transaction_world_mark(struct transaction_world *w)
+void transaction_world_write_markers(struct transaction_world *w)
 {
     while (w->ends_n > 0) {
         struct pending_end e = w->ends[0];
@@ -130,11 +130,11 @@ void transaction_world_mark(struct transaction_world *w)
     }
 }
 
-static void settle(struct transaction_world *w)
+static void run_due_steps(struct transaction_world *w)
 {
     do {
         if (!w->hold_markers)
-            transaction_world_mark(w);
+            transaction_world_write_markers(w);
         while (transactions_due(w->ts) <= w->now.ms) {
             step_effects_reset(&w->fx);
             transactions_tick(w->ts, w->now, &w->fx);
@@ -151,11 +151,11 @@ void transaction_world_run(struct transaction_world *w, int64_t ms)
         int64_t due = transactions_due(w->ts), next = due < end ? due : end;
         w->now.wall_ms += next - w->now.ms;
         w->now.ms = next;
-        settle(w);
+        run_due_steps(w);
     }
 }
 
-/* Of each key the last record is left. */
+/* Keeps only the last record of each key. */
 static void compact(struct transaction_world *w)
 {
     struct map last;
@@ -175,7 +175,7 @@ void transaction_world_failover(struct transaction_world *w)
 {
     step_effects_reset(&w->fx);
     transactions_close(w->ts, E_NOT_COORDINATOR, &w->fx);
-    take_answers(w, &w->fx.responses);
+    take_responses(w, &w->fx.responses);
     w->ends_n = 0;
     compact(w);
     w->ts = transactions_new(w->heap, 8, &w->config);
@@ -184,13 +184,13 @@ void transaction_world_failover(struct transaction_world *w)
     step_effects_reset(&w->fx);
     transactions_loaded(w->ts, w->now, &w->fx);
     take_ends(w, true);
-    settle(w);
+    run_due_steps(w);
 }
 
-struct transaction_ask *transaction_world_ask(struct transaction_world *w, int16_t api, int16_t version,
-                                              const void *in)
+struct transaction_request *transaction_world_send(struct transaction_world *w, int16_t api, int16_t version,
+                                                   const void *in)
 {
-    struct transaction_ask *a = arena_alloc(&w->arena, sizeof(*a));
+    struct transaction_request *a = arena_alloc(&w->arena, sizeof(*a));
     const struct proto_type *out = api == API_AddPartitionsToTxn
                                        ? &AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type
                                        : proto_api(api)->response;
@@ -202,16 +202,16 @@ struct transaction_ask *transaction_world_ask(struct transaction_world *w, int16
                                  .in = in,
                                  .out = proto_new(out, &a->arena, 1),
                                  .arena = &a->arena};
-    a->who = w->who;
-    w->asked++;
+    a->sender = w->sender;
+    w->sent++;
     request(w, a);
-    settle(w);
+    run_due_steps(w);
     return a;
 }
 
 /* ---- Producers ---- */
 
-struct transaction_ask *ask_init(struct transaction_world *w, const char *id, struct producer p)
+struct transaction_request *send_init(struct transaction_world *w, const char *id, struct producer p)
 {
     struct InitProducerIdRequest *in = proto_new(&InitProducerIdRequest_type, &w->arena, 1);
 
@@ -219,11 +219,11 @@ struct transaction_ask *ask_init(struct transaction_world *w, const char *id, st
     in->transaction_timeout_ms = 60000;
     in->producer_id = p.id;
     in->producer_epoch = p.epoch;
-    return transaction_world_ask(w, API_InitProducerId, 5, in);
+    return transaction_world_send(w, API_InitProducerId, 5, in);
 }
 
-static struct transaction_ask *ask_partition(struct transaction_world *w, const char *id, struct producer p,
-                                             int32_t partition, bool verify)
+static struct transaction_request *send_partition(struct transaction_world *w, const char *id,
+                                                  struct producer p, int32_t partition, bool verify)
 {
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in =
         proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &w->arena, 1);
@@ -237,17 +237,17 @@ static struct transaction_ask *ask_partition(struct transaction_world *w, const 
     in->topics.v[0].partitions.v = arena_alloc(&w->arena, sizeof(partition));
     in->topics.v[0].partitions.v[0] = partition;
     in->topics.v[0].partitions.n = 1;
-    return transaction_world_ask(w, API_AddPartitionsToTxn, w->config.version >= 2 ? 5 : 3, in);
+    return transaction_world_send(w, API_AddPartitionsToTxn, w->config.version >= 2 ? 5 : 3, in);
 }
 
-struct transaction_ask *ask_add(struct transaction_world *w, const char *id, struct producer p,
-                                int32_t partition)
+struct transaction_request *send_add(struct transaction_world *w, const char *id, struct producer p,
+                                     int32_t partition)
 {
-    return ask_partition(w, id, p, partition, false);
+    return send_partition(w, id, p, partition, false);
 }
 
-struct transaction_ask *ask_end(struct transaction_world *w, const char *id, struct producer p, bool commit,
-                                int16_t version)
+struct transaction_request *send_end(struct transaction_world *w, const char *id, struct producer p,
+                                     bool commit, int16_t version)
 {
     struct EndTxnRequest *in = proto_new(&EndTxnRequest_type, &w->arena, 1);
 
@@ -255,15 +255,15 @@ struct transaction_ask *ask_end(struct transaction_world *w, const char *id, str
     in->producer_id = p.id;
     in->producer_epoch = p.epoch;
     in->committed = commit;
-    return transaction_world_ask(w, API_EndTxn, version, in);
+    return transaction_world_send(w, API_EndTxn, version, in);
 }
 
-struct producer producer_of(const struct transaction_ask *a)
+struct producer producer_of(const struct transaction_request *a)
 {
     const struct InitProducerIdResponse *init = a->r.out;
     const struct EndTxnResponse *end = a->r.out;
 
-    CHECK(a->answered);
+    CHECK(a->responded);
     if (a->r.api == API_EndTxn)
         return (struct producer){end->producer_id, end->producer_epoch, end->error_code};
     return (struct producer){init->producer_id, init->producer_epoch, init->error_code};
@@ -271,31 +271,31 @@ struct producer producer_of(const struct transaction_ask *a)
 
 struct producer init_producer(struct transaction_world *w, const char *id, struct producer p)
 {
-    return producer_of(ask_init(w, id, p));
+    return producer_of(send_init(w, id, p));
 }
 
-static int16_t partition_error(const struct transaction_ask *a)
+static int16_t partition_error(const struct transaction_request *a)
 {
     const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out = a->r.out;
 
-    CHECK(a->answered);
+    CHECK(a->responded);
     return out->topic_results.v[0].results_by_partition.v[0].partition_error_code;
 }
 
 int16_t add_partition(struct transaction_world *w, const char *id, struct producer p, int32_t partition)
 {
-    return partition_error(ask_partition(w, id, p, partition, false));
+    return partition_error(send_partition(w, id, p, partition, false));
 }
 
 int16_t verify_partition(struct transaction_world *w, const char *id, struct producer p, int32_t partition)
 {
-    return partition_error(ask_partition(w, id, p, partition, true));
+    return partition_error(send_partition(w, id, p, partition, true));
 }
 
 struct producer end_transaction(struct transaction_world *w, const char *id, struct producer p, bool commit,
                                 int16_t version)
 {
-    struct producer now = producer_of(ask_end(w, id, p, commit, version));
+    struct producer now = producer_of(send_end(w, id, p, commit, version));
 
     if (version >= 5)
         return now;
@@ -307,12 +307,12 @@ const char *transaction_state(struct transaction_world *w, const char *id)
 {
     struct DescribeTransactionsRequest *in = proto_new(&DescribeTransactionsRequest_type, &w->arena, 1);
     struct slice *ids = arena_alloc(&w->arena, sizeof(ids[0]));
-    struct transaction_ask *a;
+    struct transaction_request *a;
 
     ids[0] = SLICE(id);
     in->transactional_ids.v = ids;
     in->transactional_ids.n = 1;
-    a = transaction_world_ask(w, API_DescribeTransactions, 0, in);
+    a = transaction_world_send(w, API_DescribeTransactions, 0, in);
     return arena_str(
         &w->arena,
         ((const struct DescribeTransactionsResponse *)a->r.out)->transaction_states.v[0].transaction_state);

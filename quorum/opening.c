@@ -92,8 +92,8 @@ static bool waits_for_all(const struct quorum_settings *s)
     return s->fixed && s->n_voters > 1 && !s->observes && !s->joins && named && !known;
 }
 
-/* Finds out whether this node votes. A voter writes weir-quorum-state before its log gets uncommitted entries. So if weir-quorum-state is missing,
- * or says that this server was removed, the whole log has committed. */
+/* Finds out whether this node votes. A voter writes weir-quorum-state before its log gets uncommitted entries. So if that file is
+ * missing, or says that this server was removed, the whole log has committed. */
 static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;

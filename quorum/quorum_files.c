@@ -340,8 +340,8 @@ enum err quorum_files_state(struct quorum_files *d, const struct quorum_state *s
     return quorum_files_failed(d, quorum_state_write(d->io, d->path, state), "writing weir-quorum-state");
 }
 
-/* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this node is
- * about to repeat the vote in it. On a full disk the start waits, because the next epoch couldn't be written either. */
+/* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this
+ * node is about to repeat the vote in it. On a full disk the start waits, because the next epoch couldn't be written either. */
 static enum err state_load(struct quorum_files *d, struct quorum_state *state, bool *there)
 {
     enum err err = quorum_state_read(d->io, d->path, state);

@@ -101,13 +101,14 @@ def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_too
     for path in snapshots(cluster.nodes[-1]) if voters > 1 else []:  # so that one of Kafka's nodes reads the log from its first batch
         path.unlink()
     of_weir = {path for node in cluster.nodes for path in snapshots(node)}
+    newest = first_number(snapshots(cluster.nodes[0])[-1])
     for node in cluster.nodes:
         node.program, node.env = kafka.program, {"LOG4J_LEVEL": "INFO"}
         node.settings += [*SLOW_JVMS, f"{SNAPSHOT_BYTES}=100"]
     cluster.start()
     for node in cluster.nodes:
         node.wait_for_output("Kafka Server started")
-    assert f"Loading snapshot (OffsetAndEpoch[offset={first_number(max(of_weir & set(snapshots(cluster.nodes[0]))))}," in cluster.nodes[0].output()
+    assert f"Loading snapshot (OffsetAndEpoch[offset={newest}," in cluster.nodes[0].output()
     assert describe(tools, cluster) == before
 
     tools.output("topics --create --topic from-kafka", cluster.bootstrap)
@@ -125,7 +126,8 @@ def endpoints_in_log(node):
 
 def wait_endpoints_in_log(cluster):
     expected = {node.id: f"CONTROLLER://{node.controller_address}" for node in cluster.nodes}
-    until(f"the log has {expected}", lambda: endpoints_in_log(cluster.nodes[0]) == expected, state=lambda: endpoints_in_log(cluster.nodes[0]))
+    first = cluster.nodes[0]
+    until(f"the log has {expected}", lambda: endpoints_in_log(first) == expected, state=lambda: endpoints_in_log(first))
 
 
 def test_log_gets_the_endpoints_when_kraft_version_is_raised(cluster):

@@ -104,3 +104,30 @@ TEST(metadata_snapshot, a_damaged_file_is_refused)
     world_end(&w);
     sim_drop(s);
 }
+
+/* Kafka refuses a batch that is shorter than one of its records. So many short records are compressed, but one long one isn't. */
+TEST(metadata_snapshot, no_batch_is_shorter_than_one_of_its_records)
+{
+    static const uint8_t zeros[10000];
+    struct slice values = slice_of(zeros, sizeof(zeros));
+    struct heap *h = heap_new(false);
+    struct codec_cache *codecs = codec_cache_new(h);
+    struct batch_place at = {0};
+    size_t ends[200];
+    struct bytes out;
+    struct arena a;
+
+    arena_init(&a, h, SIZE_MAX);
+    bytes_init(&out, h);
+    for (size_t i = 0; i < 200; i++)
+        ends[i] = (i + 1) * 50;
+    batches_data_packed(&at, values, ends, 200, codecs, &a, &out);
+    CHECK(out.len < values.len / 2);
+    out.len = 0;
+    batches_data_packed(&at, values, &values.len, 1, codecs, &a, &out);
+    CHECK(out.len > values.len);
+    bytes_drop(&out);
+    arena_drop(&a);
+    codec_cache_drop(codecs);
+    heap_drop(h);
+}

@@ -77,7 +77,7 @@ struct runner {
         char name[256];
         FILE *log; /* what the test writes to stderr; it is shown only if the test fails */
     } jobs[JOBS_MAX];
-    int running, most;
+    int running, max_running;
     int passed, failed;
 };
 
@@ -111,7 +111,7 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
 {
     struct job *job;
 
-    if (r->running == r->most)
+    if (r->running == r->max_running)
         await_test(r);
     job = &r->jobs[r->running++];
     snprintf(job->name, sizeof(job->name), t->n > 1 ? "%s/%s#%d" : "%s/%s", t->group, t->name, i);
@@ -127,7 +127,7 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
         /* Only ends a test that hangs. A limit on processor time would make clock() count in whole ticks. */
         alarm(900);
         t->run(i);
-        exit(0); /* leaks are looked for here */
+        exit(0); /* LeakSanitizer checks for leaks here */
     }
 }
 
@@ -138,7 +138,7 @@ int main(int argc, char **argv)
     bool list = argc > 1 && strcmp(argv[1], "-l") == 0, parallel = argc > 1 && strcmp(argv[1], "-j") == 0;
     const char *pattern = argc > 1 + list + parallel ? argv[1 + list + parallel] : "";
     long cores = parallel ? sysconf(_SC_NPROCESSORS_ONLN) : 1;
-    struct runner r = {.most = cores < JOBS_MAX ? (int)cores : JOBS_MAX};
+    struct runner r = {.max_running = cores < JOBS_MAX ? (int)cores : JOBS_MAX};
     bool matched = false;
 
     for (const struct test_row *t = __start_weir_tests; t < __stop_weir_tests; t++) {

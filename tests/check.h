@@ -1,7 +1,7 @@
-/* Tests are promises: one sentence above, one promise inside, and it can fail.
- * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang
- * fails that test and no other. CHECK() says what it saw and ends the test.
- * TEST_EACH(group, name, rows) runs the body once a row of a static array; `row` points to it.
+/* The unit test framework. Each test checks one promise, which the comment above it states.
+ * TEST(group, name) { … } registers itself. Each test runs in a process of its own: a crash, a leak or a hang fails that test and no
+ * other. A failed CHECK() prints what it saw and ends the test.
+ * TEST_EACH(group, name, rows) runs the body once for each row of a static array; `row` points to the row.
  * No test skips itself. The group `root` needs root, and runs only with a pattern that begins with "root/". */
 #pragma once
 #include <stdbool.h>
@@ -65,7 +65,7 @@ _Noreturn void test_fail(const char *file, int line, const char *fmt, ...)
  * processor time that it took. A busy machine only adds time, so the least of up to five measurements counts. */
 void test_check_linear(clock_t (*step)(int n), int n, int slack_ms);
 
-/* A repeatable stream of numbers for tests; the seed is printed when the test fails. */
+/* A repeatable random number generator for tests. */
 struct test_random {
     uint64_t state;
 };

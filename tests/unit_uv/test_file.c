@@ -50,8 +50,7 @@ static int64_t size_of(const struct file *f)
     return size;
 }
 
-/* What is written in many pieces is read where it was put; reading is short only at the end; growing adds
- * zeros. */
+/* Data written in many pieces is read back unchanged. A read is short only at the end of the file, and growing a file adds zeros. */
 TEST(file, reads_what_was_written)
 {
     static uint8_t big[200000], back[300000];
@@ -84,8 +83,7 @@ TEST(file, reads_what_was_written)
     io_uv_drop(io);
 }
 
-/* From now on the kernel answers every read that must not wait as it does when the data isn't in memory. No call makes every file
- * system drop its data from memory. */
+/* Makes every non-blocking read fail as if the data weren't in the page cache. No system call evicts data on every file system. */
 static void make_reads_cold(void)
 {
     struct sock_filter rules[] = {
@@ -102,7 +100,7 @@ static void make_reads_cold(void)
     CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
 }
 
-/* A peek gives what is in memory, short only at the end, and says so when it would wait. */
+/* file_peek() returns cached data and is short only at the end of the file. It returns E_COLD if it would block. */
 TEST(file, peek_never_waits)
 {
     static uint8_t big[1 << 20], back[1 << 20];
@@ -135,7 +133,7 @@ static void add_name(void *arg, const char *name, bool is_dir)
     strcat(names, is_dir ? "/ " : " ");
 }
 
-/* Directories list in the order of their names, and a tree goes with all that is in it. */
+/* Directories are listed in name order, and path_remove() deletes a whole tree. */
 TEST(file, directories)
 {
     io = io_uv_new();
@@ -157,7 +155,7 @@ TEST(file, directories)
     io_uv_drop(io);
 }
 
-/* Opening says what stands in the way. */
+/* file_open() reports a missing file, a missing directory and a file that already exists. */
 TEST(file, open_errors)
 {
     struct file *f;
@@ -172,7 +170,7 @@ TEST(file, open_errors)
     io_uv_drop(io);
 }
 
-/* A lock excludes a second holder, in this process as in another, and goes with its file. */
+/* A lock excludes a second holder in the same or another process. Closing the file releases the lock. */
 TEST(file, lock_is_exclusive)
 {
     struct file *f, *g;
@@ -202,7 +200,7 @@ static void mount_small_disk(void)
     CHECK(mount("tmpfs", test_dir(), "tmpfs", 0, "size=4m") == 0);
 }
 
-/* A full disk is E_FULL, keeps what was written before, and takes more as soon as there is room. */
+/* A full disk returns E_FULL, keeps earlier data, and accepts writes as soon as space is freed. */
 TEST(root, full_disk_recovers)
 {
     static uint8_t block[64 * 1024], back[16];
@@ -227,7 +225,7 @@ TEST(root, full_disk_recovers)
     CHECK(left < 65536 && all == 4 << 20);
     CHECK_OK(file_read(f, 0, back, 5, &got));
     CHECK(got == 5 && memcmp(back, "first", 5) == 0);
-    CHECK_OK(file_resize(f, size)); /* cuts the torn end off */
+    CHECK_OK(file_resize(f, size)); /* truncates the partial write */
     CHECK_OK(file_sync(&f, 1));
     CHECK_OK(path_remove(io, at("other")));
     CHECK_OK(file_write(f, size, &v, 1));
@@ -236,7 +234,7 @@ TEST(root, full_disk_recovers)
     io_uv_drop(io);
 }
 
-/* Many files sync together as few do, and in one call files of several file systems may be named. */
+/* file_sync() works for many, few or no files, which may be on different file systems. */
 TEST(file, many_sync_at_once)
 {
     struct file *v[64];
@@ -260,7 +258,7 @@ TEST(file, many_sync_at_once)
     io_uv_drop(io);
 }
 
-/* What was written before a process was killed is there after it, in whole records but for the last. */
+/* Every write that completed before a process was killed can be read afterwards. */
 TEST(file, kill_keeps_what_was_written)
 {
     char path[512];
@@ -268,8 +266,8 @@ TEST(file, kill_keeps_what_was_written)
 
     snprintf(path, sizeof(path), "%s", at("log"));
     for (int round = 0; round < 20; round++) {
-        int told[2];
-        CHECK(pipe(told) == 0);
+        int reported[2];
+        CHECK(pipe(reported) == 0);
         pid_t pid = fork();
         if (pid == 0) {
             io = io_uv_new();
@@ -278,17 +276,17 @@ TEST(file, kill_keeps_what_was_written)
                 int64_t record[64] = {k, [63] = k};
                 struct slice v[2] = {slice_of(record, 40), slice_of(&record[5], sizeof(record) - 40)};
                 CHECK_OK(file_write(f, k * (int64_t)sizeof(record), v, 2));
-                CHECK(write(told[1], &k, sizeof(k)) == sizeof(k));
+                CHECK(write(reported[1], &k, sizeof(k)) == sizeof(k));
             }
         }
-        close(told[1]);
+        close(reported[1]);
         int64_t last = -1, record[64];
         while (last < 100 * (round + 1))
-            CHECK(read(told[0], &last, sizeof(last)) == sizeof(last));
+            CHECK(read(reported[0], &last, sizeof(last)) == sizeof(last));
         CHECK(kill(pid, SIGKILL) == 0 && waitpid(pid, NULL, 0) == pid);
-        while (read(told[0], &last, sizeof(last)) == sizeof(last))
+        while (read(reported[0], &last, sizeof(last)) == sizeof(last))
             ;
-        close(told[0]);
+        close(reported[0]);
         io = io_uv_new();
         size_t got;
         CHECK_OK(file_open(io, path, FILE_WRITE, &f));
@@ -302,7 +300,7 @@ TEST(file, kill_keeps_what_was_written)
     }
 }
 
-/* The machine's own name is found, and one that can't exist isn't. */
+/* addr_find() resolves IPv4 and IPv6 loopback addresses, and fails for an invalid host name. */
 TEST(file, addresses)
 {
     static const uint8_t local[16] = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1};
@@ -332,7 +330,7 @@ TEST(file, is_hidden_from_other_users)
     io_uv_drop(io);
 }
 
-/* If the kernel can't tell a file's size, the caller gets an error. */
+/* If the kernel can't report a file's size, the caller gets an error. */
 TEST(file, size_may_fail)
 {
     int64_t size;

@@ -6,7 +6,7 @@
 static struct io *io;
 static struct loop *loop;
 
-/* The descriptor of this process that listens. */
+/* Returns this process's listening descriptor, or -1. */
 static int listening_fd(void)
 {
     for (int fd = 3; fd < 200; fd++) {
@@ -40,8 +40,8 @@ static void buffers_open(void *arg)
     loop_stop(loop, NULL);
 }
 
-/* Buffers of a fixed size are asked of the kernel, which takes twice of it; connections inherit them. */
-TEST(listen, a_listener_has_buffers_as_asked)
+/* A listener passes its configured buffer sizes to the kernel, which doubles them. Connections inherit them. */
+TEST(listen, a_listener_sets_its_buffer_sizes)
 {
     static struct call open;
 
@@ -67,7 +67,7 @@ static void unwatched_adopt(void *arg)
     CHECK_EQ(trace_count(io_trace(io), TR_accept_failed), 1);
 }
 
-/* A connection that the kernel refuses to watch is closed, and the loop goes on. */
+/* If epoll refuses a connection, the connection is closed and the loop keeps running. */
 TEST(listen, a_connection_that_can_not_be_polled_is_closed)
 {
     world_run(LOOP_NET, unwatched_adopt, &io, &loop);

@@ -76,7 +76,7 @@ static void post_mixed(void *arg)
     loop_stop(others[k], NULL);
 }
 
-/* Those posted quietly keep their place among the others, and the last ones run when the loop is woken. */
+/* Messages posted quietly stay in order with normal ones, and the last of them run when the loop is woken. */
 TEST_EACH(loop, quiet_messages_keep_their_place, kinds)
 {
     all_arrive(*row, post_mixed);
@@ -94,7 +94,7 @@ static void wake_for_quiet(void *arg)
     loop_wake(loop);
 }
 
-/* A loop that sleeps with a quiet message in its mailbox, or is about to, is woken by loop_wake(). */
+/* loop_wake() makes a loop run a quietly posted message, whether the loop is asleep or about to sleep. */
 TEST_EACH(loop, a_quiet_message_runs_when_it_is_woken, kinds)
 {
     for (int n = 0; n < 200; n++) {
@@ -134,8 +134,7 @@ static void set_timers(void *arg)
     timer_set(loop, &timers[2], loop_now(loop) + 20 * NS_PER_MS); /* moved */
 }
 
-/* Timers fire in the order of their times, not before them, not after timer_stop(), and where they were moved
- * to. */
+/* Timers fire in the order of their due times and never early. A moved timer fires at its new time, and a stopped timer doesn't fire. */
 TEST_EACH(loop, timers_fire_in_order, kinds)
 {
     world_run(*row, set_timers, &io, &loop);
@@ -176,13 +175,13 @@ static void hop(int n)
     io_uv_drop(io);
 }
 
-/* A message is answered however often the loops fall asleep in between. */
-TEST(loop, wakes_whenever_it_is_told)
+/* Two loops that exchange messages never miss a wake-up, however often they sleep in between. */
+TEST(loop, never_misses_a_wakeup)
 {
     hop(1000);
 }
 
-static void stop_asked(void *arg)
+static void on_stop_signal(void *arg)
 {
     printf("stop\n");
     fflush(stdout);
@@ -191,20 +190,20 @@ static void stop_asked(void *arg)
 
 static void await_signal(void *arg)
 {
-    calls[0] = (struct call){.msg.run = call_run, .fn = stop_asked};
+    calls[0] = (struct call){.msg.run = call_run, .fn = on_stop_signal};
     if (arg == NULL)
         io_on_stop(io, loop, &calls[0].msg, call_run);
     CHECK(kill(getpid(), SIGTERM) == 0);
 }
 
-/* SIGTERM posts the message that asks for a stop, and the process ends as its loops stop. */
+/* SIGTERM posts the message registered with io_on_stop(), and the process ends once its loops have stopped. */
 TEST(loop, sigterm_asks_for_a_stop)
 {
     world_run(LOOP_DISK, await_signal, &io, &loop);
 }
 
-/* Where nobody has asked to be told, SIGTERM ends the process as it always does. */
-TEST(loop, sigterm_kills_where_nobody_listens)
+/* Without io_on_stop(), SIGTERM kills the process as usual. */
+TEST(loop, sigterm_kills_without_a_handler)
 {
     int status;
     pid_t pid = fork();
@@ -220,8 +219,8 @@ TEST(loop, sigterm_kills_where_nobody_listens)
     CHECK_EQ(WTERMSIG(status), SIGTERM);
 }
 
-/* Lines that nobody reads are dropped and counted; nobody waits for the reader. */
-TEST(loop, say_drops_rather_than_waits)
+/* If stderr isn't read, io_log() drops and counts lines instead of blocking. */
+TEST(loop, log_drops_rather_than_waits)
 {
     int fds[2], n = 0;
     char line[1000], text[4096];
@@ -251,16 +250,16 @@ TEST(loop, say_drops_rather_than_waits)
 }
 
 /* Lines that must not be dropped wait for a slow reader, and the log reports that it is behind before they take much memory. */
-TEST(loop, say_always_keeps_every_line)
+TEST(loop, log_always_keeps_every_line)
 {
-    int fds[2], said = 0, status;
+    int fds[2], logged = 0, status;
     char line[1000], text[4096];
 
     memset(line, 'x', sizeof(line));
     CHECK(pipe2(fds, O_NONBLOCK) == 0 && dup2(fds[1], STDERR_FILENO) == STDERR_FILENO);
     close(fds[1]);
     io = io_uv_new();
-    for (; !io_log_is_behind(io) && said < 20000; said++)
+    for (; !io_log_is_behind(io) && logged < 20000; logged++)
         io_log_always(io, 6, slice_of(line, sizeof(line)));
     pid_t reader = fork();
     if (reader == 0) {
@@ -269,7 +268,7 @@ TEST(loop, say_always_keeps_every_line)
         (void)fcntl(fds[0], F_SETFL, 0);
         for (FILE *f = fdopen(fds[0], "r"); fgets(text, sizeof(text), f);)
             n++;
-        _exit(n == said && said < 20000 ? 0 : 1);
+        _exit(n == logged && logged < 20000 ? 0 : 1);
     }
     io_uv_drop(io);
     close(STDERR_FILENO);
@@ -277,8 +276,8 @@ TEST(loop, say_always_keeps_every_line)
     CHECK_EQ(WEXITSTATUS(status), 0);
 }
 
-/* Chance differs, the boot's name doesn't, and the wall clock is of this century. */
-TEST(loop, outside_facts)
+/* io_random() returns different bytes each time, the boot id is constant, and the wall clock is plausible. */
+TEST(loop, random_boot_id_and_wall_clock)
 {
     uint8_t a[16], b[16];
 
@@ -300,9 +299,9 @@ static void work(void *arg)
     (void)nanosleep(&until, NULL);
 }
 
-static uint64_t stalls_told(enum loop_kind kind)
+static uint64_t stalls_logged(enum loop_kind kind)
 {
-    uint64_t told;
+    uint64_t reported;
 
     io = io_uv_new();
     loop = loop_start(io, kind, "loop");
@@ -311,20 +310,20 @@ static uint64_t stalls_told(enum loop_kind kind)
     call_post(loop, &calls[2], work, (void *)0);
     loop_stop(loop, NULL);
     io_uv_run(io);
-    told = trace_count(io_trace(io), TR_loop_stalled);
+    reported = trace_count(io_trace(io), TR_loop_stalled);
     io_uv_drop(io);
-    return told;
+    return reported;
 }
 
-/* A callback that keeps a loop from others for more than 2 ms leaves a trace row, and nothing else does. On a busy machine
- * another process may have had the core meanwhile, but not every time. */
-TEST_EACH(loop, a_long_callback_is_told, kinds)
+/* A callback that blocks its loop for more than 2 ms is logged, and shorter callbacks aren't. The test retries, because on a busy
+ * machine a short callback can be preempted. */
+TEST_EACH(loop, a_long_callback_is_logged, kinds)
 {
-    uint64_t told = 0;
+    uint64_t reported = 0;
 
-    for (int i = 0; i < 50 && told != 1; i++) {
-        told = stalls_told(*row);
-        CHECK(told >= 1);
+    for (int i = 0; i < 50 && reported != 1; i++) {
+        reported = stalls_logged(*row);
+        CHECK(reported >= 1);
     }
-    CHECK_EQ(told, 1);
+    CHECK_EQ(reported, 1);
 }

@@ -33,7 +33,7 @@ static void stop(void *arg)
     net_stop(net_loop.net, 100 * NS_PER_MS, call_begin(net_loop.loop, &back, all_closed));
 }
 
-static void *ask(void *arg)
+static void *run_client(void *arg)
 {
     static const uint8_t frame[] = {0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff};
     struct sockaddr_in to = {
@@ -75,11 +75,11 @@ static void start(void *arg)
     at.at.ip[15] = 1;
     listeners_spread(shared, net_loops, 1);
     CHECK_OK(listeners_open(shared, &net_loop, &at, 1));
-    CHECK(pthread_create(&client, NULL, ask, NULL) == 0);
+    CHECK(pthread_create(&client, NULL, run_client, NULL) == 0);
 }
 
-/* Raw bytes of an ApiVersions request are answered through real sockets, again and again. */
-TEST(net_uv, answers_over_real_sockets)
+/* The broker responds to many ApiVersions requests over a real socket. */
+TEST(net_uv, responds_over_real_sockets)
 {
     struct io *io = io_uv_new();
 

@@ -1,4 +1,4 @@
-/* The quorum of one on real threads and a real disk: what thread sanitizer should see. */
+/* Runs a single-voter quorum on real threads and a real disk, so that ThreadSanitizer can check it. */
 #include "base/call.h"
 #include "metadata/batches.h"
 #include "quorum/quorum.h"
@@ -144,7 +144,7 @@ static void start(void *arg)
     g.quorum = quorum_start(g.io, g.loop, &g.free_list, &settings, &ops);
 }
 
-/* Proposals, snapshots and their references cross between threads, and each start finds all of it. */
+/* Proposals and snapshots pass safely between threads, and each restart loads everything that was committed. */
 TEST(quorum, threads_hand_over_what_they_share)
 {
     for (g.start = 0; g.start < STARTS; g.start++) {

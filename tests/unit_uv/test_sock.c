@@ -4,16 +4,16 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Both ends of connections on one loop, and what happened at each, as a line of text. */
+/* One end of a connection, and what has happened to it. */
 struct peer {
     struct sock s;
     uint8_t *buf;
-    size_t got, room, piece; /* piece: get_buffer() gives at most so much */
-    int rooms;               /* get_buffer() calls left before it gives nothing; < 0: no end */
-    int refusals;            /* get_buffer() calls that gave nothing */
+    size_t got, capacity, piece; /* piece: the largest buffer that get_buffer() returns */
+    int buffers_left;            /* get_buffer() calls left until it returns an empty buffer; < 0: no limit */
+    int refusals;                /* get_buffer() calls that returned an empty buffer */
     bool open, closed, in_call;
     enum err why;
-    void (*came)(struct peer *p);
+    void (*received)(struct peer *p);
     void (*opened)(struct peer *p);
     void (*ended)(struct peer *p);
 };
@@ -39,28 +39,28 @@ static void p_open(struct sock *s)
         p->opened(p);
 }
 
-static struct slice p_room(struct sock *s)
+static struct slice p_get_buffer(struct sock *s)
 {
     struct peer *p = container_of(s, struct peer, s);
-    size_t left = p->room - p->got;
+    size_t left = p->capacity - p->got;
 
     CHECK(!p->in_call && !p->closed);
-    if (p->rooms == 0) {
+    if (p->buffers_left == 0) {
         p->refusals++;
         return SLICE_NULL;
     }
-    p->rooms--;
+    p->buffers_left--;
     return slice_of(p->buf + p->got, left < p->piece ? left : p->piece);
 }
 
-static void p_came(struct sock *s, size_t len)
+static void p_received(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, s);
 
     CHECK(!p->closed && len > 0 && len <= p->piece);
     p->got += len;
-    if (p->came)
-        p->came(p);
+    if (p->received)
+        p->received(p);
 }
 
 static void p_closed(struct sock *s, enum err why)
@@ -75,7 +75,7 @@ static void p_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops ops = {
-    .open = p_open, .get_buffer = p_room, .received = p_came, .closed = p_closed};
+    .open = p_open, .get_buffer = p_get_buffer, .received = p_received, .closed = p_closed};
 
 static void sent(struct out *out, enum err err)
 {
@@ -86,7 +86,7 @@ static void sent(struct out *out, enum err err)
         dones++;
 }
 
-/* Sends memory that stays; the request is given back to the heap at the end of the process. */
+/* Sends the parts, which must stay valid until the test ends. */
 static void send(struct peer *p, const struct part *v, int n)
 {
     static struct out outs[4096];
@@ -122,10 +122,10 @@ static void nothing(struct peer *p)
 static void peer_init(struct peer *p)
 {
     p->buf = malloc(BUF);
-    p->room = BUF;
+    p->capacity = BUF;
     if (!p->piece) {
         p->piece = 100000;
-        p->rooms = -1;
+        p->buffers_left = -1;
     }
     if (!p->ended)
         p->ended = stop_when_both_ended;
@@ -157,9 +157,9 @@ static void listen_and_dial(void *arg)
 
 static struct call first;
 static struct file *file;
-static void (*before)(void); /* the loop starts */
+static void (*before)(void); /* runs before the loop starts */
 
-/* The test has set the hooks of both peers. */
+/* Connects client and server and runs the loop. Set the callbacks of both peers first. */
 static void run(void)
 {
     for (size_t k = 0; k < sizeof(pattern); k++)
@@ -209,13 +209,12 @@ static void close_at_100000(struct peer *p)
     }
 }
 
-/* Bytes come back from an echo whole and in order; the end that didn't close sees EOF, and no callback comes
- * inside a call. */
+/* An echo server returns all bytes in order. The side that didn't close sees EOF, and no callback runs inside a sock_*() call. */
 TEST(sock, echo)
 {
     client.opened = send_pieces;
-    client.came = close_at_100000;
-    server.came = echo;
+    client.received = close_at_100000;
+    server.received = echo;
     run();
     CHECK_EQ(client.why, E_CANCELED);
     CHECK_EQ(server.why, E_EOF);
@@ -246,8 +245,7 @@ static void send_mixed(struct peer *p)
     close_peer(p);
 }
 
-/* Ranges of files leave between pieces of memory, in order, and sock_close() lets all that was sent leave
- * first. */
+/* File ranges and memory are sent in order, and sock_close() waits until everything queued is sent. */
 TEST(sock, files_and_memory_in_order)
 {
     before = write_file;
@@ -265,8 +263,7 @@ static void send_too_long(struct peer *p)
     send(p, &too_long, 1);
 }
 
-/* A file that is shorter than what was promised ends the connection: the peer must not take what follows for
- * it. */
+/* If a file is shorter than the range to send, the connection is reset, so that the peer can't mistake later bytes for the file's. */
 TEST(sock, short_file_ends_connection)
 {
     before = write_file;
@@ -275,7 +272,7 @@ TEST(sock, short_file_ends_connection)
     CHECK(canceled == 1 && dones == 0 && server.why == E_RESET && client.got == 10);
 }
 
-static void dial_nobody(void *arg)
+static void dial_closed_port(void *arg)
 {
     CHECK_OK(sock_listen(loop, &listener, &local));
     listener_close(&listener);
@@ -287,12 +284,12 @@ static void stop_alone(struct peer *p)
     loop_stop(loop, NULL);
 }
 
-/* Where nobody listens, the dialler is told so, later and once. */
+/* A connection to a port without a listener fails with E_REFUSED, asynchronously and exactly once. */
 TEST(sock, refused)
 {
     peer_init(&client);
     client.ended = stop_alone;
-    world_run(LOOP_NET, dial_nobody, &io, &loop);
+    world_run(LOOP_NET, dial_closed_port, &io, &loop);
     CHECK(client.why == E_REFUSED && !client.open);
     free(client.buf);
 }
@@ -307,12 +304,12 @@ static void send_whole(struct peer *p)
     close_peer(p);
 }
 
-static void look_again(struct timer *t)
+static void resume_reading(struct timer *t)
 {
     CHECK_EQ(client.got, 300);
-    CHECK_EQ(client.refusals, 1);       /* it isn't asked again and again */
+    CHECK_EQ(client.refusals, 1);       /* get_buffer() isn't polled */
     CHECK(canceled == 0 && dones < 20); /* the kernel holds some, we hold the rest */
-    client.rooms = -1;
+    client.buffers_left = -1;
     client.piece = 1 << 20;
     client.in_call = true;
     sock_more(&client.s);
@@ -322,21 +319,21 @@ static void look_again(struct timer *t)
 static void read_three(struct peer *p)
 {
     if (p->got == 300) {
-        rest.fire = look_again;
+        rest.fire = resume_reading;
         timer_set(loop, &rest, loop_now(loop) + 30 * 1000000);
     }
     if (p->got > 300)
-        p->got = 300; /* the same room again */
+        p->got = 300; /* reuses the same buffer */
 }
 
-/* Who gives no room isn't sent more than the kernel holds, and goes on where it was once it asks for more. */
-TEST(sock, empty_room_pauses_reading)
+/* Reading pauses while get_buffer() returns an empty buffer, which blocks the sender. sock_more() resumes it without loss. */
+TEST(sock, empty_buffer_pauses_reading)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
     server.opened = send_whole;
-    client.came = read_three;
+    client.received = read_three;
     client.piece = 100;
-    client.rooms = 3;
+    client.buffers_left = 3;
     run();
     CHECK(client.why == E_EOF && server.why == E_CANCELED && dones == 20);
 }
@@ -348,7 +345,7 @@ static void close_twice(struct peer *p)
     CHECK_EQ(canceled, 0);
 }
 
-/* A second sock_close() ends at once what the first would have waited for. */
+/* A second sock_close() cancels the sends that the first would have waited for. */
 TEST(sock, second_close_cancels)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
@@ -368,7 +365,7 @@ static void send_late(struct peer *p)
     send(p, &late, 1);
 }
 
-/* What is sent after sock_close() is canceled and keeps nothing sent before it from leaving. */
+/* A send after sock_close() is canceled, and earlier sends still complete. */
 TEST(sock, late_send_is_canceled)
 {
     server.opened = send_late;
@@ -389,7 +386,7 @@ static void stop_at_both(struct peer *p)
         loop_stop(loop, NULL);
 }
 
-/* A ticket that wasn't adopted when its listener closed is refused: both sides learn it. */
+/* If a listener closes before an accepted connection is adopted, both ends see the connection close. */
 TEST(sock, closed_listener_refuses_tickets)
 {
     listener.arrived = keep_ticket;
@@ -408,7 +405,7 @@ static void stop_now(struct peer *p)
     loop_stop(loop, NULL);
 }
 
-/* A loop that stops ends its connections, and tells each, before it tells that it has stopped. */
+/* A stopping loop closes its connections with E_CANCELED before it reports that it has stopped. */
 TEST(sock, stop_ends_connections)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
@@ -445,8 +442,7 @@ static void dial_again(struct peer *p)
     dial();
 }
 
-/* Out of descriptors, a connection is refused rather than left waiting, and the next is taken when there are
- * some. */
+/* When descriptors run out, a new connection is closed rather than left waiting. The next one is accepted once descriptors are free. */
 TEST(sock, out_of_descriptors)
 {
     listener.arrived = adopt;
@@ -497,7 +493,7 @@ static void start_other(void)
     other = loop_start(io, LOOP_NET, "other");
 }
 
-/* A connection is adopted by another loop than the one that listens, and lives there. */
+/* A connection can be adopted by a loop other than the listener's, and its callbacks run there. */
 TEST(sock, adopted_by_another_loop)
 {
     before = start_other;

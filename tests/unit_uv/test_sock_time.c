@@ -1,4 +1,4 @@
-/* The time that callbacks of sockets see. */
+/* Tests the value of loop_now() in socket callbacks. */
 #include "world.h"
 #include <netinet/in.h>
 #include <pthread.h>
@@ -14,7 +14,7 @@ static struct loop *loop;
 static struct listener listener;
 static struct sock server;
 static struct addr local = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1}};
-static uint8_t room[16];
+static uint8_t buffer[16];
 static pthread_t thread;
 static _Atomic int64_t event_ns; /* just before the other thread connected or wrote */
 static sem_t accepted;
@@ -37,12 +37,12 @@ static void on_open(struct sock *s)
 {
 }
 
-static struct slice on_room(struct sock *s)
+static struct slice on_get_buffer(struct sock *s)
 {
-    return slice_of(room, sizeof(room));
+    return slice_of(buffer, sizeof(buffer));
 }
 
-static void on_came(struct sock *s, size_t len)
+static void on_received(struct sock *s, size_t len)
 {
     check_time();
     sock_close(s);
@@ -55,7 +55,7 @@ static void on_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops ops = {
-    .open = on_open, .get_buffer = on_room, .received = on_came, .closed = on_closed};
+    .open = on_open, .get_buffer = on_get_buffer, .received = on_received, .closed = on_closed};
 
 static void on_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
@@ -89,7 +89,7 @@ static void listen_idle(void *arg)
     CHECK(pthread_create(&thread, NULL, dial_late, NULL) == 0);
 }
 
-/* A callback of a socket that wakes an idle loop sees the present time, not that of the loop's last turn. Otherwise, a timeout that
+/* A socket callback that wakes an idle loop sees the current time, not the time of the loop's last iteration. Otherwise a timeout that
  * it sets would expire at once. */
 TEST(sock, callbacks_after_a_pause_see_the_present_time)
 {

@@ -4,8 +4,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* What standard error got, after all was written. */
-static char said[8192];
+/* Everything that was written to stderr. */
+static char logged[8192];
 
 static struct io *begin(char *path, size_t len)
 {
@@ -21,7 +21,7 @@ static void end(struct io *io, const char *path)
     io_uv_drop(io);
     FILE *f = fopen(path, "r");
     CHECK(f != NULL);
-    said[fread(said, 1, sizeof(said) - 1, f)] = '\0';
+    logged[fread(logged, 1, sizeof(logged) - 1, f)] = '\0';
     CHECK(fclose(f) == 0);
 }
 
@@ -34,8 +34,8 @@ static int logger(const char *name)
     return -1;
 }
 
-/* A row is a line with time, level and logger; what a client named can't break it into two. */
-TEST(trace, a_row_is_a_line)
+/* A trace event is logged as one line with time, level and logger. Control characters from a client can't split the line. */
+TEST(trace, an_event_is_one_line)
 {
     char path[512];
     struct io *io = begin(path, sizeof(path));
@@ -43,12 +43,12 @@ TEST(trace, a_row_is_a_line)
 
     TRACE(io, server_stopping, "a\nb\tc\x7f\xc2\x9b\xff");
     end(io, path);
-    CHECK(sscanf(said, "%4d-%2d-%2dT%2d:%2d:%2d.%3dZ%n", &y, &mo, &d, &h, &mi, &s, &ms, &n) == 7);
+    CHECK(sscanf(logged, "%4d-%2d-%2dT%2d:%2d:%2d.%3dZ%n", &y, &mo, &d, &h, &mi, &s, &ms, &n) == 7);
     CHECK(y >= 2024 && mo >= 1 && mo <= 12 && d >= 1 && d <= 31 && h < 24 && mi < 60 && s < 60);
-    CHECK_STR(said + n, " INFO [server] stopping: a?b?c????\n");
+    CHECK_STR(logged + n, " INFO [server] stopping: a?b?c????\n");
 }
 
-/* The date is the calendar's. */
+/* A log line begins with the current date and time in UTC. */
 TEST(trace, date_is_right)
 {
     char path[512], date[32];
@@ -60,12 +60,12 @@ TEST(trace, date_is_right)
     after = (time_t)(io_wall_ms(io) / 1000);
     end(io, path);
     CHECK(strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", gmtime_r(&before, &tm)) > 0);
-    CHECK(strncmp(said, date, strlen(date)) >= 0);
+    CHECK(strncmp(logged, date, strlen(date)) >= 0);
     CHECK(strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", gmtime_r(&after, &tm)) > 0);
-    CHECK(strncmp(said, date, strlen(date)) <= 0);
+    CHECK(strncmp(logged, date, strlen(date)) <= 0);
 }
 
-/* Below its logger's level a row only counts, and levels are set a logger at a time. */
+/* An event below its logger's level is counted but not logged. Each logger has its own level. */
 TEST(trace, levels_silence_but_count)
 {
     char path[512];
@@ -82,11 +82,11 @@ TEST(trace, levels_silence_but_count)
     CHECK_EQ(trace_count(t, TR_server_started), 0);
     CHECK_STR(trace_name(TR_server_stopped), "server_stopped");
     end(io, path);
-    CHECK(strchr(said, '\n') == said + strlen(said) - 1);
+    CHECK(strchr(logged, '\n') == logged + strlen(logged) - 1);
 }
 
-/* A line that is too long is cut, and shows it. */
-TEST(trace, long_lines_are_cut)
+/* A line that is too long is truncated and ends with "...". */
+TEST(trace, long_lines_are_truncated)
 {
     char path[512], text[5000];
     struct io *io = begin(path, sizeof(path));
@@ -95,11 +95,11 @@ TEST(trace, long_lines_are_cut)
     text[sizeof(text) - 1] = '\0';
     TRACE(io, server_stopping, text);
     end(io, path);
-    size_t len = strlen(said);
-    CHECK(len <= 1025 && strcmp(said + len - 5, "x...\n") == 0);
+    size_t len = strlen(logged);
+    CHECK(len <= 1025 && strcmp(logged + len - 5, "x...\n") == 0);
 }
 
-/* Levels are found by their names. */
+/* trace_level_find() finds every level by its name and rejects other names. */
 TEST(trace, levels_have_names)
 {
     enum trace_level level;

@@ -1,11 +1,11 @@
-/* Loops for a test: start some, say what runs first on each, and wait until all have stopped. */
+/* Helpers that run a test's code on real loops and wait until the loops have stopped. */
 #pragma once
 #include "base/check.h"
 #include "base/io.h"
 #include "base/io_uv.h"
 #include "tests/check.h"
 
-/* A message with an argument of the test's. */
+/* A message that calls fn(arg). */
 struct call {
     struct msg msg;
     void (*fn)(void *arg);
@@ -25,7 +25,7 @@ static inline void call_post(struct loop *to, struct call *c, void (*fn)(void *)
     loop_post(to, &c->msg, call_run);
 }
 
-/* Runs fn on a new loop; it, or what it starts, must end in loop_stop(). */
+/* Runs fn on a new loop and waits until the loop stops. fn, or something that it starts, must call loop_stop(). */
 static inline void world_run(enum loop_kind kind, void (*fn)(void *), struct io **io, struct loop **loop)
 {
     struct call first;

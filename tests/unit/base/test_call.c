@@ -13,7 +13,7 @@ struct calls {
     struct io *io;
     struct loop *caller;
     struct worker workers[LOOPS];
-    int n; /* how many of them are called */
+    int n; /* number of workers that are called */
     struct msg call;
     int returns, steps_at_return;
 };

@@ -1,4 +1,4 @@
-/* The certificate authority that secures a node with one flag. */
+/* Tests the built-in certificate authority, which secures a node with one flag. */
 #include "base/crypto.h"
 #include "tests/check.h"
 
@@ -35,8 +35,8 @@ static bool has(const struct bytes *text, const char *word)
     return memmem(text->p, text->len, word, strlen(word)) != NULL;
 }
 
-/* What everybody may know of the authority doesn't hold its private key. */
-TEST(certificate, authority_keeps_its_key)
+/* The authority's public certificate doesn't contain its private key. */
+TEST(certificate, public_certificate_has_no_private_key)
 {
     struct authority a = authority_new();
 
@@ -46,8 +46,8 @@ TEST(certificate, authority_keeps_its_key)
     authority_drop(&a);
 }
 
-/* A damaged file or an impossible host is an answer, not a crash. */
-TEST(certificate, nonsense_issues_nothing)
+/* A damaged file or an invalid host address causes an error, not a crash. */
+TEST(certificate, invalid_input_is_rejected)
 {
     struct authority a = authority_new();
     uint8_t secret[DIGEST_MAX];
@@ -61,15 +61,15 @@ TEST(certificate, nonsense_issues_nothing)
     authority_drop(&a);
 }
 
-/* Nodes that share an authority agree on passwords; a foreign authority leads to others. */
-TEST(certificate, secrets_follow_from_the_authority)
+/* Nodes that share an authority derive the same passwords. Another authority yields different ones. */
+TEST(certificate, secrets_derive_from_the_authority)
 {
     struct authority a = authority_new(), b = authority_new();
     uint8_t one[DIGEST_MAX], same[DIGEST_MAX], other[DIGEST_MAX], foreign[DIGEST_MAX];
     const size_t len = digest_len(DIGEST_SHA256);
 
     CHECK(authority_secret(bytes_slice(&a.pem), "admin", one));
-    bytes_add(&a.pem, "\n", 1); /* as an editor leaves it */
+    bytes_add(&a.pem, "\n", 1); /* an editor may add a newline */
     CHECK(authority_secret(bytes_slice(&a.pem), "admin", same));
     CHECK(authority_secret(bytes_slice(&a.pem), "node", other));
     CHECK(authority_secret(bytes_slice(&b.pem), "admin", foreign));

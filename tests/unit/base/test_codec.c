@@ -29,7 +29,7 @@ static void world_drop(struct world *w)
     heap_drop(w->heap);
 }
 
-/* All that decodes, up to `most` bytes. */
+/* Decompresses into w->plain until the input ends or `most` bytes are there. */
 static enum err unpack(struct world *w, enum codec codec, struct slice in, size_t most)
 {
     struct codec_stream *s = codec_open(w->cache, codec, in);
@@ -46,7 +46,7 @@ static enum err unpack(struct world *w, enum codec codec, struct slice in, size_
     return err;
 }
 
-/* Text-like: repeats itself, with chance in between. */
+/* Returns compressible data: mostly repetitions, with random bytes in between. */
 static struct slice sample(struct heap *h, size_t len, uint64_t seed)
 {
     struct test_random r;
@@ -68,13 +68,13 @@ static const struct known {
     {"The quick brown fox jumps over the lazy dog", 0x22620404},
 };
 
-/* CRC-32C's published answers. */
-TEST_EACH(codec, crc32c_known_answers, known)
+/* crc32c() matches the published test vectors. */
+TEST_EACH(codec, crc32c_test_vectors, known)
 {
     CHECK_EQ(crc32c(0, row->text, strlen(row->text)), row->crc);
 }
 
-/* RFC 3720's answers, and any cut of the bytes into two gives the same sum as the whole. */
+/* crc32c() matches RFC 3720's test vectors, and gives the same checksum if the input is split in two at any point. */
 TEST(codec, crc32c_continues)
 {
     uint8_t b[3000] = {0};
@@ -88,7 +88,7 @@ TEST(codec, crc32c_continues)
         CHECK_EQ(crc32c(crc32c(0, b, cut), b + cut, sizeof(b) - cut), crc32c(0, b, sizeof(b)));
 }
 
-/* What is compressed comes back, at any size and level, read whole or piece by piece. */
+/* Compressed data decompresses to the original at every size and level, whether it is read whole or in pieces. */
 TEST_EACH(codec, round_trip, all)
 {
     static const size_t sizes[] = {0, 1, 2, 100, 32767, 32768, 32769, 65535, 65536, 65537, 1000000};
@@ -123,8 +123,7 @@ TEST_EACH(codec, round_trip, all)
     world_drop(&w);
 }
 
-/* What ends too early is an error wherever it was cut, but for snappy's frames at a block's end, which has no
- * end mark. */
+/* Truncated input is an error. The exception is framed snappy that ends at a block boundary, because it has no end marker. */
 TEST_EACH(codec, truncation_is_noticed, framed)
 {
     struct world w;
@@ -140,7 +139,7 @@ TEST_EACH(codec, truncation_is_noticed, framed)
     world_drop(&w);
 }
 
-/* Damage ends in an error or in other bytes, never in a crash or in memory without bound. */
+/* Corrupt input yields an error or different bytes, never a crash or unbounded memory use. */
 TEST_EACH(codec, damage_is_survived, framed)
 {
     struct test_random r;
@@ -169,8 +168,8 @@ TEST_EACH(codec, damage_is_survived, framed)
     world_drop(&w);
 }
 
-/* A snappy block that claims more than its bytes can hold is refused before memory is taken for it. */
-TEST(codec, snappy_claims_are_checked)
+/* A snappy block that declares an impossible uncompressed size is rejected before memory is allocated for it. */
+TEST(codec, snappy_declared_size_is_checked)
 {
     uint8_t raw[] = {0xa0, 0xc2, 0x1e, 0, 0, 0}; /* 500,000 */
     struct world w;
@@ -182,8 +181,8 @@ TEST(codec, snappy_claims_are_checked)
     world_drop(&w);
 }
 
-/* The frames' bytes are those that Java writes. */
-TEST(codec, frames_are_javas)
+/* Snappy and lz4 frames are byte for byte the same as those of the Java client. */
+TEST(codec, frames_match_the_java_client)
 {
     static const uint8_t snappy[] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0,   0,   1,  0,
                                      0,    0,   1,   0,   0,   0,   5,   3, 8, 'a', 'b', 'c'};
@@ -214,8 +213,8 @@ TEST(codec, snappy_without_frames)
 
 static const enum codec chained[] = {CODEC_GZIP, CODEC_SNAPPY, CODEC_ZSTD};
 
-/* Streams that follow one another read as one, and gzip leaves alone what follows and is no member. */
-TEST_EACH(codec, streams_follow_one_another, chained)
+/* Concatenated streams are read as one. gzip ignores trailing bytes that aren't a gzip member. */
+TEST_EACH(codec, concatenated_streams_are_read, chained)
 {
     struct world w;
 
@@ -229,8 +228,8 @@ TEST_EACH(codec, streams_follow_one_another, chained)
     world_drop(&w);
 }
 
-/* A frame of the lz4 tool with block and content checksums and the content's size is read, and each byte of
- * the head and of the block is covered by a checksum that is checked. */
+/* An lz4 frame with block checksums, a content checksum and the content size can be read. A flipped bit in its header or block is
+ * detected. */
 TEST(codec, lz4_options)
 {
     uint8_t f[] = {0x04, 0x22, 0x4d, 0x18, 0x7c, 0x40, 0x80, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x21,
@@ -252,7 +251,7 @@ TEST(codec, lz4_options)
     world_drop(&w);
 }
 
-/* Codecs are found by Kafka's names and take Kafka's levels. */
+/* Codecs have Kafka's names and accept Kafka's compression levels. */
 TEST(codec, names_and_levels)
 {
     enum codec c;

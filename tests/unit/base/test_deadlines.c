@@ -3,7 +3,7 @@
 
 enum { THINGS = 200, CHANGES = 20000 };
 
-/* However deadlines come, move and go, the first one is known. */
+/* The earliest deadline is always reported correctly while deadlines are added, moved and removed at random. */
 TEST(deadlines, first_is_always_known)
 {
     static struct deadline things[THINGS];

@@ -13,7 +13,7 @@ static struct slice key_of(const struct entry *e)
     return SLICE(e->key);
 }
 
-/* What was put is found, what was removed isn't, under any mixture of the two. */
+/* After random insertions and removals, the map contains exactly the expected keys. */
 TEST(map, agrees_with_a_table)
 {
     struct heap *h = heap_new(false);
@@ -46,8 +46,8 @@ TEST(map, agrees_with_a_table)
     heap_drop(h);
 }
 
-/* A walk meets values in the order in which their keys came, whatever the seed. */
-TEST(map, walks_in_order_of_insertion)
+/* Iteration visits values in insertion order, whatever the hash seed. */
+TEST(map, iterates_in_insertion_order)
 {
     struct heap *h = heap_new(true);
     struct entry v[300];
@@ -72,8 +72,8 @@ TEST(map, walks_in_order_of_insertion)
     heap_drop(h);
 }
 
-/* A walk that removes and puts meets each of the values it began with exactly once. */
-TEST(map, walk_survives_changes)
+/* An iteration that removes and inserts entries still visits each original value exactly once. */
+TEST(map, iteration_survives_changes)
 {
     struct heap *h = heap_new(true);
     struct entry v[500], w[5000];

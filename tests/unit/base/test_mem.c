@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "tests/check.h"
 
-/* A heap counts what is out, and comes back to zero when all of it is given back. */
-TEST(mem, heap_counts_what_is_out)
+/* A heap counts its allocated bytes, and the count returns to zero when everything is freed. */
+TEST(mem, heap_counts_allocated_bytes)
 {
     for (int tracked = 0; tracked < 2; tracked++) {
         struct heap *h = heap_new(tracked);
@@ -22,7 +22,7 @@ TEST(mem, heap_counts_what_is_out)
     }
 }
 
-/* A tracked heap takes its blocks with it: the leak checker sees none of them. */
+/* Dropping a tracked heap frees all its blocks, so the leak checker reports none. */
 TEST(mem, tracked_heap_drops_all)
 {
     struct heap *h = heap_new(true);
@@ -33,7 +33,7 @@ TEST(mem, tracked_heap_drops_all)
     heap_drop(h);
 }
 
-/* Copies keep null and empty apart, as Kafka does. */
+/* A copy of a null slice is null and a copy of an empty slice is empty, because Kafka distinguishes them. */
 TEST(mem, copies_keep_null_apart_from_empty)
 {
     struct heap *h = heap_new(true);
@@ -49,7 +49,7 @@ TEST(mem, copies_keep_null_apart_from_empty)
     heap_drop(h);
 }
 
-/* Slices sort by their bytes, and a prefix comes before what it begins. */
+/* Slices sort bytewise, and a prefix sorts before the longer slice. */
 TEST(mem, slices_sort_bytewise)
 {
     CHECK(slice_cmp(SLICE("a"), SLICE("b")) < 0 && slice_cmp(SLICE("b"), SLICE("a")) > 0);
@@ -57,8 +57,8 @@ TEST(mem, slices_sort_bytewise)
     CHECK(slice_cmp(SLICE_NULL, SLICE("")) == 0);
 }
 
-/* Pieces of an arena are aligned, zeroed even where an earlier round has written, and don't overlap. */
-TEST(mem, arena_pieces_are_fresh)
+/* Arena allocations are aligned, don't overlap, and are zeroed even if the memory was used before a reset. */
+TEST(mem, arena_allocations_are_aligned_and_zeroed)
 {
     struct heap *h = heap_new(false);
     struct arena a;
@@ -79,7 +79,7 @@ TEST(mem, arena_pieces_are_fresh)
     heap_drop(h);
 }
 
-/* An arena hands out no more than its maximum, whatever is asked, and the same again after a reset. */
+/* An arena never allocates more than its maximum. After a reset the whole maximum is available again. */
 TEST(mem, arena_keeps_its_maximum)
 {
     struct heap *h = heap_new(false);
@@ -97,7 +97,7 @@ TEST(mem, arena_keeps_its_maximum)
     heap_drop(h);
 }
 
-/* Growing bytes keep what they have. */
+/* A byte buffer keeps its contents when it grows. */
 TEST(mem, bytes_grow)
 {
     struct heap *h = heap_new(false);
@@ -114,7 +114,7 @@ TEST(mem, bytes_grow)
     heap_drop(h);
 }
 
-/* The newest lines stay whole, at least `keep` bytes of them, and memory has a limit. */
+/* An in-memory log keeps at least `keep` bytes of its newest lines, never splits a line, and uses bounded memory. */
 TEST(mem, a_log_in_memory_keeps_its_newest_lines)
 {
     struct heap *h = heap_new(false);
@@ -175,8 +175,8 @@ TEST(mem, an_exceeded_allowance_ends_long_copies)
 }
 
 #ifdef WITH_ASAN
-/* AddressSanitizer notices an access before or behind a piece of an arena, and to a piece after the reset. */
-TEST(mem, arena_poisons_what_is_no_piece)
+/* AddressSanitizer detects an access just outside an arena allocation, and an access after a reset. */
+TEST(mem, arena_poisons_unallocated_memory)
 {
     struct heap *h = heap_new(false);
     struct arena a;

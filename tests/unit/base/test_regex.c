@@ -71,7 +71,7 @@ TEST_EACH(regex, refuses_what_kafka_lacks, refused)
     heap_drop(heap);
 }
 
-/* Java's classes within classes are refused, because PCRE2 would match other names with them. */
+/* Java's nested character classes are refused, because PCRE2 would interpret them differently. */
 TEST(regex, refuses_what_pcre2_reads_differently)
 {
     struct heap *heap = heap_new(true);
@@ -108,7 +108,7 @@ static const struct {
 } efforts[] = {
     {"(.*)*[!?]", true, 1},       /* too much for one name */
     {".*.*.*[!?]", true, 1},      /* too much for many names */
-    {"(?:|){25}\\b\\B", true, 1}, /* takes no character of the name */
+    {"(?:|){25}\\b\\B", true, 1}, /* consumes no character of the name */
     {".*.*[!?]", false, 10},      /* slow, but allowed */
     {".*-(north|south)", false, 1},
 };

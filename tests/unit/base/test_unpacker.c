@@ -45,7 +45,7 @@ static void add_jobs(struct loop *loop, void *arg)
     }
 }
 
-/* Once there is room for results, users take turns, however many jobs the first one has sent. */
+/* Once memory for results is available, users take turns, however many jobs the first user has queued. */
 TEST(unpacker, users_take_turns)
 {
     struct sim *s = sim_new(1);
@@ -59,7 +59,7 @@ TEST(unpacker, users_take_turns)
     sim_drop(s);
 }
 
-static void unpack_nothing(struct loop *loop, void *arg)
+static void unpack_empty_members(struct loop *loop, void *arg)
 {
     struct heap *h = io_heap(arg);
     struct codec_cache *c = codec_cache_new(h);
@@ -80,12 +80,12 @@ static void unpack_nothing(struct loop *loop, void *arg)
     codec_close(s);
 }
 
-/* Input that takes long to decompress exceeds the limits of short work, even if it gives no output. */
-TEST(unpacker, short_work_ends_by_the_clock)
+/* Input that takes long to decompress exceeds the time limit for short work, even if it produces no output. */
+TEST(unpacker, short_work_has_a_time_limit)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
 
-    CHECK(sim_call(s, io, LOOP_NET, unpack_nothing, io));
+    CHECK(sim_call(s, io, LOOP_NET, unpack_empty_members, io));
     sim_drop(s);
 }

@@ -5,7 +5,7 @@
 
 static const struct utf8_row {
     const char *bytes;
-    const char *text; /* NULL: the same */
+    const char *text; /* NULL: unchanged */
 } utf8_rows[] = {
     {"", NULL},
     {"plain \n\t", NULL},
@@ -15,15 +15,15 @@ static const struct utf8_row {
      "a\xef\xbf\xbd"
      "b\xef\xbf\xbd"},
     {"\xc3", "\xef\xbf\xbd"},
-    {"\xc0\xaf", "\xef\xbf\xbd\xef\xbf\xbd"},                 /* longer than it need be */
-    {"\xe2\x82x", "\xef\xbf\xbdx"},                           /* cut off: one for what there is */
-    {"\xe0\x80\x80", "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"}, /* longer than it need be */
+    {"\xc0\xaf", "\xef\xbf\xbd\xef\xbf\xbd"}, /* overlong encoding */
+    {"\xe2\x82x", "\xef\xbf\xbdx"},           /* truncated: one replacement for the whole sequence */
+    {"\xe0\x80\x80", "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"}, /* overlong encoding */
     {"\xed\xa0\x80", "\xef\xbf\xbd"},                         /* a surrogate */
     {"\xf4\x90\x80", "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"}, /* above Unicode */
     {"\xf0\x9f\x98", "\xef\xbf\xbd"},
 };
 
-/* What is no UTF-8 is replaced as Java does it, and the rest kept. */
+/* Invalid UTF-8 is replaced as Java replaces it, and valid text is kept. */
 TEST_EACH(utf8, bad_bytes_are_replaced_as_in_java, utf8_rows)
 {
     struct heap *h = heap_new(true);
@@ -37,7 +37,7 @@ TEST_EACH(utf8, bad_bytes_are_replaced_as_in_java, utf8_rows)
     heap_drop(h);
 }
 
-/* Base64 is padded to fours. */
+/* Base64 output is padded to a multiple of four characters. */
 TEST(utf8, base64_pads)
 {
     static const char *const rows[][2] = {
@@ -54,8 +54,8 @@ TEST(utf8, base64_pads)
     heap_drop(h);
 }
 
-/* In JSON, bytes that are no text come a second time, without loss. */
-TEST(utf8, json_keeps_bytes_that_are_no_text)
+/* In JSON, a value that isn't valid UTF-8 gets an additional Base64 field, so no bytes are lost. */
+TEST(utf8, json_adds_base64_for_invalid_utf8)
 {
     struct heap *h = heap_new(true);
     struct bytes out;
@@ -75,7 +75,7 @@ TEST(utf8, json_keeps_bytes_that_are_no_text)
 }
 
 /* Terminal control characters are escaped, and letters of every language stay unchanged. */
-TEST(utf8, escapes_what_a_terminal_would_obey)
+TEST(utf8, escapes_terminal_control_characters)
 {
     static const char text[] = "\xc3\xa4\xf0\x9f\x99\x82\n\033[2J\r\0\x7f\xc2\x9b\xe2\x80\xae\xff\xe2\x80";
     struct heap *h = heap_new(true);

@@ -1,4 +1,4 @@
-/* What the clients of the scenario `cluster` never do, since their judges rest on it. */
+/* Tests rules that the admin clients of the `cluster` scenario must follow, because the scenario's checks rely on them. */
 #include "tests/check.h"
 #include "tests/sim/cluster/admin_client_internal.h"
 #include "tests/sim/node/weir_node.h"
@@ -7,18 +7,18 @@
 enum { CLIENTS = 20, BROKERS = 2, OWNED = 200, HOURS = 1 };
 static const int64_t HOUR_NS = 3600000000000;
 
-/* Brokers who are connected to, and take in what is asked, and never read it. */
-struct mute {
+/* Brokers that accept connections but never read the requests. */
+struct silent_brokers {
     struct sim *s;
     struct heap *heap;
     struct listener listeners[BROKERS + 1][2];
     struct cbook *book;
     struct cclients *clients;
-    bool again[ALL_ASKERS][OWNED]; /* was to be made again */
-    int agains, deletes, wrong;
+    bool again[ALL_ASKERS][OWNED]; /* a repeated CreateTopics was sent for this topic */
+    int repeated_creates, deletes, wrong;
 };
 
-static void nobody_comes(struct listener *l, int ticket, const struct addr *peer)
+static void ignore_connection(struct listener *l, int ticket, const struct addr *peer)
 {
 }
 
@@ -29,12 +29,12 @@ static void listen_now(struct loop *loop, void *arg)
     for (int i = 0; i < 2; i++) {
         struct addr at = {.port = i ? WHOLE_CONTROL_PORT : WHOLE_PORT};
 
-        l[i].arrived = nobody_comes;
+        l[i].arrived = ignore_connection;
         CHECK_OK(sock_listen(loop, &l[i], &at));
     }
 }
 
-static bool *again_of(struct mute *m, struct slice name)
+static bool *again_of(struct silent_brokers *m, struct slice name)
 {
     char text[TRUTH_NAME];
     int client = -1, topic = -1;
@@ -44,10 +44,11 @@ static bool *again_of(struct mute *m, struct slice name)
     return &m->again[client][topic];
 }
 
-/* A question is one piece, and has one topic. */
-static void asked(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler, struct slice bytes)
+/* Each request arrives in one piece and names one topic. */
+static void on_request(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                       struct slice bytes)
 {
-    struct mute *m = arg;
+    struct silent_brokers *m = arg;
     struct proto_request r;
     struct arena a;
 
@@ -57,7 +58,7 @@ static void asked(void *arg, uint64_t conn, int from, int to, uint16_t port, boo
         struct CreateTopicsRequest in;
 
         CHECK_OK(proto_request_body(&r, &a, &in));
-        m->agains += !in.validate_only;
+        m->repeated_creates += !in.validate_only;
         m->wrong += !in.validate_only && *again_of(m, in.topics.v[0].name);
         *again_of(m, in.topics.v[0].name) |= !in.validate_only;
     } else if (r.key == API_DeleteTopics) {
@@ -70,10 +71,10 @@ static void asked(void *arg, uint64_t conn, int from, int to, uint16_t port, boo
     arena_drop(&a);
 }
 
-static void mute_begin(struct mute *m, uint64_t seed)
+static void mute_begin(struct silent_brokers *m, uint64_t seed)
 {
-    *m = (struct mute){.s = sim_new(seed), .heap = heap_new(true)};
-    sim_tap_set(m->s, asked, m);
+    *m = (struct silent_brokers){.s = sim_new(seed), .heap = heap_new(true)};
+    sim_tap_set(m->s, on_request, m);
     m->book = cbook_new(m->s, BROKERS, BROKERS);
     for (int i = 1; i <= BROKERS; i++)
         CHECK(sim_call(m->s, sim_node(m->s, i), LOOP_NET, listen_now, m->listeners[i]));
@@ -87,7 +88,7 @@ static void mute_begin(struct mute *m, uint64_t seed)
     cclients_start(m->clients);
 }
 
-static void mute_end(struct mute *m)
+static void mute_end(struct silent_brokers *m)
 {
     cclients_drop(m->clients);
     cbook_drop(m->book);
@@ -95,22 +96,23 @@ static void mute_end(struct mute *m)
     heap_drop(m->heap);
 }
 
-/* What was to be made again, and hasn't been refused, isn't deleted: a broker may have the question before it for as long as
- * it likes, and would then be right to do it. Nor is it asked for once more: that answer would say nothing of this one. */
-TEST(cluster_client, deletes_nothing_that_may_still_be_made_again)
+/* A client doesn't delete a topic while a repeated CreateTopics for it may still be pending, because a broker may execute that request
+ * at any later time. Nor does it send another CreateTopics, whose response would say nothing about the pending one. */
+TEST(cluster_client, keeps_a_topic_while_its_creation_is_pending)
 {
-    struct mute m;
+    struct silent_brokers m;
 
     mute_begin(&m, 1);
     (void)sim_run(m.s, NULL, NULL, HOURS * HOUR_NS);
-    CHECK(m.agains > 20);
+    CHECK(m.repeated_creates > 20);
     CHECK(m.deletes > 20);
     CHECK_EQ(m.wrong, 0);
     mute_end(&m);
 }
 
-/* An answer to the question itself that says no ends that; neither does one that time is over, nor one to who only looks. */
-TEST(cluster_client, deletes_again_what_was_refused)
+/* A client may delete the topic again once its repeated CreateTopics was rejected. A timeout or the rejection of a validate-only request
+ * doesn't count. */
+TEST(cluster_client, may_delete_after_the_creation_is_rejected)
 {
     static const struct {
         bool only_look, asked_after;

@@ -18,7 +18,7 @@ static enum err put(struct file *f, int64_t at, const char *text)
     return file_write(f, at, &v, 1);
 }
 
-/* /d is durable with its file a, which holds "old!" durably. */
+/* Durably creates the file /d/a with the content "old!". */
 static void prepare(struct loop *loop, void *arg)
 {
     struct disk_test *t = arg;
@@ -57,7 +57,7 @@ static void overwrite(struct loop *loop, void *arg)
     CHECK_OK(put(t->f, 0, "new!"));
 }
 
-/* A crash of the process keeps what was written, synced or not. */
+/* Written data survives a process crash, synced or not. */
 TEST(sim, process_crash_keeps_what_was_written)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -70,7 +70,7 @@ TEST(sim, process_crash_keeps_what_was_written)
     }
 }
 
-/* A crash of the power keeps or loses an unsynced write, each with some seeds, and never what was synced. */
+/* A power failure keeps an unsynced write with some seeds and loses it with others. It never loses synced data. */
 TEST(sim, power_crash_keeps_or_loses_what_was_not_synced)
 {
     int kept = 0, lost = 0;
@@ -97,7 +97,7 @@ static void write_sectors(struct loop *loop, void *arg)
     CHECK_OK(file_write(t->f, 0, &part, 1));
 }
 
-/* An unsynced write can be torn, but only where one sector ends and the next begins. */
+/* An unsynced write can be torn, but only at a sector boundary. */
 TEST(sim, power_crash_tears_at_sectors)
 {
     int torn = 0;
@@ -135,7 +135,7 @@ static void replace(struct loop *loop, void *arg)
         CHECK_OK(dir_sync(t->io, "/d"));
 }
 
-/* A move is atomic: before dir_sync() the old or the new file is there after a power crash, after it the new one. */
+/* A rename is atomic. A power failure before dir_sync() leaves the old or the new file; after dir_sync() it leaves the new one. */
 TEST(sim, moves_are_atomic_and_durable_after_dir_sync)
 {
     int old = 0, new = 0;
@@ -165,7 +165,7 @@ static void create_unsynced(struct loop *loop, void *arg)
     CHECK_EQ(file_open(t->io, "/d/b", FILE_WRITE | FILE_NEW, &f), E_EXISTS);
 }
 
-/* A name that no dir_sync() covered can be gone after a power crash, though its file was synced. */
+/* Without dir_sync(), a power failure can lose a new file even though the file itself was synced. */
 TEST(sim, names_can_be_lost_before_dir_sync)
 {
     int there = 0;
@@ -201,8 +201,8 @@ static void fill_disk(struct loop *loop, void *arg)
     CHECK_OK(file_write(t->f, 4096, &part, 1));
 }
 
-/* A full disk says E_FULL, keeps what it has, and takes writes again when there is room. */
-TEST(sim, full_disk_refuses_until_there_is_room)
+/* A full disk returns E_FULL, keeps its data, and accepts writes again once space is freed. */
+TEST(sim, full_disk_fails_until_space_is_freed)
 {
     struct disk_test t = begin(1);
 
@@ -225,7 +225,7 @@ static void sync_after_error(struct loop *loop, void *arg)
 }
 
 /* After a sync has failed, writing and syncing that file fail too. */
-TEST(sim, failed_sync_sticks)
+TEST(sim, failed_sync_is_permanent)
 {
     struct disk_test t = begin(1);
 
@@ -238,7 +238,7 @@ static void two_files(struct loop *loop, void *arg)
     struct disk_test *t = arg;
     struct file *f;
 
-    heap_alloc(io_heap(t->io), 100); /* lost with the node */
+    heap_alloc(io_heap(t->io), 100); /* the crash frees it */
     CHECK_OK(put(t->f, 0, "new!"));
     CHECK_OK(file_sync(&t->f, 1));
     CHECK_OK(file_open(t->io, "/d/b", FILE_WRITE | FILE_CREATE, &f));
@@ -249,7 +249,7 @@ static void two_files(struct loop *loop, void *arg)
     t->n = 1;
 }
 
-/* A sweep crashes at each file call of an operation in turn: nothing after that call happens, and a restart works. */
+/* sim_fail_at() can crash a node at each file call of an operation in turn. Nothing after that call runs, and the node can restart. */
 TEST(sim, sweep_crashes_at_every_file_call)
 {
     int crashes = 0;
@@ -287,7 +287,7 @@ static void call_late(struct msg *msg)
     (void)dir_sync(container_of(msg, struct late_call, msg)->io, "/d");
 }
 
-/* A call that a stalled disk holds up crashes as it was told when it began: what is armed meanwhile is for a later one. */
+/* A file call on a stalled disk crashes in the way that was armed when it began. A crash armed during the stall applies to a later call. */
 TEST(sim, crash_is_of_the_kind_its_call_began_with)
 {
     for (int power = 0; power < 2; power++) {
@@ -310,8 +310,8 @@ TEST(sim, crash_is_of_the_kind_its_call_began_with)
     }
 }
 
-/* A call that a stalled disk holds up takes its time when the disk is well again, and it is known how much. */
-TEST(sim, a_call_under_way_stays_delayed)
+/* A file call that began during a disk stall stays delayed after the stall is lifted, and sim_delayed_until() reports until when. */
+TEST(sim, a_file_call_in_progress_stays_delayed)
 {
     struct disk_test t = begin(1);
     struct late_call c = {.io = t.io};
@@ -351,7 +351,7 @@ static void warm(struct loop *loop, void *arg)
     CHECK_OK(file_warm(t->f, 0, 4));
 }
 
-/* The page cache outlives a process and not the power; what is cold is warm after file_warm(). */
+/* The page cache survives a process crash but not a power failure. file_warm() loads data into it. */
 TEST(sim, page_cache_outlives_processes)
 {
     struct disk_test t = begin(3);
@@ -406,11 +406,12 @@ static void tree(struct loop *loop, void *arg)
     CHECK_EQ(file_open(t->io, "/d/a", 0, &f), E_NOENT);
     int64_t size;
     CHECK_OK(file_size(t->f, &size));
-    CHECK_EQ(size, 4); /* an open file outlives its name */
+    CHECK_EQ(size, 4); /* an open file stays usable after it is deleted */
 }
 
-/* Directories list in name order, paths need no leading slash, locks end with their handle, trees vanish whole. */
-TEST(sim, names_behave)
+/* Directories are listed in name order, paths need no leading slash, closing a file releases its lock, and path_remove() deletes a whole
+ * tree. */
+TEST(sim, directory_operations_work)
 {
     struct disk_test t = begin(1);
 

@@ -12,15 +12,15 @@
 struct order {
     struct loop *to;
     struct msg msgs[50];
-    int came;
+    int received;
 };
 
-static struct order *order_of;
+static struct order *current_order;
 
-static void order_came(struct msg *msg)
+static void order_received(struct msg *msg)
 {
-    CHECK_EQ(msg - order_of->msgs, order_of->came);
-    order_of->came++;
+    CHECK_EQ(msg - current_order->msgs, current_order->received);
+    current_order->received++;
 }
 
 static void order_send(struct loop *loop, void *arg)
@@ -28,8 +28,8 @@ static void order_send(struct loop *loop, void *arg)
     struct order *o = arg;
 
     for (int i = 0; i < 50; i++) {
-        loop_post(o->to, &o->msgs[i], order_came);
-        CHECK_EQ(o->came, 0); /* never inside the call that asked for it; our own cost isn't over */
+        loop_post(o->to, &o->msgs[i], order_received);
+        CHECK_EQ(o->received, 0); /* no message runs inside loop_post() */
     }
 }
 
@@ -40,10 +40,10 @@ TEST(sim, messages_run_in_order)
     struct io *io = sim_node(s, 1);
     struct order o = {.to = loop_start(io, LOOP_NET, "to")};
 
-    order_of = &o;
+    current_order = &o;
     CHECK(sim_call(s, io, LOOP_DISK, order_send, &o));
     (void)sim_run(s, NULL, NULL, 1000000000);
-    CHECK_EQ(o.came, 50);
+    CHECK_EQ(o.received, 50);
     sim_drop(s);
 }
 
@@ -52,31 +52,31 @@ static void quiet_send(struct loop *loop, void *arg)
     struct order *o = arg;
 
     for (int i = 0; i < 50; i++) {
-        o->msgs[i].run = order_came;
+        o->msgs[i].run = order_received;
         if (i < 49)
             loop_post_quietly(o->to, &o->msgs[i], o->msgs[i].run);
     }
 }
 
-static void loud_send(struct loop *loop, void *arg)
+static void waking_send(struct loop *loop, void *arg)
 {
-    loop_post(order_of->to, &order_of->msgs[49], order_of->msgs[49].run);
+    loop_post(current_order->to, &current_order->msgs[49], current_order->msgs[49].run);
 }
 
-/* What is posted quietly to a loop that rests lies there until there is something else for it, and runs before that. */
-TEST(sim, quiet_messages_wake_nobody)
+/* A message posted quietly doesn't wake an idle loop. It runs just before the next normal message. */
+TEST(sim, quiet_messages_dont_wake_a_loop)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
     struct order o = {.to = loop_start(io, LOOP_NET, "to")};
 
-    order_of = &o;
+    current_order = &o;
     CHECK(sim_call(s, io, LOOP_DISK, quiet_send, &o));
     (void)sim_run(s, NULL, NULL, 1000000000);
-    CHECK_EQ(o.came, 0);
-    CHECK(sim_call(s, io, LOOP_DISK, loud_send, &o));
+    CHECK_EQ(o.received, 0);
+    CHECK(sim_call(s, io, LOOP_DISK, waking_send, &o));
     (void)sim_run(s, NULL, NULL, 1000000000);
-    CHECK_EQ(o.came, 50);
+    CHECK_EQ(o.received, 50);
     sim_drop(s);
 }
 
@@ -86,16 +86,16 @@ struct timers {
     char fired[8];
 };
 
-static struct timers *timers_of;
+static struct timers *current_timers;
 
 static void timer_fired(struct timer *timer)
 {
-    int i = (int)(timer - timers_of->timer);
+    int i = (int)(timer - current_timers->timer);
 
-    CHECK(loop_now(timers_of->loop) >= timer->due);
-    timers_of->fired[strlen(timers_of->fired)] = (char)('0' + i);
+    CHECK(loop_now(current_timers->loop) >= timer->due);
+    current_timers->fired[strlen(current_timers->fired)] = (char)('0' + i);
     if (i == 0)
-        timer_stop(&timers_of->timer[1]);
+        timer_stop(&current_timers->timer[1]);
 }
 
 static void timers_set(struct loop *loop, void *arg)
@@ -110,14 +110,14 @@ static void timers_set(struct loop *loop, void *arg)
     timer_set(loop, &t->timer[3], loop_now(loop) + 2500000);
 }
 
-/* Timers fire by due time, as last set, and not after timer_stop(). */
+/* Timers fire in the order of their most recently set due times. A stopped timer doesn't fire. */
 TEST(sim, timers_fire_by_due_time)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
     struct timers t = {0};
 
-    timers_of = &t;
+    current_timers = &t;
     CHECK(sim_call(s, io, LOOP_NET, timers_set, &t));
     (void)sim_run(s, NULL, NULL, 1000000000);
     CHECK_STR(t.fired, "032");
@@ -161,7 +161,7 @@ static void slow_call(struct loop *loop, void *arg)
     CHECK_EQ(loop_now(loop), now); /* a loop's time stands still inside a callback */
 }
 
-/* A stalled disk holds up its DISK loop and no NET loop. */
+/* A stalled disk blocks its DISK loop but no NET loop. */
 TEST(sim, disk_stall_leaves_net_loops_alone)
 {
     struct sim *s = sim_new(1);
@@ -189,7 +189,7 @@ static void stop_loops(struct loop *loop, void *arg)
     loop_stop(t->net, call_begin(loop, &t->start, stopped));
 }
 
-/* A loop that was stopped says so once, and a node whose loops have stopped can exit. */
+/* loop_stop() reports completion once, and a node can exit after its loops have stopped. */
 TEST(sim, loops_stop_and_nodes_exit)
 {
     struct sim *s = sim_new(1);
@@ -221,14 +221,14 @@ static uint64_t hash_of_run(uint64_t seed, size_t junk)
     return hash;
 }
 
-/* The same seed gives the same trace wherever memory lies, another seed another one. */
+/* The same seed gives the same trace regardless of memory addresses. Another seed gives another trace. */
 TEST(sim, same_seed_same_trace)
 {
     CHECK(hash_of_run(7, 10) == hash_of_run(7, 1000000));
     CHECK(hash_of_run(7, 10) != hash_of_run(8, 10));
 }
 
-/* Misuse: each must stop the process. */
+/* Each of these misuses must abort the process. */
 static void misuse_file_on_net(struct loop *loop, void *arg)
 {
     (void)!dir_make(arg, "/d");
@@ -259,7 +259,7 @@ static const struct misuse {
     {LOOP_DISK, misuse_post_twice},
 };
 
-/* What the contract forbids asserts. */
+/* A call that io.h forbids fails an assertion. */
 TEST_EACH(sim, misuse_asserts, misuses)
 {
     int status;
@@ -287,7 +287,7 @@ static void use_more_stack_than_a_loop_has(struct loop *loop, void *arg)
 static const enum loop_kind loop_kinds[] = {LOOP_NET, LOOP_DISK};
 
 /* A callback that needs more stack than a real loop has ends the simulation. */
-TEST_EACH(sim, stacks_are_as_small_as_the_products, loop_kinds)
+TEST_EACH(sim, stacks_are_as_small_as_real_ones, loop_kinds)
 {
     int status;
     pid_t pid = fork();

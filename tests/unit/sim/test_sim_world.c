@@ -1,13 +1,12 @@
-/* What befalls machines of a cluster: pauses, one-way cuts, slow and lossy ways, slow disks, clocks that jump. */
+/* Tests the simulated faults: pauses, one-way partitions, slow and lossy links, slow disks and clock jumps. */
 #include "pair.h"
 
-static void look(struct loop *loop, void *arg)
+static void read_time(struct loop *loop, void *arg)
 {
     *(int64_t *)arg = loop_now(loop);
 }
 
-/* A process that is paused runs nothing, while its kernel connects and takes in what its buffers hold; afterwards
- * everything goes on. */
+/* A paused process runs nothing, but its kernel still accepts connections and buffers data. After the pause the transfer completes. */
 TEST(sim, a_paused_process_is_silent_and_its_kernel_isnt)
 {
     struct pair p;
@@ -16,15 +15,15 @@ TEST(sim, a_paused_process_is_silent_and_its_kernel_isnt)
     CHECK(sim_call(p.s, p.io[2], LOOP_NET, pair_listen_now, &p));
     sim_pause(p.s, 2, true);
     CHECK(sim_call(p.s, p.io[1], LOOP_NET, pair_dial_now, &p));
-    pair_pass(&p, 100000);
+    pair_run_ms(&p, 100000);
     CHECK(sim_paused(p.s, 2) && p.opened && !p.adopted && !p.sent && !p.sender_closed);
     sim_pause(p.s, 2, false);
-    pair_pass(&p, 10000);
+    pair_run_ms(&p, 10000);
     CHECK(p.adopted && p.sent && p.n_got == BYTES && memcmp(p.bytes, p.got, BYTES) == 0);
     pair_end(&p);
 }
 
-/* A sender that is paused gives nothing more to its kernel, which sends on what it has. */
+/* While a sender is paused, its kernel still sends the data that is already buffered, and nothing more. */
 TEST(sim, a_paused_sender_sends_what_its_kernel_holds)
 {
     struct pair p;
@@ -33,38 +32,38 @@ TEST(sim, a_paused_sender_sends_what_its_kernel_holds)
     pair_begin(&p, 1);
     p.read_max = 100;
     pair_dial(&p);
-    pair_pass(&p, 1000);
+    pair_run_ms(&p, 1000);
     sim_pause(p.s, 1, true);
-    pair_more(&p);
-    pair_pass(&p, 10000);
+    pair_resume_reading(&p);
+    pair_run_ms(&p, 10000);
     got = p.n_got;
     CHECK(got > 100 && got < BYTES && !p.sent);
-    pair_pass(&p, 10000);
+    pair_run_ms(&p, 10000);
     CHECK_EQ(p.n_got, got);
     sim_pause(p.s, 1, false);
-    pair_pass(&p, 10000);
+    pair_run_ms(&p, 10000);
     CHECK(p.sent && p.n_got == BYTES);
     pair_end(&p);
 }
 
-static void rang(struct timer *t)
+static void on_timer(struct timer *t)
 {
     t->fire = NULL;
 }
 
-static void wind(struct loop *loop, void *arg)
+static void set_timer(struct loop *loop, void *arg)
 {
     timer_set(loop, arg, loop_now(loop) + 1000000);
 }
 
-/* Timers of a paused process ring when it goes on. */
-TEST(sim, timers_of_a_paused_process_ring_late)
+/* The timers of a paused process fire only after it resumes. */
+TEST(sim, timers_of_a_paused_process_fire_late)
 {
     struct sim *s = sim_new(1);
-    struct timer t = {.fire = rang};
+    struct timer t = {.fire = on_timer};
     struct io *io = sim_node(s, 1);
 
-    CHECK(sim_call(s, io, LOOP_NET, wind, &t));
+    CHECK(sim_call(s, io, LOOP_NET, set_timer, &t));
     sim_pause(s, 1, true);
     (void)sim_run(s, NULL, NULL, 1000000000);
     CHECK(t.fire != NULL);
@@ -96,7 +95,7 @@ static void sync_one(struct msg *msg)
     y->n++;
 }
 
-/* A DISK loop that is paused within a file call goes on behind it later, also when it is killed meanwhile. */
+/* If a process is paused during a file call, the call returns when the process resumes, and never if it is killed first. */
 TEST(sim, a_file_call_waits_for_a_paused_process)
 {
     for (int kill = 0; kill < 2; kill++) {
@@ -106,7 +105,7 @@ TEST(sim, a_file_call_waits_for_a_paused_process)
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));
         loop_post(loop, &y.msg, sync_one);
-        (void)sim_run(s, NULL, NULL, 20000); /* it is in the sync */
+        (void)sim_run(s, NULL, NULL, 20000); /* the loop is now inside file_sync() */
         sim_pause(s, 1, true);
         (void)sim_run(s, NULL, NULL, 1000000000);
         CHECK_EQ(y.n, 0);
@@ -120,29 +119,29 @@ TEST(sim, a_file_call_waits_for_a_paused_process)
     }
 }
 
-/* A disk is as slow as it was told to be, and only that machine's. */
+/* sim_disk_speed() slows down the disk of the given machine and of no other. */
 TEST(sim, a_slow_disk_is_slow)
 {
     const struct sim_range slow = {50000000, 60000000};
 
-    for (int told = 0; told < 2; told++) {
+    for (int slowed = 0; slowed < 2; slowed++) {
         struct sim *s = sim_new(1);
         struct syncing y = {.io = sim_node(s, 1), .msg.run = sync_one};
         struct loop *loop = loop_start(y.io, LOOP_DISK, "disk");
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));
-        sim_disk_speed(s, told ? 1 : 2, &slow);
+        sim_disk_speed(s, slowed ? 1 : 2, &slow);
         loop_post(loop, &y.msg, sync_one);
         (void)sim_run(s, NULL, NULL, 49000000);
-        CHECK_EQ(y.n, !told);
+        CHECK_EQ(y.n, !slowed);
         (void)sim_run(s, NULL, NULL, 12000000);
         CHECK_EQ(y.n, 1);
         sim_drop(s);
     }
 }
 
-/* Where only the way back is cut, bytes arrive until the window is full, and then the sender gives up in time. */
-TEST(sim, a_cut_of_the_way_back_stops_the_sender)
+/* If only the return path is partitioned, bytes arrive until the TCP window is full, and then the sender times out. */
+TEST(sim, partitioned_return_path_stops_the_sender)
 {
     struct pair p;
     size_t got;
@@ -150,38 +149,38 @@ TEST(sim, a_cut_of_the_way_back_stops_the_sender)
     pair_begin(&p, 1);
     p.read_max = 100;
     pair_dial(&p);
-    pair_pass(&p, 1000);
+    pair_run_ms(&p, 1000);
     sim_partition(p.s, 2, 1, true);
-    pair_more(&p);
-    pair_pass(&p, 5000);
+    pair_resume_reading(&p);
+    pair_run_ms(&p, 5000);
     got = p.n_got;
     CHECK(got > 100 && got < BYTES && !p.sent && !p.sender_closed);
-    pair_pass(&p, 60000);
+    pair_run_ms(&p, 60000);
     CHECK_EQ(p.n_got, got);
     CHECK(p.sender_closed && p.sender_why == E_TIMEOUT && !p.reader_closed);
     pair_end(&p);
 }
 
-/* … and if it is healed before, everything goes on. */
-TEST(sim, a_healed_way_back_loses_nothing)
+/* If the return path is healed before the sender times out, all bytes arrive. */
+TEST(sim, healed_return_path_loses_nothing)
 {
     struct pair p;
 
     pair_begin(&p, 1);
     p.read_max = 100;
     pair_dial(&p);
-    pair_pass(&p, 1000);
+    pair_run_ms(&p, 1000);
     sim_partition(p.s, 2, 1, true);
-    pair_more(&p);
-    pair_pass(&p, 5000);
+    pair_resume_reading(&p);
+    pair_run_ms(&p, 5000);
     sim_partition(p.s, 2, 1, false);
-    pair_pass(&p, 10000);
+    pair_run_ms(&p, 10000);
     CHECK(p.sent && p.n_got == BYTES && memcmp(p.bytes, p.got, BYTES) == 0);
     pair_end(&p);
 }
 
-/* Bytes that wait at a cut are given up in time, and never come out of it then. */
-TEST(sim, what_a_sender_gave_up_never_arrives)
+/* Bytes held up by a partition never arrive once the sender has timed out, even after the partition is healed. */
+TEST(sim, timed_out_bytes_never_arrive)
 {
     struct pair p;
     size_t got;
@@ -189,15 +188,15 @@ TEST(sim, what_a_sender_gave_up_never_arrives)
     pair_begin(&p, 1);
     p.read_max = 100;
     pair_dial(&p);
-    pair_pass(&p, 1000);
+    pair_run_ms(&p, 1000);
     sim_partition(p.s, 1, 2, true);
-    pair_more(&p);
-    pair_pass(&p, 60000);
+    pair_resume_reading(&p);
+    pair_run_ms(&p, 60000);
     CHECK(p.sender_closed && p.sender_why == E_TIMEOUT && !p.reader_closed);
     got = p.n_got;
     CHECK(got < BYTES);
     sim_heal(p.s);
-    pair_pass(&p, 60000);
+    pair_run_ms(&p, 60000);
     CHECK(p.n_got == got && !p.reader_closed);
     pair_end(&p);
 }
@@ -212,14 +211,14 @@ static int64_t transfer_ms(const struct sim_link *link)
         sim_link(p.s, 1, 2, link);
     pair_dial(&p);
     for (ms = 0; ms < 100000 && p.n_got < BYTES && !p.sender_closed; ms += 10)
-        pair_pass(&p, 10);
+        pair_run_ms(&p, 10);
     ms = p.n_got == BYTES ? ms : -1;
     pair_end(&p);
     return ms;
 }
 
-/* A way has its own latency, rate and resets, in one direction. */
-TEST(sim, a_link_is_as_it_was_told)
+/* Each direction of a link has its own latency, bandwidth and rate of resets. */
+TEST(sim, links_follow_their_settings)
 {
     const struct sim_link far = {.net = {200000000, 200000000}};
     const struct sim_link narrow = {.net = {20000, 60000}, .bytes_per_s = BYTES / 4};
@@ -231,8 +230,8 @@ TEST(sim, a_link_is_as_it_was_told)
     CHECK_EQ(transfer_ms(&broken), -1);
 }
 
-/* A calm world stalls and resets nothing on any link, and a healed one has plain links. */
-TEST(sim, links_end_with_calm_and_heal)
+/* A link that was set to reset connections works again after sim_calm() or sim_heal(). */
+TEST(sim, calm_and_heal_end_link_faults)
 {
     const struct sim_link broken = {.net = {20000, 60000}, .reset_ppm = 1000000};
 
@@ -246,14 +245,15 @@ TEST(sim, links_end_with_calm_and_heal)
         else
             sim_calm(p.s);
         pair_dial(&p);
-        pair_pass(&p, 10000);
+        pair_run_ms(&p, 10000);
         CHECK_EQ(p.n_got, BYTES);
         pair_end(&p);
     }
 }
 
-/* What a stall has delayed comes late in a calm and healed world too, with all that is sent behind it, and it is known when. */
-TEST(sim, what_is_under_way_stays_delayed)
+/* Bytes that a stall has delayed stay delayed after sim_calm() and sim_heal(), as do the bytes behind them. sim_delayed_until() reports
+ * when they arrive. */
+TEST(sim, bytes_in_flight_stay_delayed)
 {
     for (uint64_t seed = 1; seed < 20; seed++) {
         const struct sim_link stalls = {.net = {20000, 60000}, .stall_ppm = 1000000};
@@ -272,17 +272,17 @@ TEST(sim, what_is_under_way_stays_delayed)
         CHECK(until >= sim_now(p.s) + 1000000);
         (void)sim_run(p.s, NULL, NULL, until - sim_now(p.s) - 1);
         n_got = p.n_got;
-        (void)sim_run(p.s, NULL, NULL, 100000); /* the last of it */
+        (void)sim_run(p.s, NULL, NULL, 100000); /* the last delayed bytes arrive */
         CHECK(p.n_got > n_got);
-        pair_pass(&p, 10000);
+        pair_run_ms(&p, 10000);
         CHECK_EQ(p.n_got, BYTES);
         CHECK_EQ(sim_delayed_until(p.s), sim_now(p.s));
         pair_end(&p);
     }
 }
 
-/* A killed process's port refuses at once; a paused one's connects; a machine without power says nothing. */
-TEST(sim, a_dial_tells_dead_from_paused_from_powerless)
+/* A connection to a killed process is refused at once, and one to a paused process succeeds. A machine without power is silent. */
+TEST(sim, connect_distinguishes_kill_pause_and_power_loss)
 {
     struct pair p;
 
@@ -290,58 +290,58 @@ TEST(sim, a_dial_tells_dead_from_paused_from_powerless)
     CHECK(sim_call(p.s, p.io[2], LOOP_NET, pair_listen_now, &p));
     sim_crash(p.s, 2, SIM_PROCESS);
     CHECK(sim_call(p.s, p.io[1], LOOP_NET, pair_dial_now, &p));
-    pair_pass(&p, 2);
+    pair_run_ms(&p, 2);
     CHECK(p.sender_closed && p.sender_why == E_REFUSED);
     p.sender_closed = false;
     p.io[2] = sim_node(p.s, 2);
     CHECK(sim_call(p.s, p.io[2], LOOP_NET, pair_listen_now, &p));
     sim_pause(p.s, 2, true);
     CHECK(sim_call(p.s, p.io[1], LOOP_NET, pair_dial_now, &p));
-    pair_pass(&p, 2);
+    pair_run_ms(&p, 2);
     CHECK(p.opened && !p.sender_closed);
     sim_crash(p.s, 2, SIM_POWER);
-    pair_pass(&p, 20000);
+    pair_run_ms(&p, 20000);
     CHECK(!p.sender_closed);
     pair_end(&p);
 }
 
-/* The wall clock jumps both ways; the loop's time doesn't notice. */
-TEST(sim, the_wall_jumps_and_time_doesnt)
+/* The wall clock can jump in both directions without affecting loop_now(). */
+TEST(sim, wall_clock_jumps_dont_affect_loop_time)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
     int64_t wall = sim_wall_ms(s, 1), before, after;
 
-    CHECK(sim_call(s, io, LOOP_NET, look, &before));
+    CHECK(sim_call(s, io, LOOP_NET, read_time, &before));
     sim_wall_jump(s, 1, 3600000);
     CHECK_EQ(sim_wall_ms(s, 1), io_wall_ms(io));
     CHECK(io_wall_ms(io) - wall >= 3600000 && io_wall_ms(io) - wall < 3600010);
     sim_wall_jump(s, 1, -7200000);
     CHECK(io_wall_ms(io) < wall);
-    CHECK(sim_call(s, io, LOOP_NET, look, &after));
+    CHECK(sim_call(s, io, LOOP_NET, read_time, &after));
     CHECK(after >= before && after - before < 1000000000);
     sim_drop(s);
 }
 
-struct hour {
+struct due_time {
     struct sim *s;
     int64_t at;
 };
 
-static bool has_struck(void *arg)
+static bool is_due(void *arg)
 {
-    const struct hour *h = arg;
+    const struct due_time *h = arg;
 
     return sim_now(h->s) >= h->at;
 }
 
-/* A condition on the time alone comes to hold in a world in which nothing happens any more. */
-TEST(sim, a_wait_for_the_time_ends_in_a_silent_world)
+/* sim_run() sees a condition that depends only on the time become true, even if no events are pending. */
+TEST(sim, time_advances_without_events)
 {
     struct sim *s = sim_new(1);
-    struct hour h = {s, sim_now(s) + 1000};
+    struct due_time h = {s, sim_now(s) + 1000};
 
-    CHECK(!sim_run(s, has_struck, &h, 999));
-    CHECK(sim_run(s, has_struck, &h, 1));
+    CHECK(!sim_run(s, is_due, &h, 999));
+    CHECK(sim_run(s, is_due, &h, 1));
     sim_drop(s);
 }

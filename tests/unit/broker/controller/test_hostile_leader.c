@@ -53,6 +53,16 @@ static bool has_stopped(void *arg)
     return ((const struct whole *)arg)->stopped;
 }
 
+static bool has_stopped_node(void *arg)
+{
+    const struct trio *w = arg;
+
+    for (int i = 0; i < N; i++)
+        if (w->v[i]->io && w->v[i]->stopped)
+            return true;
+    return false;
+}
+
 static void check_stops_with(struct trio *w, int i, const char *text)
 {
     CHECK(sim_run(w->sim, has_stopped, w->v[i], 20000 * NS_PER_MS));
@@ -95,12 +105,15 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
              (long long)offset);
     check_stops_with(&w, follower, text);
     check_stops_with(&w, (leader + 2) % N, text);
-    whole_crash(w.v[leader], SIM_PROCESS);
     for (int i = 0; i < N; i++) {
         whole_crash(w.v[i], SIM_PROCESS);
-        whole_start(w.v[i]);
+        w.v[i]->text[0] = 0;
+        if (i != leader)
+            whole_start(w.v[i]);
     }
-    check_stops_with(&w, follower, text);
+    /* The one that is elected stops. The other one may never learn that the record has committed. */
+    CHECK(sim_run(w.sim, has_stopped_node, &w, 20000 * NS_PER_MS));
+    check_stops_with(&w, w.v[follower]->stopped ? follower : (leader + 2) % N, text);
     trio_crash_all(&w);
 }
 
@@ -190,6 +203,7 @@ TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
     i = forge_and_crash(&w, v, 3);
     trio_create_begin(&w, i);
     trio_created(&w, i, 20000);
+    trio_run(&w, 100); /* no response waits for the DISK loop to delete the replica */
     CHECK_EQ(trio_replica_size(&w, i, 0), -1);
     trio_crash_all(&w);
 }

@@ -15,7 +15,8 @@ static void believe(ProtobufCBinaryData entry)
 {
     volatile uint8_t *own = malloc(entry.len + 1);
 
-    own[BATCH_HEAD - 1] = 0;
+    for (int i = 0; i < BATCH_HEAD; i++)
+        own[i] = 0;
     free((void *)own);
 }
 #else
@@ -36,6 +37,14 @@ static void check_entries(const Quorum__Message *m, struct heap *h)
     if (message_read_entries(m, &entries))
         ASSERT(entries_next(&entries) - entries.first == m->append->n_entries);
     entries_drop(&entries);
+}
+
+/* A voter never encodes them. They may not survive it: protobuf-c decodes the invalid field number 0 only if it is padded. */
+static bool has_unknown_fields(const Quorum__Message *m)
+{
+    const ProtobufCMessage *kind = (const ProtobufCMessage *)m->append; /* all kinds begin with this */
+
+    return m->base.n_unknown_fields > 0 || kind->n_unknown_fields > 0;
 }
 
 static void check_round_trip(const Quorum__Message *m, struct arena *a)
@@ -63,7 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     arena_init(&a, h, SIZE_MAX);
     m = message_decode(slice_of(data, len), EPOCH, &a);
     ASSERT(a.used <= len + MESSAGE_OVERHEAD_MAX);
-    if (m)
+    if (m && !has_unknown_fields(m))
         check_round_trip(m, &a);
     if (m && m->kind_case == QUORUM__MESSAGE__KIND_APPEND)
         check_entries(m, h);

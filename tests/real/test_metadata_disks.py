@@ -4,10 +4,12 @@ import shutil
 
 import pytest
 
+from harness import wire
 from harness.cluster import Cluster, describe_quorum
 from harness.disks import Image, Tmpfs
 from harness.wait import until
-from real.controllers import all_output, create_topics, others, topic_names, wait_for_topics, wait_for_voters, watch
+from real.controllers import (TOPIC_ALREADY_EXISTS, all_output, create_topics, others, request_topic, topic_names, wait_for_topics,
+                              wait_for_voters, watch)
 
 
 def replace_disk(node):
@@ -86,7 +88,10 @@ def test_voter_whose_disk_fails_ends(tmp_path):
             victims.append(victim)
             other = others(cluster.nodes, victim)[0]
             disks[victim].die()
-            create_topics(other, f"while-{role}-fails")
+            with wire.Connection(other.bootstrap) as connection:
+                error = request_topic(connection, f"while-{role}-fails")
+            # The followers may commit what the leader couldn't store. The broker then repeats the request to the next leader.
+            assert error == 0 or (role == "leader" and error == TOPIC_ALREADY_EXISTS)
             assert victim.wait() == 1
             advice, = [line for line in victim.output().splitlines() if "replace the disk, or set metadata.log.dir" in line]
             assert f"{disks[victim].path}/meta" in advice

@@ -4,7 +4,7 @@ struct call_group {
     struct heap *heap;
     struct loop *here;
     struct msg *call;
-    int pending; /* calls that aren't back, plus one until call_group_close() */
+    int pending; /* calls that haven't returned, plus one until call_group_close() */
 };
 
 struct member {

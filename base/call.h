@@ -12,9 +12,9 @@
  *
  * Every call is returned exactly once, by `work` or by whatever it has started. Until then it may go on in further steps, on
  * the same loop or on another one: loop_post(loop, call, next_step). A function that takes a `struct msg *call` and finishes
- * later, such as the stop of a part, returns that call when it has finished.
+ * later, such as stopping a component, returns that call when it has finished.
  *
- * Memory: the caller lends the message, and the struct around it, until `done`. */
+ * Memory: the message and the struct around it must stay valid until `done`. */
 #pragma once
 #include "io.h"
 
@@ -32,7 +32,7 @@ static inline void loop_call(struct loop *here, struct loop *there, struct msg *
     loop_post(there, call_begin(here, call, done), work);
 }
 
-/* The caller may free the call from now on. */
+/* Completes the call: its `done` runs on the caller's loop, which may free the call at any time from now on. */
 static inline void loop_return(struct msg *call)
 {
     loop_post(call->caller, call, call->done);
@@ -44,7 +44,7 @@ static inline void loop_return_quietly(struct msg *call)
     loop_post_quietly(call->caller, call, call->done);
 }
 
-/* Several calls at once, to all loops or to several parts. `call` is returned when all of them are back, also if there are none.
+/* Makes several calls at once. `call` is returned when all of them have returned, even if there are none.
  *
  *     struct call_group *g = call_group_new(heap, here, call);
  *
@@ -57,4 +57,4 @@ struct call_group;
 struct call_group *call_group_new(struct heap *heap, struct loop *here, struct msg *call);
 struct msg *call_group_add(struct call_group *g, void *arg);
 void call_group_close(struct call_group *g);
-void *call_arg(struct msg *call); /* of a call from call_group_add() */
+void *call_arg(struct msg *call); /* the `arg` that was passed to call_group_add() */

@@ -38,8 +38,8 @@ enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
 /* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
-/* Kafka's ranges; `other` is allowed besides. Codecs without levels have min > max. At the level `standard` and at levels up
- * to `quick`, compressing a byte takes at most `cost` times as long as decompressing and parsing it. */
+/* Compression levels: min to max are Kafka's range, and `other` is also allowed. Codecs without levels have min > max. At the level
+ * `standard` and at levels up to `quick`, compressing a byte takes at most `cost` times as long as decompressing and parsing it. */
 static const struct codec_row {
     const char *name;
     int min, max, other, standard, quick, cost;
@@ -65,22 +65,22 @@ struct codec_stream {
     struct slice rest; /* decoded and not yet read, by codec_read() */
     enum err failed;
     bool begun, ended;
-    bool xerial;                  /* snappy */
-    bool block_sums, content_sum; /* lz4 */
-    size_t block_max;             /* lz4 */
+    bool xerial;                            /* snappy */
+    bool block_checksums, content_checksum; /* lz4 */
+    size_t block_max;                       /* lz4 */
 };
 
 struct codec_cache {
     struct heap *heap;
-    bool in_use; /* by the stream */
+    bool in_use; /* a stream is open */
     struct codec_stream stream;
     uint64_t spent;
     struct loop *short_loop; /* the loop that does short work; NULL: there is no limit */
     uint64_t short_spent;    /* short work ends when `spent` exceeds this */
-    int64_t short_ns;        /* or when loop_spent() exceeds this */
+    int64_t short_ns;        /* short work also ends when loop_spent() exceeds this */
     uint8_t *chunk;
     uint8_t *block;
-    size_t block_room;
+    size_t block_capacity;
     struct inflate_state *inflate;
     z_stream deflate;
     bool deflate_made;
@@ -90,8 +90,8 @@ struct codec_cache {
     ZSTD_DCtx *zstd_in;
 };
 
-/* isa-l folds by carry-less multiplication where the processor can and has a table where it can't. Its
- * function neither begins nor ends with the inversion that CRC-32C prescribes. */
+/* isa-l uses carry-less multiplication if the processor supports it, and a table otherwise. Its function omits the initial and final
+ * inversion that CRC-32C prescribes. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 {
     crc = ~crc;
@@ -157,12 +157,12 @@ void codec_short_end(struct codec_cache *c)
     c->short_loop = NULL;
 }
 
-static bool is_too_much(const struct codec_cache *c, size_t bytes)
+static bool exceeds_byte_limit(const struct codec_cache *c, size_t bytes)
 {
     return c->short_loop && c->spent + bytes > c->short_spent;
 }
 
-static bool is_too_late(const struct codec_cache *c)
+static bool exceeds_time_limit(const struct codec_cache *c)
 {
     return c->short_loop && loop_spent(c->short_loop) > c->short_ns;
 }
@@ -170,7 +170,7 @@ static bool is_too_late(const struct codec_cache *c)
 enum err codec_spend(struct codec_cache *c, size_t bytes)
 {
     c->spent += bytes;
-    return is_too_much(c, 0) ? E_BUSY : E_OK;
+    return exceeds_byte_limit(c, 0) ? E_BUSY : E_OK;
 }
 
 static bool is_quick(enum codec codec, int level)
@@ -184,8 +184,9 @@ enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int le
     ASSERT((unsigned)codec < CODECS);
     if (!c->short_loop || codec == CODEC_NONE)
         return E_OK;
-    return !is_quick(codec, level) || is_too_late(c) ? E_BUSY
-                                                     : codec_spend(c, bytes * (size_t)codecs[codec].cost);
+    return !is_quick(codec, level) || exceeds_time_limit(c)
+               ? E_BUSY
+               : codec_spend(c, bytes * (size_t)codecs[codec].cost);
 }
 
 uint64_t codec_spent(const struct codec_cache *c)
@@ -203,17 +204,16 @@ static void *zstd_alloc(void *heap, size_t size)
     return heap_resize(heap, NULL, size);
 }
 
-static void give_back(void *heap, void *p)
+static void library_free(void *heap, void *p)
 {
     heap_free(heap, p);
 }
 
 static ZSTD_customMem zstd_memory(struct heap *h)
 {
-    return (ZSTD_customMem){.customAlloc = zstd_alloc, .customFree = give_back, .opaque = h};
+    return (ZSTD_customMem){.customAlloc = zstd_alloc, .customFree = library_free, .opaque = h};
 }
 
-/* For reading and writing formats. */
 static uint32_t get_le32(const uint8_t *p)
 {
     return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
@@ -280,26 +280,25 @@ static void gzip_compress(struct codec_cache *c, int level, struct slice in, str
         c->deflate_made = false;
     }
     if (!c->deflate_made) {
-        *z = (z_stream){.zalloc = zlib_alloc, .zfree = give_back, .opaque = c->heap};
+        *z = (z_stream){.zalloc = zlib_alloc, .zfree = library_free, .opaque = c->heap};
         ASSERT(deflateInit2(z, level, Z_DEFLATED, GZIP_WINDOW, MEMORY, Z_DEFAULT_STRATEGY) == Z_OK);
         c->deflate_made = true;
         c->deflate_level = level;
     } else {
         ASSERT(deflateReset(z) == Z_OK);
     }
-    size_t room = deflateBound(z, in.len), before = out->len;
+    size_t capacity = deflateBound(z, in.len), before = out->len;
     z->next_in = in.p;
     z->avail_in = (uInt)in.len;
-    z->next_out = bytes_more(out, room);
-    z->avail_out = (uInt)room;
+    z->next_out = bytes_more(out, capacity);
+    z->avail_out = (uInt)capacity;
     ASSERT(deflate(z, Z_FINISH) == Z_STREAM_END);
-    out->len = before + room - z->avail_out;
+    out->len = before + capacity - z->avail_out;
 }
 
 static const uint8_t xerial_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 
-/* Java's block framing: the head (magic, version 1, oldest compatible version 1), then length and block, in
- * turn. */
+/* Writes Java's block framing: a header (magic, version 1, oldest compatible version 1), then each block after its length. */
 static void snappy_frame(struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, SNAPPY_HEAD_BYTES);
@@ -329,20 +328,20 @@ enum {
 };
 #define LZ4_STORED 0x80000000u
 
-/* As Java does: its standard level is the fast compressor, any other the thorough one at that level. */
-static int lz4_block(struct codec_cache *c, int level, const uint8_t *from, int n, uint8_t *to, int room)
+/* As in Java, the default level uses the fast compressor and any other level uses LZ4 HC. */
+static int lz4_block(struct codec_cache *c, int level, const uint8_t *from, int n, uint8_t *to, int capacity)
 {
     if (level == codecs[CODEC_LZ4].standard) {
         if (!c->lz4_state)
             c->lz4_state = heap_alloc(c->heap, (size_t)LZ4_sizeofState());
-        return LZ4_compress_fast_extState(c->lz4_state, (const char *)from, (char *)to, n, room, 1);
+        return LZ4_compress_fast_extState(c->lz4_state, (const char *)from, (char *)to, n, capacity, 1);
     }
     if (!c->lz4hc_state)
         c->lz4hc_state = heap_alloc(c->heap, (size_t)LZ4_sizeofStateHC());
-    return LZ4_compress_HC_extStateHC(c->lz4hc_state, (const char *)from, (char *)to, n, room, level);
+    return LZ4_compress_HC_extStateHC(c->lz4hc_state, (const char *)from, (char *)to, n, capacity, level);
 }
 
-/* Independent blocks of 64 KiB, no checksums but the head's. */
+/* Writes independent blocks of 64 KiB. Only the header has a checksum. */
 static void lz4_frame(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, 7);
@@ -354,7 +353,7 @@ static void lz4_frame(struct codec_cache *c, int level, struct slice in, struct 
     while (in.len > 0) {
         size_t n = in.len < LZ4_BLOCK_BYTES ? in.len : LZ4_BLOCK_BYTES, before = out->len;
         uint8_t *to = bytes_more(out, 4 + n);
-        int len = lz4_block(c, level, in.p, (int)n, to + 4, (int)n - 1); /* 0: it doesn't get smaller */
+        int len = lz4_block(c, level, in.p, (int)n, to + 4, (int)n - 1); /* 0: the block is incompressible */
         if (len <= 0)
             memcpy(to + 4, in.p, n);
         put_le32(to, len > 0 ? (uint32_t)len : (uint32_t)n | LZ4_STORED);
@@ -366,12 +365,12 @@ static void lz4_frame(struct codec_cache *c, int level, struct slice in, struct 
 
 static void zstd_compress(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
-    size_t room = ZSTD_compressBound(in.len), before = out->len;
+    size_t capacity = ZSTD_compressBound(in.len), before = out->len;
 
     if (!c->zstd_out)
         c->zstd_out = ZSTD_createCCtx_advanced(zstd_memory(c->heap));
     ASSERT(c->zstd_out && !ZSTD_isError(ZSTD_CCtx_setParameter(c->zstd_out, ZSTD_c_compressionLevel, level)));
-    size_t n = ZSTD_compress2(c->zstd_out, bytes_more(out, room), room, in.p, in.len);
+    size_t n = ZSTD_compress2(c->zstd_out, bytes_more(out, capacity), capacity, in.p, in.len);
     ASSERT(!ZSTD_isError(n));
     out->len = before + n;
     if (ZSTD_sizeof_CCtx(c->zstd_out) > ZSTD_KEEP_BYTES) {
@@ -418,10 +417,10 @@ void codec_close(struct codec_stream *s)
 
     ASSERT(c->in_use);
     c->in_use = false;
-    if (c->block_room > KEEP_BYTES) {
+    if (c->block_capacity > KEEP_BYTES) {
         heap_free(c->heap, c->block);
         c->block = NULL;
-        c->block_room = 0;
+        c->block_capacity = 0;
     }
     if (c->zstd_in && ZSTD_sizeof_DCtx(c->zstd_in) > ZSTD_KEEP_BYTES) {
         (void)ZSTD_freeDCtx(c->zstd_in);
@@ -431,10 +430,10 @@ void codec_close(struct codec_stream *s)
 
 static uint8_t *block_of(struct codec_cache *c, size_t len)
 {
-    if (len > c->block_room) {
+    if (len > c->block_capacity) {
         heap_free(c->heap, c->block);
         c->block = heap_resize(c->heap, NULL, len);
-        c->block_room = len;
+        c->block_capacity = len;
     }
     return c->block;
 }
@@ -475,7 +474,7 @@ static enum err gzip_next(struct codec_cache *c, struct codec_stream *s, struct 
     return moved ? E_OK : E_CORRUPT_MESSAGE; /* the data ends too early */
 }
 
-/* One block of snappy's own format. */
+/* Decompresses one raw snappy block. */
 static enum err snappy_block(struct codec_cache *c, struct slice in, struct slice *out)
 {
     size_t len;
@@ -483,7 +482,7 @@ static enum err snappy_block(struct codec_cache *c, struct slice in, struct slic
     if (snappy_uncompressed_length((const char *)in.p, in.len, &len) != SNAPPY_OK || len > SNAPPY_MAX_BYTES ||
         len / SNAPPY_EXPANDS > in.len)
         return E_CORRUPT_MESSAGE;
-    if (is_too_much(c, len))
+    if (exceeds_byte_limit(c, len))
         return E_BUSY;
     uint8_t *to = block_of(c, len ? len : 1);
     if (snappy_uncompress((const char *)in.p, in.len, (char *)to, &len) != SNAPPY_OK)
@@ -506,7 +505,7 @@ static enum err snappy_next(struct codec_cache *c, struct codec_stream *s, struc
         s->ended = true;
         return snappy_block(c, s->in, out);
     }
-    while (is_xerial_head(s->in)) /* streams may follow one another */
+    while (is_xerial_head(s->in)) /* streams may be concatenated */
         s->in = skip(s->in, SNAPPY_HEAD_BYTES);
     s->ended = s->in.len == 0;
     if (s->ended)
@@ -519,7 +518,7 @@ static enum err snappy_next(struct codec_cache *c, struct codec_stream *s, struc
 }
 
 /* Blocks that depend on earlier ones, and dictionaries, are refused: Java's readers can't read them. */
-static enum err lz4_head(struct codec_stream *s)
+static enum err lz4_read_header(struct codec_stream *s)
 {
     if (s->in.len < 7 || memcmp(s->in.p, lz4_magic, 4) != 0)
         return E_CORRUPT_MESSAGE;
@@ -529,26 +528,26 @@ static enum err lz4_head(struct codec_stream *s)
         s->in.p[5] & 0x8f || size_class < 4 || s->in.len < 4 + head + 1 ||
         s->in.p[4 + head] != (uint8_t)(xxh32(slice_of(s->in.p + 4, head)) >> 8))
         return E_CORRUPT_MESSAGE;
-    s->block_sums = flags & LZ4_BLOCK_SUM;
-    s->content_sum = flags & LZ4_SUM;
+    s->block_checksums = flags & LZ4_BLOCK_SUM;
+    s->content_checksum = flags & LZ4_SUM;
     s->block_max = (size_t)LZ4_BLOCK_BYTES << (2 * (size_class - 4));
     s->in = skip(s->in, 4 + head + 1);
     return E_OK;
 }
 
-/* The content's checksum is skipped, as in Java: the batch has a better one. */
+/* Skips the content checksum, as Java does: the record batch has a stronger one. */
 static enum err lz4_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
-    if (!s->begun && lz4_head(s))
+    if (!s->begun && lz4_read_header(s))
         return E_CORRUPT_MESSAGE;
     s->begun = true;
     if (s->in.len < 4)
         return E_CORRUPT_MESSAGE;
-    uint32_t word = get_le32(s->in.p), len = word & ~LZ4_STORED, sum = s->block_sums ? 4 : 0;
+    uint32_t word = get_le32(s->in.p), len = word & ~LZ4_STORED, sum = s->block_checksums ? 4 : 0;
     s->in = skip(s->in, 4);
     if (word == 0) {
         s->ended = true;
-        return s->content_sum && s->in.len < 4 ? E_CORRUPT_MESSAGE : E_OK;
+        return s->content_checksum && s->in.len < 4 ? E_CORRUPT_MESSAGE : E_OK;
     }
     if (len > s->block_max || len > s->in.len || sum > s->in.len - len)
         return E_CORRUPT_MESSAGE;
@@ -588,11 +587,11 @@ static enum err zstd_next(struct codec_cache *c, struct codec_stream *s, struct 
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, to.pos);
     s->in = skip(s->in, from.pos);
-    s->ended = more == 0 && s->in.len == 0; /* frames may follow one another */
+    s->ended = more == 0 && s->in.len == 0; /* frames may be concatenated */
     return from.pos > 0 || to.pos > 0 || s->ended ? E_OK : E_CORRUPT_MESSAGE;
 }
 
-static enum err stretch(struct codec_cache *c, struct codec_stream *s, struct slice *out)
+static enum err decode_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     switch (s->codec) {
     case CODEC_NONE:
@@ -620,7 +619,7 @@ enum err codec_next(struct codec_stream *s, struct slice *out)
     *out = s->rest;
     s->rest = SLICE_NULL;
     while (out->len == 0 && !s->ended && !s->failed) {
-        s->failed = is_too_late(c) ? E_BUSY : stretch(c, s, out);
+        s->failed = exceeds_time_limit(c) ? E_BUSY : decode_next(c, s, out);
         if (!s->failed)
             s->failed = codec_spend(c, out->len);
     }

@@ -1,5 +1,5 @@
-/* Compression and checksums: the only place that knows the libraries.
- * Streams are for walking a batch's records without holding them all: memory is bounded by the codec's own window.
+/* Compression and checksums. No other module uses the compression libraries.
+ * Streams decompress a batch's records piece by piece, so memory is bounded by the codec's window.
  * Memory: contexts come from the heap. Only a codec_cache is kept between calls; each loop has its own. */
 #pragma once
 #include "err.h"
@@ -7,10 +7,10 @@
 
 enum codec { CODEC_NONE = 0, CODEC_GZIP = 1, CODEC_SNAPPY = 2, CODEC_LZ4 = 3, CODEC_ZSTD = 4 };
 
-/* Start with 0; uses the processor's instruction for it if there is one. */
+/* Pass crc = 0 for the first piece. Uses hardware acceleration if available. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t len);
 
-const char *codec_name(enum codec codec); /* Kafka's: none gzip snappy lz4 zstd */
+const char *codec_name(enum codec codec); /* Kafka's names: none, gzip, snappy, lz4, zstd */
 bool codec_find(struct slice name, enum codec *out);
 bool codec_level_ok(enum codec codec, int level); /* the ranges that Kafka's settings allow */
 
@@ -38,8 +38,8 @@ void codec_compress(struct codec_cache *c, enum codec codec, int level, struct s
 /* Decompression as a stream. One stream at a time on a cache. snappy: raw blocks as well as xerial framing. */
 struct codec_stream;
 struct codec_stream *codec_open(struct codec_cache *c, enum codec codec, struct slice in);
-/* Up to len bytes; *got < len only at the end. E_CORRUPT_MESSAGE: the data is not what the codec says. */
+/* Reads up to len bytes; *got < len only at the end. E_CORRUPT_MESSAGE: the data isn't valid for the codec. */
 enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got);
-/* The next piece of decompressed bytes, lent until the next call; empty at the end. Cheaper than codec_read(). */
+/* Returns the next piece of decompressed bytes, valid until the next call; empty at the end. Cheaper than codec_read(). */
 enum err codec_next(struct codec_stream *s, struct slice *out);
 void codec_close(struct codec_stream *s);

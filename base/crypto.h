@@ -24,22 +24,22 @@ struct slice base64_read(struct arena *a, struct slice text);
 /* Public keys that check signatures (crypto_sign.c). */
 struct public_key;
 struct public_key *public_key_rsa(struct heap *h, struct slice n,
-                                  struct slice e); /* big-endian; NULL: no key */
+                                  struct slice e); /* big-endian; NULL: invalid key */
 struct public_key *public_key_ec(struct heap *h, const char *curve, struct slice x,
-                                 struct slice y); /* "P-256" … */
+                                 struct slice y); /* curve: "P-256", "P-384" or "P-521" */
 void public_key_drop(struct public_key *k);
 /* algorithm: RS256 to RS512 or ES256 to ES512, as in a JSON Web
  * Token. Returns false, too, if the key is for another algorithm. */
 bool signature_is_valid(const struct public_key *k, struct slice algorithm, struct slice text,
                         struct slice signature);
 
-/* A certificate authority of our own (crypto_certificate.c). It is PEM text: a private key and a certificate. */
+/* Creates a self-signed certificate authority (crypto_certificate.c) as PEM text: a private key and a certificate. */
 void authority_create(const char *name, int64_t now_s, struct bytes *pem);
-/* A new key and a certificate for it, which is valid for ten years. hosts: "DNS:a.example,IP:10.0.0.1". False: the authority
+/* Issues a new key and a certificate for it, which is valid for ten years. hosts: "DNS:a.example,IP:10.0.0.1". False: the authority
  * or a host isn't valid. */
 bool authority_issue(struct slice authority, const char *name, const char *hosts, int64_t now_s,
                      struct bytes *key, struct bytes *certificate);
-/* The part that everybody may know. False: the authority isn't valid. */
+/* Extracts the authority's public certificate. False: the authority isn't valid. */
 bool authority_certificate(struct slice authority, struct bytes *certificate);
-/* digest_len(DIGEST_SHA256) bytes that only owners of the authority's key can work out. False: it isn't valid. */
+/* Derives a secret of digest_len(DIGEST_SHA256) bytes from the authority's private key. False: the authority isn't valid. */
 bool authority_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX]);

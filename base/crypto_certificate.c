@@ -13,9 +13,9 @@ struct issuer {
 };
 
 /* Refuses encrypted keys: there is no terminal to type their password. */
-static int no_password(char *to, int room, int writing, void *arg)
+static int no_password(char *to, int capacity, int writing, void *arg)
 {
-    (void)to, (void)room, (void)writing, (void)arg;
+    (void)to, (void)capacity, (void)writing, (void)arg;
     return 0;
 }
 
@@ -56,8 +56,7 @@ static bool extension_add(X509V3_CTX *ctx, X509 *x, int nid, const char *value)
     return ok;
 }
 
-/* Adds what clients check: some refuse an authority without these, and certificates that don't name their issuer's
- * key. */
+/* Adds the extensions that clients check. Some clients reject an authority without them, or a certificate without its issuer's key id. */
 static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
 {
     X509V3_CTX ctx;
@@ -75,7 +74,7 @@ static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
            extension_add(&ctx, x, NID_subject_alt_name, hosts);
 }
 
-/* A number that no other certificate of the authority has: it follows from the new key. */
+/* Derives the serial number from the new key, which makes it unique within the authority. */
 static void serial_set(X509 *x)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -98,7 +97,7 @@ static bool issue(const char *name, const char *hosts, int64_t now_s, const stru
 
     ASSERT(key && x && X509_set_version(x, X509_VERSION_3) && X509_set_pubkey(x, key));
     serial_set(x);
-    ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(now_s - DAY_S)); /* clocks differ */
+    ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(now_s - DAY_S)); /* allows for clock skew */
     ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(now_s + (int64_t)VALID_DAYS * DAY_S));
     ok = X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
                                     -1, 0) &&

@@ -16,8 +16,8 @@ static void put(struct deadlines *ds, int at, struct deadline *d)
     d->at = at + 1;
 }
 
-/* Puts d at `at`, which is free, or moves it up or down from there to its place. */
-static void settle(struct deadlines *ds, int at, struct deadline *d)
+/* Stores d in the free slot `at` of the binary heap, and sifts it up or down to its place. */
+static void sift(struct deadlines *ds, int at, struct deadline *d)
 {
     for (; at > 0 && ds->v[(at - 1) / 2]->ms > d->ms; at = (at - 1) / 2)
         put(ds, at, ds->v[(at - 1) / 2]);
@@ -32,30 +32,30 @@ static void settle(struct deadlines *ds, int at, struct deadline *d)
     put(ds, at, d);
 }
 
-static void forget(struct deadlines *ds, struct deadline *d)
+static void remove_deadline(struct deadlines *ds, struct deadline *d)
 {
     int at = d->at - 1;
     struct deadline *last = ds->v[--ds->n];
 
     d->at = 0;
     if (last != d)
-        settle(ds, at, last);
+        sift(ds, at, last);
 }
 
 void deadline_set(struct deadlines *ds, struct deadline *d, int64_t ms)
 {
     if (ms == INT64_MAX) {
         if (d->at)
-            forget(ds, d);
+            remove_deadline(ds, d);
         return;
     }
     d->ms = ms;
     if (d->at) {
-        settle(ds, d->at - 1, d);
+        sift(ds, d->at - 1, d);
         return;
     }
     *vector_add(ds->heap, ds) = d;
-    settle(ds, ds->n - 1, d);
+    sift(ds, ds->n - 1, d);
 }
 
 void deadline_set_earlier(struct deadlines *ds, struct deadline *d, int64_t ms)

@@ -163,7 +163,7 @@
     X(SHARE_SESSION_LIMIT_REACHED,            133, "share session limit reached")
 /* clang-format on */
 
-/* clang refuses an ignored `enum err` (make tidy asks it to); gcc knows the attribute on functions only. */
+/* clang rejects an ignored `enum err` (in `make tidy`). gcc supports this attribute only on functions. */
 #ifdef __clang__
 #define ERR_USED __attribute__((warn_unused_result))
 #else

@@ -19,14 +19,14 @@
 enum {
     ARENAS = 2,
     MMAP_FROM_BYTES = 256 * 1024,
-    SAY_MAX = 64 * 1024,
-    SAY_BEHIND = 8 << 20,
-    SAY_RETRY_MS = 100,
+    LOG_DROPPABLE_MAX = 64 * 1024,
+    LOG_BEHIND_BYTES = 8 << 20,
+    LOG_RETRY_MS = 100,
     /* The writer pauses after each write, so that a burst of lines wakes it only once. */
-    SAY_PAUSE_MS = 1
+    LOG_PAUSE_MS = 1
 };
 
-/* The signals that ask for a stop. */
+/* The signals that request a shutdown. */
 static sigset_t stop_signals(void)
 {
     sigset_t set;
@@ -37,7 +37,7 @@ static sigset_t stop_signals(void)
     return set;
 }
 
-/* Raises the soft limit of open files, as programs that need many are meant to do. */
+/* Raises the soft limit of open files to the hard limit, and returns it. */
 static int files_max_raise(void)
 {
     struct rlimit r;
@@ -66,7 +66,8 @@ static void cgroup_limit_read(const char *mount, char *group, const char *file, 
         FILE *f = fopen(path, "re");
         if (!f)
             continue;
-        if (fscanf(f, "%lld", &limit) == 1 && limit > 0 && limit < *max) /* without a limit it says "max" */
+        if (fscanf(f, "%lld", &limit) == 1 && limit > 0 &&
+            limit < *max) /* without a limit the file contains "max" */
             *max = limit;
         fclose(f);
     }
@@ -119,7 +120,7 @@ static int notify_socket(void)
     return -1;
 }
 
-/* Writes past the log, whose thread may be missing too. */
+/* Writes directly to stderr, because the log's thread may have failed to start too. */
 _Noreturn void start_failed(const char *what, int error)
 {
     const char *limit = error == EMFILE   ? "; raise the limit of open files (ulimit -n, LimitNOFILE=)"
@@ -137,7 +138,7 @@ struct io *io_uv_new(void)
     /* Few arenas and a fixed threshold for mmap: freed memory goes back to the system, and idle threads hold none. */
     mallopt(M_ARENA_MAX, ARENAS);
     mallopt(M_MMAP_THRESHOLD, MMAP_FROM_BYTES);
-    ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile has no flag against it */
+    ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
 
     struct heap *heap = heap_new(false);
@@ -149,11 +150,11 @@ struct io *io_uv_new(void)
     ASSERT(pthread_mutex_init(&io->lock, NULL) == 0);
     list_init(&io->loops);
     io->notify_fd = notify_socket();
-    io->quiet_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    io->signal_fd = io->quiet_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
+    io->all_stopped_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    io->signal_fd = io->all_stopped_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
     if (io->signal_fd < 0)
         start_failed("a descriptor for signals", errno);
-    say_init(io);
+    log_writer_init(io);
     return io;
 }
 
@@ -171,7 +172,7 @@ static void on_signal(struct io *io, const struct signalfd_siginfo *info, const 
     io->stop = NULL;
     signals_default(set);
     if (stop)
-        loop_post(loop, stop, stop->run); /* before io_on_stop() can return */
+        loop_post(loop, stop, stop->run); /* under the lock, so that io_on_stop() can't return first */
     pthread_mutex_unlock(&io->lock);
     if (!stop)
         ASSERT(raise((int)info->ssi_signo) == 0);
@@ -189,7 +190,8 @@ void io_uv_run(struct io *io)
 {
     sigset_t set = stop_signals();
     struct signalfd_siginfo info;
-    struct pollfd v[2] = {{.fd = io->quiet_fd, .events = POLLIN}, {.fd = io->signal_fd, .events = POLLIN}};
+    struct pollfd v[2] = {{.fd = io->all_stopped_fd, .events = POLLIN},
+                          {.fd = io->signal_fd, .events = POLLIN}};
     uint64_t count;
 
     while (any_running(io)) {
@@ -198,7 +200,7 @@ void io_uv_run(struct io *io)
         if (n > 0 && v[1].revents && read(io->signal_fd, &info, sizeof(info)) == sizeof(info))
             on_signal(io, &info, &set);
         if (n > 0 && v[0].revents)
-            ASSERT(read(io->quiet_fd, &count, sizeof(count)) == sizeof(count) || errno == EAGAIN);
+            ASSERT(read(io->all_stopped_fd, &count, sizeof(count)) == sizeof(count) || errno == EAGAIN);
     }
 }
 
@@ -215,11 +217,11 @@ void io_uv_drop(struct io *io)
     for (int i = 0; i < io->tickets.n; i++)
         close(io->tickets.v[i].fd);
     vector_drop(heap, &io->tickets);
-    say_end(io);
+    log_writer_end(io);
     trace_drop(io->trace, heap);
     if (io->notify_fd >= 0)
         close(io->notify_fd);
-    close(io->quiet_fd);
+    close(io->all_stopped_fd);
     close(io->signal_fd);
     pthread_mutex_destroy(&io->lock);
     heap_free(heap, io);
@@ -259,7 +261,7 @@ static int hex_digit(int c)
     return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Where the kernel doesn't say, each start counts as another boot. */
+/* If the kernel provides no boot id, each start counts as a new boot. */
 void io_boot_id(struct io *io, uint8_t id[16])
 {
     FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -292,7 +294,7 @@ bool io_notify(struct io *io, const char *text)
     return io->notify_fd >= 0;
 }
 
-/* systemd names the device and inode of the journal's stream, because stderr may lead elsewhere meanwhile. */
+/* JOURNAL_STREAM has the device and inode of the journal's stream. Compare them, because stderr may have been redirected. */
 static bool stderr_is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");
@@ -305,16 +307,16 @@ static bool stderr_is_journal(void)
     return strcmp(stream, text) == 0;
 }
 
-static bool say_is_ending(struct say *say)
+static bool log_writer_is_ending(struct log_writer *log)
 {
-    pthread_mutex_lock(&say->lock);
-    bool ending = say->ending;
-    pthread_mutex_unlock(&say->lock);
+    pthread_mutex_lock(&log->lock);
+    bool ending = log->ending;
+    pthread_mutex_unlock(&log->lock);
     return ending;
 }
 
 /* If the pipe is full, waits for its reader. If the disk is full, retries until the process ends. */
-static void write_all(struct say *say, struct slice text)
+static void write_all(struct log_writer *log, struct slice text)
 {
     while (text.len > 0) {
         ssize_t n = write(STDERR_FILENO, text.p, text.len);
@@ -324,114 +326,114 @@ static void write_all(struct say *say, struct slice text)
             text = slice_of(text.p + n, text.len - (size_t)n);
         else if (error == EAGAIN)
             (void)poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, -1);
-        else if (err_of_errno(error) == E_FULL && !say_is_ending(say))
-            (void)poll(NULL, 0, SAY_RETRY_MS);
+        else if (err_of_errno(error) == E_FULL && !log_writer_is_ending(log))
+            (void)poll(NULL, 0, LOG_RETRY_MS);
         else if (error != EINTR)
             return; /* stderr is closed */
     }
 }
 
-static void *say_run(void *arg)
+static void *log_writer_run(void *arg)
 {
     struct io *io = arg;
-    struct say *say = &io->say;
+    struct log_writer *log = &io->log;
     struct bytes text;
 
     bytes_init(&text, io->heap);
-    pthread_mutex_lock(&say->lock);
+    pthread_mutex_lock(&log->lock);
     for (;;) {
-        while (say->waiting.len == 0 && !say->ending)
-            pthread_cond_wait(&say->some, &say->lock);
-        if (say->waiting.len == 0)
+        while (log->waiting.len == 0 && !log->ending)
+            pthread_cond_wait(&log->has_lines, &log->lock);
+        if (log->waiting.len == 0)
             break;
-        struct bytes taken = say->waiting;
-        say->waiting = text;
-        if (say->dropped)
-            bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)say->dropped);
-        say->dropped = say->droppable = 0;
-        pthread_mutex_unlock(&say->lock);
-        write_all(say, bytes_slice(&taken));
-        if (taken.room > 2 * SAY_MAX)
+        struct bytes taken = log->waiting;
+        log->waiting = text;
+        if (log->dropped)
+            bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)log->dropped);
+        log->dropped = log->droppable = 0;
+        pthread_mutex_unlock(&log->lock);
+        write_all(log, bytes_slice(&taken));
+        if (taken.room > 2 * LOG_DROPPABLE_MAX)
             bytes_drop(&taken);
         text = taken;
         text.len = 0;
-        (void)poll(NULL, 0, SAY_PAUSE_MS);
-        pthread_mutex_lock(&say->lock);
+        (void)poll(NULL, 0, LOG_PAUSE_MS);
+        pthread_mutex_lock(&log->lock);
     }
-    pthread_mutex_unlock(&say->lock);
+    pthread_mutex_unlock(&log->lock);
     bytes_drop(&text);
     return NULL;
 }
 
-void say_init(struct io *io)
+void log_writer_init(struct io *io)
 {
-    ASSERT(pthread_mutex_init(&io->say.lock, NULL) == 0 && pthread_cond_init(&io->say.some, NULL) == 0);
-    bytes_init(&io->say.waiting, io->heap);
-    bytes_init(&io->say.newest, io->heap);
-    io->say.journal = stderr_is_journal();
+    ASSERT(pthread_mutex_init(&io->log.lock, NULL) == 0 && pthread_cond_init(&io->log.has_lines, NULL) == 0);
+    bytes_init(&io->log.waiting, io->heap);
+    bytes_init(&io->log.newest, io->heap);
+    io->log.journal = stderr_is_journal();
 }
 
-void say_end(struct io *io)
+void log_writer_end(struct io *io)
 {
-    struct say *say = &io->say;
+    struct log_writer *log = &io->log;
 
-    pthread_mutex_lock(&say->lock);
-    say->ending = true;
-    pthread_cond_signal(&say->some);
-    pthread_mutex_unlock(&say->lock);
-    if (say->started)
-        ASSERT(pthread_join(say->thread, NULL) == 0);
+    pthread_mutex_lock(&log->lock);
+    log->ending = true;
+    pthread_cond_signal(&log->has_lines);
+    pthread_mutex_unlock(&log->lock);
+    if (log->started)
+        ASSERT(pthread_join(log->thread, NULL) == 0);
     else
-        say_run(io);
-    bytes_drop(&say->waiting);
-    bytes_drop(&say->newest);
-    pthread_cond_destroy(&say->some);
-    pthread_mutex_destroy(&say->lock);
+        log_writer_run(io);
+    bytes_drop(&log->waiting);
+    bytes_drop(&log->newest);
+    pthread_cond_destroy(&log->has_lines);
+    pthread_mutex_destroy(&log->lock);
 }
 
-static void say_add(struct io *io, int priority, struct slice line, bool droppable)
+static void log_writer_add(struct io *io, int priority, struct slice line, bool droppable)
 {
-    struct say *say = &io->say;
+    struct log_writer *log = &io->log;
 
-    pthread_mutex_lock(&say->lock); /* never held over a write */
-    if (!say->started)              /* if pthread_create() fails, the next line tries again */
-        say->started = pthread_create(&say->thread, NULL, say_run, io) == 0;
-    bytes_add_line(&say->newest, line, RECENT_LOG_BYTES);
-    if (droppable && say->droppable + line.len + 1 > SAY_MAX) {
-        say->dropped++;
+    pthread_mutex_lock(&log->lock); /* never held during a write */
+    if (!log->started)              /* if pthread_create() fails, the next line tries again */
+        log->started = pthread_create(&log->thread, NULL, log_writer_run, io) == 0;
+    bytes_add_line(&log->newest, line, RECENT_LOG_BYTES);
+    if (droppable && log->droppable + line.len + 1 > LOG_DROPPABLE_MAX) {
+        log->dropped++;
     } else {
-        if (say->journal)
-            bytes_printf(&say->waiting, "<%d>", priority);
-        bytes_add(&say->waiting, line.p, line.len);
-        bytes_add(&say->waiting, "\n", 1);
-        say->droppable += droppable ? line.len + 1 : 0;
-        pthread_cond_signal(&say->some);
+        if (log->journal)
+            bytes_printf(&log->waiting, "<%d>", priority);
+        bytes_add(&log->waiting, line.p, line.len);
+        bytes_add(&log->waiting, "\n", 1);
+        log->droppable += droppable ? line.len + 1 : 0;
+        pthread_cond_signal(&log->has_lines);
     }
-    pthread_mutex_unlock(&say->lock);
+    pthread_mutex_unlock(&log->lock);
 }
 
 void io_log(struct io *io, int priority, struct slice line)
 {
-    say_add(io, priority, line, true);
+    log_writer_add(io, priority, line, true);
 }
 
 void io_log_always(struct io *io, int priority, struct slice line)
 {
-    say_add(io, priority, line, false);
+    log_writer_add(io, priority, line, false);
 }
 
 bool io_log_is_behind(struct io *io)
 {
-    pthread_mutex_lock(&io->say.lock);
-    bool behind = io->say.waiting.len >= SAY_BEHIND;
-    pthread_mutex_unlock(&io->say.lock);
+    pthread_mutex_lock(&io->log.lock);
+    bool behind = io->log.waiting.len >= LOG_BEHIND_BYTES;
+    pthread_mutex_unlock(&io->log.lock);
     return behind;
 }
 
 struct slice io_recent_log(struct io *io, struct arena *a)
 {
-    pthread_mutex_lock(&io->say.lock);
-    struct slice lines = arena_copy(a, bytes_slice(&io->say.newest));
-    pthread_mutex_unlock(&io->say.lock);
+    pthread_mutex_lock(&io->log.lock);
+    struct slice lines = arena_copy(a, bytes_slice(&io->log.newest));
+    pthread_mutex_unlock(&io->log.lock);
     return lines;
 }

@@ -16,9 +16,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* From this many files of one file system on, the whole of it is synced. Measured on ext4 with 1 KiB unsynced
- * in each: fdatasync 0.2 ms a file; syncfs 0.2 ms and 0.35 ms for 8, but 1.5 ms and more where others keep
- * the disk busy. */
+/* With at least this many files on one file system, syncfs() replaces fdatasync(). Measured on ext4 with 1 KiB unsynced per file:
+ * fdatasync takes 0.2 ms per file; syncfs takes 0.2 ms, and 0.35 ms for 8 files, but 1.5 ms or more if the disk is busy. */
 enum { SYNCFS_FROM = 8 };
 enum { WRITE_BACK_BYTES = 8 * 1024 * 1024 };
 enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, FTW_FDS = 16 };
@@ -28,7 +27,7 @@ struct file {
     int fd;
     dev_t dev;
     atomic_int refs;
-    atomic_bool sync_failed; /* for good: the kernel may have thrown away what it couldn't write */
+    atomic_bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
 };
 
 enum err err_of_errno(int error)
@@ -59,7 +58,7 @@ enum err err_of_errno(int error)
 }
 
 /* A NET loop never waits for a disk. */
-static void may_wait(void)
+static void assert_may_block(void)
 {
     ASSERT(!loop_current() || loop_current()->kind == LOOP_DISK);
 }
@@ -80,7 +79,7 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
                 (how & FILE_NEW ? O_EXCL : 0);
     struct stat st;
 
-    may_wait();
+    assert_may_block();
     int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
     if (fd < 0)
         return err_of_errno(errno);
@@ -126,7 +125,7 @@ enum err file_size(const struct file *f, int64_t *size)
 
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
-    may_wait();
+    assert_may_block();
     *got = 0;
     while (*got < len) {
         ssize_t n = pread(f->fd, (uint8_t *)to + *got, len - *got, at + (int64_t)*got);
@@ -150,7 +149,7 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     *got = 0;
     do {
         n = preadv2(f->fd, &iov, 1, at, RWF_NOWAIT);
-        if (n < 0 && errno == EOPNOTSUPP) /* some file systems in memory can't say, nor do they need to */
+        if (n < 0 && errno == EOPNOTSUPP) /* some in-memory file systems lack RWF_NOWAIT, but never block */
             n = preadv2(f->fd, &iov, 1, at, 0);
     } while (n < 0 && errno == EINTR);
     if (n < 0)
@@ -162,7 +161,7 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return !err && at + n < size ? E_COLD : err;
 }
 
-/* The next pieces of v, without its first `skip` bytes. */
+/* Fills iov with the next pieces of v, skipping the first `skip` bytes. Returns their number. */
 static int gather(const struct slice *v, int n, size_t skip, struct iovec *iov)
 {
     int k = 0;
@@ -181,10 +180,10 @@ static int gather(const struct slice *v, int n, size_t skip, struct iovec *iov)
 enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
 {
     struct iovec iov[IOV_AT_ONCE];
-    size_t written = 0; /* bytes of v that are written; complete pieces leave v */
+    size_t written = 0; /* bytes of v[0] that are already written */
     int k;
 
-    may_wait();
+    assert_may_block();
     while ((k = gather(v, n, written, iov)) > 0) {
         ssize_t w = pwritev(f->fd, iov, k, at);
         if (w < 0 && errno == EINTR)
@@ -200,11 +199,11 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
 
 enum err file_resize(struct file *f, int64_t size)
 {
-    may_wait();
+    assert_may_block();
     return of_result(ftruncate(f->fd, size));
 }
 
-/* Returns true if every page is in memory. mincore() tells that for many pages at once, but needs a mapping. */
+/* Returns true if every page is in memory. mincore() reports that for many pages at once, but needs a mapping. */
 static bool is_warm(struct file *f, int64_t at, size_t len)
 {
     const int64_t page = sysconf(_SC_PAGESIZE), end = at + (int64_t)len;
@@ -231,10 +230,10 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     size_t got = sizeof(scratch);
     enum err err = E_OK;
 
-    may_wait();
+    assert_may_block();
     if (is_warm(f, at, len))
         return E_OK;
-    (void)!readahead(f->fd, at, len); /* advice */
+    (void)!readahead(f->fd, at, len); /* only a hint */
     for (size_t done = 0; done < len && got == sizeof(scratch) && !err; done += got)
         err = file_read(f, at + (int64_t)done, scratch, sizeof(scratch), &got);
     return err;
@@ -275,7 +274,7 @@ enum err file_sync(struct file *const *v, int n)
     dev_t whole = 0;
     bool any = false;
 
-    may_wait();
+    assert_may_block();
     for (int i = 0; i < n; i++) {
         if (atomic_load(&v[i]->sync_failed)) {
             one = E_IO;
@@ -293,14 +292,14 @@ enum err file_sync(struct file *const *v, int n)
     return err;
 }
 
-/* While the kernel finds room on the disk for what a file has grown by, appends to it wait: up to two seconds for a
- * large file as a whole. So it is written in pieces. */
+/* Appends to a file block while the kernel allocates disk blocks for it, for up to two seconds if a large file is written back at once.
+ * So this writes it back in pieces. */
 enum err file_write_back(struct file *f)
 {
     int64_t end = 0;
     enum err err = atomic_load(&f->sync_failed) ? E_IO : file_size(f, &end);
 
-    may_wait();
+    assert_may_block();
     for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES)
         err = sync_result(f, sync_file_range(f->fd, at, WRITE_BACK_BYTES,
                                              SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
@@ -316,7 +315,7 @@ static int compare_names(const void *a, const void *b)
 }
 
 struct names {
-    VECTOR(char *); /* each with 'd' or 'f' in front */
+    VECTOR(char *); /* each name is prefixed with 'd' (directory) or 'f' (file) */
 };
 
 static enum err read_names(DIR *dir, struct arena *a, struct names *names)
@@ -340,7 +339,7 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
     struct arena a;
     struct names names = {0};
 
-    may_wait();
+    assert_may_block();
     DIR *dir = opendir(path);
     if (!dir)
         return err_of_errno(errno);
@@ -358,13 +357,13 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 
 enum err dir_make(struct io *io, const char *path)
 {
-    may_wait();
+    assert_may_block();
     return of_result(mkdir(path, DIR_MODE));
 }
 
 enum err dir_sync(struct io *io, const char *path)
 {
-    may_wait();
+    assert_may_block();
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_of_errno(errno);
@@ -375,7 +374,7 @@ enum err dir_sync(struct io *io, const char *path)
 
 enum err path_move(struct io *io, const char *from, const char *to)
 {
-    may_wait();
+    assert_may_block();
     return of_result(rename(from, to));
 }
 
@@ -386,7 +385,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 
 enum err path_remove(struct io *io, const char *path)
 {
-    may_wait();
+    assert_may_block();
     return of_result(nftw(path, remove_one, FTW_FDS, FTW_DEPTH | FTW_PHYS));
 }
 
@@ -394,7 +393,7 @@ enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_
 {
     struct statvfs st;
 
-    may_wait();
+    assert_may_block();
     if (statvfs(path, &st) != 0)
         return err_of_errno(errno);
     *bytes_free = (int64_t)st.f_bavail * (int64_t)st.f_frsize;
@@ -402,8 +401,7 @@ enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_
     return E_OK;
 }
 
-/* An open file description lock: it excludes our own process too, and Java's locks, and ends with the file.
- */
+/* Takes an open file description lock. It also excludes our own process and Java's locks, and is released when the file is closed. */
 enum err path_lock(struct io *io, const char *path, struct file **out)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -436,7 +434,7 @@ enum err addr_find(struct io *io, const char *host, uint16_t port, struct addr *
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC}, *found;
 
-    may_wait();
+    assert_may_block();
     *n = 0;
     int error = getaddrinfo(host, NULL, &hints, &found);
     if (error)

@@ -1,4 +1,4 @@
-/* Shared by the files of io_uv: one turn of a loop, and where each part takes its turn. */
+/* The structs and functions that the io_uv*.c files share. */
 #pragma once
 #include "check.h"
 #include "io.h"
@@ -9,14 +9,14 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-/* Log lines wait here for a thread that writes them, so that a full pipe or a slow disk behind stderr stops no loop. */
-struct say {
+/* Log lines wait here for a thread that writes them, so that a full pipe or a slow disk behind stderr blocks no loop. */
+struct log_writer {
     pthread_mutex_t lock;
-    pthread_cond_t some;
+    pthread_cond_t has_lines;
     pthread_t thread;
     bool started, ending;
     struct bytes waiting;
-    size_t droppable;    /* bytes in `waiting` that came from io_log(): at most SAY_MAX */
+    size_t droppable;    /* bytes in `waiting` that came from io_log(): at most LOG_DROPPABLE_MAX */
     struct bytes newest; /* for io_recent_log() */
     uint64_t dropped;
     bool journal; /* stderr is the journal: a line begins with its priority */
@@ -33,27 +33,27 @@ struct io {
     int files_max;
     int64_t memory_max;
     struct trace *trace;
-    struct say say;
-    pthread_mutex_t lock; /* all below */
+    struct log_writer log;
+    pthread_mutex_t lock; /* protects the fields below */
     struct list loops;
     int running;
     struct loop *stop_loop;
     struct msg *stop;
     VECTOR(struct ticket) tickets;
     int next_ticket;
-    int quiet_fd; /* eventfd: the last loop has stopped */
+    int all_stopped_fd; /* eventfd: the last loop has stopped */
     int signal_fd;
     int notify_fd; /* the service manager; -1: there is none */
 };
 
-/* Timers lie in lists by how far ahead they were set, a list for each power of two of milliseconds. Timers of
- * one list have been set for about the same time ahead, so a new one belongs at its end or close to it. */
+/* Timers are kept in sorted lists, one for each power of two of their delay in milliseconds. The timers of one list have similar delays,
+ * so a new timer belongs at or near the end. */
 enum { TIMER_LISTS = 32 };
 
-/* A loop's turn: sockets, mailbox, timers, writes; then it sleeps until one of them has something.
- * 1. The mailbox is a stack that senders push on and the loop takes as a whole and turns round.
- * 2. ASLEEP is set in it only while the loop sleeps or is about to: the sender that clears it wakes the loop, all
- * others need not. What is posted quietly leaves it set. */
+/* In each turn, a loop handles sockets, mailbox, timers and writes, and then sleeps until there is more work.
+ * 1. The mailbox is a lock-free stack. Senders push; the loop takes the whole stack and reverses it.
+ * 2. The ASLEEP bit is set only while the loop sleeps or is about to. Only the sender that clears the bit wakes the loop.
+ * loop_post_quietly() leaves it set. */
 enum { ASLEEP = 1 };
 struct loop {
     struct io *io;
@@ -62,12 +62,12 @@ struct loop {
     char name[16];
     pthread_t thread;
     int64_t now;
-    int64_t step_from;     /* when the callback under way began */
-    int64_t computed_from; /* the processor time of the thread then; 0: not measured */
+    int64_t step_from;     /* when the current callback began */
+    int64_t cpu_time_from; /* the thread's CPU time at step_from; 0: not measured */
     struct list timers[TIMER_LISTS];
     uint32_t timers_used; /* a bit for each list that may have a timer */
 
-    char apart[64];         /* senders' cache line from the loop's own */
+    char padding[64];       /* padding: keeps the senders' fields in another cache line */
     _Atomic uintptr_t mail; /* the last message posted, or 0; and ASLEEP */
     _Atomic uint32_t woken; /* DISK loops sleep on it */
     int wake_fd;            /* NET loops poll it */
@@ -83,13 +83,14 @@ struct loop {
     struct list conns, listeners;
     struct list unsent; /* connections with something to write */
     struct list ending; /* connections to finish */
-    struct timer watch; /* set while a connection can't send: has its peer vanished? */
+    struct timer watch; /* set while a connection can't send, to detect dead peers */
     bool watching;
-    int64_t quiet_until; /* no line about a refused connection before then */
+    int64_t quiet_until; /* refused connections aren't logged until then */
 };
 
 void step_begin(struct loop *loop);
-void step_end(struct loop *loop, const void *what); /* ends a callback's time; the next one's begins */
+void step_end(struct loop *loop,
+              const void *what); /* ends the timing of one callback and starts that of the next */
 
 struct loop *loop_current(void); /* of this thread; NULL outside loops */
 
@@ -97,15 +98,15 @@ struct loop *loop_current(void); /* of this thread; NULL outside loops */
 _Noreturn void start_failed(const char *what, int error);
 
 void net_start(struct loop *loop);
-void net_wait(struct loop *loop, int64_t until); /* runs sockets; INT64_MAX: no timer */
+void net_wait(struct loop *loop, int64_t until); /* handles socket events until then; INT64_MAX: no limit */
 void net_flush(struct loop *loop);
-bool net_busy(const struct loop *loop); /* has work for the next turn at once */
+bool net_busy(const struct loop *loop); /* true if the next turn has work, so the loop must not sleep */
 void net_close_all(struct loop *loop);
 bool net_empty(const struct loop *loop); /* no connection, no listener */
 void net_end(struct loop *loop);
 
-void say_init(struct io *io);
-void say_end(struct io *io);
+void log_writer_init(struct io *io);
+void log_writer_end(struct io *io);
 
 enum err err_of_errno(int error);
 int file_fd(const struct file *f);

@@ -1,5 +1,5 @@
-/* Kerberos with MIT's libkrb5, through its GSS-API. The library is loaded by the first login: a node that doesn't use Kerberos
- * has neither its memory nor its files. */
+/* Kerberos with MIT's libkrb5, through its GSS-API. The first login loads the library, so a node that doesn't use Kerberos needs neither
+ * the package nor its memory. */
 #include "io_uv_internal.h"
 #include "kerberos.h"
 #include <dlfcn.h>
@@ -28,7 +28,7 @@ static struct {
     pthread_once_t once;
     /* Logins of clients share tickets, so only one at a time may fetch them. */
     pthread_mutex_t tickets;
-    char why[200]; /* it can't be loaded; empty: it is there */
+    char why[200]; /* why the library can't be loaded; empty: it is loaded */
     FUNCTIONS(FIELD)
 } lib = {.once = PTHREAD_ONCE_INIT, .tickets = PTHREAD_MUTEX_INITIALIZER};
 
@@ -38,7 +38,7 @@ struct context {
     gss_name_t service, client;
 };
 
-/* The library has these as variables, which would have to be loaded, too. */
+/* Copies of the library's OID variables, so that they need not be looked up with dlsym(). */
 static gss_OID_desc krb5 = {9, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02"},
                     host_service = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x01\x04"},
                     principal_name = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02\x01"};
@@ -85,12 +85,12 @@ static enum err failed(struct bytes *why, OM_uint32 major, OM_uint32 minor)
 {
     int32_t code = (int32_t)minor;
 
-    if (minor) /* it says more */
+    if (minor) /* the minor code is more specific */
         reason_add(why, minor, GSS_C_MECH_CODE);
     else
         reason_add(why, major, GSS_C_GSS_CODE);
     if (code == KRB5KRB_AP_ERR_SKEW)
-        bytes_printf(why, "; the clocks of the machines must be set right");
+        bytes_printf(why, "; synchronize the clocks of the machines");
     return code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV ? E_BUSY
                                                                            : E_SASL_AUTHENTICATION_FAILED;
 }
@@ -103,7 +103,7 @@ static enum err name_read(const char *text, gss_OID type, gss_name_t *out, struc
     return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
 }
 
-/* A client with a keytab gets its tickets with it when it needs them, and keeps them in memory. */
+/* A client with a keytab uses it to get tickets on demand, and caches them in memory. */
 static enum err credential_take(const struct kerberos_login *l, bool server, gss_cred_id_t *out,
                                 struct bytes *why)
 {
@@ -177,7 +177,7 @@ static enum err step(struct kerberos *k, struct slice token, struct bytes *out, 
                      struct bytes *why)
 {
     enum err err = k->impl ? E_OK : context_new(k, why);
-    gss_buffer_desc in = {.length = token.len, .value = token.p}, reply = GSS_C_EMPTY_BUFFER;
+    gss_buffer_desc in = {.length = token.len, .value = token.p}, response = GSS_C_EMPTY_BUFFER;
     struct context *c = k->impl;
     OM_uint32 major, minor, ignored;
 
@@ -186,13 +186,13 @@ static enum err step(struct kerberos *k, struct slice token, struct bytes *out, 
     if (k->service)
         major = lib.gss_init_sec_context(&minor, c->credential, &c->gss, c->service, &krb5,
                                          GSS_C_MUTUAL_FLAG | GSS_C_INTEG_FLAG, 0, GSS_C_NO_CHANNEL_BINDINGS,
-                                         &in, NULL, &reply, NULL, NULL);
+                                         &in, NULL, &response, NULL, NULL);
     else
         major = lib.gss_accept_sec_context(&minor, &c->gss, c->credential, &in, GSS_C_NO_CHANNEL_BINDINGS,
-                                           &c->client, NULL, &reply, NULL, NULL, NULL);
+                                           &c->client, NULL, &response, NULL, NULL, NULL);
     if (!GSS_ERROR(major))
-        bytes_add(out, reply.value, reply.length);
-    lib.gss_release_buffer(&ignored, &reply);
+        bytes_add(out, response.value, response.length);
+    lib.gss_release_buffer(&ignored, &response);
     *ready = major == GSS_S_COMPLETE;
     return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
 }
@@ -252,7 +252,7 @@ void kerberos_client(struct kerberos *k, struct bytes *principal, struct bytes *
     uint8_t *at;
 
     name_add(c->client, principal);
-    /* A principal without a realm gets the one of this machine. */
+    /* Find this machine's default realm by canonicalizing a principal that has no realm. */
     bytes_init(&ignored, k->io->heap);
     bytes_init(&text, k->io->heap);
     if (!name_read("x", &principal_name, &any, &ignored) &&

@@ -11,7 +11,7 @@
 
 enum { STEP_NS_MAX = 2 * NS_PER_MS };
 
-extern const char __executable_start[]; /* the linker's */
+extern const char __executable_start[]; /* defined by the linker */
 
 static _Thread_local struct loop *current;
 
@@ -128,7 +128,7 @@ static bool mail_none(struct loop *loop)
 }
 
 /* The processor time of this thread. It costs a system call, so it is 0 unless slow callbacks are logged. */
-static int64_t computed_ns(const struct loop *loop)
+static int64_t cpu_time_ns(const struct loop *loop)
 {
     struct timespec ts = {0};
 
@@ -142,16 +142,16 @@ static int64_t computed_ns(const struct loop *loop)
 void step_begin(struct loop *loop)
 {
     loop->now = loop->step_from = clock_ns();
-    loop->computed_from = computed_ns(loop);
+    loop->cpu_time_from = cpu_time_ns(loop);
 }
 
 void step_end(struct loop *loop, const void *what)
 {
     int64_t now = clock_ns(), took = now - loop->step_from;
-    int64_t before = loop->computed_from, computed = before ? computed_ns(loop) : 0;
+    int64_t before = loop->cpu_time_from, computed = before ? cpu_time_ns(loop) : 0;
 
     loop->step_from = now;
-    loop->computed_from = computed;
+    loop->cpu_time_from = computed;
     if (took > STEP_NS_MAX)
         TRACE(loop->io, loop_stalled, loop->name, took / 1000,
               (size_t)((const char *)what - __executable_start), computed ? (computed - before) / 1000 : 0);
@@ -159,7 +159,7 @@ void step_end(struct loop *loop, const void *what)
 
 static void timer_unlink(struct timer *timer)
 {
-    if (timer->link.next) /* else never set */
+    if (timer->link.next) /* NULL if the timer was never set */
         list_remove(&timer->link);
 }
 
@@ -266,7 +266,7 @@ static void *loop_run(void *arg)
     pthread_mutex_lock(&io->lock);
     if (--io->running == 0) {
         uint64_t one = 1;
-        ASSERT(write(io->quiet_fd, &one, sizeof(one)) == sizeof(one));
+        ASSERT(write(io->all_stopped_fd, &one, sizeof(one)) == sizeof(one));
     }
     pthread_mutex_unlock(&io->lock);
     return NULL;
@@ -286,7 +286,7 @@ static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *nam
     return loop;
 }
 
-/* Returns 0, or the number of the error. */
+/* Returns 0 or an errno value. */
 static int thread_start(struct loop *loop)
 {
     struct io *io = loop->io;
@@ -303,7 +303,7 @@ static int thread_start(struct loop *loop)
     if (error)
         return error;
     (void)pthread_setname_np(loop->thread, loop->name); /* shown by top */
-    pthread_mutex_lock(&io->lock); /* nobody else knows the loop yet, so it can't have ended */
+    pthread_mutex_lock(&io->lock); /* no other thread knows the loop yet, so it can't have stopped */
     list_add(&io->loops, &loop->link);
     io->running++;
     pthread_mutex_unlock(&io->lock);

@@ -30,7 +30,7 @@ static void on_wake(uv_poll_t *poll, int status, int events)
 
 static void on_time(uv_timer_t *timer)
 {
-    /* Only ends the wait: the loop's turn looks at its own timers. */
+    /* Only ends the wait. The loop runs its own timers afterwards. */
 }
 
 void net_start(struct loop *loop)
@@ -145,11 +145,11 @@ enum err addr_from(struct io *io, const struct addr *to, struct addr *from)
     return err;
 }
 
-void host_name(struct io *io, char *to, size_t room)
+void host_name(struct io *io, char *to, size_t capacity)
 {
-    if (gethostname(to, room) != 0)
+    if (gethostname(to, capacity) != 0)
         *to = 0;
-    to[room - 1] = 0;
+    to[capacity - 1] = 0;
 }
 
 int ticket_add(struct io *io, const struct listener *from, int fd)
@@ -263,7 +263,7 @@ static bool buffers_set(int fd, const struct listener *l)
             setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &l->receive_bytes, sizeof(l->receive_bytes)) == 0);
 }
 
-/* A socket bound and listening at `at`; -1 with errno. Where there is no IPv6, "any" means IPv4's. */
+/* Returns a socket that listens at `at`, or -1 with errno. Without IPv6, the wildcard address falls back to IPv4. */
 static int listen_fd(const struct listener *l, struct addr *at)
 {
     struct sockaddr_storage ss;

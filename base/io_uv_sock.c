@@ -1,5 +1,5 @@
-/* Connections. Reading goes straight into the owner's memory; writing is gathered until the end of the loop's
- * turn, so that answers which were made together leave together.
+/* Connections. Reading goes straight into the owner's memory; writes are batched until the end of the loop's
+ * turn, so that responses that were created together are sent together.
  *
  *   dialling ──connected──► open ──sock_close()──► closing ──all sent──► ending ──► closed()
  *       └────── refused, reset, ended by the peer, closed twice ───────────┘
@@ -17,12 +17,11 @@
 enum { READ_BYTES_PER_TURN = 512 * 1024, WRITE_BYTES_PER_TURN = 1024 * 1024, IOV_AT_ONCE = 64 };
 enum { LINGER_BYTES = 1024 * 1024 };
 
-/* How a peer that has vanished is noticed. If no data is on its way: by keepalive, after idle + interval * count seconds.
- * If there is, the kernel sends no keepalive but retransmits for a quarter of an hour, and all that time queued answers
- * hold their memory. TCP_USER_TIMEOUT would shorten this, but would also disconnect a consumer that works for longer than
- * that between two polls, with its receive window closed. So connections that can't send are watched. A living peer
- * acknowledges each probe of its window. A peer has vanished if it hasn't answered VANISHED_TRIES transmissions in a row,
- * nor anything for VANISHED_MS. */
+/* Detection of dead peers. An idle connection uses TCP keepalive, which fails after idle + interval * count seconds.
+ * With data in flight, the kernel sends no keepalive but retransmits for 15 minutes, while queued responses hold their memory.
+ * TCP_USER_TIMEOUT would shorten this, but would also disconnect a consumer that pauses for longer with its receive window closed. So a
+ * timer checks the connections that can't send. A live peer acknowledges each window probe. A peer is dead if it has missed
+ * VANISHED_TRIES transmissions in a row and has acknowledged nothing for VANISHED_MS. */
 enum { KEEP_IDLE_S = 60, KEEP_INTERVAL_S = 15, KEEP_COUNT = 4 };
 enum { VANISHED_MS = 30000, VANISHED_TRIES = 3, WATCH_NS = 5 * NS_PER_S };
 
@@ -34,10 +33,10 @@ struct conn {
     struct list pending; /* loop->unsent or loop->ending */
     struct out *head, **tail;
     struct out *late; /* sent after sock_close(): newest first, canceled at the end */
-    int part;         /* of head */
-    size_t off;       /* of that part */
+    int part;         /* index of the next part of `head` to send */
+    size_t off;       /* bytes of that part that are already sent */
     int fd;           /* -1: no socket could be opened, and there is no poll handle */
-    int events;       /* polled for */
+    int events;       /* the events that are polled for */
     bool dialling, paused, blocked, closing, ending;
     enum err why;
 };
@@ -87,7 +86,7 @@ static struct out *out_pop(struct conn *c)
 
 /* Reads and drops what the peer has sent. Otherwise the kernel would reset the connection, and the peer could lose
  * the last bytes that we sent. */
-static void part_gently(int fd)
+static void close_gracefully(int fd)
 {
     char unread[4096];
     ssize_t left = LINGER_BYTES, n = 1;
@@ -116,7 +115,7 @@ static void cancel_one(struct conn *c)
 static void conn_finish(struct conn *c)
 {
     struct sock *s = c->sock;
-    bool gently = c->closing && !c->head && c->why == E_CANCELED;
+    bool gracefully = c->closing && !c->head && c->why == E_CANCELED;
 
     c->ending = true;
     list_remove(&c->pending);
@@ -124,8 +123,8 @@ static void conn_finish(struct conn *c)
     while (c->head || c->late)
         cancel_one(c);
     enum err why = c->why;
-    if (gently)
-        part_gently(c->fd);
+    if (gracefully)
+        close_gracefully(c->fd);
     if (c->fd >= 0) {
         uv_close((uv_handle_t *)&c->poll, on_closed);
         close(c->fd);
@@ -156,15 +155,15 @@ static void on_readable(struct conn *c)
     size_t budget = READ_BYTES_PER_TURN;
 
     while (!c->closing && !c->ending && budget > 0) {
-        struct slice room = s->ops->get_buffer(s);
+        struct slice buffer = s->ops->get_buffer(s);
         if (c->closing || c->ending)
             return;
-        if (room.len == 0) {
+        if (buffer.len == 0) {
             c->paused = true;
             return;
         }
-        size_t want = room.len < budget ? room.len : budget;
-        ssize_t n = recv(c->fd, room.p, want, 0);
+        size_t want = buffer.len < budget ? buffer.len : budget;
+        ssize_t n = recv(c->fd, buffer.p, want, 0);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == EAGAIN)
@@ -177,7 +176,7 @@ static void on_readable(struct conn *c)
         step_end(c->loop, (const void *)s->ops->received);
         budget -= (size_t)n;
         if ((size_t)n < want)
-            return; /* that was all for now */
+            return; /* nothing more to read for now */
     }
 }
 
@@ -226,7 +225,7 @@ static size_t part_len(const struct part *p)
     return p->file ? p->len : p->mem.len;
 }
 
-/* Takes outputs off the queue that are sent completely. done() may send more, or close. */
+/* Removes completely sent outputs from the queue and calls their done(), which may send more or close the socket. */
 static void skip_done(struct conn *c)
 {
     while (c->head) {
@@ -252,7 +251,7 @@ static void advance(struct conn *c, size_t n)
     }
 }
 
-/* Collects the next pieces of memory to send, up to a piece of a file; *more: such a piece follows. */
+/* Fills iov with the next memory parts to send, up to the next file part. *more: a file part follows. */
 static int gather(const struct conn *c, struct iovec *iov, size_t *len, bool *more)
 {
     size_t off = c->off;
@@ -291,7 +290,7 @@ static ssize_t write_next(struct conn *c, bool *all)
             sendfile(c->fd, file_fd(p->file), &at, left < WRITE_BYTES_PER_TURN ? left : WRITE_BYTES_PER_TURN);
         *all = true;
         if (n == 0)
-            errno = EIO; /* the file is shorter than was promised to the peer */
+            errno = EIO; /* the file is shorter than the range to send */
         return n == 0 ? -1 : n;
     }
     msg.msg_iovlen = (size_t)gather(c, iov, &len, &more);
@@ -300,7 +299,7 @@ static ssize_t write_next(struct conn *c, bool *all)
     return n;
 }
 
-static bool vanished(const struct conn *c)
+static bool peer_is_dead(const struct conn *c)
 {
     struct tcp_info info;
     socklen_t len = sizeof(info);
@@ -322,7 +321,7 @@ static void watch_fired(struct timer *timer)
 
         if (!c->blocked || c->ending)
             continue;
-        if (vanished(c))
+        if (peer_is_dead(c))
             conn_end(c, E_TIMEOUT);
         else
             watch(loop);
@@ -391,14 +390,14 @@ bool net_busy(const struct loop *loop)
 
 static void set_option(int fd, int level, int option, int value)
 {
-    /* These options are improvements that a connection can do without. A socket that was reset refuses some of them. */
+    /* These options are optional, so errors are ignored. A socket that was reset rejects some of them. */
     (void)setsockopt(fd, level, option, &value, sizeof(value));
 }
 
 /* Turns pacing off for connections within this machine, where it has no use. If the system's congestion control paces
  * (bbr), setting its timers is a third of what a fetch costs. "reno" is in every kernel and doesn't pace; if it can't
  * be used, nothing changes. */
-static void within_host(int fd, const struct sockaddr_storage *peer)
+static void disable_local_pacing(int fd, const struct sockaddr_storage *peer)
 {
     const struct sockaddr_in *in = (const void *)peer;
     const struct sockaddr_in6 *in6 = (const void *)peer;
@@ -451,7 +450,7 @@ void sock_adopt(struct loop *loop, struct sock *s, const struct sock_ops *ops, i
     if (c->fd < 0)
         conn_end(c, fd < 0 ? E_CANCELED : E_RESET);
     else if (getpeername(fd, (struct sockaddr *)&ss, &len) == 0)
-        within_host(fd, &ss);
+        disable_local_pacing(fd, &ss);
     conn_poll(c);
 }
 
@@ -463,7 +462,7 @@ void sock_dial(struct loop *loop, struct sock *s, const struct sock_ops *ops, co
     struct conn *c = conn_new(loop, s, ops, fd);
 
     if (c->fd >= 0)
-        within_host(fd, &ss);
+        disable_local_pacing(fd, &ss);
     if (c->fd < 0)
         conn_end(c, E_RESET);
     else if (connect(fd, (struct sockaddr *)&ss, len) != 0 && errno != EINPROGRESS)

@@ -1,5 +1,5 @@
 /* An intrusive doubly linked list. The head is a `struct list` too; a node that is on no list points to itself
- * once list_init() or list_remove() has run, so list_empty() tells for nodes as for heads. */
+ * once list_init() or list_remove() has run, so list_empty() works for nodes as well as heads. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

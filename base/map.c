@@ -1,11 +1,11 @@
 #include "map.h"
 #include "check.h"
 
-enum { ROOM_MIN = 8 };
+enum { CAPACITY_MIN = 8 };
 
-/* Above this, turns are numbered again from 0 when rows move anyway. A walk that is in progress then, once in two
- * billion new keys, may miss rows. */
-#define TURN_MAX (UINT32_MAX / 2)
+/* Above this, the next rebuild renumbers the rows from 0. That happens once in two billion new keys, and an iteration in progress may
+ * then miss rows. */
+#define SEQUENCE_MAX (UINT32_MAX / 2)
 
 static uint64_t rotl(uint64_t x, int by)
 {
@@ -64,7 +64,7 @@ void map_drop(struct map *m)
     map_init(m, m->heap, m->seed);
 }
 
-/* Takes the place of a removed row if it meets one. Otherwise a key that comes and goes would make its search longer each time. */
+/* Reuses the index slot of a removed row. Otherwise, repeatedly adding and removing a key would lengthen its probe sequence. */
 static void index_add(struct map *m, uint32_t row)
 {
     uint32_t i = m->rows[row].hash & m->index_mask;
@@ -74,32 +74,32 @@ static void index_add(struct map *m, uint32_t row)
     m->index[i] = row + 1;
 }
 
-/* Moves the live rows together and makes room for more: at least a half again. */
+/* Compacts the live rows, and leaves capacity for at least half as many more. */
 static void rebuild(struct map *m)
 {
-    uint32_t room = ROOM_MIN, n = 0;
+    uint32_t capacity = CAPACITY_MIN, n = 0;
 
     ASSERT(m->count < UINT32_MAX / 4);
-    while (room < m->count + m->count / 2 + 1)
-        room *= 2;
+    while (capacity < m->count + m->count / 2 + 1)
+        capacity *= 2;
     for (uint32_t i = 0; i < m->n_rows; i++)
         if (m->rows[i].value)
             m->rows[n++] = m->rows[i];
     ASSERT(n == m->count);
-    if (m->turn > TURN_MAX) {
+    if (m->sequence > SEQUENCE_MAX) {
         for (uint32_t i = 0; i < n; i++)
-            m->rows[i].turn = i;
-        m->turn = n;
+            m->rows[i].sequence = i;
+        m->sequence = n;
     }
-    if (room != m->rows_room) {
+    if (capacity != m->rows_capacity) {
         heap_free(m->heap, m->index);
-        m->index = heap_alloc(m->heap, 2 * (size_t)room * sizeof(m->index[0]));
-        m->rows = heap_resize(m->heap, m->rows, room * sizeof(m->rows[0]));
+        m->index = heap_alloc(m->heap, 2 * (size_t)capacity * sizeof(m->index[0]));
+        m->rows = heap_resize(m->heap, m->rows, capacity * sizeof(m->rows[0]));
     } else {
-        memset(m->index, 0, 2 * (size_t)room * sizeof(m->index[0]));
+        memset(m->index, 0, 2 * (size_t)capacity * sizeof(m->index[0]));
     }
-    m->rows_room = room;
-    m->index_mask = 2 * room - 1;
+    m->rows_capacity = capacity;
+    m->index_mask = 2 * capacity - 1;
     m->n_rows = n;
     m->first = 0;
     for (uint32_t i = 0; i < n; i++)
@@ -139,9 +139,10 @@ void *map_put(struct map *m, struct slice key, void *value)
         r->value = value;
         return old;
     }
-    if (m->n_rows == m->rows_room)
+    if (m->n_rows == m->rows_capacity)
         rebuild(m);
-    m->rows[m->n_rows] = (struct map_row){.key = key, .value = value, .hash = hash, .turn = m->turn++};
+    m->rows[m->n_rows] =
+        (struct map_row){.key = key, .value = value, .hash = hash, .sequence = m->sequence++};
     index_add(m, m->n_rows++);
     m->count++;
     return NULL;
@@ -162,20 +163,19 @@ void *map_remove(struct map *m, struct slice key)
     return old;
 }
 
-/* The first row whose turn is at least `turn`. Rows are where their turns say unless they have moved
- * together. */
-static uint32_t row_at(const struct map *m, uint32_t turn)
+/* Returns the first row whose sequence number is at least `sequence`. Until rows are compacted, the number gives the position directly. */
+static uint32_t row_at(const struct map *m, uint32_t sequence)
 {
     uint32_t low = 0, high = m->n_rows;
 
-    if (m->first == high || turn <= m->rows[m->first].turn)
+    if (m->first == high || sequence <= m->rows[m->first].sequence)
         return m->first;
-    uint32_t guess = turn - m->rows[0].turn;
-    if (guess < high && m->rows[guess].turn == turn)
+    uint32_t guess = sequence - m->rows[0].sequence;
+    if (guess < high && m->rows[guess].sequence == sequence)
         return guess;
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;
-        if (m->rows[mid].turn < turn)
+        if (m->rows[mid].sequence < sequence)
             low = mid + 1;
         else
             high = mid;
@@ -187,7 +187,7 @@ void *map_next(const struct map *m, uint32_t *at)
 {
     for (uint32_t i = row_at(m, *at); i < m->n_rows; i++) {
         if (m->rows[i].value) {
-            *at = m->rows[i].turn + 1;
+            *at = m->rows[i].sequence + 1;
             return m->rows[i].value;
         }
     }

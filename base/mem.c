@@ -17,8 +17,8 @@ struct stripe {
 };
 
 struct heap {
-    struct heap *parent;  /* NULL: this is the first field of a whole heap */
-    _Atomic int64_t used; /* of a part */
+    struct heap *parent;  /* NULL: a root heap, the first field of a struct whole_heap */
+    _Atomic int64_t used; /* only for child heaps */
 };
 
 struct whole_heap {
@@ -29,7 +29,7 @@ struct whole_heap {
     struct stripe used[STRIPES];
 };
 
-/* In front of every block of a tracked heap; a multiple of 16 long. */
+/* The header of every block of a tracked heap. Its size is a multiple of 16. */
 struct block {
     struct list link;
     size_t len;
@@ -96,8 +96,7 @@ size_t heap_used(const struct heap *h)
     return sum > 0 ? (size_t)sum : 0;
 }
 
-/* Threads have stacks of their own, so the stack's address tells them apart without a thread-local variable.
- */
+/* Each thread has its own stack, so the stack address selects a stripe without a thread-local variable. */
 static void count(struct heap *h, int64_t bytes)
 {
     uintptr_t stack = (uintptr_t)__builtin_frame_address(0) >> STRIPE_SHIFT;
@@ -118,7 +117,7 @@ static void unlock(struct heap *h)
     atomic_flag_clear_explicit(&whole_of(h)->lock, memory_order_release);
 }
 
-static void *must(void *p)
+static void *check_allocation(void *p)
 {
     if (!p)
         check_failed(__FILE__, __LINE__, "out of memory");
@@ -150,8 +149,8 @@ void *heap_alloc(struct heap *h, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
     if (whole_of(h)->tracked)
-        return track(h, must(calloc(1, sizeof(struct block) + len)), len);
-    void *p = must(calloc(1, len ? len : 1));
+        return track(h, check_allocation(calloc(1, sizeof(struct block) + len)), len);
+    void *p = check_allocation(calloc(1, len ? len : 1));
     count(h, (int64_t)malloc_usable_size(p));
     return p;
 }
@@ -161,10 +160,10 @@ void *heap_resize(struct heap *h, void *p, size_t len)
     ASSERT(len < SIZE_MAX / 2);
     if (whole_of(h)->tracked) {
         struct block *b = p ? untrack(h, p) : NULL;
-        return track(h, must(realloc(b, sizeof(*b) + len)), len);
+        return track(h, check_allocation(realloc(b, sizeof(*b) + len)), len);
     }
     int64_t before = p ? (int64_t)malloc_usable_size(p) : 0;
-    p = must(realloc(p, len ? len : 1));
+    p = check_allocation(realloc(p, len ? len : 1));
     count(h, (int64_t)malloc_usable_size(p) - before);
     return p;
 }
@@ -207,7 +206,7 @@ void allowance_count(struct allowance *a, size_t bytes)
         atomic_store(&a->exceeded, true);
 }
 
-/* Chunks double from the first size to the last; a piece that is larger gets a chunk of its own. */
+/* Chunk sizes double from CHUNK_FIRST to CHUNK_LAST. A larger allocation gets its own chunk. */
 enum { ALIGN = 16, CHUNK_FIRST = 1024, CHUNK_LAST = 64 * 1024 };
 
 /* AddressSanitizer sees only the chunks. So all bytes of a chunk that aren't in a piece are poisoned, and a gap follows each
@@ -342,8 +341,7 @@ void arena_take(struct arena *to, struct arena *from)
     from->used = 0;
 }
 
-/* The largest chunk that isn't an exception stays, so that an arena which is used again needs no allocation.
- */
+/* Keeps the largest chunk of up to CHUNK_LAST bytes, so that reusing the arena needs no allocation. */
 void arena_reset(struct arena *a)
 {
     struct arena_chunk *keep = NULL, *next;
@@ -410,7 +408,7 @@ void bytes_printf(struct bytes *b, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(to, (size_t)len + 1, fmt, ap);
     va_end(ap);
-    b->len--; /* the NUL isn't part of it */
+    b->len--; /* the NUL doesn't count */
 }
 
 void bytes_add_line(struct bytes *b, struct slice line, size_t keep)

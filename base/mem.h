@@ -1,10 +1,9 @@
 /* A node's memory.
  * heap    Every allocation of a node comes from its heap, so a simulated crash frees all of them in one call.
- *         Any thread may use it. Running out of memory ends the process. So whatever a client can make us hold
- *         has a limit where it comes in.
+ *         Any thread may use it. Running out of memory ends the process. So memory for clients must be limited on input.
  * arena   Many small allocations that are freed together: those of a request, or of a decoded record. One
  *         thread at a time may use it.
- * slice   A pointer and a length. The bytes belong to somebody else. p == NULL is Kafka's null; len == 0 with
+ * slice   A pointer and a length. It doesn't own the bytes. p == NULL is Kafka's null; len == 0 with
  *         p != NULL is empty. */
 #pragma once
 #include <stdatomic.h>
@@ -31,17 +30,17 @@ static inline bool slice_eq(struct slice a, struct slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.p, b.p, a.len) == 0);
 }
 
-int slice_cmp(struct slice a, struct slice b); /* bytewise; the shorter first */
+int slice_cmp(struct slice a, struct slice b); /* bytewise; a prefix sorts first */
 
 struct heap;
 struct heap *heap_new(bool tracked); /* tracked: heap_drop() frees what is left; costs a lock and a header */
-void heap_drop(struct heap *h);      /* with all its blocks if tracked, else it must be empty */
-size_t heap_used(const struct heap *h);                 /* bytes asked for and not given back */
+void heap_drop(struct heap *h);      /* a tracked heap frees its blocks; any other must be empty */
+size_t heap_used(const struct heap *h);                 /* bytes currently allocated */
 void *heap_alloc(struct heap *h, size_t len);           /* zeroed; never NULL */
-void *heap_resize(struct heap *h, void *p, size_t len); /* what grows isn't zeroed; p may be NULL */
+void *heap_resize(struct heap *h, void *p, size_t len); /* added bytes aren't zeroed; p may be NULL */
 void heap_free(struct heap *h, void *p);                /* NULL is fine */
 char *heap_str(struct heap *h, struct slice s);         /* a copy, with a NUL at the end */
-struct slice heap_copy(struct heap *h, struct slice s); /* a copy; of null, null */
+struct slice heap_copy(struct heap *h, struct slice s); /* a copy; null stays null */
 
 /* Returns a child heap of `h`. Its blocks count in both heaps. Free all of them through the child before you drop it. */
 struct heap *heap_part(struct heap *h);
@@ -54,12 +53,12 @@ struct allowance {
     atomic_bool exceeded;
 };
 void allowance_count(struct allowance *a, size_t bytes);         /* a may be NULL: no limit */
-static inline bool allowance_exceeded(const struct allowance *a) /* the same */
+static inline bool allowance_exceeded(const struct allowance *a) /* a may be NULL */
 {
     return a && atomic_load(&a->exceeded);
 }
 
-/* Pieces are aligned to 16, zeroed, and gone at the reset. Past `max` bytes arena_alloc() returns NULL, which
+/* Allocations are 16-byte aligned and zeroed, and a reset frees them. Past `max` bytes arena_alloc() returns NULL, which
  * limits decoders. All other users set max to SIZE_MAX and never get NULL.
  * An arena may count its memory in an allowance. Once that is exceeded, long copies and texts come out empty: one step of work could
  * otherwise copy the same megabyte a thousand times. */
@@ -67,23 +66,23 @@ struct arena_chunk;
 struct arena {
     struct heap *heap;
     struct arena_chunk *chunks; /* newest first */
-    size_t used;                /* bytes handed out since the reset */
+    size_t used;                /* bytes allocated since the last reset */
     size_t max;
     struct allowance *allowance; /* NULL: none */
 };
 void arena_init(struct arena *a, struct heap *h, size_t max);
-/* For the time of a decoding: the arena hands out at most `more` further bytes. Returns a->max as it was, to be set again. */
+/* Limits the arena to `more` further bytes, e.g. while decoding. Returns the old a->max, which the caller restores. */
 size_t arena_limit(struct arena *a, size_t more);
 void *arena_alloc(struct arena *a, size_t len);
 struct slice arena_copy(struct arena *a, struct slice s);
 char *arena_str(struct arena *a, struct slice s);
 char *arena_printf(struct arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-size_t arena_size(const struct arena *a);              /* the memory that it holds, used or not */
-void arena_take(struct arena *to, struct arena *from); /* Moves all pieces of `from` to `to`. */
+size_t arena_size(const struct arena *a);              /* bytes in all its chunks, used or not */
+void arena_take(struct arena *to, struct arena *from); /* moves all allocations of `from` to `to` */
 void arena_reset(struct arena *a);                     /* keeps one chunk */
 void arena_drop(struct arena *a);
 
-/* Bytes that grow: text, encodings. */
+/* A growing byte buffer. */
 struct bytes {
     struct heap *heap;
     uint8_t *p;
@@ -91,7 +90,7 @@ struct bytes {
     size_t room;
 };
 void bytes_init(struct bytes *b, struct heap *h);
-uint8_t *bytes_more(struct bytes *b, size_t len); /* len bytes at the end, not zeroed */
+uint8_t *bytes_more(struct bytes *b, size_t len); /* appends len bytes, not zeroed, and returns them */
 void bytes_add(struct bytes *b, const void *p, size_t len);
 void bytes_printf(struct bytes *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Adds a line and its newline. Then drops the oldest lines if there are more than 2 * `keep` bytes, so that at least the newest

@@ -8,7 +8,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t' || c == '\f';
 }
 
-/* One natural line, without its end. */
+/* Takes the next physical line from `rest`, without its line terminator. */
 static bool next_line(struct slice *rest, struct slice *line)
 {
     size_t len = 0;

@@ -13,14 +13,14 @@
 struct property {
     const char *name;
     const char *value;
-    int line; /* of the file, from 1 on; 0: it isn't from a file */
+    int line; /* line number, from 1; 0: not from a file */
 };
 struct properties { /* a vector */
     struct property *v;
     int n, capacity;
 };
 
-/* Returns NULL, or what is wrong. After an error, `out` has the properties before the wrong line. */
+/* Returns NULL or an error message. After an error, `out` has the properties before the invalid line. */
 const char *properties_parse(struct arena *a, struct slice text, struct properties *out);
 /* The last value of that name. NULL: there is none. */
 const char *properties_get(const struct properties *p, const char *name);

@@ -13,7 +13,7 @@ enum {
 
 /* The unit of work is about a nanosecond. */
 enum {
-    WORK_MAX = 4000000,    /* a matcher's credit at first, and at most */
+    WORK_MAX = 4000000,    /* a matcher's initial and maximum credit */
     WORK_PER_NAME = 20000, /* each name adds this to the credit */
     WORK_PER_STEP = 2000000,
     ITEM_WORK = 12,  /* an item of the expression: a character, a class, a parenthesis … */
@@ -37,12 +37,12 @@ struct regex_matcher {
     pcre2_match_data *data; /* NULL: before the first match of a step */
     int64_t work_left;      /* below 0: it has given up */
     int64_t work_done;      /* in this step */
-    /* of the newest match: */
+    /* The state of the latest match: */
     const struct regex *regex;
     struct slice name;
-    size_t position;   /* in the name, before the previous item of the expression */
-    int64_t byte_work; /* of that item */
-    uint16_t bars;     /* before that item */
+    size_t position;   /* position in the name before the previous item of the expression */
+    int64_t byte_work; /* cost per byte of the previous item */
+    uint16_t bars;     /* number of | before the previous item */
 };
 
 /* ---- the part of PCRE2's syntax that means the same in RE2 or Java ---- */
@@ -55,7 +55,7 @@ struct scan {
     bool wide_range; /* a range of characters ends beyond ASCII */
 };
 
-/* 0 beyond the end. */
+/* Returns 0 beyond the end. */
 static uint8_t byte_at(const struct scan *c, size_t at)
 {
     return at < c->s.len ? c->s.p[at] : 0;

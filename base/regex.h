@@ -5,7 +5,7 @@
  * may take a few milliseconds, but the average must stay below about 20 microseconds; otherwise the matcher gives up. So the work is
  * linear in the number of names. A caller with many names divides it into steps with regex_should_pause().
  *
- * Check the client's rights first, and match only the names that it may see. Otherwise it could spell out the hidden names from how
+ * Check the client's rights first, and match only the names that it may see. Otherwise it could infer the hidden names from how
  * long matching takes, or from whether the matcher gives up.
  *
  * Loop: a regex never changes, so any thread may use it. A matcher belongs to one thread at a time. */

@@ -12,7 +12,7 @@ enum logger {
     LOGGERS(LOGGER_ENUM)
 #undef LOGGER_ENUM
         LOGGER_COUNT,
-    AS_ROOT = UINT8_MAX /* in place of a level */
+    AS_ROOT = UINT8_MAX /* a level that means: inherit the root logger's level */
 };
 _Static_assert((int)LOGGER_root == (int)TRACE_ROOT, "the root comes first");
 
@@ -66,7 +66,7 @@ void trace_drop(struct trace *t, struct heap *h)
 }
 
 /* Days since 1970 to a date of the Gregorian calendar. Years are counted from March, which puts the leap day
- * last; 400 of them have 146,097 days. (libc's would ask the environment for a time zone.) */
+ * last; 400 of them have 146,097 days. (libc's functions would read the time zone from the environment.) */
 static void date_of(int64_t days, int *year, int *month, int *day)
 {
     int64_t z = days + 719468, era = z / 146097, doe = z - era * 146097;
@@ -78,7 +78,7 @@ static void date_of(int64_t days, int *year, int *month, int *day)
     *year = (int)(yoe + era * 400 + (*month <= 2));
 }
 
-/* Writes a number with that many digits, and one character behind it. */
+/* Writes `number` with that many digits, followed by the character `behind`. */
 static char *put_digits(char *to, int number, int digits, char behind)
 {
     for (int i = digits - 1; i >= 0; i--, number /= 10)
@@ -88,7 +88,7 @@ static char *put_digits(char *to, int number, int digits, char behind)
 }
 
 /* Doesn't use snprintf(), which is slow: one request may need thousands of lines in the audit log. */
-static size_t put_head(char *line, int64_t wall_ms, const struct row *row)
+static size_t put_prefix(char *line, int64_t wall_ms, const struct row *row)
 {
     int year, month, day, ms = (int)(wall_ms % 86400000);
     char *to = line;
@@ -127,7 +127,7 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
     if (!always && !trace_says(io, id))
         return;
 
-    size_t len = put_head(line, io_wall_ms(io), &rows[id]);
+    size_t len = put_prefix(line, io_wall_ms(io), &rows[id]);
     if (subject)
         len += (size_t)snprintf(line + len, sizeof(line) - len, "%.100s: ", subject);
     len += (size_t)vsnprintf(line + len, sizeof(line) - len, format, ap);

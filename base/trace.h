@@ -41,7 +41,7 @@ void trace_about(struct io *io, enum trace_id id, const char *subject, const cha
 void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void trace_silently(struct io *io, enum trace_id id); /* counts the event without a line */
-/* Would this event be logged now? Ask before you compute something costly for it. */
+/* True if this event would be logged now. Check it before you compute something costly for the line. */
 bool trace_says(struct io *io, enum trace_id id);
 uint64_t trace_count(const struct trace *t, enum trace_id id);
 const char *trace_name(enum trace_id id);
@@ -51,6 +51,6 @@ int trace_logger_count(void);
 const char *trace_logger_name(int logger);
 enum trace_level trace_logger_level(const struct trace *t, int logger);
 void trace_logger_set(struct trace *t, int logger, enum trace_level level);
-void trace_logger_reset(struct trace *t, int logger); /* the root's level again */
+void trace_logger_reset(struct trace *t, int logger); /* inherits the root logger's level again */
 const char *trace_level_name(enum trace_level level); /* FATAL ERROR WARN INFO DEBUG TRACE */
 bool trace_level_find(struct slice name, enum trace_level *out);

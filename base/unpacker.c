@@ -36,7 +36,7 @@ static void run_next(struct msg *msg)
     job->took_ns = unpack_job_spent(job);
     loop_return(&job->call);
     if (--u->waiting > 0)
-        loop_post(u->loop, &u->next, run_next); /* behind the jobs that have arrived meanwhile */
+        loop_post(u->loop, &u->next, run_next); /* runs after the jobs that have arrived meanwhile */
 }
 
 static void retry_fired(struct timer *timer)

@@ -3,7 +3,7 @@
  *
  * Loop:   unpacker_call() on any loop. `work` runs on the unpacker, which may read files; `done` runs on the caller's loop.
  * Memory: one job runs at a time, so the memory for decompression doesn't grow with the number of clients.
- *         A job is embedded in its owner and lent until `done`.
+ *         A job is embedded in its owner and must stay valid until `done`.
  * Order:  users take turns, job by job. The jobs of one user run in the order in which they arrive. */
 #pragma once
 #include "call.h"
@@ -22,7 +22,7 @@ struct unpack_job {
     unpack_fn work;
     struct list link;
     int64_t began_ns;
-    int64_t took_ns; /* for `done` */
+    int64_t took_ns; /* how long `work` took; `done` may read it */
 };
 
 struct unpacker *unpacker_start(struct io *io);

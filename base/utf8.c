@@ -9,7 +9,7 @@ static bool continues(const uint8_t *p, const uint8_t *end, uint8_t min, uint8_t
 
 /* Returns the length of the sequence at p. If it is invalid, *ok is false, and one U+FFFD replaces that many bytes: the valid
  * beginning of a sequence, or a surrogate. */
-static size_t take(const uint8_t *p, const uint8_t *end, bool *ok)
+static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
 {
     uint8_t first = *p, min = 0x80, max = 0xbf;
     size_t want = first < 0x80   ? 1
@@ -40,7 +40,7 @@ bool utf8_ok(struct slice text)
     bool ok = true;
 
     while (p < end && ok)
-        p += take(p, end, &ok);
+        p += scan_sequence(p, end, &ok);
     return ok;
 }
 
@@ -50,7 +50,7 @@ void utf8_add(struct bytes *out, struct slice text)
 
     while (p < end) {
         bool ok;
-        size_t n = take(p, end, &ok);
+        size_t n = scan_sequence(p, end, &ok);
 
         bytes_add(out, ok ? p : (const uint8_t *)REPLACEMENT, ok ? n : strlen(REPLACEMENT));
         p += n;
@@ -68,7 +68,7 @@ size_t utf8_encode(uint8_t *to, uint32_t c)
     return n;
 }
 
-/* Of a valid sequence of n bytes. */
+/* Returns the code point of a valid sequence of n bytes. */
 static uint32_t decode(const uint8_t *p, size_t n)
 {
     uint32_t c = n == 1 ? *p : *p & (0xffu >> (n + 1));
@@ -92,7 +92,7 @@ size_t utf8_printable(struct slice text)
         at++;
     while (at < text.len) {
         bool ok;
-        size_t n = take(text.p + at, text.p + text.len, &ok);
+        size_t n = scan_sequence(text.p + at, text.p + text.len, &ok);
 
         if (!ok || !is_printable(decode(text.p + at, n)))
             break;
@@ -105,7 +105,7 @@ size_t utf8_printable(struct slice text)
 static size_t escape_first(struct bytes *out, struct slice text)
 {
     bool ok;
-    size_t n = take(text.p, text.p + text.len, &ok);
+    size_t n = scan_sequence(text.p, text.p + text.len, &ok);
 
     if (ok)
         bytes_printf(out, "\\u%04x", decode(text.p, n));

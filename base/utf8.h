@@ -1,4 +1,4 @@
-/* Checks, mends and writes UTF-8. */
+/* Validates, repairs and encodes UTF-8. */
 #pragma once
 #include "base/mem.h"
 

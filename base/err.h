@@ -24,17 +24,17 @@
     X(TIMEOUT,                                  7, "timed out")                                        \
     X(CANCELED,                                -1, "closed before it finished")                        \
     X(TLS,                                     -1, "no secure connection could be made")               \
-    X(NOMEM,                                   -1, "larger than the memory set aside for it")          \
+    X(NOMEM,                                   -1, "exceeds its memory limit")                         \
     X(TRUNCATED,                               42, "ends before it is complete")                       \
     X(MALFORMED,                               42, "does not follow the format")                       \
-    X(UNKNOWN_SERVER_ERROR,                    -1, "the server met an error that it did not expect")   \
-    X(OFFSET_OUT_OF_RANGE,                      1, "the offset lies outside what the log holds")       \
+    X(UNKNOWN_SERVER_ERROR,                    -1, "unexpected server error")                          \
+    X(OFFSET_OUT_OF_RANGE,                      1, "the offset is outside the log's range")            \
     X(CORRUPT_MESSAGE,                          2, "checksum, length or format of the data is wrong")  \
     X(UNKNOWN_TOPIC_OR_PARTITION,               3, "no such topic or partition here")                  \
     X(INVALID_FETCH_SIZE,                       4, "the fetch size is invalid")                        \
     X(LEADER_NOT_AVAILABLE,                     5, "the partition has no leader at the moment")        \
-    X(NOT_LEADER_OR_FOLLOWER,                   6, "this node is not a replica that may answer")       \
-    X(REQUEST_TIMED_OUT,                        7, "the time for the request ran out")                 \
+    X(NOT_LEADER_OR_FOLLOWER,                   6, "this node is not the leader or a follower")        \
+    X(REQUEST_TIMED_OUT,                        7, "the request timed out")                            \
     X(BROKER_NOT_AVAILABLE,                     8, "broker not available")                             \
     X(REPLICA_NOT_AVAILABLE,                    9, "replica not available")                            \
     X(MESSAGE_TOO_LARGE,                       10, "the batch is larger than the limit")               \
@@ -69,7 +69,7 @@
     X(INVALID_REPLICA_ASSIGNMENT,              39, "invalid replica assignment")                       \
     X(INVALID_CONFIG,                          40, "invalid config")                                   \
     X(NOT_CONTROLLER,                          41, "this node is not the active controller")           \
-    X(INVALID_REQUEST,                         42, "the request contradicts itself")                   \
+    X(INVALID_REQUEST,                         42, "the request is invalid")                           \
     X(UNSUPPORTED_FOR_MESSAGE_FORMAT,          43, "unsupported for message format")                   \
     X(POLICY_VIOLATION,                        44, "policy violation")                                 \
     X(OUT_OF_ORDER_SEQUENCE_NUMBER,            45, "out of order sequence number")                     \

@@ -353,7 +353,7 @@ static void *log_writer_run(void *arg)
         log->dropped = log->droppable = 0;
         pthread_mutex_unlock(&log->lock);
         write_all(log, bytes_slice(&taken));
-        if (taken.room > 2 * LOG_DROPPABLE_MAX)
+        if (taken.capacity > 2 * LOG_DROPPABLE_MAX)
             bytes_drop(&taken);
         text = taken;
         text.len = 0;

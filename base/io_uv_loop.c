@@ -132,7 +132,7 @@ static int64_t cpu_time_ns(const struct loop *loop)
 {
     struct timespec ts = {0};
 
-    if (trace_says(loop->io, TR_loop_stalled))
+    if (trace_is_enabled(loop->io, TR_loop_stalled))
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
     return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
 }

@@ -208,7 +208,7 @@ static void on_pause_end(uv_timer_t *timer)
 void connection_refused_log(struct loop *loop, int error)
 {
     if (loop->now < loop->quiet_until) {
-        trace_silently(loop->io, TR_accept_failed);
+        trace_count_only(loop->io, TR_accept_failed);
         return;
     }
     loop->quiet_until = loop->now + NS_PER_S;

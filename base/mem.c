@@ -219,7 +219,7 @@ enum { GAP = 0 };
 
 struct arena_chunk {
     struct arena_chunk *older;
-    size_t room;
+    size_t capacity;
     size_t used;
     _Alignas(ALIGN) uint8_t bytes[];
 };
@@ -240,16 +240,16 @@ size_t arena_limit(struct arena *a, size_t more)
 
 static struct arena_chunk *chunk_add(struct arena *a, size_t len)
 {
-    size_t room = a->chunks ? 2 * (a->chunks->room + sizeof(struct arena_chunk)) : CHUNK_FIRST;
+    size_t capacity = a->chunks ? 2 * (a->chunks->capacity + sizeof(struct arena_chunk)) : CHUNK_FIRST;
 
-    room = (room > CHUNK_LAST ? CHUNK_LAST : room) - sizeof(struct arena_chunk);
-    if (room < len)
-        room = len;
-    struct arena_chunk *c = heap_resize(a->heap, NULL, sizeof(*c) + room);
-    *c = (struct arena_chunk){.older = a->chunks, .room = room};
-    ASAN_POISON_MEMORY_REGION(c->bytes, room);
+    capacity = (capacity > CHUNK_LAST ? CHUNK_LAST : capacity) - sizeof(struct arena_chunk);
+    if (capacity < len)
+        capacity = len;
+    struct arena_chunk *c = heap_resize(a->heap, NULL, sizeof(*c) + capacity);
+    *c = (struct arena_chunk){.older = a->chunks, .capacity = capacity};
+    ASAN_POISON_MEMORY_REGION(c->bytes, capacity);
     a->chunks = c;
-    allowance_count(a->allowance, room);
+    allowance_count(a->allowance, capacity);
     return c;
 }
 
@@ -262,7 +262,7 @@ void *arena_alloc(struct arena *a, size_t len)
     size_t aligned = (len + ALIGN - 1) & ~(size_t)(ALIGN - 1);
     if (aligned > a->max - a->used)
         return NULL;
-    if (!c || aligned + GAP > c->room - c->used)
+    if (!c || aligned + GAP > c->capacity - c->used)
         c = chunk_add(a, aligned + GAP);
     uint8_t *p = c->bytes + c->used;
     c->used += aligned + GAP;
@@ -309,11 +309,11 @@ char *arena_printf(struct arena *a, const char *fmt, ...)
     int len = vsnprintf(NULL, 0, fmt, ap);
     va_end(ap);
     ASSERT(len >= 0);
-    size_t room = copied_len(a, (size_t)len) + 1;
-    char *p = arena_alloc(a, room);
-    if (p && room > 1) {
+    size_t capacity = copied_len(a, (size_t)len) + 1;
+    char *p = arena_alloc(a, capacity);
+    if (p && capacity > 1) {
         va_start(ap, fmt);
-        vsnprintf(p, room, fmt, ap);
+        vsnprintf(p, capacity, fmt, ap);
         va_end(ap);
     }
     return p;
@@ -324,7 +324,7 @@ size_t arena_size(const struct arena *a)
     size_t size = 0;
 
     for (const struct arena_chunk *c = a->chunks; c; c = c->older)
-        size += c->room;
+        size += c->capacity;
     return size;
 }
 
@@ -348,7 +348,7 @@ void arena_reset(struct arena *a)
 
     for (struct arena_chunk *c = a->chunks; c; c = next) {
         next = c->older;
-        if (c->room <= CHUNK_LAST && (!keep || c->room > keep->room)) {
+        if (c->capacity <= CHUNK_LAST && (!keep || c->capacity > keep->capacity)) {
             heap_free(a->heap, keep);
             keep = c;
         } else {
@@ -357,7 +357,7 @@ void arena_reset(struct arena *a)
     }
     if (keep) {
         ASAN_POISON_MEMORY_REGION(keep->bytes, keep->used);
-        *keep = (struct arena_chunk){.room = keep->room};
+        *keep = (struct arena_chunk){.capacity = keep->capacity};
     }
     a->chunks = keep;
     a->used = 0;
@@ -378,12 +378,12 @@ void bytes_init(struct bytes *b, struct heap *h)
 uint8_t *bytes_more(struct bytes *b, size_t len)
 {
     ASSERT(len < SIZE_MAX / 4);
-    if (len > b->room - b->len) {
-        size_t room = b->room + b->room / 2;
-        b->room = room < b->len + len ? b->len + len : room;
-        if (b->room < 64)
-            b->room = 64;
-        b->p = heap_resize(b->heap, b->p, b->room);
+    if (len > b->capacity - b->len) {
+        size_t capacity = b->capacity + b->capacity / 2;
+        b->capacity = capacity < b->len + len ? b->len + len : capacity;
+        if (b->capacity < 64)
+            b->capacity = 64;
+        b->p = heap_resize(b->heap, b->p, b->capacity);
     }
     b->len += len;
     return len > 0 ? b->p + b->len - len : b->p;

@@ -87,7 +87,7 @@ struct bytes {
     struct heap *heap;
     uint8_t *p;
     size_t len;
-    size_t room;
+    size_t capacity;
 };
 void bytes_init(struct bytes *b, struct heap *h);
 uint8_t *bytes_more(struct bytes *b, size_t len); /* appends len bytes, not zeroed, and returns them */

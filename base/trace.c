@@ -106,13 +106,13 @@ static size_t put_prefix(char *line, int64_t wall_ms, const struct row *row)
     return (size_t)(to - line);
 }
 
-bool trace_says(struct io *io, enum trace_id id)
+bool trace_is_enabled(struct io *io, enum trace_id id)
 {
     ASSERT(id < TR_COUNT);
     return rows[id].level <= trace_logger_level(io_trace(io), rows[id].logger);
 }
 
-void trace_silently(struct io *io, enum trace_id id)
+void trace_count_only(struct io *io, enum trace_id id)
 {
     ASSERT(id < TR_COUNT);
     atomic_fetch_add_explicit(&io_trace(io)->counts[id], 1, memory_order_relaxed);
@@ -123,8 +123,8 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
 {
     char line[LINE_MAX_BYTES];
 
-    trace_silently(io, id);
-    if (!always && !trace_says(io, id))
+    trace_count_only(io, id);
+    if (!always && !trace_is_enabled(io, id))
         return;
 
     size_t len = put_prefix(line, io_wall_ms(io), &rows[id]);

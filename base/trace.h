@@ -40,9 +40,9 @@ void trace_about(struct io *io, enum trace_id id, const char *subject, const cha
 #define TRACE_ALWAYS(io, name, ...) trace_always(io, TR_##name, TR_FORMAT_##name, ##__VA_ARGS__)
 void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void trace_silently(struct io *io, enum trace_id id); /* counts the event without a line */
+void trace_count_only(struct io *io, enum trace_id id); /* counts the event without a line */
 /* True if this event would be logged now. Check it before you compute something costly for the line. */
-bool trace_says(struct io *io, enum trace_id id);
+bool trace_is_enabled(struct io *io, enum trace_id id);
 uint64_t trace_count(const struct trace *t, enum trace_id id);
 const char *trace_name(enum trace_id id);
 

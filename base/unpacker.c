@@ -21,7 +21,7 @@ static void run_next(struct msg *msg)
 {
     struct unpacker *u = container_of(msg, struct unpacker, next);
 
-    if (!unpacker_has_room(u)) {
+    if (!unpacker_has_capacity(u)) {
         timer_set(u->loop, &u->retry, loop_now(u->loop) + RETRY_MS * NS_PER_MS);
         return;
     }
@@ -71,7 +71,7 @@ void unpacker_count_results(struct unpacker *u, int64_t bytes)
     atomic_fetch_add(&u->results_bytes, bytes);
 }
 
-bool unpacker_has_room(const struct unpacker *u)
+bool unpacker_has_capacity(const struct unpacker *u)
 {
     return atomic_load(&u->results_bytes) < RESULTS_MAX_BYTES;
 }

@@ -39,4 +39,4 @@ int64_t unpack_job_spent(const struct unpack_job *job); /* inside `work`: ns so 
 /* Any thread. Counts the bytes of results that wait to be written; a negative number says that they were freed. No job begins while
  * there are too many. So count a result only if freeing it doesn't depend on another job. */
 void unpacker_count_results(struct unpacker *u, int64_t bytes);
-bool unpacker_has_room(const struct unpacker *u);
+bool unpacker_has_capacity(const struct unpacker *u);

@@ -22,7 +22,7 @@ enum err quorum_state_decode(struct slice text, struct quorum_state *out)
     long long removed;
     int founder;
     uint8_t again[STATE_MAX];
-    struct bytes b = {.p = again, .room = sizeof(again)}; /* without a heap: what it holds always fits */
+    struct bytes b = {.p = again, .capacity = sizeof(again)}; /* without a heap: what it holds always fits */
 
     if (text.len == 0 || text.len >= sizeof(line))
         return E_CORRUPT_MESSAGE;

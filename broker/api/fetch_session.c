@@ -69,7 +69,7 @@ static size_t session_bytes(const struct fetch_session *session)
     const struct map *m = &session->partitions;
 
     return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->requested_bytes +
-           m->rows_room * sizeof(*m->rows) + (m->index_mask + 1) * sizeof(*m->index);
+           m->rows_capacity * sizeof(*m->rows) + (m->index_mask + 1) * sizeof(*m->index);
 }
 
 static struct slice id_key(const int32_t *id)

@@ -138,7 +138,7 @@ static bool prepare_here(struct produce_batches *b)
     codec_short_begin(r->net->codecs, r->net->loop,
                       at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
     for (struct produce_batch *batch = b->first; batch && err != E_BUSY; batch = batch->next) {
-        err = prepare(r, r->net->codecs, batch, !batch->rules.recompress || unpacker_has_room(unpacker));
+        err = prepare(r, r->net->codecs, batch, !batch->rules.recompress || unpacker_has_capacity(unpacker));
         batch->err = err == E_BUSY ? E_OK : err;
         if (batch->recompressed.p)
             unpacker_count_results(unpacker, (int64_t)batch->recompressed.len);

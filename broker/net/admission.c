@@ -103,7 +103,7 @@ void request_charge(struct net_request *q, int64_t bytes)
 static void request_open(struct net_request *q, struct account *account, int64_t taken)
 {
     size_t size =
-        sizeof(*q) + q->buf.room + q->reply.room + arena_size(&q->decoded) + arena_size(&q->r.arena);
+        sizeof(*q) + q->buf.capacity + q->reply.capacity + arena_size(&q->decoded) + arena_size(&q->r.arena);
 
     q->account = account;
     q->growth_max = budget_request_max(account->requests.budget) - (int64_t)q->r.frame.len;

@@ -88,8 +88,8 @@ void guest_frame_grow(struct conn *c)
     q->buf.len = c->read;
     (void)bytes_more(&q->buf, left < c->read ? left : c->read);
     q->r.frame.p = q->buf.p;
-    if (q->buf.room > c->guest_frame_bytes)
-        c->guest_frame_bytes = q->buf.room;
+    if (q->buf.capacity > c->guest_frame_bytes)
+        c->guest_frame_bytes = q->buf.capacity;
     guest_count(c);
 }
 

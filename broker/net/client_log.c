@@ -50,9 +50,9 @@ static struct client_lines *row_of(struct net *net, const struct addr *peer, enu
 
 bool client_log_admits(struct net *net, const struct addr *peer, enum trace_id kind)
 {
-    if (trace_says(net->io, kind) && ++row_of(net, peer, kind)->events <= CLIENT_LINES_MAX)
+    if (trace_is_enabled(net->io, kind) && ++row_of(net, peer, kind)->events <= CLIENT_LINES_MAX)
         return true;
-    trace_silently(net->io, kind);
+    trace_count_only(net->io, kind);
     return false;
 }
 

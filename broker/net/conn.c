@@ -172,7 +172,7 @@ static size_t conn_eat(struct conn *c, struct slice in)
         c->read += n;
         if (c->read == c->reading->r.frame.len)
             frame_done(c);
-        else if (c->read == c->reading->buf.room)
+        else if (c->read == c->reading->buf.capacity)
             guest_frame_grow(c);
     }
     c->corked = false;
@@ -221,7 +221,7 @@ static struct slice conn_room(struct sock *s)
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
     if (c->reading) {
-        size_t len = c->reading->r.frame.len, room = c->reading->buf.room; /* less only for a guest */
+        size_t len = c->reading->r.frame.len, room = c->reading->buf.capacity; /* less only for a guest */
 
         return slice_of(c->reading->r.frame.p + c->read, (len < room ? len : room) - c->read);
     }

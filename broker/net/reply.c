@@ -12,7 +12,7 @@
 static void buffer_trim(struct bytes *b)
 {
     b->len = 0;
-    if (b->room > POOL_BYTES_MAX)
+    if (b->capacity > POOL_BYTES_MAX)
         bytes_drop(b);
 }
 
@@ -31,15 +31,15 @@ static void frame_make(struct net_request *q, size_t len)
     size_t step =
         len > POOL_BYTES_MAX ? (size_t)1 << (60 - __builtin_clzll(len)) : 1; /* at most an eighth is unused */
 
-    for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.room; i--) {
-        if (net->kept[i].room < len || net->kept[i].room / 16 > len)
+    for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.capacity; i--) {
+        if (net->kept[i].capacity < len || net->kept[i].capacity / 16 > len)
             continue;
         bytes_drop(&q->buf);
         q->buf = net->kept[i];
-        net->kept_bytes -= q->buf.room;
+        net->kept_bytes -= q->buf.capacity;
         net->kept[i] = net->kept[--net->n_kept];
     }
-    if (len > q->buf.room)
+    if (len > q->buf.capacity)
         bytes_drop(&q->buf); /* its content isn't needed when it grows */
     (void)bytes_more(&q->buf, (len + step - 1) & ~(step - 1));
     q->r.frame = slice_of(q->buf.p, len);
@@ -49,11 +49,11 @@ static void frame_keep(struct net_request *q)
 {
     struct net *net = q->net;
 
-    if (q->buf.room <= POOL_BYTES_MAX || net->n_kept == KEPT_MAX ||
-        net->kept_bytes + q->buf.room > KEPT_BYTES_MAX)
+    if (q->buf.capacity <= POOL_BYTES_MAX || net->n_kept == KEPT_MAX ||
+        net->kept_bytes + q->buf.capacity > KEPT_BYTES_MAX)
         return;
     q->buf.len = 0;
-    net->kept_bytes += q->buf.room;
+    net->kept_bytes += q->buf.capacity;
     net->kept[net->n_kept++] = q->buf;
     bytes_init(&q->buf, net->heap);
 }
@@ -108,7 +108,7 @@ static void frame_release(struct msg *msg)
     ASSERT(!r->ended);
     r->in = NULL;
     r->client_id = r->frame = SLICE_NULL;
-    request_charge(q, -(int64_t)(q->buf.room + arena_size(&q->decoded)));
+    request_charge(q, -(int64_t)(q->buf.capacity + arena_size(&q->decoded)));
     frame_keep(q);
     bytes_drop(&q->buf);
     arena_drop(&q->decoded);

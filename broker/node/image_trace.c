@@ -17,7 +17,7 @@ void image_trace(struct image_trace *s, struct image *image)
 {
     struct heap *heap = s->node->heap;
 
-    if (!trace_says(s->node->io, TR_metadata_image)) {
+    if (!trace_is_enabled(s->node->io, TR_metadata_image)) {
         image_trace_end(s);
         return;
     }

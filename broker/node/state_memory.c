@@ -21,7 +21,7 @@ void state_memory_refused(struct state_memory *m, struct io *io, struct loop *lo
 {
     m->refused_at[kind] = loop_now(loop);
     if (loop_now(loop) < m->quiet_until_ns[kind]) {
-        trace_silently(io, TR_state_memory_full);
+        trace_count_only(io, TR_state_memory_full);
         return;
     }
     m->quiet_until_ns[kind] = loop_now(loop) + QUIET_S * NS_PER_S;

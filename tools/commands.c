@@ -18,7 +18,7 @@ static const char *full_name(struct tool *t, const char *name, const char *secon
     return second ? arena_printf(&t->arena, "%s %s", name, second) : name;
 }
 
-/* kafka-topics.sh, and without .sh as some packages call it. */
+/* Finds the command for a script name such as kafka-topics.sh. Some packages omit the .sh. */
 static const struct command *by_script(const char *word)
 {
     const char *slash = strrchr(word, '/'), *base = slash ? slash + 1 : word;
@@ -139,7 +139,7 @@ static void servers_preset(struct tool *t)
 /* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the command itself fails,
  * it exits with 3 (unknown). Kafka's scripts have one code for every failure, and some exit with 0 although the cluster has
  * refused the request. */
-void command_settle(struct tool *t)
+void command_set_exit_code(struct tool *t)
 {
     void (*run)(struct tool *) = t->command ? t->command->run : NULL;
 
@@ -171,7 +171,7 @@ void command_run(struct tool *t, int argc, char **argv)
     t->argc = argc - used;
     t->argv = argv + used;
     bool parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);
-    if (!parsed && why.p[why.len - 1] == '.') /* it has advice of its own */
+    if (!parsed && why.p[why.len - 1] == '.') /* the message already ends with advice */
         tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
     else if (!parsed)
         tool_usage(t, "%.*s; `weir %s --help` lists the flags", (int)why.len, (char *)why.p,

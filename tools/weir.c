@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 /* EPIPE isn't an error of weir: a reader such as head(1) may have seen enough. */
-static void complain(int error)
+static void write_error_print(int error)
 {
     if (error == EPIPE)
-        fprintf(stderr, "weir: the output ends here: its reader has gone\n");
+        fprintf(stderr, "weir: the output is incomplete, because the reader closed the pipe\n");
     else
         fprintf(stderr, "weir: the output can't be written: %s\n", strerror(error));
 }
@@ -27,7 +27,7 @@ static void terminal_write(void *arg, int fd, struct slice bytes)
 
         if (n <= 0) {
             if (fd != STDERR_FILENO)
-                complain(errno);
+                write_error_print(errno);
             _exit(EXIT_FAILED);
         }
         bytes = slice_of(bytes.p + n, bytes.len - (size_t)n);
@@ -67,7 +67,7 @@ static bool read_line(void *arg, char *to, size_t capacity)
     return isatty(STDIN_FILENO) && fgets(to, (int)capacity, stdin) != NULL;
 }
 
-/* io_uv_new() has blocked SIGINT and SIGTERM for its loops. */
+/* Unblocks all signals, so that Ctrl-C ends the process. io_uv_new() has blocked SIGINT and SIGTERM for its loops. */
 static void interruptible(void *arg)
 {
     sigset_t all;
@@ -110,11 +110,11 @@ int main(int argc, char **argv)
     command_run(&t, argc, argv);
     if (t.running)
         io_uv_run(io);
-    command_settle(&t);
+    command_set_exit_code(&t);
     tool_flush(&t);
     tool_end(&t);
     io_uv_drop(io);
-    if (t.restart) { /* signals stay blocked, so that the new program gets one that arrives now */
+    if (t.restart) { /* signals stay blocked, so a pending one reaches the new program */
         execv("/proc/self/exe", argv);
         return EXIT_FAILED;
     }

@@ -122,7 +122,7 @@ def test_dump_prints_each_record_as_kafka_does(log, kafka_tools):
 
 def test_files_tell_the_history(log):
     """`verify` finds no damage, `blame` shows a change of the leader, and `at` shows the one topic that is left."""
-    assert weir("metadata", "verify", log).stdout.endswith(": well\n")
+    assert weir("metadata", "verify", log).stdout.endswith(": no faults\n")
     assert re.search(r"partition orders-0: leader [12] -> [12] ", weir("metadata", "blame", log, "orders-0").stdout)
     assert [topic["name"] for topic in json.loads(weir("metadata", "at", log, "--json").stdout)["topics"]] == ["orders"]
 
@@ -132,9 +132,9 @@ def test_running_controller_shows_what_its_files_have(controller):
     address = ["--bootstrap-controller", controller.controller_address]
     assert len(weir("metadata", "diff", controller.data / "__cluster_metadata-0", *address).stdout.splitlines()) == 2  # only the headings
     verified = weir("metadata", "verify", *address).stdout
-    assert ", 1 snapshots;" in verified and verified.endswith(": well\n")
+    assert ", 1 snapshots;" in verified and verified.endswith(": no faults\n")
     assert weir("metadata", "dump", *address).stdout.split()[4] == "SnapshotHeader"
 
 
 def test_listener_of_a_broker_is_refused(controller):
-    assert "no controller's listener" in weir("metadata", "at", "--bootstrap-controller", controller.bootstrap, code=1).stderr
+    assert "isn't a controller's listener" in weir("metadata", "at", "--bootstrap-controller", controller.bootstrap, code=1).stderr

@@ -47,7 +47,7 @@ def test_a_closed_pipe_is_reported(node):
     os.close(read)
     with open(write) as pipe:
         done = subprocess.run([WEIR, "api-versions", "-b", node.bootstrap], stdout=pipe, stderr=subprocess.PIPE, text=True, timeout=LIMIT)
-    assert (done.returncode, done.stderr) == (1, "weir: the output ends here: its reader has gone\n")
+    assert (done.returncode, done.stderr) == (1, "weir: the output is incomplete, because the reader closed the pipe\n")
 
 
 @pytest.mark.parametrize("command", ["topics --list", "consume --topic x"])

@@ -91,7 +91,7 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
     assert "--allow-unavailable" in lab.run("roll", code=1).stderr
     assert "single: it has one replica" in lab.weir("roll --dry-run").stdout
     error = lab.weir("roll --allow-unavailable", "--exec", "test {id} = 0", code=1).stderr
-    assert "ended with 1. This goes on with it:\n  weir roll " in error and "--exec 'test {id} = 0' --nodes " in error
+    assert "exited with code 1. To resume it, run:\n  weir roll " in error and "--exec 'test {id} = 0' --nodes " in error
     assert "hasn't registered again" in lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
     assert lab.status("pid") == pids
 

@@ -94,7 +94,7 @@ def test_a_gap_in_the_log_is_never_skipped(tmp_path):
 
 @pytest.mark.parametrize("command, code, message", [
     ("", 2, "needs one of dump, at, diff"),
-    ("dump", 2, "which metadata?"),
+    ("dump", 2, "the metadata to read is missing"),
     ("at nowhere", 1, "can't be read"),
     ("at localhost:9092", 1, "a running cluster is read with --bootstrap-controller"),
     ("at ..", 1, "holds no metadata"),

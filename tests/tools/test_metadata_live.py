@@ -74,7 +74,7 @@ def test_a_cluster_whose_log_was_cut_is_read_from_its_snapshot(node):
 
 def test_the_port_of_a_broker_is_refused_with_a_hint(node):
     error = weir("metadata", "at", "--bootstrap-controller", node.bootstrap, code=1).stderr
-    assert "no controller's listener" in error and "controller.quorum.bootstrap.servers" in error
+    assert "isn't a controller's listener" in error and "controller.quorum.bootstrap.servers" in error
 
 
 def test_a_directory_is_read_while_its_node_runs_and_afterwards(node):
@@ -83,7 +83,7 @@ def test_a_directory_is_read_while_its_node_runs_and_afterwards(node):
     node.weir("topics --create --topic b")
     node.weir("topics --delete --topic a")
     node.stop()
-    assert metadata("verify", node.data).endswith(": well\n")
+    assert metadata("verify", node.data).endswith(": no faults\n")
     history = metadata("blame", node.data, "a")
     for event in ("topic a: created", "topic a: deleted, with 2 partitions", "retention.ms back to its default (was 1000)"):
         assert event in history
@@ -111,6 +111,6 @@ def test_a_log_may_end_inside_a_transaction(node, tmp_path):
         end += 12 + struct.unpack_from(">i", log, end + 8)[0]
         prefix.write_bytes(log[:end])
         results.append(metadata("verify", prefix))
-        assert results[-1].endswith(": well\n")
+        assert results[-1].endswith(": no faults\n")
     assert any("ends inside a transaction" in result for result in results)
     assert "note:" not in results[-1]

@@ -82,7 +82,7 @@ def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
     assert producer.flush(LIMIT) == 0
     plan, execute = plan_flags(cluster, "slow", [2]), "reassign-partitions --execute --throttle 1000"
 
-    assert "somebody has cancelled its move" in on_terminal(cluster, execute, *plan, code=1, meanwhile=cancel_and_keep_throttle)
+    assert "its move was cancelled" in on_terminal(cluster, execute, *plan, code=1, meanwhile=cancel_and_keep_throttle)
     until("the throttle is removed", lambda: not any(throttles()))
 
     cluster.weir(execute, *plan)

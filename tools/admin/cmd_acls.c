@@ -24,7 +24,7 @@ const struct flag flags_acls[] = {
     {"idempotent", 0, FLAG_BOOL, NULL, NULL, NULL, "with --producer: also what an idempotent producer needs on brokers before Kafka 2.8"},
     {"consumer", 0, FLAG_BOOL, NULL, NULL, NULL, "all operations that a consumer needs on --topic and --group"},
     {"principal", 0, FLAG_LIST, "USER", NULL, NULL, "with --list: only the ACLs of these users"},
-    {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "has no effect: ACLs are removed without a question"},
+    {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "has no effect: ACLs are removed without confirmation"},
     {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "Use --bootstrap-server", NULL},
     FLAGS_CLIENT,
     {0},
@@ -42,7 +42,7 @@ struct resource {
 
 typedef struct AccessControlEntryRecord acl_entry;
 
-/* What the flags describe. */
+/* The resources and ACLs that the command's flags specify. */
 struct acls {
     int8_t pattern;
     VECTOR(struct resource) resources;
@@ -52,7 +52,7 @@ struct acls {
 /* ---- names ---- */
 
 /* Accepts Read, READ and read, or DescribeConfigs and DESCRIBE_CONFIGS. Returns 0 if there is no such name. */
-static int8_t number_of(const char *(*name)(int number), const char *word)
+static int8_t enum_by_name(const char *(*name)(int number), const char *word)
 {
     for (int i = 1; i < NUMBERS; i++) {
         const char *a = name(i), *b = word;
@@ -122,7 +122,7 @@ static void entries_add(struct tool *t, struct acls *s, const struct resource *r
 }
 
 /* The operations that producers and consumers need on a resource, as a bit for each operation. */
-static int needed(const struct tool *t, int8_t type)
+static int role_operations(const struct tool *t, int8_t type)
 {
     bool producer = flag_given(&t->flags, "producer"), consumer = flag_given(&t->flags, "consumer");
     int ops = 0;
@@ -143,7 +143,7 @@ static int needed(const struct tool *t, int8_t type)
 static bool operations_read(struct tool *t, const struct resource *r, int8_t *ops, int *n)
 {
     const struct flag_value *given = flag_list(&t->flags, "operation");
-    int need = needed(t, r->type);
+    int need = role_operations(t, r->type);
 
     *n = 0;
     if (flag_given(&t->flags, "producer") || flag_given(&t->flags, "consumer")) {
@@ -155,7 +155,7 @@ static bool operations_read(struct tool *t, const struct resource *r, int8_t *op
     if (given->n == 0)
         ops[(*n)++] = OP_ALL;
     for (int i = 0; i < given->n && *n < NUMBERS; i++) {
-        ops[*n] = number_of(acl_operation_name, given->list[i]);
+        ops[*n] = enum_by_name(acl_operation_name, given->list[i]);
         if (ops[(*n)++] < OP_ALL) {
             tool_usage(
                 t,
@@ -191,7 +191,7 @@ static bool entries_read(struct tool *t, struct acls *s)
 
 /* ---- output ---- */
 
-/* The blanks are those of kafka-acls.sh. */
+/* The spacing matches kafka-acls.sh. */
 #define RESOURCE_TEXT                                                                                        \
     "ACLs for resource `ResourcePattern(resourceType={resourceType|UNKNOWN}, name={resourceName}, "          \
     "patternType={patternType|UNKNOWN})`:"
@@ -233,7 +233,7 @@ static void acls_add(struct tool *t, const struct acls *s)
                                                                     .operation = a->operation,
                                                                     .permission_type = a->permission_type};
     }
-    const struct CreateAclsResponse *out = session_ask(t, client_any(), API_CreateAcls, in);
+    const struct CreateAclsResponse *out = session_send(t, client_any(), API_CreateAcls, in);
     for (int i = 0; !t->ended && i < out->results.n; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "the ACLs can't be added: %s",
@@ -284,7 +284,8 @@ static struct DeleteAclsRequest *remove_request(struct tool *t, const struct acl
 
 static void acls_remove(struct tool *t, const struct acls *s)
 {
-    const struct DeleteAclsResponse *out = session_ask(t, client_any(), API_DeleteAcls, remove_request(t, s));
+    const struct DeleteAclsResponse *out =
+        session_send(t, client_any(), API_DeleteAcls, remove_request(t, s));
 
     for (int i = 0; !t->ended && i < out->filter_results.n; i++)
         if (out->filter_results.v[i].error_code)
@@ -358,7 +359,7 @@ static void acls_list(struct tool *t, struct acls *s)
     }
     session_wait(t);
     for (int i = 0; i < s->resources.n; i++) {
-        const struct DescribeAclsResponse *out = tool_answer(t, calls[i]);
+        const struct DescribeAclsResponse *out = tool_response(t, calls[i]);
 
         if (out && out->error_code)
             tool_fail(t, "the ACLs can't be listed: %s", tool_error(t, out->error_code, out->error_message));
@@ -377,33 +378,33 @@ static void acls_list(struct tool *t, struct acls *s)
 
 /* ---- arguments ---- */
 
-static bool needs(struct tool *t, bool ok, const char *sentence)
+static bool require(struct tool *t, bool ok, const char *sentence)
 {
     if (!ok)
         tool_usage(t, "%s", sentence);
     return ok;
 }
 
-static bool arguments_agree(struct tool *t)
+static bool arguments_check(struct tool *t)
 {
 #define GIVEN(name) flag_given(&t->flags, name)
     bool who = GIVEN("allow-principal") || GIVEN("deny-principal");
     bool roles = GIVEN("producer") || GIVEN("consumer");
 
-    return needs(t, GIVEN("add") + GIVEN("remove") + GIVEN("list") == 1,
-                 "acls needs one of --add, --remove and --list") &&
-           needs(t, !GIVEN("add") || who, "--add needs --allow-principal or --deny-principal") &&
-           needs(t, !GIVEN("list") || (!who && !roles),
-                 "--list selects users by --principal, and takes no flags for adding ACLs") &&
-           needs(t, GIVEN("list") || !GIVEN("principal"),
-                 "--principal is only for --list; use --allow-principal or --deny-principal") &&
-           needs(t, !roles || (!GIVEN("operation") && !GIVEN("deny-principal") && !GIVEN("deny-host")),
-                 "--producer and --consumer can't be combined with --operation, --deny-principal and "
-                 "--deny-host") &&
-           needs(t, !GIVEN("producer") || GIVEN("topic"), "--producer needs --topic") &&
-           needs(t, !GIVEN("idempotent") || GIVEN("producer"), "--idempotent needs --producer") &&
-           needs(t, !GIVEN("consumer") || (GIVEN("topic") && GIVEN("group")),
-                 "--consumer needs --topic and --group");
+    return require(t, GIVEN("add") + GIVEN("remove") + GIVEN("list") == 1,
+                   "acls needs one of --add, --remove and --list") &&
+           require(t, !GIVEN("add") || who, "--add needs --allow-principal or --deny-principal") &&
+           require(t, !GIVEN("list") || (!who && !roles),
+                   "--list selects users by --principal, and takes no flags for adding ACLs") &&
+           require(t, GIVEN("list") || !GIVEN("principal"),
+                   "--principal is only for --list; use --allow-principal or --deny-principal") &&
+           require(t, !roles || (!GIVEN("operation") && !GIVEN("deny-principal") && !GIVEN("deny-host")),
+                   "--producer and --consumer can't be combined with --operation, --deny-principal and "
+                   "--deny-host") &&
+           require(t, !GIVEN("producer") || GIVEN("topic"), "--producer needs --topic") &&
+           require(t, !GIVEN("idempotent") || GIVEN("producer"), "--idempotent needs --producer") &&
+           require(t, !GIVEN("consumer") || (GIVEN("topic") && GIVEN("group")),
+                   "--consumer needs --topic and --group");
 #undef GIVEN
 }
 
@@ -425,10 +426,10 @@ void cmd_acls(struct tool *t)
     struct acls acls = {0}, *s = &acls;
     bool adds = flag_given(&t->flags, "add"), lists = flag_given(&t->flags, "list");
 
-    if (!arguments_agree(t) || !principals_ok(t, "allow-principal") || !principals_ok(t, "deny-principal") ||
+    if (!arguments_check(t) || !principals_ok(t, "allow-principal") || !principals_ok(t, "deny-principal") ||
         !principals_ok(t, "principal"))
         return;
-    s->pattern = number_of(acl_pattern_name, pattern);
+    s->pattern = enum_by_name(acl_pattern_name, pattern);
     if (s->pattern == 0 || (adds && s->pattern < ACL_LITERAL)) {
         tool_usage(t, "--resource-pattern-type must be literal or prefixed%s, not \"%s\"",
                    adds ? "" : ", any or match", pattern);

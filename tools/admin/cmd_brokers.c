@@ -1,4 +1,4 @@
-/* `weir log-dirs` and `weir api-versions`: commands that ask each broker. */
+/* `weir log-dirs` and `weir api-versions`: commands that query each broker. */
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
@@ -14,7 +14,7 @@ const struct flag flags_log_dirs[] = {
 const struct flag flags_api_versions[] = {FLAGS_CLIENT, {0}};
 /* clang-format on */
 
-enum { OWN_API_KEYS = 0x7000 }; /* from here on, API keys are weir's and not Kafka's */
+enum { OWN_API_KEYS = 0x7000 }; /* API keys from this one on are weir's own, not Kafka's */
 
 typedef struct DescribeLogDirsResponse_DescribeLogDirsResult described_dir;
 
@@ -32,7 +32,7 @@ static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_l
     struct MetadataRequest *in = session_request(t, API_Metadata);
     in->topics.n = 0;
     in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     for (int i = 0; m && i < m->brokers.n; i++) {
         bool wanted = n_ids == 0;
 
@@ -102,7 +102,7 @@ static int replica_rows(struct tool *t, struct rows *r, int32_t broker, const de
 /* The response of a broker. NULL after tool_fail(). */
 static const struct DescribeLogDirsResponse *dirs_of(struct tool *t, const struct broker *b)
 {
-    const struct DescribeLogDirsResponse *out = tool_answer(t, b->call);
+    const struct DescribeLogDirsResponse *out = tool_response(t, b->call);
 
     if (out && out->error_code)
         tool_fail(t, "broker %d: %s", b->node->node_id, tool_error(t, out->error_code, SLICE_NULL));
@@ -142,8 +142,8 @@ static void dirs_table(struct tool *t, const broker_list *brokers, const struct 
     rows_end(r);
 }
 
-/* Kafka's tool prints JSON even without being asked for it. */
-static void dirs_document(struct tool *t, const broker_list *brokers, const struct properties *topics)
+/* Prints the log directories as JSON, which Kafka's tool does even without a flag. */
+static void dirs_print_json(struct tool *t, const broker_list *brokers, const struct properties *topics)
 {
     struct rows json, *r = &json;
 
@@ -200,7 +200,7 @@ void cmd_log_dirs(struct tool *t)
     for (int i = 0; i < brokers.n; i++)
         rows_printf(&t->rows, "%s%d", i ? "," : "", brokers.v[i].node->node_id);
     rows_printf(&t->rows, "\n");
-    dirs_document(t, &brokers, &topics);
+    dirs_print_json(t, &brokers, &topics);
 }
 
 /* ---- api-versions ---- */
@@ -214,8 +214,8 @@ static const struct ApiVersionsResponse_ApiVersion *version_of(const struct ApiV
     return NULL;
 }
 
-/* The highest version that both know; -1: none. */
-static int16_t usable(const struct proto_api *api, const struct ApiVersionsResponse_ApiVersion *v)
+/* Returns the highest version that both the broker and this tool support; -1: none. */
+static int16_t usable_version(const struct proto_api *api, const struct ApiVersionsResponse_ApiVersion *v)
 {
     int16_t max = api->stable_max < v->max_version ? api->stable_max : v->max_version;
     int16_t min = api->version_min > v->min_version ? api->version_min : v->min_version;
@@ -234,13 +234,13 @@ static void versions_print(struct rows *r, const struct proto_api *api,
         rows_printf(r, "%d", v->min_version);
     else
         rows_printf(r, "%d to %d", v->min_version, v->max_version);
-    if (api && usable(api, v) >= 0)
-        rows_printf(r, " [usable: %d]", usable(api, v));
+    if (api && usable_version(api, v) >= 0)
+        rows_printf(r, " [usable: %d]", usable_version(api, v));
     else if (api)
         rows_printf(r, " [unusable: node too %s]", v->min_version > api->stable_max ? "new" : "old");
 }
 
-/* The text also names the APIs of Kafka that the broker doesn't support. */
+/* Prints a broker's API versions. The text output also lists Kafka's APIs that the broker doesn't support. */
 static void broker_row(struct rows *r, const struct broker *b, const struct ApiVersionsResponse *out)
 {
     const char *comma = "";
@@ -288,7 +288,7 @@ void cmd_api_versions(struct tool *t)
     brokers_call(t, &brokers, API_ApiVersions, in);
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < brokers.n; i++) {
-        const struct ApiVersionsResponse *out = tool_answer(t, brokers.v[i].call);
+        const struct ApiVersionsResponse *out = tool_response(t, brokers.v[i].call);
 
         if (out)
             broker_row(&t->rows, &brokers.v[i], out);

@@ -24,7 +24,7 @@ static const struct DescribeClusterResponse *cluster_describe(struct tool *t)
 
     in->endpoint_type = session_is_controller(t) ? CONTROLLERS : BROKERS;
     in->include_fenced_brokers = flag_given(&t->flags, "include-fenced-brokers");
-    const struct DescribeClusterResponse *out = session_ask(t, client_any(), API_DescribeCluster, in);
+    const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code) {
         tool_fail(t, "the cluster can't be described: %s",
                   tool_error(t, out->error_code, out->error_message));
@@ -95,7 +95,7 @@ static void unregister(struct tool *t)
             id, id))
         return;
     in->broker_id = id;
-    const struct UnregisterBrokerResponse *out = session_ask(t, client_any(), API_UnregisterBroker, in);
+    const struct UnregisterBrokerResponse *out = session_send(t, client_any(), API_UnregisterBroker, in);
     if (!out)
         return;
     if (out->error_code) {
@@ -122,7 +122,7 @@ void cmd_cluster(struct tool *t)
 
     flag_renamed(&t->flags, "config", "command-config");
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
-        if (strcmp(actions[i].name, tool_word(t)) != 0)
+        if (strcmp(actions[i].name, tool_first_argument(t)) != 0)
             continue;
         if (actions[i].run == unregister && !flag_given(&t->flags, "id"))
             tool_usage(t, "unregister needs the broker's id: --id ID");

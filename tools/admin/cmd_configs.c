@@ -39,9 +39,9 @@ const struct flag flags_configs[] = {
 
 static const struct entity_type {
     const char *plural, *singular;
-    const char *flag; /* the short flag that names one */
+    const char *flag; /* the shorthand flag, such as --topic */
     int8_t resource;
-    int8_t own_source; /* the config source of values that are set on it; 0: any */
+    int8_t own_source; /* the config source of values set on the entity itself; 0: any */
 } types[] = {
     {"topics", "topic", "topic", CONFIG_TOPIC, 1},
     {"brokers", "broker", "broker", CONFIG_BROKER, 2},
@@ -71,7 +71,7 @@ struct entity {
 
 struct configs {
     const struct entity_type *type;
-    const char *name; /* NULL: all of the type; "": the defaults */
+    const char *name; /* NULL: all entities of the type; "": the defaults */
     VECTOR(struct entity) entities;
     struct properties add, remove;
 };
@@ -89,7 +89,7 @@ static struct client_route route_of(const struct configs *s, struct slice name)
     return client_any();
 }
 
-/* ---- Which entities ---- */
+/* ---- Selecting entities ---- */
 
 static void entity_add(struct tool *t, struct configs *s, struct slice name)
 {
@@ -103,7 +103,8 @@ static void entities_from_resources(struct tool *t, struct configs *s)
 
     in->resource_types.v = &type;
     in->resource_types.n = 1;
-    const struct ListConfigResourcesResponse *out = session_ask(t, client_any(), API_ListConfigResources, in);
+    const struct ListConfigResourcesResponse *out =
+        session_send(t, client_any(), API_ListConfigResources, in);
     if (out && out->error_code)
         tool_fail(t, "the %s can't be listed: %s", s->type->plural,
                   tool_error(t, out->error_code, SLICE_NULL));
@@ -118,7 +119,7 @@ static void entities_from_metadata(struct tool *t, struct configs *s)
 
     in->topics.n = topics ? -1 : 0;
     in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     for (int i = 0; m && topics && i < m->topics.n; i++)
         entity_add(t, s, m->topics.v[i].name);
     for (int i = 0; m && !topics && i < m->brokers.n; i++)
@@ -175,7 +176,7 @@ static const entity_configs *configs_of(struct tool *t, const struct configs *s,
                     s->type->singular, (int)e->name.len, e->name.p);
         return NULL;
     }
-    if (!tool_answer(t, e->call) || !tool_answer_fits(t, e->call, out->results.n == 1))
+    if (!tool_response(t, e->call) || !tool_response_check(t, e->call, out->results.n == 1))
         return NULL;
     const entity_configs *result = &out->results.v[0];
     if (code) {
@@ -348,7 +349,7 @@ static void configs_alter(struct tool *t, struct configs *s)
         resource->configs.v[s->add.n + i].value = SLICE_NULL;
     }
     const struct IncrementalAlterConfigsResponse *out =
-        session_ask(t, route_of(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
+        session_send(t, route_of(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
     if (out && out->responses.n && out->responses.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error(t, out->responses.v[0].error_code, out->responses.v[0].error_message));

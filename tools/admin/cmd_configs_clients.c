@@ -32,7 +32,7 @@ struct client_configs {
 
 typedef struct DescribeClientQuotasResponse_EntryData quotas_entry;
 
-/* ---- which entity ---- */
+/* ---- selecting the entity ---- */
 
 static const struct part_type *type_find(const char *plural)
 {
@@ -102,7 +102,7 @@ static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, co
             .match = name && *name ? SLICE(name) : SLICE_NULL};
     }
     const struct DescribeClientQuotasResponse *out =
-        session_ask(t, client_any(), API_DescribeClientQuotas, in);
+        session_send(t, client_any(), API_DescribeClientQuotas, in);
     if (out && out->error_code) {
         tool_fail(t, "the quotas can't be read: %s", tool_error(t, out->error_code, out->error_message));
         return NULL;
@@ -192,7 +192,7 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
     for (int i = 0; i < out->entries.n; i++)
         entry_row(t, &out->entries.v[i]);
     rows_end(&t->rows);
-    /* The JSON has only quotas, so it doesn't need the permission to read credentials. */
+    /* SCRAM credentials appear only in text output, so --json needs no permission to read them. */
     if (rows_are_text(&t->rows) && s->n == 1 && part->type->type == QUOTA_USER &&
         (!part->name || *part->name))
         scram_users_describe(t, part->name);
@@ -244,7 +244,7 @@ static void quotas_alter(struct tool *t, const struct client_configs *s)
             return;
         }
     }
-    const struct AlterClientQuotasResponse *out = session_ask(t, client_any(), API_AlterClientQuotas, in);
+    const struct AlterClientQuotasResponse *out = session_send(t, client_any(), API_AlterClientQuotas, in);
     if (out && out->entries.n && out->entries.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error(t, out->entries.v[0].error_code, out->entries.v[0].error_message));
@@ -282,7 +282,7 @@ bool configs_of_clients(struct tool *t)
         quotas_alter(t, s);
     else if (flag_given(&t->flags, "dry-run"))
         tool_usage(
-            t, "--dry-run has no meaning for passwords: the cluster can't check them without setting them");
+            t, "--dry-run isn't supported for passwords: the cluster can't check them without setting them");
     else
         scram_users_alter(t, s->parts[0].name, &s->add, &s->remove);
     return true;

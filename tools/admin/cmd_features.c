@@ -101,7 +101,7 @@ static void describe(struct tool *t)
     struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
     in->client_software_name = SLICE("weir-tools");
     in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-    const struct ApiVersionsResponse *out = session_ask(t, client_any(), API_ApiVersions, in);
+    const struct ApiVersionsResponse *out = session_send(t, client_any(), API_ApiVersions, in);
     if (!out)
         return;
     if (out->supported_features.n > 0)
@@ -253,14 +253,14 @@ static void change(struct tool *t, const char *verb)
         in->feature_updates.v[i].max_version_level = u.v[i].level;
         in->feature_updates.v[i].upgrade_type = u.type;
     }
-    const struct UpdateFeaturesResponse *out = session_ask(t, client_any(), API_UpdateFeatures, in);
+    const struct UpdateFeaturesResponse *out = session_send(t, client_any(), API_UpdateFeatures, in);
     if (out)
         results_print(t, &u, out);
 }
 
 void cmd_features(struct tool *t)
 {
-    const char *word = tool_word(t);
+    const char *word = tool_first_argument(t);
 
     if (strcmp(word, "describe") == 0)
         describe(t);

@@ -95,7 +95,7 @@ static void leaders_elect(struct tool *t, const struct election *s)
     struct outcomes o = {.failures = 0};
     struct rows *r = &t->rows;
 
-    if (!session_begin(t) || !(out = session_ask(t, client_any(), API_ElectLeaders, election_request(t, s))))
+    if (!session_begin(t) || !(out = session_send(t, client_any(), API_ElectLeaders, election_request(t, s))))
         return;
     if (out->error_code) {
         tool_fail(t, "no election was held: %s", tool_error(t, out->error_code, SLICE_NULL));
@@ -189,7 +189,7 @@ static void partitions_choose(struct tool *t, struct election *s)
         tool_usage(t, "leader-election needs one of --topic with --partition, --path-to-json-file and "
                       "--all-topic-partitions");
     else if (!!topic != one)
-        tool_usage(t, "--topic and --partition need each other: together they name one partition");
+        tool_usage(t, "--topic and --partition must be given together");
     else if (path)
         partitions_file_read(t, path, false, &s->of);
     else if (topic) {

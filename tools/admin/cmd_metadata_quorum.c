@@ -144,13 +144,13 @@ static void quorum_row(struct tool *t, const quorum *q, bool with_table)
     row_end(r);
 }
 
-/* Asks for the cluster id, which isn't part of the response to DescribeQuorum. */
-static bool cluster_id_ask(struct tool *t, struct slice *id)
+/* Requests the cluster id, which isn't part of the response to DescribeQuorum. */
+static bool cluster_id_read(struct tool *t, struct slice *id)
 {
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
     in->endpoint_type = session_is_controller(t) ? 2 : 1;
-    const struct DescribeClusterResponse *out = session_ask(t, client_any(), API_DescribeCluster, in);
+    const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code)
         tool_fail(t, "the cluster can't be described: %s",
                   tool_error(t, out->error_code, out->error_message));
@@ -174,7 +174,7 @@ static void describe(struct tool *t)
     }
     if (!session_begin(t))
         return;
-    if (!cluster_id_ask(t, &id)) /* after an error, it has called tool_fail() */
+    if (!cluster_id_read(t, &id)) /* it has reported the error */
         return;
     const struct DescribeQuorumResponse *out = view_quorum(t, &why);
     if (!out) {
@@ -273,7 +273,7 @@ static void add_controller(struct tool *t)
     in->cluster_id = SLICE_NULL;
     uuid_text(in->voter_directory_id, id);
     if (!dry) {
-        const struct AddRaftVoterResponse *out = session_ask(t, client_any(), API_AddRaftVoter, in);
+        const struct AddRaftVoterResponse *out = session_send(t, client_any(), API_AddRaftVoter, in);
 
         if (!out)
             return;
@@ -321,7 +321,7 @@ static void remove_controller(struct tool *t)
         in->cluster_id = SLICE_NULL;
         in->voter_id = id;
         in->voter_directory_id = uuid;
-        const struct RemoveRaftVoterResponse *out = session_ask(t, client_any(), API_RemoveRaftVoter, in);
+        const struct RemoveRaftVoterResponse *out = session_send(t, client_any(), API_RemoveRaftVoter, in);
         if (!out)
             return;
         if (out->error_code) {
@@ -341,7 +341,7 @@ static void remove_controller(struct tool *t)
 
 void cmd_metadata_quorum(struct tool *t)
 {
-    const char *word = tool_word(t);
+    const char *word = tool_first_argument(t);
 
     if (strcmp(word, "describe") == 0)
         describe(t);

@@ -79,7 +79,7 @@ static void offsets_get(struct tool *t, const struct offsets *s)
 
     in->topics.n = -1;
     in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     if (!m)
         return;
     struct positions wanted = partitions_choose(t, s, m);

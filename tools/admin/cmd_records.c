@@ -36,7 +36,7 @@ static const char *deletion_result(struct tool *t, const struct client_call *cal
 
     if (call->err == E_UNKNOWN_TOPIC_OR_PARTITION)
         return tool_error(t, err_wire(call->err), SLICE_NULL);
-    out = tool_answer(t, call);
+    out = tool_response(t, call);
     if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1)
         return "no response";
     *low = out->topics.v[0].partitions.v[0].low_watermark;

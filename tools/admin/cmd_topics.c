@@ -41,7 +41,7 @@ static int slice_order(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* ---- Which topics ---- */
+/* ---- Selecting topics ---- */
 
 /* True if the text has no special characters of a regular expression. */
 static bool is_literal(const char *text)
@@ -64,7 +64,7 @@ static const struct MetadataResponse *metadata_request(struct tool *t, const cha
             return NULL;
         }
     }
-    return session_ask(t, client_any(), API_Metadata, in);
+    return session_send(t, client_any(), API_Metadata, in);
 }
 
 bool topics_find(struct tool *t, struct topics *out)
@@ -196,7 +196,7 @@ static void topics_create(struct tool *t)
     if (strpbrk(flag_text(&t->flags, "topic"), "._"))
         tool_warn(t, "WARNING: names of metrics don't distinguish '.' and '_', so use only one of them in "
                      "names of topics.");
-    const struct CreateTopicsResponse *out = session_ask(t, client_any(), API_CreateTopics, in);
+    const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     for (int i = 0; out && i < out->topics.n; i++) {
         const struct CreateTopicsResponse_CreatableTopicResult *result = &out->topics.v[i];
         bool existed =
@@ -255,10 +255,10 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
             topic->assignments.v[k].broker_ids.n = assignment.v[existing + k].n;
         }
     }
-    const struct CreatePartitionsResponse *out = session_ask(t, client_any(), API_CreatePartitions, in);
+    const struct CreatePartitionsResponse *out = session_send(t, client_any(), API_CreatePartitions, in);
     for (int i = 0; out && i < out->results.n; i++)
         if (out->results.v[i].error_code)
-            tool_fail(t, "topic \"%.*s\" keeps its partitions: %s", (int)out->results.v[i].name.len,
+            tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", (int)out->results.v[i].name.len,
                       out->results.v[i].name.p,
                       tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
     return !t->ended;
@@ -293,7 +293,7 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
     PROTO_ARRAY_NEW(&t->arena, DeleteTopicsRequest_DeleteTopicState, in->topics, topics->n);
     for (int i = 0; i < topics->n; i++)
         in->topics.v[i].name = topics->names[i];
-    const struct DeleteTopicsResponse *out = session_ask(t, client_any(), API_DeleteTopics, in);
+    const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
     for (int i = 0; out && i < out->responses.n; i++)
         if (out->responses.v[i].error_code)
             tool_fail(t, "topic \"%.*s\" was not deleted: %s", (int)out->responses.v[i].name.len,
@@ -319,7 +319,7 @@ enum { CREATE = 1, LIST = 2, DESCRIBE = 4, ALTER = 8, DELETE = 16 };
 
 static const struct {
     const char *name;
-    int actions; /* that accept the flag */
+    int actions; /* the actions that accept the flag */
 } flag_actions[] = {
     {"partitions", CREATE | ALTER},
     {"replication-factor", CREATE},

@@ -2,7 +2,7 @@
 #pragma once
 #include "tools/cli/tool.h"
 
-/* The topics that --topic, --topic-id and --exclude-internal select. */
+/* The topics selected by --topic, --topic-id and --exclude-internal. */
 struct topics {
     const struct MetadataResponse *metadata;
     struct slice *names; /* sorted */

@@ -18,7 +18,7 @@ struct describe {
     const struct DescribeConfigsResponse *configs; /* sorted by topic */
     VECTOR(described_topic) described;
     bool under_replicated, unavailable, under_min, at_min, overrides;
-    bool filtered; /* one of the first four is true: print only the partitions that it selects */
+    bool filtered; /* one of the first four flags is set: print only matching partitions */
 };
 
 /* ---- Requests ---- */
@@ -39,13 +39,13 @@ static bool configs_read(struct tool *t, struct describe *d)
         in->resources.v[i].resource_name = d->topics.names[i];
         in->resources.v[i].configuration_keys.n = -1;
     }
-    d->configs = session_ask(t, client_any(), API_DescribeConfigs, in);
+    d->configs = session_send(t, client_any(), API_DescribeConfigs, in);
     if (d->configs && d->configs->results.n > 0)
         qsort(d->configs->results.v, (size_t)d->configs->results.n, sizeof(described_configs), configs_order);
     return d->configs != NULL;
 }
 
-/* A topic may continue from the page before. */
+/* Adds a topic of a response. If it continues from the previous page, its partitions are appended to that entry. */
 static void topic_append(struct tool *t, struct describe *d, const described_topic *topic)
 {
     described_topic *last = d->described.n ? &d->described.v[d->described.n - 1] : NULL;
@@ -64,7 +64,7 @@ static void topic_append(struct tool *t, struct describe *d, const described_top
     }
 }
 
-/* If a broker's cursor didn't advance, the pages would never end. */
+/* True if the cursor has advanced. Otherwise a faulty broker could make the tool request pages forever. */
 static bool cursor_advances(const struct DescribeTopicPartitionsRequest_Cursor *from,
                             const struct DescribeTopicPartitionsResponse_Cursor *to)
 {
@@ -89,9 +89,9 @@ static bool partitions_read(struct tool *t, struct describe *d)
         in->cursor = cursor;
         struct client_call *call = session_add(t, client_any(), API_DescribeTopicPartitions, in);
         session_wait(t);
-        const struct DescribeTopicPartitionsResponse *out = tool_answer(t, call);
+        const struct DescribeTopicPartitionsResponse *out = tool_response(t, call);
         if (!out ||
-            !tool_answer_fits(t, call, !out->next_cursor || cursor_advances(cursor, out->next_cursor)))
+            !tool_response_check(t, call, !out->next_cursor || cursor_advances(cursor, out->next_cursor)))
             return false;
         for (int i = 0; i < out->topics.n; i++)
             topic_append(t, d, &out->topics.v[i]);

@@ -1,4 +1,4 @@
-/* Declares the flags and the function of each command. tools/commands.c, which stands above all folders, runs them. */
+/* Declares the flags and the function of each command. tools/commands.c runs them. */
 #pragma once
 #include "base/version.h"
 #include "tools/cli/tool.h"
@@ -7,13 +7,13 @@
 
 struct command {
     const char *name;   /* weir NAME */
-    const char *second; /* … SECOND; NULL: one word is enough */
-    const char *script; /* Kafka's script that does the same; NULL: it has none */
+    const char *second; /* the subcommand: weir NAME SECOND; NULL: none */
+    const char *script; /* the equivalent script of Kafka; NULL: none */
     int words;          /* the maximum number of arguments that aren't flags */
     const struct flag *flags;
     void (*run)(struct tool *t);
     const char *summary;
-    const char *details; /* its actions or arguments, for its own help; may be NULL */
+    const char *details; /* extra text for the command's --help; may be NULL */
 };
 
 #define HEADING(text)
@@ -27,4 +27,4 @@ struct command {
 /* Finds the command, parses its flags and runs it. If t->running is true after that, the caller has to run the loops until they end. */
 void command_run(struct tool *t, int argc, char **argv);
 /* Call this after the command has ended: sets t->exit to the code that scripts and monitoring systems expect. */
-void command_settle(struct tool *t);
+void command_set_exit_code(struct tool *t);

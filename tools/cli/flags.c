@@ -65,7 +65,7 @@ static const struct flag *by_letter(const struct flag *rows, char letter)
     return NULL;
 }
 
-/* The flag of that name, or the only one that begins so. */
+/* Returns the flag with this name, or the only flag with this prefix. */
 static const struct flag *by_name(const struct flag *rows, const char *name, size_t len)
 {
     const struct flag *found = NULL;
@@ -121,9 +121,9 @@ static bool is_flag(const char *word)
     return word[0] == '-' && word[1] && !(word[1] >= '0' && word[1] <= '9');
 }
 
-/* The words from argv[*at] on that are the flag's value; *at moves to the last one taken. */
-static bool value_take(const struct flag *row, struct flag_value *v, const char *joined, int argc,
-                       char **argv, int *at, struct bytes *why)
+/* Consumes the arguments after argv[*at] that are the flag's value, and advances *at to the last of them. */
+static bool value_consume(const struct flag *row, struct flag_value *v, const char *joined, int argc,
+                          char **argv, int *at, struct bytes *why)
 {
     bool more = *at + 1 < argc && !is_flag(argv[*at + 1]);
 
@@ -139,7 +139,7 @@ static bool value_take(const struct flag *row, struct flag_value *v, const char 
         return value_set(row, v, joined, why);
     if (row->kind == FLAG_MAYBE && !more)
         return value_set(row, v, row->preset, why);
-    /* A value that the flag needs may begin with one dash: --key-separator - . */
+    /* A required value may begin with a single dash, as in `--key-separator -`. */
     if (!more && (*at + 1 >= argc || strncmp(argv[*at + 1], "--", 2) == 0)) {
         bytes_printf(why, "--%s needs a value: --%s %s", row->name, row->name, row->value);
         return false;
@@ -153,15 +153,15 @@ static bool value_take(const struct flag *row, struct flag_value *v, const char 
     return value_set(row, v, argv[++*at], why);
 }
 
-static bool word_parse(struct flags *f, int argc, char **argv, int *at, int rest_max, struct arena *a,
-                       struct bytes *why)
+static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int rest_max, struct arena *a,
+                           struct bytes *why)
 {
     const char *word = argv[*at], *joined = NULL;
     const struct flag *row;
 
     if (!is_flag(word)) {
         if (f->n_rest == rest_max)
-            bytes_printf(why, "\"%s\" belongs to no flag", word);
+            bytes_printf(why, "\"%s\" is an unexpected argument", word);
         else
             f->rest[f->n_rest++] = word;
         return why->len == 0;
@@ -180,7 +180,7 @@ static bool word_parse(struct flags *f, int argc, char **argv, int *at, int rest
         bytes_printf(why, "--%s isn't supported. %s.", row->name, row->advice);
         return false;
     }
-    return value_take(row, &f->values[row - f->rows], joined, argc, argv, at, why);
+    return value_consume(row, &f->values[row - f->rows], joined, argc, argv, at, why);
 }
 
 bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv, int rest_max,
@@ -196,7 +196,7 @@ bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv
             ASSERT(value_set(&rows[i], &f->values[i], rows[i].preset, why));
     }
     for (int at = 0; at < argc; at++)
-        if (!word_parse(f, argc, argv, &at, rest_max, a, why))
+        if (!argument_parse(f, argc, argv, &at, rest_max, a, why))
             return false;
     return true;
 }

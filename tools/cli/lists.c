@@ -10,18 +10,18 @@ bool property_parse(struct arena *a, const char *text, struct property *out)
     return true;
 }
 
-/* How far the next name=value reaches: to a comma outside of brackets. */
+/* Returns the length of the next name=value, which ends at a comma outside brackets. */
 static size_t element_len(const char *text)
 {
-    int deep = 0;
+    int depth = 0;
     size_t i;
 
-    for (i = 0; text[i] && (deep || text[i] != ','); i++)
-        deep += (text[i] == '[') - (text[i] == ']');
+    for (i = 0; text[i] && (depth || text[i] != ','); i++)
+        depth += (text[i] == '[') - (text[i] == ']');
     return i;
 }
 
-static void brackets_off(struct arena *a, struct property *p)
+static void brackets_strip(struct arena *a, struct property *p)
 {
     size_t len = strlen(p->value);
 
@@ -43,7 +43,7 @@ bool properties_inline(struct arena *a, const char *text, struct properties *out
                 bytes_printf(why, " (put a value with commas in brackets: name=[a,b])");
             return false;
         }
-        brackets_off(a, &p);
+        brackets_strip(a, &p);
         *vector_add(a, out) = p;
         text += len + (text[len] == ',');
     }

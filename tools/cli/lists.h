@@ -9,5 +9,5 @@ bool properties_inline(struct arena *a, const char *text, struct properties *out
 void properties_names(struct arena *a, const char *text, struct properties *out);
 /* As property_split(), but trims the value, too. false: there is no '='. */
 bool property_parse(struct arena *a, const char *text, struct property *out);
-/* Numbers from 0 on, such as ids of brokers, with `separator` between them. false: the text is something else. */
+/* Parses a list of non-negative numbers, such as broker ids, with `separator` between them. Returns false if the text is invalid. */
 bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n);

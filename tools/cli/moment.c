@@ -9,7 +9,7 @@ static bool in(int v, int low, int high)
     return v >= low && v <= high;
 }
 
-/* Z, +02, +0200 or +02:00, in minutes east. */
+/* Parses a time zone (Z, +02, +0200 or +02:00) into minutes east of UTC. */
 static bool zone_parse(const char *text, int *minutes)
 {
     int hour, minute = 0, used = 0, more = 0;
@@ -61,7 +61,7 @@ bool duration_parse(const char *text, int64_t *ms)
 {
     static const struct {
         char unit;
-        bool time; /* after the T */
+        bool time; /* the unit belongs after the T, as in PT1H */
         double ms;
     } units[] = {{'D', false, 86400e3}, {'H', true, 3600e3}, {'M', true, 60e3}, {'S', true, 1e3}};
     double sign = *text == '-' ? -1 : 1, sum = 0;

@@ -4,8 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* 2026-11-21T10:15:02.123Z, 2026-11-21T10:15, 2026-11-21 (its first moment): UTC, unless a zone such as +02:00 follows the
- * time. In ms since 1970. */
+/* Parses a date such as 2026-11-21T10:15:02.123Z, 2026-11-21T10:15 or 2026-11-21 (midnight) into ms since 1970. It is UTC unless a
+ * zone such as +02:00 follows the time. */
 bool date_parse(const char *text, int64_t *ms);
-/* ISO 8601, as Java reads it: P2D, PT1H30M, PT0.5S, -PT5M. */
+/* Parses an ISO 8601 duration as Java does: P2D, PT1H30M, PT0.5S, -PT5M. */
 bool duration_parse(const char *text, int64_t *ms);

@@ -145,7 +145,7 @@ static struct rows_level *innermost(struct rows *r)
     return r->levels.n ? &r->levels.v[r->levels.n - 1] : NULL;
 }
 
-/* A value is complete: a row, a list or a field. Its fields begin at `first_field`. */
+/* Finishes a row, a list or a field, and drops its fields, which begin at `first_field`. */
 static void value_end(struct rows *r, int first_field)
 {
     struct rows_level *list = innermost(r);

@@ -83,13 +83,13 @@ void row_int(struct rows *r, const char *key, int64_t number);
 void row_optional(struct rows *r, const char *key, bool present, int64_t number); /* null unless present */
 void row_number(struct rows *r, const char *key, double number, int digits);
 void row_bool(struct rows *r, const char *key, bool yes);
-/* An array in JSON, and 1,2,3 in text. n < 0 is null. */
+/* Adds a list of numbers: an array in JSON, and 1,2,3 in text. If n < 0, the field is null. */
 void row_ids(struct rows *r, const char *key, const int32_t *v, int n);
 void row_json(struct rows *r, const char *key, struct slice json); /* a value that is JSON already */
-/* A field that only templates see. With the key of an earlier field, it replaces that field's text. */
+/* Adds a field for text output only; JSON omits it. If an earlier field has the same key, templates print this text instead. */
 void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* false with --json. Only for text that isn't a rendering of the command's rows, such as a screen that is redrawn. */
+/* Returns false with --json. Use it only for text that isn't built from rows, such as a screen that is redrawn. */
 static inline bool rows_are_text(const struct rows *r)
 {
     return r->format != ROWS_JSON;
@@ -97,6 +97,7 @@ static inline bool rows_are_text(const struct rows *r)
 
 /* Text that is printed at once. JSON output leaves it out. */
 void row_print(struct rows *r, const char *template);
-void row_print_table(struct rows *r, const struct layout *layout); /* a table of one row: the open one */
+/* Prints the open row as a one-row table. */
+void row_print_table(struct rows *r, const struct layout *layout);
 void rows_printf(struct rows *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-struct bytes *rows_text(struct rows *r); /* the same, for a function that appends to a buffer */
+struct bytes *rows_text(struct rows *r); /* returns the buffer for such text */

@@ -66,8 +66,8 @@ bool screen_confirm(struct tool *t, const char *fmt, ...)
     tool_flush(t);
     if (!t->world->read_line(t->world->arg, line, sizeof(line))) {
         bytes_printf(&t->out, "\n");
-        tool_fail(t, "nothing was changed, because stdin isn't a terminal and can't answer the question; "
-                     "--yes answers it");
+        tool_fail(t, "nothing was changed, because stdin isn't a terminal, so weir can't ask for "
+                     "confirmation; use --yes");
         return false;
     }
     if (line[0] == 'y' || line[0] == 'Y')
@@ -86,7 +86,7 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    /* Turns off wrapping, so that a line that is too long is cut instead of leaving a rest on the screen. */
+    /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the screen. */
     tool_control(t, SLICE("\r\033[?7l"));
     bytes_printf(&t->out, "%s", text);
     tool_control(t, SLICE("\033[K\033[?7h"));

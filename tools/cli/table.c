@@ -22,7 +22,7 @@ void table_cell(struct table *t, const char *fmt, ...)
     char *text = heap_alloc(t->heap, (size_t)len + 1);
     vsnprintf(text, (size_t)len + 1, fmt, again);
     va_end(again);
-    /* Escaped here already, so that the widths are right and a name can't add a row. */
+    /* Escape the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
     bytes_init(&safe, t->heap);
     utf8_escape(&safe, slice_of(text, (size_t)len), "");
     *vector_add(t->heap, &t->cells) = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
@@ -30,7 +30,7 @@ void table_cell(struct table *t, const char *fmt, ...)
     heap_free(t->heap, text);
 }
 
-/* The width in characters: counts only the first byte of each. */
+/* Returns the width in characters, not counting UTF-8 continuation bytes. */
 static int cell_width(const char *text)
 {
     int width = 0;

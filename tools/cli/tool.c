@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000 };
-enum { RESPONSE_MAX = 512 << 20 }; /* Metadata of a million partitions takes a quarter of it */
+enum { RESPONSE_MAX = 512 << 20 }; /* four times the metadata of a million partitions */
 
 void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
 {
@@ -22,7 +22,8 @@ void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
     rows_init(&t->rows, &t->out, ROWS_PLAIN, 0);
 }
 
-/* Names and messages from brokers and files may have escape sequences, so everything that a tool prints passes here. */
+/* Writes text with control characters escaped, because names and messages from brokers and files may contain terminal escape
+ * sequences. */
 static void write_escaped(struct tool *t, int fd, struct slice text)
 {
     struct bytes safe;
@@ -40,7 +41,7 @@ static void message_write(struct tool *t, const char *before, const char *fmt, v
     int len = vsnprintf(text, sizeof(text), fmt, args);
 
     ASSERT(len >= 0);
-    tool_flush(t); /* in the order in which it was written */
+    tool_flush(t); /* keeps stdout and stderr in order */
     bytes_init(&line, t->heap);
     bytes_printf(&line, "%s%s\n", before, text);
     write_escaped(t, 2, bytes_slice(&line));
@@ -95,7 +96,7 @@ void tool_control(struct tool *t, struct slice sequences)
 
 /* ---- Options of the client ---- */
 
-/* 0: the value isn't a number of milliseconds. */
+/* Converts a number of milliseconds to ns. Returns 0 if the value is invalid. */
 static int64_t timeout_ns(const char *value)
 {
     int64_t ms;
@@ -205,7 +206,7 @@ void tool_loops(struct tool *t)
     t->running = true;
 }
 
-const void *tool_answer(struct tool *t, const struct client_call *call)
+const void *tool_response(struct tool *t, const struct client_call *call)
 {
     const char *at = client_bootstrap(t->client);
 
@@ -222,10 +223,10 @@ const void *tool_answer(struct tool *t, const struct client_call *call)
     case E_SASL_AUTHENTICATION_FAILED:
     case E_UNSUPPORTED_SASL_MECHANISM:
     case E_ILLEGAL_SASL_STATE:
-        tool_fail(t, "no secure connection to %s: %s", at, client_why(t->client));
+        tool_fail(t, "a secure connection to %s failed: %s", at, client_why(t->client));
         break;
     case E_NOENT:
-        tool_fail(t, "there is no host of that name: %s", at);
+        tool_fail(t, "there is no host with this name: %s", at);
         break;
     case E_TIMEOUT:
         tool_fail(t, "%s didn't respond in time (%s); is it up, and is that the port of a broker?", at,
@@ -254,14 +255,14 @@ const void *tool_answer(struct tool *t, const struct client_call *call)
     return NULL;
 }
 
-bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits)
+bool tool_response_check(struct tool *t, const struct client_call *call, bool matches)
 {
-    if (!fits)
+    if (!matches)
         tool_fail(t, "the broker's response to %s doesn't match the request", call->api->name);
-    return fits;
+    return matches;
 }
 
-const char *tool_word(const struct tool *t)
+const char *tool_first_argument(const struct tool *t)
 {
     return t->flags.n_rest ? t->flags.rest[0] : "";
 }
@@ -293,7 +294,8 @@ void tool_exec(struct tool *t, const char *program, const char *command)
     for (int i = 0; i < t->argc; i++)
         argv[n++] = t->argv[i];
     t->world->exec(t->world->arg, program, argv);
-    tool_fail(t, "%s can't be run; it belongs beside weir (make install puts it there)", program);
+    tool_fail(t, "%s can't be run; it must be in the same directory as weir, where `make install` puts it",
+              program);
 }
 
 /* ---- Names ---- */

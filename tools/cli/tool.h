@@ -1,4 +1,4 @@
-/* One run of one command: its arguments, its output (rows.h) and its errors. client/session.h lets it ask a broker.
+/* One run of one command: its arguments, its output (rows.h) and its errors. client/session.h lets it send requests.
  *
  * Loop:   the main thread. Only `weir server` prints from a loop, while the main thread waits.
  * Memory: all from t->arena, until tool_end().
@@ -16,7 +16,7 @@
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_AGAIN = 75, EXIT_CONFIG = 78 };
 
-/* What only main() can do: everything that touches the terminal, the environment and exec. */
+/* Callbacks for access to the terminal, the environment and exec(). main() provides them, and tests replace them. */
 struct tool_world {
     void (*write)(void *arg, int fd, struct slice bytes);
     const char *(*env)(void *arg, const char *name);
@@ -28,7 +28,7 @@ struct tool_world {
                  char **argv); /* from this program's directory; returns only if that fails */
     void (*interruptible)(
         void *arg); /* long work on the main thread follows: Ctrl-C ends the process at once */
-    /* Lets the loops run for a moment. Only the simulator needs it, whose loops have no threads; else NULL. */
+    /* Lets the event loops run briefly. NULL except in the simulator, where loops have no threads of their own. */
     void (*yield)(void *arg);
     void *arg;
 };
@@ -43,13 +43,13 @@ struct tool {
     char **argv;
     struct flags flags;
     int exit;
-    bool ended;   /* it has failed or was cancelled, and does nothing more */
+    bool ended;   /* the command has failed or was cancelled, and must stop */
     bool restart; /* start this program again with the same arguments */
     struct arena arena;
     struct bytes out; /* stdout, until tool_flush() */
     struct rows rows; /* prints to `out` */
-    bool raw;         /* stdout is records for a file or a program, so nothing is escaped */
-    /* while it asks a broker */
+    bool raw;         /* stdout carries record data to a file or pipe: don't escape it */
+    /* Used only by commands that send requests. */
     bool running; /* loops have started: main() waits for them */
     struct loop *net;
     struct host_lookups names;
@@ -75,7 +75,7 @@ void tool_flush(struct tool *t);
 /* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
 void tool_control(struct tool *t, struct slice sequences);
 
-/* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that asks a broker. */
+/* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that connects to a cluster. */
 /* clang-format off */
 #define FLAGS_TOOL                                                                                             \
     {"json", 0, FLAG_BOOL, NULL, NULL, NULL, "print JSON"},                                                    \
@@ -86,10 +86,10 @@ void tool_control(struct tool *t, struct slice sequences);
      "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"}, \
     FLAGS_TOOL
-/* Commands that can ask controllers instead of brokers also have this row. */
+/* The flag of commands that can connect to controllers instead of brokers. */
 #define FLAG_CONTROLLERS                                                                                       \
-    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "ask these controllers instead of brokers"}
-/* Commands that change something also have one or both of these rows. */
+    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "connect to these controllers instead of brokers"}
+/* Commands that change something have one or both of these flags. */
 #define FLAG_YES {"yes", 'y', FLAG_BOOL, NULL, NULL, NULL, "don't ask for confirmation"}
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
@@ -100,13 +100,14 @@ bool tool_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
 void tool_options_at(struct tool *t, const char *bootstrap);
 void tool_loops(struct tool *t); /* starts the loops that the client needs */
-/* The response, or NULL after tool_fail(). */
-const void *tool_answer(struct tool *t, const struct client_call *call);
-/* A response must have one result for each thing that was asked. Returns `fits`, and calls tool_fail() if it is false. */
-bool tool_answer_fits(struct tool *t, const struct client_call *call, bool fits);
-/* The first argument that isn't a flag or its value; "": there is none. */
-const char *tool_word(const struct tool *t);
-/* A broker's error as a clause: the message that it has sent, or else the error's name. */
+/* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
+const void *tool_response(struct tool *t, const struct client_call *call);
+/* Calls tool_fail() unless `matches` is true, and returns it. The caller passes whether the response has the results that the
+ * request needs. */
+bool tool_response_check(struct tool *t, const struct client_call *call, bool matches);
+/* Returns the first positional argument, or "" if there is none. */
+const char *tool_first_argument(const struct tool *t);
+/* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
 const char *tool_error(struct tool *t, int16_t code, struct slice message);
 /* Reads a properties file. Only on the main thread. false after tool_fail(). */
 bool tool_properties(struct tool *t, const char *path, struct properties *out);
@@ -120,4 +121,4 @@ struct pattern;
 struct pattern *pattern_new(struct tool *t, const char *text);
 bool pattern_matches(const struct pattern *p, struct slice name);
 
-bool is_internal_topic(struct slice name); /* those that Kafka keeps for itself */
+bool is_internal_topic(struct slice name); /* such as __consumer_offsets */

@@ -28,7 +28,7 @@ struct position *positions_find(const struct positions *s, struct slice topic, i
     return s->n ? bsearch(&key, s->v, (size_t)s->n, sizeof(key), position_order) : NULL;
 }
 
-void positions_place(const struct positions *s, const struct MetadataResponse *m)
+void positions_set_leaders(const struct positions *s, const struct MetadataResponse *m)
 {
     for (int i = 0; i < m->topics.n; i++)
         for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
@@ -71,7 +71,7 @@ const struct MetadataResponse *positions_metadata(struct tool *t, const struct p
     for (int i = 0; i < s->n; i++)
         if (i == 0 || !slice_eq(s->v[i - 1].topic, s->v[i].topic))
             in->topics.v[in->topics.n++].name = s->v[i].topic;
-    return session_ask(t, client_any(), API_Metadata, in);
+    return session_send(t, client_any(), API_Metadata, in);
 }
 
 struct positions positions_expand(struct tool *t, const struct positions *s, const struct MetadataResponse *m)
@@ -91,7 +91,7 @@ struct positions positions_expand(struct tool *t, const struct positions *s, con
                 .topic = whole->topic, .partition = m->topics.v[i].partitions.v[k].partition_index};
     }
     positions_sort(&out);
-    positions_place(&out, m);
+    positions_set_leaders(&out, m);
     return out;
 }
 
@@ -158,7 +158,7 @@ struct positions positions_offsets(struct tool *t, const struct positions *s, in
     }
     session_wait(t);
     for (int c = 0; c < calls.n; c++) {
-        const struct ListOffsetsResponse *out = tool_answer(t, calls.v[c]);
+        const struct ListOffsetsResponse *out = tool_response(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++)

@@ -1,4 +1,4 @@
-/* Lists of partitions with an offset each, and requests that ask the leaders for offsets.
+/* Lists of partitions with an offset each, and ListOffsets requests to their leaders.
  * Loop: the main thread, with a session. Memory: from session_arena(); that of positions_parse() is from t->arena. */
 #pragma once
 #include "base/vector.h"
@@ -7,8 +7,8 @@
 enum { NO_LEADER = -1, NO_PARTITION = -2 };
 struct position {
     struct slice topic;
-    int32_t partition; /* -1: all of the topic */
-    int32_t leader;    /* NO_LEADER for now, or NO_PARTITION */
+    int32_t partition; /* -1: all partitions of the topic */
+    int32_t leader;    /* a broker id, NO_LEADER or NO_PARTITION */
     int64_t offset;    /* -1: unknown */
     int32_t epoch;     /* the leader epoch that was committed with the offset; -1: none */
 };
@@ -29,8 +29,8 @@ int position_order(const void *a, const void *b); /* for qsort(): by topic, then
 void positions_sort(struct positions *s);         /* and drops duplicates */
 /* Searches a sorted list; NULL: not found. */
 struct position *positions_find(const struct positions *s, struct slice topic, int32_t partition);
-/* Sets the leaders in a sorted list. */
-void positions_place(const struct positions *s, const struct MetadataResponse *m);
+/* Sets the leader of each partition in a sorted list from the Metadata response. */
+void positions_set_leaders(const struct positions *s, const struct MetadataResponse *m);
 
 enum { POSITION_LATEST = -1, POSITION_EARLIEST = -2 }; /* or a timestamp in ms */
 /* Returns a copy of a sorted list with the offsets that the leaders report for `time`. Prints a warning for each partition whose

@@ -1,6 +1,10 @@
 #include "tools/client/record_log.h"
 
-enum { ANSWER_MS = 30000, FETCH_BYTES = 4 << 20, BY_NAME = 12 /* later versions name topics by id */ };
+enum {
+    PRODUCE_TIMEOUT_MS = 30000,
+    FETCH_BYTES = 4 << 20,
+    BY_NAME = 12 /* later versions name topics by id */
+};
 
 struct client_call *record_log_produce(struct tool *t, struct slice topic, int32_t partition,
                                        struct slice batch, int acks)
@@ -9,7 +13,7 @@ struct client_call *record_log_produce(struct tool *t, struct slice topic, int32
     struct arena *a = session_arena(t);
 
     in->acks = (int16_t)acks;
-    in->timeout_ms = ANSWER_MS;
+    in->timeout_ms = PRODUCE_TIMEOUT_MS;
     PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
     in->topic_data.v[0].name = topic;
     PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);

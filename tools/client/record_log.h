@@ -1,7 +1,7 @@
 /* Writes and reads the records of a partition, for commands that measure or check a cluster.
  *
  * Loop:   the main thread, with a session (session.h).
- * Memory: from the session's arena, until session_forget(). */
+ * Memory: from the session's arena, until session_reset_arena(). */
 #pragma once
 #include "proto/batch.h"
 #include "tools/client/session.h"
@@ -15,5 +15,5 @@ enum err record_log_produced(const struct client_call *call, int64_t *offset);
 /* wait_ms: how long the leader may wait for new records. */
 struct client_call *record_log_fetch(struct tool *t, struct slice topic, int32_t partition, int64_t offset,
                                      int wait_ms);
-/* Returns the batches of records, and in `end` the offset behind the last record that consumers may read. */
+/* Returns the batches of records, and in `end` the offset after the last record that consumers may read. */
 enum err record_log_fetched(const struct client_call *call, struct slice *batches, int64_t *end);

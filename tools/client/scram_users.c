@@ -36,14 +36,14 @@ static struct slice field(const char *list, const char *name)
     return SLICE_NULL;
 }
 
-struct stretched {
+struct salted_password {
     struct slice salt, password;
     int iterations;
 };
 
 /* Hashes the password here, so that it is never sent to the cluster. */
 static bool password_read(struct tool *t, const char *mechanism, const char *list, struct arena *a,
-                          struct stretched *out)
+                          struct salted_password *out)
 {
     enum digest d = strcmp(mechanism, names[SCRAM_SHA_512]) == 0 ? DIGEST_SHA512 : DIGEST_SHA256;
     struct slice password = field(list, "password"), iterations = field(list, "iterations"),
@@ -67,7 +67,7 @@ static bool password_read(struct tool *t, const char *mechanism, const char *lis
 static void credential_make(struct tool *t, const struct property *p,
                             struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *out)
 {
-    struct stretched s;
+    struct salted_password s;
 
     out->mechanism = mechanism_of(t, p->name);
     if (t->ended || !password_read(t, p->name, p->value, session_arena(t), &s))
@@ -80,7 +80,7 @@ static void credential_make(struct tool *t, const struct property *p,
 static bool user_parse(struct tool *t, const char *text, struct UserScramCredentialRecord *out)
 {
     struct properties p;
-    struct stretched s;
+    struct salted_password s;
     struct bytes why;
     enum digest d;
     uint8_t *keys = arena_alloc(&t->arena, 2 * DIGEST_MAX);
@@ -138,7 +138,7 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     }
     if (t->ended)
         return;
-    out = session_ask(t, client_any(), API_AlterUserScramCredentials, in);
+    out = session_send(t, client_any(), API_AlterUserScramCredentials, in);
     for (int i = 0; out && i < out->results.n && !t->ended; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "nothing was changed: %s",
@@ -161,7 +161,7 @@ void scram_users_describe(struct tool *t, const char *user)
     if (user)
         in->users.v[0].name = SLICE(user);
     const struct DescribeUserScramCredentialsResponse *out =
-        session_ask(t, client_any(), API_DescribeUserScramCredentials, in);
+        session_send(t, client_any(), API_DescribeUserScramCredentials, in);
     if (out && out->error_code)
         tool_fail(t, "the SCRAM credentials can't be read: %s",
                   tool_error(t, out->error_code, out->error_message));

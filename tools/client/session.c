@@ -5,19 +5,19 @@
 
 enum { CONTROLLER_ENDPOINTS = 2, RETRY_MS = 50 };
 
-struct added {
+struct queued_call {
     struct client_call call;
-    struct added *next;
+    struct queued_call *next;
 };
 
 struct session {
     struct tool *t;
     struct arena arena;
     bool controllers;
-    bool retry;                 /* session_retry() has ended the action */
-    int64_t retry_until;        /* 0: no retry yet */
-    struct added *first, **end; /* calls that were added and not sent yet */
-    sem_t back;                 /* posted by the loop when the main thread may use the fields below again */
+    bool retry;                       /* session_retry() has ended the action */
+    int64_t retry_until;              /* 0: no retry yet */
+    struct queued_call *first, **end; /* calls that were added and not sent yet */
+    sem_t loop_done; /* posted by the loop when the main thread may use the fields below again */
     struct msg msg;
     struct timer timer;
     struct client_call *call;
@@ -35,7 +35,7 @@ struct session {
 static void done(struct session *s)
 {
     s->now = loop_now(s->t->net);
-    ASSERT(sem_post(&s->back) == 0); /* after this, `s` belongs to the main thread */
+    ASSERT(sem_post(&s->loop_done) == 0); /* after this, `s` belongs to the main thread */
 }
 
 static void call_done(struct client_call *call)
@@ -71,11 +71,11 @@ static void run_reconnect(struct msg *msg)
 static void run_calls(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
-    struct added *next;
+    struct queued_call *next;
 
-    for (struct added *a = s->first; a; a = a->next)
+    for (struct queued_call *a = s->first; a; a = a->next)
         s->pending++;
-    for (struct added *a = s->first; a; a = next) {
+    for (struct queued_call *a = s->first; a; a = next) {
         next = a->next;
         client_send_portions(s->t->client, &a->call);
     }
@@ -131,7 +131,7 @@ static void run_pause(struct msg *msg)
     timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * NS_PER_MS);
 }
 
-static void gone(void *arg)
+static void client_closed(void *arg)
 {
     struct session *s = arg;
 
@@ -144,19 +144,20 @@ static void run_end(struct msg *msg)
     struct session *s = container_of(msg, struct session, msg);
 
     if (s->t->client)
-        client_close(s->t->client, gone, s);
+        client_close(s->t->client, client_closed, s);
     else
-        gone(s);
+        client_closed(s);
 }
 
 /* ---- the main thread ---- */
 
-static void wait(struct session *s, void (*run)(struct msg *msg))
+static void run_on_loop(struct session *s, void (*run)(struct msg *msg))
 {
     const struct tool_world *world = s->t->world;
 
     loop_post(s->t->net, &s->msg, run);
-    while (world->yield ? sem_trywait(&s->back) : sem_wait(&s->back)) /* a signal interrupts sem_wait() */
+    while (world->yield ? sem_trywait(&s->loop_done)
+                        : sem_wait(&s->loop_done)) /* a signal interrupts sem_wait() */
         if (world->yield)
             world->yield(world->arg);
 }
@@ -176,13 +177,13 @@ bool session_open(struct tool *t)
     s->t = t;
     s->end = &s->first;
     arena_init(&s->arena, t->heap, SIZE_MAX);
-    ASSERT(sem_init(&s->back, 0, 0) == 0);
+    ASSERT(sem_init(&s->loop_done, 0, 0) == 0);
     tool_loops(t);
     t->world->interruptible(t->world->arg);
     t->session = s;
     t->cleanup = end;
     t->cleanup_arg = s;
-    wait(s, run_begin);
+    run_on_loop(s, run_begin);
     return s->err == E_OK;
 }
 
@@ -193,9 +194,7 @@ bool session_begin(struct tool *t)
     const char *flag = controllers ? "bootstrap-controller" : "bootstrap-server";
 
     if (controllers && flag_given(&t->flags, "bootstrap-server"))
-        tool_usage(
-            t,
-            "give --bootstrap-server to ask brokers, or --bootstrap-controller to ask controllers, not both");
+        tool_usage(t, "give either --bootstrap-server or --bootstrap-controller, not both");
     if (t->ended || !tool_options(t, flag))
         return false;
     if (!session_open(t))
@@ -223,13 +222,13 @@ void *session_request(struct tool *t, int16_t api_key)
     return proto_new(api->request, &t->session->arena, 1);
 }
 
-void session_forget(struct tool *t)
+void session_reset_arena(struct tool *t)
 {
     ASSERT(!t->session->first);
     arena_reset(&t->session->arena);
 }
 
-struct client_route session_changes(struct tool *t)
+struct client_route session_controller_route(struct tool *t)
 {
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
@@ -247,13 +246,13 @@ struct client_route session_changes(struct tool *t)
             return client_node(b->broker_id);
         }
     }
-    return client_any(); /* its response says what is wrong */
+    return client_any(); /* no active controller: the request's response will report the error */
 }
 
 struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in)
 {
     struct session *s = t->session;
-    struct added *a = arena_alloc(&s->arena, sizeof(*a));
+    struct queued_call *a = arena_alloc(&s->arena, sizeof(*a));
 
     client_call_init(&a->call, api_key, route, in, &s->arena);
     a->call.done = call_done;
@@ -268,17 +267,17 @@ void session_wait(struct tool *t)
     struct session *s = t->session;
 
     if (s->first)
-        wait(s, run_calls);
+        run_on_loop(s, run_calls);
     s->first = NULL;
     s->end = &s->first;
 }
 
-const void *session_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in)
 {
     struct client_call *call = session_add(t, route, api_key, in);
 
     session_wait(t);
-    return tool_answer(t, call);
+    return tool_response(t, call);
 }
 
 void session_call(struct tool *t, struct client_call *call)
@@ -288,7 +287,7 @@ void session_call(struct tool *t, struct client_call *call)
     call->done = call_done;
     call->arg = s;
     s->call = call;
-    wait(s, run_call);
+    run_on_loop(s, run_call);
 }
 
 bool session_retry(struct tool *t)
@@ -304,7 +303,7 @@ bool session_retry(struct tool *t)
     return true;
 }
 
-bool session_again(struct tool *t)
+bool session_should_repeat(struct tool *t)
 {
     if (!t->session->retry) {
         t->session->retry_until = 0;
@@ -318,8 +317,8 @@ void session_restart(struct tool *t, int ms)
 {
     tool_flush(t);
     session_pause(t, ms);
-    wait(t->session, run_reconnect);
-    session_forget(t);
+    run_on_loop(t->session, run_reconnect);
+    session_reset_arena(t);
     t->ended = t->session->retry = false;
     t->exit = EXIT_OK;
 }
@@ -331,28 +330,28 @@ void session_place(struct tool *t, int32_t node, struct slice host, uint16_t por
     s->node = node;
     s->host = host;
     s->port = port;
-    wait(s, run_place);
+    run_on_loop(s, run_place);
 }
 
 void session_disconnect(struct tool *t, int32_t node)
 {
     t->session->node = node;
-    wait(t->session, run_disconnect);
+    run_on_loop(t->session, run_disconnect);
 }
 
 void session_refresh(struct tool *t)
 {
-    wait(t->session, run_refresh);
+    run_on_loop(t->session, run_refresh);
 }
 
 void session_pause(struct tool *t, int ms)
 {
     t->session->pause_ms = ms;
-    wait(t->session, run_pause);
+    run_on_loop(t->session, run_pause);
 }
 
 int64_t session_now(struct tool *t)
 {
-    wait(t->session, run_now);
+    run_on_loop(t->session, run_now);
     return t->session->now;
 }

@@ -1,17 +1,17 @@
 /* Sends requests to a cluster from the main thread and waits for each response. It is the only way in which a command
- * asks a broker.
+ * talks to a broker.
  *
  *     const struct MetadataResponse *m;
  *
  *     if (!session_begin(t))
  *         return;
- *     m = session_ask(t, client_any(), API_Metadata, session_request(t, API_Metadata));
+ *     m = session_send(t, client_any(), API_Metadata, session_request(t, API_Metadata));
  *     if (!m)
- *         return;                                 // tool_fail() has said why
+ *         return;                                 // tool_fail() has reported the error
  *
  * Loop:   the main thread calls. The client lives on a NET loop, which session_begin() starts and the end of the
  *         command stops.
- * Memory: requests and responses come from session_arena(), until session_forget() or the end of the command. */
+ * Memory: requests and responses come from session_arena(), until session_reset_arena() or the end of the command. */
 #pragma once
 #include "tools/cli/tool.h"
 
@@ -20,19 +20,20 @@
 bool session_begin(struct tool *t);
 /* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
-bool session_is_controller(const struct tool *t); /* true if the session asks controllers, not brokers */
+bool session_is_controller(const struct tool *t); /* true if connected to controllers, not brokers */
 
-/* Where to send a change of the metadata: any broker forwards it, but a controller takes it only while it is the active one. */
-struct client_route session_changes(struct tool *t);
+/* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the
+ * active one accepts it. */
+struct client_route session_controller_route(struct tool *t);
 
 struct arena *session_arena(struct tool *t);
 void *session_request(struct tool *t, int16_t api_key); /* a new request with default values */
 /* Frees all requests and responses. */
-void session_forget(struct tool *t);
+void session_reset_arena(struct tool *t);
 
 /* Sends a request and returns the response. NULL after tool_fail(). */
-const void *session_ask(struct tool *t, struct client_route route, int16_t api_key, const void *in);
-/* Sends several requests at once: call session_add() for each, then session_wait(). After that, tool_answer() returns the
+const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+/* Sends several requests at once: call session_add() for each, then session_wait(). After that, tool_response() returns the
  * responses. Read call->err instead if an error shouldn't end the command. */
 struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 void session_wait(struct tool *t);
@@ -43,18 +44,17 @@ void session_call(struct tool *t, struct client_call *call);
  *
  *     do
  *         action(t);                              // if (is_temporary(err) && session_retry(t)) return;
- *     while (session_again(t));
+ *     while (session_should_repeat(t));
  *
  * session_retry() ends the action as tool_fail() does, but prints nothing. false: the timeout is over, and the caller has to
- * report the error. session_again() returns true after session_retry(), when it has restarted the session. */
+ * report the error. session_should_repeat() returns true after session_retry(), when it has restarted the session. */
 bool session_retry(struct tool *t);
-bool session_again(struct tool *t);
+bool session_should_repeat(struct tool *t);
 /* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
 void session_restart(struct tool *t, int ms);
 
 void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port); /* see client_place() */
 void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
-void session_refresh(
-    struct tool *t); /* asks for the partitions' leaders again: see client_forget_leaders() */
+void session_refresh(struct tool *t);                  /* forgets the cached partition leaders */
 void session_pause(struct tool *t, int ms);
 int64_t session_now(struct tool *t); /* monotonic, in ns */

@@ -85,7 +85,7 @@ static const char *no_response(struct tool *t, const struct client_call *call)
     return arena_printf(session_arena(t), "no response to %s: %s", call->api->name, err_text(call->err));
 }
 
-static void brokers_take(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
+static void brokers_fill(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
 {
     v->cluster_id = out->cluster_id;
     v->brokers = arena_alloc(session_arena(t), ((size_t)out->brokers.n + 1) * sizeof(*v->brokers));
@@ -110,7 +110,7 @@ static bool contains(const int32_t *v, int n, int32_t id)
     return false;
 }
 
-static void partitions_take(struct tool *t, struct view *v, const struct MetadataResponse *m)
+static void partitions_fill(struct tool *t, struct view *v, const struct MetadataResponse *m)
 {
     size_t n = 0;
 
@@ -151,17 +151,17 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     }
     if (call->err)
         return call;
-    brokers_take(t, v, call->out);
+    brokers_fill(t, v, call->out);
     topics->topics.n = -1;
     topics->allow_auto_topic_creation = false;
     call = call_wait(t, from, API_Metadata, topics);
     if (call->err)
         return call;
-    partitions_take(t, v, call->out);
+    partitions_fill(t, v, call->out);
     return NULL;
 }
 
-/* Returns NULL, or why the settings of a topic can't be read. It sets min_isr of the other topics nevertheless. */
+/* Reads min.insync.replicas of all topics. Returns NULL, or why that failed for a topic; the other topics still get their value. */
 static const char *min_isr_read(struct tool *t, struct client_route from, struct view *v)
 {
     struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
@@ -212,7 +212,7 @@ static struct client_call *moves_request(struct tool *t, struct client_route to)
     return call_wait(t, to, API_ListPartitionReassignments, in);
 }
 
-static void moves_take(struct view *v, const struct ListPartitionReassignmentsResponse *out)
+static void moves_fill(struct view *v, const struct ListPartitionReassignmentsResponse *out)
 {
     for (int i = 0; i < out->topics.n; i++)
         for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
@@ -228,7 +228,7 @@ static void moves_take(struct view *v, const struct ListPartitionReassignmentsRe
         }
 }
 
-static void replicas_take(struct view *v, int32_t broker,
+static void replicas_fill(struct view *v, int32_t broker,
                           const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
 {
     for (int i = 0; i < d->topics.n; i++)
@@ -276,7 +276,7 @@ static void dirs_read(struct tool *t, struct view *v)
                                                      .total = d->total_bytes,
                                                      .usable = d->usable_bytes,
                                                      .cordoned = d->is_cordoned};
-            replicas_take(v, b->id, d);
+            replicas_fill(v, b->id, d);
         }
     }
 }
@@ -302,11 +302,11 @@ static bool moves_listed(struct tool *t, const struct ListPartitionReassignments
     return out && !out->error_code;
 }
 
-/* Controllers report only which partitions are being moved, and between which brokers. */
+/* Reads the view from controllers, which report only the partitions that are being moved, and their brokers. */
 static bool controllers_read(struct tool *t, struct view *v)
 {
     const struct ListPartitionReassignmentsResponse *out =
-        tool_answer(t, moves_request(t, session_changes(t)));
+        tool_response(t, moves_request(t, session_controller_route(t)));
     size_t partitions = 1, replicas = 1;
 
     if (!moves_listed(t, out))
@@ -331,7 +331,7 @@ static bool controllers_read(struct tool *t, struct view *v)
             }
         }
     qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
-    moves_take(v, out);
+    moves_fill(v, out);
     return true;
 }
 
@@ -391,14 +391,14 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
     return v->now_ms > 0 ? NULL : "the quorum has no leader";
 }
 
-/* ---- the three ways ---- */
+/* ---- reading a view ---- */
 
 /* false after tool_fail(). */
 static bool cluster_require(struct tool *t, struct view *v)
 {
     const struct client_call *failed = cluster_read(t, client_any(), v);
 
-    return !failed || tool_answer(t, failed);
+    return !failed || tool_response(t, failed);
 }
 
 bool view_read(struct tool *t, struct view *v)
@@ -408,22 +408,22 @@ bool view_read(struct tool *t, struct view *v)
         return controllers_read(t, v);
     if (!cluster_require(t, v))
         return false;
-    const struct ListPartitionReassignmentsResponse *moves = tool_answer(t, moves_request(t, client_any()));
+    const struct ListPartitionReassignmentsResponse *moves = tool_response(t, moves_request(t, client_any()));
     if (!moves_listed(t, moves))
         return false;
-    moves_take(v, moves);
+    moves_fill(v, moves);
     dirs_read(t, v);
     return true;
 }
 
-bool view_look(struct tool *t, struct view *v)
+bool view_read_all(struct tool *t, struct view *v)
 {
     *v = (struct view){.controller = -1};
     if (!cluster_require(t, v))
         return false;
     const struct client_call *moves = moves_request(t, client_any());
     if (!moves->err)
-        moves_take(v, moves->out);
+        moves_fill(v, moves->out);
     dirs_read(t, v);
     (void)min_isr_read(t, client_any(), v);
     (void)voters_read(t, client_any(), v);

@@ -2,7 +2,7 @@
  * in progress. Plans (plan.h), diagnoses (diagnosis.h) and the steps of a rolling restart (roll.h) are functions of this value.
  *
  * Loop:   the main thread reads a view; the other functions run on any.
- * Memory: from the arena of the session, until session_forget().
+ * Memory: from the arena of the session, until session_reset_arena().
  * Always: brokers are sorted by id, partitions by topic and number. */
 #pragma once
 #include "tools/client/session.h"
@@ -22,9 +22,9 @@ struct view_broker {
     struct slice rack; /* null: none */
     bool fenced;       /* registered, but not serving clients */
     bool silent;       /* it didn't respond to the request for its log directories */
-    /* The settings that limit the copying of replicas, for --delete-config. NULL: there are none, or they weren't read. */
+    /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
     const char *throttles;
-    int32_t limits_reached; /* enum node_limit; 0 also if it wasn't asked */
+    int32_t limits_reached; /* bits of enum node_limit; 0 also if not requested */
     struct view_dir *dirs;
     int n_dirs;
 };
@@ -49,13 +49,13 @@ struct view_partition {
 struct view_voter {
     int32_t id;
     struct slice host;    /* null: unknown */
-    int64_t caught_up_ms; /* when it last had all metadata, by the active controller's clock; -1: never */
+    int64_t caught_up_ms; /* when it was last caught up, by the active controller's clock; -1: never */
 };
 
 struct view {
     struct slice cluster_id;
     int32_t controller; /* the id of the active controller; -1: none, or not read */
-    int64_t now_ms;     /* the time by its clock */
+    int64_t now_ms;     /* the current time by the active controller's clock */
     struct view_voter *voters;
     int n_voters;
     struct view_broker *brokers;
@@ -65,22 +65,22 @@ struct view {
     int moving; /* partitions that are being reassigned */
 };
 
-/* Three ways to read a view. They differ in the parts that they require (x) and those that they take if they can (o):
+/* Three ways to read a view. They differ in the parts that they require (x) and those that are optional (o):
  *
  *                    brokers, partitions   moves   directories   voters   min_isr
  *     view_read()             x              x          o                            to plan moves
- *     view_look()             x              o          o           o        o       to show the cluster
+ *     view_read_all()         x              o          o           o        o       to show the cluster
  *     view_poll()             x                                     x        x       while nodes restart
  *
  * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read() gets only the
  * partitions that are being moved. The first two return false after tool_fail(). */
 bool view_read(struct tool *t, struct view *out);
-bool view_look(struct tool *t, struct view *out);
-/* Doesn't end the command: returns NULL, or the reason for the failure as a clause. */
+bool view_read_all(struct tool *t, struct view *out);
+/* Returns NULL, or the reason for the failure. Unlike the two above, it doesn't end the command. */
 const char *view_poll(struct tool *t, struct client_route from, struct view *out);
 
-/* The state of all controllers, in topics.v[0].partitions.v[0]. NULL if no controller responds; then *why is the reason as a
- * clause. `why` may be NULL. */
+/* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns NULL and sets *why,
+ * unless `why` is NULL. */
 const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why);
 const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
 const struct view_voter *view_voter(const struct view *v, int32_t id);

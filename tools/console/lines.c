@@ -57,7 +57,7 @@ const char *line_rules_check(const struct line_rules *r)
 }
 
 /* Moves the text before `mark` from `rest` to `out`, and drops the mark. false: there is no mark. */
-static bool take(struct slice *rest, const char *mark, struct slice *out)
+static bool split_at(struct slice *rest, const char *mark, struct slice *out)
 {
     size_t len = strlen(mark);
     uint8_t *at = rest->len ? memmem(rest->p, rest->len, mark, len) : NULL;
@@ -69,7 +69,7 @@ static bool take(struct slice *rest, const char *mark, struct slice *out)
     return true;
 }
 
-static struct slice unmarked(const struct line_rules *r, struct slice s)
+static struct slice null_if_marker(const struct line_rules *r, struct slice s)
 {
     return r->null_marker && slice_eq(s, SLICE(r->null_marker)) ? SLICE_NULL : s;
 }
@@ -81,11 +81,11 @@ static const char *headers_split(const struct line_rules *r, struct slice text, 
     while (text.len) {
         struct slice one, key;
 
-        if (!take(&text, r->headers_separator, &one)) {
+        if (!split_at(&text, r->headers_separator, &one)) {
             one = text;
             text.len = 0;
         }
-        if (!take(&one, r->headers_key_separator, &key)) {
+        if (!split_at(&one, r->headers_key_separator, &key)) {
             if (!r->ignore_error)
                 return "a header has no headers.key.separator";
             key = one;
@@ -93,7 +93,7 @@ static const char *headers_split(const struct line_rules *r, struct slice text, 
         }
         if (r->null_marker && slice_eq(key, SLICE(r->null_marker)))
             return "a header's key can't be null";
-        out->headers[out->n_headers++] = (struct line_header){.key = key, .value = unmarked(r, one)};
+        out->headers[out->n_headers++] = (struct line_header){.key = key, .value = null_if_marker(r, one)};
     }
     return NULL;
 }
@@ -104,7 +104,7 @@ const char *line_split(const struct line_rules *r, struct slice line, struct are
 
     *out = (struct line_parts){0};
     if (r->parse_headers) {
-        if (take(&line, r->headers_delimiter, &headers)) {
+        if (split_at(&line, r->headers_delimiter, &headers)) {
             const char *why = r->null_marker && slice_eq(headers, SLICE(r->null_marker))
                                   ? NULL
                                   : headers_split(r, headers, a, out);
@@ -116,12 +116,12 @@ const char *line_split(const struct line_rules *r, struct slice line, struct are
         }
     }
     if (r->parse_key) {
-        if (take(&line, r->key_separator, &key))
-            out->key = unmarked(r, key);
+        if (split_at(&line, r->key_separator, &key))
+            out->key = null_if_marker(r, key);
         else if (!r->ignore_error)
             return "there is no key.separator";
     }
-    out->value = unmarked(r, line);
+    out->value = null_if_marker(r, line);
     if (!out->value.p && !r->null_marker)
         out->value = SLICE("");
     return NULL;

@@ -21,6 +21,6 @@ void line_rules_init(struct line_rules *r);
 /* Sets one of Kafka's reader properties, and borrows the value. Returns NULL, or what is wrong with it. */
 const char *line_rules_set(struct line_rules *r, const char *name, const char *value);
 const char *line_rules_check(const struct line_rules *r);
-/* Returns NULL, or what the line lacks. */
+/* Splits a line into its parts. Returns NULL, or an error message. */
 const char *line_split(const struct line_rules *r, struct slice line, struct arena *a,
                        struct line_parts *out);

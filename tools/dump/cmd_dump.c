@@ -68,8 +68,8 @@ void dump_close(struct dump_reader *r)
         file_unref(r->file);
 }
 
-/* At least `len` bytes from `at` on, or all that there are. */
-static enum err window(struct dump_reader *r, int64_t at, size_t len, struct slice *out)
+/* Returns at least `len` bytes from position `at`, or the rest of the file if it is shorter. */
+static enum err window_read(struct dump_reader *r, int64_t at, size_t len, struct slice *out)
 {
     size_t want = len > READ_AHEAD ? len : READ_AHEAD, got = 0;
     enum err err = E_OK;
@@ -89,7 +89,7 @@ static enum err window(struct dump_reader *r, int64_t at, size_t len, struct sli
 enum err dump_batch(struct dump_reader *r, int64_t at, struct batch_view *v)
 {
     struct slice bytes;
-    enum err err = at >= r->size ? E_EOF : window(r, at, BATCH_HEAD, &bytes);
+    enum err err = at >= r->size ? E_EOF : window_read(r, at, BATCH_HEAD, &bytes);
 
     if (!err)
         err = batch_head(bytes, v);
@@ -98,11 +98,11 @@ enum err dump_batch(struct dump_reader *r, int64_t at, struct batch_view *v)
     if (!err && r->batch_max && v->len > r->batch_max)
         err = E_NOMEM;
     if (!err)
-        err = window(r, at, v->len, &bytes);
+        err = window_read(r, at, v->len, &bytes);
     return err ? err : batch_view(bytes, v);
 }
 
-static void one_file(struct dump *d, const char *path)
+static void file_dump(struct dump *d, const char *path)
 {
     static const struct {
         const char *suffix;
@@ -161,7 +161,7 @@ void cmd_dump(struct tool *t)
     t->world->interruptible(t->world->arg);
     rest = arena_str(&t->arena, SLICE(files));
     while ((path = strsep(&rest, ",")))
-        one_file(&d, path + strspn(path, " "));
+        file_dump(&d, path + strspn(path, " "));
     bytes_drop(&d.text);
     arena_drop(&d.arena);
     codec_cache_drop(d.codecs);

@@ -10,29 +10,32 @@ enum dump_decoder { DUMP_STRINGS, DUMP_METADATA, DUMP_OFFSETS, DUMP_TRANSACTIONS
 
 struct dump {
     struct tool *t;
-    bool deep, data, skip_metadata; /* print records, too; with keys and values; only keys and values */
-    bool verify, sanity;            /* for indexes: print only errors; only check that the offsets rise */
+    /* deep: print records; data: print their keys and values; skip_metadata: print only those */
+    bool deep, data, skip_metadata;
+    /* For indexes. verify: print only errors; sanity: only check that the offsets increase. */
+    bool verify, sanity;
     enum dump_decoder decoder;
     int64_t max_bytes; /* how much of a log is read */
     size_t max_record;
     struct codec_cache *codecs;
-    struct arena arena; /* of one batch */
-    struct bytes text;  /* of one record */
+    struct arena arena; /* memory for the current batch */
+    struct bytes text;  /* the text of the current record */
     int faults;         /* errors found in the files; if there are any, the exit code is 1 */
 };
 
-/* A log file, batch after batch. */
+/* Reads a log file batch by batch. */
 struct dump_reader {
     struct heap *heap;
     struct file *file;
     int64_t size;
-    size_t batch_max; /* a longer one is E_NOMEM; 0: no limit */
+    size_t batch_max; /* a longer batch fails with E_NOMEM; 0: no limit */
     struct bytes buf; /* the file's bytes from buf_at on */
     int64_t buf_at;
 };
 /* end: reads the file only up to this position. */
 enum err dump_open(struct dump *d, struct dump_reader *r, const char *path, int64_t end);
-/* The batch at `at`, lent until the next call. E_EOF at the end; E_TRUNCATED, E_CORRUPT_MESSAGE: no batch begins there. */
+/* Reads the batch at position `at`, which is valid until the next call. Returns E_EOF at the end of the file, and E_TRUNCATED or
+ * E_CORRUPT_MESSAGE if no valid batch begins there. */
 enum err dump_batch(struct dump_reader *r, int64_t at, struct batch_view *v);
 void dump_close(struct dump_reader *r);
 
@@ -48,5 +51,5 @@ void dump_fault(struct dump *d, const char *fmt, ...) __attribute__((format(prin
 void dump_payload(struct dump *d, const struct record *r, struct bytes *out);
 void dump_control(struct slice key, struct slice value, struct arena *a,
                   struct bytes *out); /* appends a blank and the control record */
-/* A metadata record as JSON. */
+/* Appends a metadata record as JSON. */
 void dump_metadata(struct arena *a, struct slice value, struct bytes *out);

@@ -6,7 +6,7 @@
 
 /* ---- Control records ---- */
 
-/* Kafka's numbers. */
+/* Kafka's control record types. */
 enum {
     CONTROL_ABORT,
     CONTROL_COMMIT,

@@ -12,7 +12,7 @@
 enum { FILE_MAX = 1 << 30, TXN_ROW = 34 };
 
 /* An index file, and its log. */
-struct indexed {
+struct index_file {
     struct dump *d;
     const char *path;
     int64_t base;
@@ -21,7 +21,7 @@ struct indexed {
     bool has_log;
 };
 
-static const char *beside(struct dump *d, const char *path, const char *suffix)
+static const char *sibling_path(struct dump *d, const char *path, const char *suffix)
 {
     const char *dot = strrchr(path, '.');
 
@@ -29,11 +29,11 @@ static const char *beside(struct dump *d, const char *path, const char *suffix)
 }
 
 /* false: the file is empty, or damaged. */
-static bool indexed_open(struct indexed *x, struct dump *d, const char *path, size_t row)
+static bool index_file_open(struct index_file *x, struct dump *d, const char *path, size_t row)
 {
     const char *slash = strrchr(path, '/');
 
-    *x = (struct indexed){.d = d, .path = path, .base = atoll(slash ? slash + 1 : path)};
+    *x = (struct index_file){.d = d, .path = path, .base = atoll(slash ? slash + 1 : path)};
     bytes_init(&x->rows, d->t->heap);
     enum err err = whole_file_read(d->t->io, path, FILE_MAX, &x->rows);
     if (err)
@@ -46,9 +46,9 @@ static bool indexed_open(struct indexed *x, struct dump *d, const char *path, si
     return !err && x->rows.len && x->rows.len % row == 0;
 }
 
-static bool log_open_for(struct indexed *x)
+static bool log_open_for(struct index_file *x)
 {
-    enum err err = dump_open(x->d, &x->log, beside(x->d, x->path, ".log"), INT64_MAX);
+    enum err err = dump_open(x->d, &x->log, sibling_path(x->d, x->path, ".log"), INT64_MAX);
 
     if (err)
         dump_fault(x->d, "%s: its log can't be read: %s", x->path, err_text(err));
@@ -56,15 +56,15 @@ static bool log_open_for(struct indexed *x)
     return !err;
 }
 
-static void indexed_close(struct indexed *x)
+static void index_file_close(struct index_file *x)
 {
     bytes_drop(&x->rows);
     if (x->has_log)
         dump_close(&x->log);
 }
 
-/* rising: the offsets of the rows increase. Zeros after the last row are only reserved space. */
-static void sanity(struct indexed *x, bool rising)
+/* Reports the result of --index-sanity-check. `rising` is true if the offsets of the entries increase. */
+static void sanity(struct index_file *x, bool rising)
 {
     struct rows *r = &x->d->t->rows;
 
@@ -80,7 +80,7 @@ static void sanity(struct indexed *x, bool rising)
 
 /* ---- .index ---- */
 
-static void index_row(struct indexed *x, int64_t offset, uint32_t position)
+static void index_row(struct index_file *x, int64_t offset, uint32_t position)
 {
     struct rows *r = &x->d->t->rows;
     struct batch_view v;
@@ -102,12 +102,12 @@ static void index_row(struct indexed *x, int64_t offset, uint32_t position)
 
 void dump_index(struct dump *d, const char *path)
 {
-    struct indexed x;
+    struct index_file x;
     bool rising = true;
     uint32_t last = 0;
 
-    if (!indexed_open(&x, d, path, INDEX_ROW) || (!d->sanity && !log_open_for(&x))) {
-        indexed_close(&x);
+    if (!index_file_open(&x, d, path, INDEX_ROW) || (!d->sanity && !log_open_for(&x))) {
+        index_file_close(&x);
         return;
     }
     for (size_t at = 0; at < x.rows.len; at += INDEX_ROW) {
@@ -122,7 +122,7 @@ void dump_index(struct dump *d, const char *path)
     }
     if (d->sanity)
         sanity(&x, rising);
-    indexed_close(&x);
+    index_file_close(&x);
 }
 
 /* ---- .timeindex ---- */
@@ -157,7 +157,7 @@ static int64_t batch_time(struct dump *d, const struct batch_view *v)
     return max;
 }
 
-static void time_row(struct indexed *x, const struct bytes *index, int64_t timestamp, int64_t offset,
+static void time_row(struct index_file *x, const struct bytes *index, int64_t timestamp, int64_t offset,
                      int64_t before)
 {
     struct rows *r = &x->d->t->rows;
@@ -185,17 +185,17 @@ static void time_row(struct indexed *x, const struct bytes *index, int64_t times
 
 void dump_timeindex(struct dump *d, const char *path)
 {
-    struct indexed x;
+    struct index_file x;
     struct bytes index;
     bool rising = true;
     uint32_t last = 0;
     int64_t before = -1;
 
     bytes_init(&index, d->t->heap);
-    if (!indexed_open(&x, d, path, TIME_ROW) || (!d->sanity && !log_open_for(&x)))
+    if (!index_file_open(&x, d, path, TIME_ROW) || (!d->sanity && !log_open_for(&x)))
         goto out;
-    if (!d->sanity && whole_file_read(d->t->io, beside(d, path, ".index"), FILE_MAX, &index))
-        index.len = 0; /* .index only makes the search shorter */
+    if (!d->sanity && whole_file_read(d->t->io, sibling_path(d, path, ".index"), FILE_MAX, &index))
+        index.len = 0; /* .index only speeds up the search */
     for (size_t at = 0; at < x.rows.len; at += TIME_ROW) {
         int64_t timestamp = (int64_t)get_be64(x.rows.p + at);
         uint32_t relative = get_be32(x.rows.p + at + 8);
@@ -211,7 +211,7 @@ void dump_timeindex(struct dump *d, const char *path)
     if (d->sanity)
         sanity(&x, rising);
 out:
-    indexed_close(&x);
+    index_file_close(&x);
     bytes_drop(&index);
 }
 
@@ -233,12 +233,12 @@ static void transaction_row(struct rows *r, const uint8_t *p)
 
 void dump_txnindex(struct dump *d, const char *path)
 {
-    struct indexed x;
+    struct index_file x;
 
-    if (indexed_open(&x, d, path, TXN_ROW))
+    if (index_file_open(&x, d, path, TXN_ROW))
         for (size_t at = 0; at < x.rows.len; at += TXN_ROW)
             transaction_row(&d->t->rows, x.rows.p + at);
-    indexed_close(&x);
+    index_file_close(&x);
 }
 
 /* ---- .snapshot ---- */

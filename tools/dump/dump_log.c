@@ -9,8 +9,8 @@ enum { FLUSH_BYTES = 1 << 18 };
 struct walk {
     struct dump *d;
     const char *path;
-    int64_t at;          /* of the batch */
-    int64_t last_offset; /* of the record before; -1: none */
+    int64_t at;          /* the file position of the batch */
+    int64_t last_offset; /* of the previous record; -1: none */
 };
 
 static const char *time_kind(const struct batch_view *v)
@@ -140,7 +140,7 @@ static void records_walk(struct walk *w, const struct batch_view *v)
                        r.offset);
         w->last_offset = r.offset;
         record_row(w->d, v, &r);
-        output_done(w->d); /* a small batch may have millions of records */
+        output_done(w->d); /* flush, because a small compressed batch may have millions of records */
     }
     record_iter_close(&it);
     rows_end(&w->d->t->rows);
@@ -164,7 +164,7 @@ static void batch_walk(struct walk *w, const struct batch_view *v)
     output_done(w->d);
 }
 
-/* Prints the offset that the file's name has. */
+/* Prints the start offset, which is taken from the file's name. */
 static void start_offset_print(struct dump *d, const char *path)
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dash = strchr(name, '-');

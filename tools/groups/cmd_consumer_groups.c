@@ -76,7 +76,7 @@ static void delete_groups(struct tool *t)
     bytes_init(&done, t->arena.heap);
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < calls.n; i++) {
-        const struct DeleteGroupsResponse *out = tool_answer(t, calls.v[i]);
+        const struct DeleteGroupsResponse *out = tool_response(t, calls.v[i]);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
@@ -103,7 +103,7 @@ static void consumer_groups_delete(struct tool *t)
         return;
     do
         delete_groups(t);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }
 
 /* ---- delete-offsets ---- */
@@ -192,8 +192,8 @@ static void delete_offsets(struct tool *t, const char *group, const struct posit
         return;
     struct positions at = positions_expand(t, named, m);
     const struct OffsetDeleteResponse *out =
-        session_ask(t, client_node(g.v[0].coordinator->node_id), API_OffsetDelete,
-                    offset_delete_request(t, SLICE(group), &at));
+        session_send(t, client_node(g.v[0].coordinator->node_id), API_OffsetDelete,
+                     offset_delete_request(t, SLICE(group), &at));
     if (!out || coordinator_retry(t, out->error_code))
         return;
     if (out->error_code)
@@ -213,7 +213,7 @@ static void consumer_groups_delete_offsets(struct tool *t)
         return;
     do
         delete_offsets(t, groups->list[0], &named);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }
 
 /* ---- Arguments ---- */

@@ -16,7 +16,7 @@ const struct flag flags_groups[] = {
 };
 /* clang-format on */
 
-/* As Kafka's tools write them. */
+/* Group types and states, spelled as in Kafka's tools. */
 static const char *const types[] = {"Classic", "Consumer", "Share", "Streams", NULL};
 static const char *const states[] = {"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty",
                                      "Assigning",          "Reconciling",         NULL};
@@ -29,7 +29,7 @@ static const char *word_of(const char *const *words, struct slice text)
     return *words;
 }
 
-static const char *known(const char *const *words, struct slice text)
+static const char *name_or_unknown(const char *const *words, struct slice text)
 {
     const char *word = word_of(words, text);
 
@@ -42,9 +42,9 @@ static void groups_print(struct rows *r, const listed_groups *g, const struct la
     for (int i = 0; i < g->n; i++) {
         row_begin(r, NULL);
         row_text(r, "group", g->v[i].group_id);
-        row_str(r, "type", known(types, g->v[i].group_type));
+        row_str(r, "type", name_or_unknown(types, g->v[i].group_type));
         row_text(r, "protocol", g->v[i].protocol_type);
-        row_str(r, "state", known(states, g->v[i].group_state));
+        row_str(r, "state", name_or_unknown(states, g->v[i].group_state));
         row_end(r);
     }
     rows_end(r);
@@ -87,7 +87,7 @@ void cmd_groups(struct tool *t)
                 flag_given(&t->flags, "streams") + (type || flag_given(&t->flags, "protocol"));
 
     if (!flag_given(&t->flags, "list"))
-        tool_usage(t, "groups does what? --list");
+        tool_usage(t, "groups needs --list");
     else if (kinds > 1)
         tool_usage(t, "--consumer, --share, --streams, and --group-type with --protocol can't be combined");
     else if (type && !word_of(types, SLICE(type)))
@@ -96,7 +96,7 @@ void cmd_groups(struct tool *t)
         return;
     do
         list_all(t);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }
 
 /* ---- consumer-groups --list ---- */
@@ -153,5 +153,5 @@ void consumer_groups_list(struct tool *t)
         return;
     do
         list_consumers(t, &filter);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }

@@ -7,14 +7,14 @@
 
 enum { WATCH_MS = 1000 };
 
-/* A partition that a member has, or that the group has committed an offset of. */
+/* A partition that is assigned to a member of the group, or for which the group has a committed offset. */
 struct lag {
     const struct group *group;
-    const struct group_member *member; /* NULL: no member has it */
-    const struct position *committed;  /* NULL: nothing */
+    const struct group_member *member; /* NULL: not assigned */
+    const struct position *committed;  /* NULL: no committed offset */
     struct slice topic;
     int32_t partition;
-    int64_t end; /* of the log; -1: unknown */
+    int64_t end; /* the log end offset; -1: unknown */
 };
 
 struct lags { /* a vector */
@@ -72,7 +72,7 @@ static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
     positions_sort(&ends);
     if (!(m = positions_metadata(t, &ends)))
         return false;
-    positions_place(&ends, m);
+    positions_set_leaders(&ends, m);
     ends = positions_offsets(t, &ends, POSITION_LATEST);
     for (int i = 0; i < lags->n; i++)
         lags->v[i].end = positions_find(&ends, lags->v[i].topic, lags->v[i].partition)->offset;
@@ -99,7 +99,7 @@ static bool has_lag(const struct lag *r)
     return r->committed && r->end >= 0;
 }
 
-/* A negative number is unknown. */
+/* Adds a number to the row, or null if it is negative (unknown). */
 static void row_known(struct rows *r, const char *key, int64_t number)
 {
     row_optional(r, key, number >= 0, number);
@@ -148,7 +148,7 @@ static void offsets_print(struct tool *t, struct lags lags)
 
 /* ---- Members ---- */
 
-/* orders:0,2;payments:1 */
+/* Formats an assignment as "orders:0,2;payments:1". */
 static const char *assignment_text(struct tool *t, const struct positions *p)
 {
     struct bytes out;
@@ -170,7 +170,7 @@ static const char *assignment_text(struct tool *t, const struct positions *p)
 struct member_columns {
     bool instance; /* a member is static */
     bool verbose;
-    bool upgraded; /* members of both protocols */
+    bool upgraded; /* the group mixes classic and consumer protocol members */
 };
 
 static struct member_columns member_columns(const struct tool *t, const struct group *group)
@@ -202,7 +202,7 @@ static void assignment_field(struct tool *t, const char *key, const struct posit
     row_label(r, key, "%s", assignment_text(t, p));
 }
 
-/* The members have a table only with --members. */
+/* Adds the group's members. Text output shows them only with --members. */
 static void members_print(struct tool *t, const struct group *group)
 {
     struct member_columns c = member_columns(t, group);
@@ -329,7 +329,7 @@ struct watch {
     int turn;
     struct sample *v; /* sorted */
     int n;
-    int64_t taken; /* ns */
+    int64_t taken; /* when the samples were taken, in ns */
 };
 
 static int sample_order(const void *a, const void *b)
@@ -456,7 +456,7 @@ static void watch_partitions(struct rows *r, const struct watch *w, struct lags 
     rows_end(r);
 }
 
-/* Overwrites the screen with t->out, without flicker. Lines are cut at its edge, and those below it are left out. */
+/* Overwrites the screen with t->out, without flicker. Text that doesn't fit the screen's width or height is truncated. */
 static void screen_draw(struct tool *t, int lines)
 {
     const uint8_t *line = t->out.p, *end = line + t->out.len;
@@ -481,7 +481,7 @@ static void watch_print(struct tool *t, struct watch *w, const struct groups *g,
 {
     int lines = t->world->terminal_lines(t->world->arg);
     double seconds = w->taken ? (double)(session_now(t) - w->taken) / NS_PER_S : 0;
-    struct rows plain; /* screen_draw() cuts the lines, so the tables aren't fitted */
+    struct rows plain; /* plain format, because screen_draw() truncates long lines */
 
     rows_init(&plain, &t->out, ROWS_PLAIN, 0);
     watch_groups(&plain, w, g, lags, seconds);
@@ -516,7 +516,7 @@ static void describe(struct tool *t, struct watch *w)
         describe_print(t, &g, lags);
 }
 
-/* Runs until Ctrl-C. It goes on after an error, because the cluster may come back. */
+/* Runs until Ctrl-C. It continues after an error, because the cluster may recover. */
 static void watch_forever(struct tool *t)
 {
     struct watch w = {0};
@@ -525,7 +525,7 @@ static void watch_forever(struct tool *t)
     arena_init(&w.arenas[1], t->heap, SIZE_MAX);
     for (;;) {
         describe(t, &w);
-        if (!session_again(t))
+        if (!session_should_repeat(t))
             session_restart(t, WATCH_MS);
     }
 }
@@ -546,5 +546,5 @@ void consumer_groups_describe(struct tool *t)
         watch_forever(t);
     do
         describe(t, NULL);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }

@@ -21,7 +21,7 @@ enum target {
 static const char *const targets[TARGETS] = {"to-earliest", "to-latest",   "to-current",  "to-offset",
                                              "shift-by",    "to-datetime", "by-duration", "from-file"};
 
-/* The new offset of a partition. Also a line of --from-file. */
+/* The new offset of a partition for a group. Each line of --from-file is parsed into one. */
 struct move {
     struct slice group;
     struct position to;
@@ -34,7 +34,7 @@ struct reset {
     enum target target;
     const struct flag_value *groups;
     struct positions named; /* by --topic */
-    int64_t time;           /* of --to-datetime, --by-duration */
+    int64_t time;           /* the timestamp of --to-datetime or --by-duration */
     moves file;
 };
 
@@ -43,7 +43,7 @@ struct log_offsets {
     struct positions first, last, timed;
 };
 
-/* ---- Which partitions ---- */
+/* ---- Selecting partitions ---- */
 
 /* Only a group without members can be reset: a member would commit its own position again. */
 static bool is_inactive(const struct group *group)
@@ -51,7 +51,7 @@ static bool is_inactive(const struct group *group)
     return !group->exists || slice_eq(group->state, SLICE("Empty"));
 }
 
-/* The partitions of a group that get new offsets. With --from-file, they have these offsets already. */
+/* Returns the partitions whose offsets are reset for a group. With --from-file, they already carry their new offsets. */
 static struct positions scope_of(struct tool *t, const struct reset *r, const struct group *group,
                                  const struct MetadataResponse *m)
 {
@@ -68,7 +68,7 @@ static struct positions scope_of(struct tool *t, const struct reset *r, const st
     return out;
 }
 
-/* The same for all groups together. */
+/* Returns the union of scope_of() for all groups. */
 static struct positions scopes_join(struct tool *t, const struct reset *r, const struct groups *g,
                                     const struct MetadataResponse *m)
 {
@@ -106,7 +106,7 @@ static bool log_offsets_read(struct tool *t, const struct reset *r, const struct
 {
     struct positions at = scopes_join(t, r, g, m);
 
-    positions_place(&at, m);
+    positions_set_leaders(&at, m);
     for (int i = 0; i < at.n && !t->ended; i++)
         if (at.v[i].partition < 0)
             tool_fail(t, "there is no topic %.*s; `weir topics --list` shows all topics",
@@ -123,10 +123,11 @@ static bool log_offsets_read(struct tool *t, const struct reset *r, const struct
     return !t->ended;
 }
 
-/* ---- Where to ---- */
+/* ---- Computing the new offsets ---- */
 
-/* The nearest offset that the log has. */
-static int64_t in_log(struct tool *t, const struct position *p, int64_t offset, int64_t first, int64_t last)
+/* Clamps an offset to the range of the log, with a warning if it was outside. */
+static int64_t offset_clamp(struct tool *t, const struct position *p, int64_t offset, int64_t first,
+                            int64_t last)
 {
     int64_t out = offset < first ? first : offset > last ? last : offset;
 
@@ -154,12 +155,12 @@ static int64_t target_of(struct tool *t, const struct reset *r, const struct log
     case TO_CURRENT:
         return committed ? committed->offset : last;
     case TO_OFFSET:
-        return in_log(t, p, flag_number(&t->flags, "to-offset"), first, last);
+        return offset_clamp(t, p, flag_number(&t->flags, "to-offset"), first, last);
     case FROM_FILE:
-        return in_log(t, p, p->offset, first, last);
+        return offset_clamp(t, p, p->offset, first, last);
     case SHIFT_BY:
         if (committed)
-            return in_log(t, p, committed->offset + flag_number(&t->flags, "shift-by"), first, last);
+            return offset_clamp(t, p, committed->offset + flag_number(&t->flags, "shift-by"), first, last);
         tool_fail(t, "nothing was changed, because group %.*s has no committed offset of %.*s-%d to shift",
                   (int)group->id.len, group->id.p, (int)p->topic.len, p->topic.p, p->partition);
         return -1;
@@ -231,7 +232,7 @@ static struct client_call *commit_request(struct tool *t, const struct group *gr
         p->committed_metadata = SLICE("");
     }
     struct client_call *call = session_add(t, client_node(group->coordinator->node_id), API_OffsetCommit, in);
-    call->version_max = 9; /* the last that names topics */
+    call->version_max = 9; /* later versions identify topics by id */
     return call;
 }
 
@@ -247,7 +248,7 @@ static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
     session_wait(t);
     for (int c = 0; c < calls.n; c++) {
         const struct OffsetCommitRequest *in = calls.v[c]->in;
-        const struct OffsetCommitResponse *out = tool_answer(t, calls.v[c]);
+        const struct OffsetCommitResponse *out = tool_response(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
@@ -266,7 +267,7 @@ static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
 
 /* ---- Results ---- */
 
-/* As the library of Kafka's tool writes a field: quoted if it has to be, or if it is long. */
+/* Writes a CSV field as Kafka's tool does: in quotes if it has special characters or is long. */
 static void csv_field(struct bytes *out, struct slice text)
 {
     bool quoted = text.len > 24;
@@ -332,7 +333,7 @@ static void reset(struct tool *t, const struct reset *r)
 
 /* ---- Arguments ---- */
 
-/* Returns the next field of a line, quoted or not, and moves *at behind its comma. */
+/* Returns the next field of a line, quoted or not, and moves *at past its comma. */
 static struct slice csv_next(struct tool *t, const char **at)
 {
     struct bytes out;
@@ -351,7 +352,7 @@ static struct slice csv_next(struct tool *t, const char **at)
     return field;
 }
 
-/* [group,]topic,partition,offset */
+/* Parses a line of --from-file: [group,]topic,partition,offset. */
 static bool line_parse(struct tool *t, const struct reset *r, const char *line, struct move *m)
 {
     struct slice fields[5];
@@ -432,5 +433,5 @@ void consumer_groups_reset(struct tool *t)
         return;
     do
         reset(t, &r);
-    while (session_again(t));
+    while (session_should_repeat(t));
 }

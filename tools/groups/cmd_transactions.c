@@ -9,12 +9,12 @@
 /* clang-format off */
 const struct flag flags_transactions[] = {
     {"transactional-id", 0, FLAG_TEXT, "ID", NULL, NULL, "describe, forceTerminateTransaction: the transactional id"},
-    {"transactionalId", 0, FLAG_TEXT, "ID", NULL, NULL, "the same"},
+    {"transactionalId", 0, FLAG_TEXT, "ID", NULL, NULL, "another name of --transactional-id"},
     {"duration-filter", 0, FLAG_NUMBER, "MS", "-1", NULL, "list: only transactions that have been open for longer than this"},
     {"transactional-id-pattern", 0, FLAG_TEXT, "REGEX", NULL, NULL, "list: only transactional ids that match"},
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "describe-producers, find-hanging, abort: the topic"},
     {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "the partition of the topic"},
-    {"broker-id", 0, FLAG_NUMBER, "ID", NULL, NULL, "describe-producers, find-hanging: ask this broker, not the leaders"},
+    {"broker-id", 0, FLAG_NUMBER, "ID", NULL, NULL, "describe-producers, find-hanging: query this broker, not the leaders"},
     {"max-transaction-timeout", 0, FLAG_NUMBER, "MINUTES", "15", NULL, "find-hanging: only transactions that have been open for longer than this"},
     {"start-offset", 0, FLAG_NUMBER, "OFFSET", NULL, NULL, "abort: the first offset of the transaction"},
     {"producer-id", 0, FLAG_NUMBER, "ID", NULL, NULL, "abort, for brokers before Kafka 3.0: the producer's id; replaces --start-offset"},
@@ -43,7 +43,8 @@ typedef VECTOR(struct open_transaction) open_transactions;
 
 /* ---- list ---- */
 
-/* Asks each broker for the transactions that it coordinates. n is 0: of all producers. true: all calls in `out` have succeeded. */
+/* Sends ListTransactions to each broker, filtered by these producer ids (n = 0: no filter). Returns true if all calls in `out`
+ * succeeded. */
 static bool transactions_list(struct tool *t, const struct MetadataResponse *m, int64_t *producer_ids, int n,
                               calls *out)
 {
@@ -59,7 +60,7 @@ static bool transactions_list(struct tool *t, const struct MetadataResponse *m, 
             session_add(t, client_node(m->brokers.v[i].node_id), API_ListTransactions, in);
     session_wait(t);
     for (int i = 0; i < out->n && !t->ended; i++) {
-        const struct ListTransactionsResponse *list = tool_answer(t, out->v[i]);
+        const struct ListTransactionsResponse *list = tool_response(t, out->v[i]);
 
         if (list && list->error_code && !coordinator_retry(t, list->error_code))
             tool_fail(t, "the transactions can't be listed: %s", tool_error(t, list->error_code, SLICE_NULL));
@@ -108,8 +109,8 @@ static bool coordinator_find(struct tool *t, struct slice id, struct client_rout
     in->coordinator_keys.n = 1;
     struct client_call *call = session_add(t, client_any(), API_FindCoordinator, in);
     session_wait(t);
-    const struct FindCoordinatorResponse *out = tool_answer(t, call);
-    if (!out || !tool_answer_fits(t, call, out->coordinators.n == 1) ||
+    const struct FindCoordinatorResponse *out = tool_response(t, call);
+    if (!out || !tool_response_check(t, call, out->coordinators.n == 1) ||
         coordinator_retry(t, out->coordinators.v[0].error_code))
         return false;
     if (out->coordinators.v[0].error_code)
@@ -162,9 +163,9 @@ static void describe(struct tool *t)
         return;
     struct client_call *call = describe_request(t, to, &id);
     session_wait(t);
-    const struct DescribeTransactionsResponse *out = tool_answer(t, call);
+    const struct DescribeTransactionsResponse *out = tool_response(t, call);
     const description *d = out ? out->transaction_states.v : NULL;
-    if (!out || !tool_answer_fits(t, call, out->transaction_states.n == 1) ||
+    if (!out || !tool_response_check(t, call, out->transaction_states.n == 1) ||
         coordinator_retry(t, d->error_code))
         return;
     if (d->error_code) {
@@ -200,7 +201,7 @@ static void force_terminate(struct tool *t)
         return;
     in->transactional_id = id;
     in->transaction_timeout_ms = FENCE_TIMEOUT_MS;
-    const struct InitProducerIdResponse *out = session_ask(t, to, API_InitProducerId, in);
+    const struct InitProducerIdResponse *out = session_send(t, to, API_InitProducerId, in);
     if (!out || coordinator_retry(t, out->error_code) ||
         (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_retry(t)))
         return;
@@ -240,10 +241,10 @@ static struct open_transaction partition_of(const struct client_call *call)
 /* NULL after tool_fail(). */
 static const producers *producers_response(struct tool *t, const struct client_call *call)
 {
-    const struct DescribeProducersResponse *out = tool_answer(t, call);
+    const struct DescribeProducersResponse *out = tool_response(t, call);
     const struct open_transaction of = partition_of(call);
 
-    if (!out || !tool_answer_fits(t, call, out->topics.n == 1 && out->topics.v[0].partitions.n == 1))
+    if (!out || !tool_response_check(t, call, out->topics.n == 1 && out->topics.v[0].partitions.n == 1))
         return NULL;
     const producers *p = &out->topics.v[0].partitions.v[0];
     if (p->error_code) {
@@ -335,14 +336,14 @@ static void abort_transaction(struct tool *t)
     struct WriteTxnMarkersRequest_WritableTxnMarker *marker = &in->markers.v[0];
     marker->producer_id = p.producer_id;
     marker->producer_epoch = (int16_t)p.producer_epoch;
-    /* -1: the partition has no marker of this producer. 0 is old enough that no later marker is refused. */
+    /* The epoch is -1 if the partition has no marker of this producer. Use 0 then, which is too low to fence any later marker. */
     marker->coordinator_epoch = p.coordinator_epoch < 0 ? 0 : p.coordinator_epoch;
     PROTO_ARRAY_NEW(session_arena(t), WriteTxnMarkersRequest_WritableTxnMarkerTopic, marker->topics, 1);
     marker->topics.v[0].name = topic;
     marker->topics.v[0].partition_indexes.v = &partition;
     marker->topics.v[0].partition_indexes.n = 1;
     const struct WriteTxnMarkersResponse *out =
-        session_ask(t, client_leader(topic, partition), API_WriteTxnMarkers, in);
+        session_send(t, client_leader(topic, partition), API_WriteTxnMarkers, in);
     for (int i = 0; out && i < out->markers.n; i++)
         for (int k = 0; k < out->markers.v[i].topics.n; k++)
             for (int j = 0; j < out->markers.v[i].topics.v[k].partitions.n; j++) {
@@ -367,7 +368,7 @@ static const struct MetadataResponse *topics_read(struct tool *t)
         PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, 1);
         in->topics.v[0].name = SLICE(topic);
     }
-    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     for (int i = 0; m && i < m->topics.n; i++)
         if (m->topics.v[i].error_code)
             tool_fail(t, "topic %.*s: %s", (int)m->topics.v[i].name.len, m->topics.v[i].name.p,
@@ -433,12 +434,12 @@ static bool suspects_describe(struct tool *t, const struct MetadataResponse *m,
     }
     session_wait(t);
     for (int i = 0; i < out->n; i++)
-        if (!tool_answer(t, out->v[i]))
+        if (!tool_response(t, out->v[i]))
             return false;
     return true;
 }
 
-/* True if the coordinator knows the partition, so it will end the transaction there. */
+/* True if the coordinator lists this partition in the producer's transaction, so it will write the marker there. */
 static bool is_coordinated(const calls *described, const struct open_transaction *open)
 {
     for (int i = 0; i < described->n; i++) {
@@ -501,7 +502,7 @@ static void find_hanging(struct tool *t)
 
 static const struct action {
     const char *name;
-    const char *needs[3]; /* flags */
+    const char *needs[3]; /* the flags that it requires */
     void (*run)(struct tool *t);
 } actions[] = {
     {"list", {NULL}, list},
@@ -513,7 +514,7 @@ static const struct action {
 };
 
 /* Checks that an action has all flags that it needs. */
-static void flags_belong(struct tool *t, const struct action *a)
+static void action_flags_check(struct tool *t, const struct action *a)
 {
     const struct flags *f = &t->flags;
     bool start = flag_given(f, "start-offset"), topic = flag_given(f, "topic");
@@ -529,7 +530,8 @@ static void flags_belong(struct tool *t, const struct action *a)
         tool_usage(t, "abort needs --start-offset; for brokers before Kafka 3.0 it needs --producer-id, "
                       "--producer-epoch and --coordinator-epoch");
     else if (strcmp(a->name, "find-hanging") == 0 && !topic && !flag_given(f, "broker-id"))
-        tool_usage(t, "find-hanging needs --topic or --broker-id: it asks for each partition");
+        tool_usage(
+            t, "find-hanging needs --topic or --broker-id, because it sends a request for each partition");
     else if (flag_given(f, "partition") && !topic)
         tool_usage(t, "--partition needs --topic");
 }
@@ -538,13 +540,13 @@ void cmd_transactions(struct tool *t)
 {
     flag_renamed(&t->flags, "transactionalId", "transactional-id");
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
-        if (strcmp(actions[i].name, tool_word(t)) == 0) {
-            flags_belong(t, &actions[i]);
+        if (strcmp(actions[i].name, tool_first_argument(t)) == 0) {
+            action_flags_check(t, &actions[i]);
             if (t->ended || !session_begin(t))
                 return;
             do
                 actions[i].run(t);
-            while (session_again(t));
+            while (session_should_repeat(t));
             return;
         }
     tool_usage(t, "transactions takes one of list, describe, describe-producers, find-hanging, abort, "

@@ -15,10 +15,10 @@ static const void *coordinator_response(struct tool *t, const struct client_call
 {
     if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && session_retry(t))
         return NULL;
-    return tool_answer(t, call);
+    return tool_response(t, call);
 }
 
-/* ---- Which groups there are ---- */
+/* ---- Listing groups ---- */
 
 const struct MetadataResponse *coordinator_brokers(struct tool *t)
 {
@@ -26,7 +26,7 @@ const struct MetadataResponse *coordinator_brokers(struct tool *t)
 
     in->topics.n = 0;
     in->allow_auto_topic_creation = false;
-    return session_ask(t, client_any(), API_Metadata, in);
+    return session_send(t, client_any(), API_Metadata, in);
 }
 
 static int listed_order(const void *a, const void *b)
@@ -68,7 +68,7 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
     return true;
 }
 
-/* ---- Their coordinators ---- */
+/* ---- Finding coordinators ---- */
 
 static int group_order(const void *a, const void *b)
 {
@@ -132,7 +132,7 @@ bool groups_locate(struct tool *t, struct groups *g)
         in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
     struct client_call *call = session_add(t, client_any(), API_FindCoordinator, in);
     session_wait(t);
-    const struct FindCoordinatorResponse *out = tool_answer(t, call);
+    const struct FindCoordinatorResponse *out = tool_response(t, call);
     for (int i = 0; out && i < out->coordinators.n; i++) {
         const struct FindCoordinatorResponse_Coordinator *from = &out->coordinators.v[i];
         struct group *group = group_named(g, from->key);
@@ -149,11 +149,11 @@ bool groups_locate(struct tool *t, struct groups *g)
         *vector_add(session_arena(t), &c->ids) = group->id;
     }
     for (int i = 0; i < g->n && !t->ended; i++)
-        (void)tool_answer_fits(t, call, g->v[i].coordinator != NULL);
+        (void)tool_response_check(t, call, g->v[i].coordinator != NULL);
     return !t->ended;
 }
 
-/* ---- What coordinators know ---- */
+/* ---- Members and committed offsets ---- */
 
 struct describe_calls {
     struct client_call *members, *classic, *offsets;
@@ -177,7 +177,7 @@ static struct describe_calls describe_request(struct tool *t, const struct coord
     calls.classic = session_add(t, client_node(c->node), API_DescribeGroups, classic);
     calls.offsets = session_add(t, client_node(c->node), API_OffsetFetch, offsets);
     calls.offsets->version_min = 8;
-    calls.offsets->version_max = 9; /* the last that names topics */
+    calls.offsets->version_max = 9; /* later versions identify topics by id */
     return calls;
 }
 
@@ -244,7 +244,7 @@ static void classic_read(struct tool *t, struct group *group,
                          const struct DescribeGroupsResponse_DescribedGroup *from)
 {
     if (from->protocol_type.len && !slice_eq(from->protocol_type, SLICE("consumer"))) {
-        tool_fail(t, "%.*s is no consumer group: its protocol is %.*s", (int)group->id.len, group->id.p,
+        tool_fail(t, "%.*s isn't a consumer group: its protocol is %.*s", (int)group->id.len, group->id.p,
                   (int)from->protocol_type.len, from->protocol_type.p);
         return;
     }
@@ -287,13 +287,13 @@ static void committed_read(struct tool *t, struct group *group,
     positions_sort(out);
 }
 
-/* The group that a response names. NULL after tool_fail(): it wasn't asked for. */
+/* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
 static struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
                                        struct slice id)
 {
     struct group *group = group_named(g, id);
 
-    return tool_answer_fits(t, call, group != NULL) ? group : NULL;
+    return tool_response_check(t, call, group != NULL) ? group : NULL;
 }
 
 /* Reads the responses of one coordinator. If it doesn't know a group, group.exists stays false. */

@@ -4,12 +4,12 @@
  * Loop:   the main thread, with a session.
  * Memory: from session_arena().
  * Errors: false or NULL after tool_fail(), or after session_retry() if a coordinator is moving. So callers loop with
- *         session_again(). */
+ *         session_should_repeat(). */
 #pragma once
 #include "tools/client/positions.h"
 
 struct group_member {
-    struct slice id, instance, client, host; /* instance: null where it is no static member */
+    struct slice id, instance, client, host; /* instance: null unless the member is static */
     int32_t epoch;                           /* -1: the classic protocol has none */
     int8_t upgraded; /* 1: uses the new protocol; 0: the classic one; -1: the whole group is classic */
     struct positions assigned, target; /* sorted */
@@ -38,25 +38,25 @@ struct groups {
 };
 
 struct group_filter {
-    struct slice *states, *types; /* n is 0: all */
+    struct slice *states, *types; /* an empty list matches all */
     int32_t n_states, n_types;
 };
 
 typedef struct ListGroupsResponse_ListedGroup listed_group;
 typedef VECTOR(listed_group) listed_groups;
 
-/* Asks all brokers for their groups, and sorts these by id. */
+/* Lists the groups of all brokers, sorted by id. */
 bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out);
-/* True also for a group that only commits offsets; false for one of Connect, for example. */
+/* True for a consumer group, including one that only commits offsets. False for other protocols, such as Kafka Connect's. */
 bool is_consumers_group(const listed_group *l);
 
 /* Finds the coordinators of the groups that --group names, or else of all consumer groups. */
 bool groups_locate(struct tool *t, struct groups *out);
-/* The same, and reads the members and committed offsets of these groups. */
+/* Like groups_locate(), and also reads the members and committed offsets of these groups. */
 bool groups_read_details(struct tool *t, struct groups *out);
 struct group *group_named(const struct groups *g, struct slice id); /* NULL: not found */
 
-/* Metadata with all brokers and no topics. */
+/* Requests the metadata of all brokers, without topics. */
 const struct MetadataResponse *coordinator_brokers(struct tool *t);
 /* Calls session_retry() if the error says that the coordinator is moving or loading, and returns its result. */
 bool coordinator_retry(struct tool *t, int16_t code);

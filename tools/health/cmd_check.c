@@ -9,7 +9,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/record_log.h"
-#include "tools/health/record_judge.h"
+#include "tools/health/record_checker.h"
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -35,14 +35,14 @@ enum {
 };
 
 struct check_partition {
-    struct record_judge judge;
+    struct record_checker checker;
     int64_t acked;  /* the number of acknowledged records, and the number of the next batch's first record */
-    int64_t stored; /* the offset behind the last acknowledged record */
+    int64_t stored; /* the offset after the last acknowledged record */
     int64_t offset; /* the next offset to read */
     int64_t end;
     struct bytes batch;
     struct client_call *produce, *fetch;
-    int64_t refused_since; /* since when the cluster refuses the batch, in ns; 0: it doesn't */
+    int64_t refused_since; /* when the batch first failed, in ns; 0: it hasn't failed */
 };
 
 struct check {
@@ -72,7 +72,7 @@ static bool topic_create(struct check *k)
     in->topics.v[0].replication_factor = flag_given(&t->flags, "replication-factor")
                                              ? (int16_t)flag_number(&t->flags, "replication-factor")
                                              : -1;
-    const struct CreateTopicsResponse *out = session_ask(t, client_any(), API_CreateTopics, in);
+    const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     if (out && out->topics.n == 1 && out->topics.v[0].error_code)
         tool_fail(t, "the test topic can't be created: %s",
                   tool_error(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
@@ -108,7 +108,7 @@ static bool producer_begin(struct check *k)
         in->transaction_timeout_ms = INT32_MAX;
         in->producer_id = -1;
         in->producer_epoch = -1;
-        const struct InitProducerIdResponse *out = session_ask(t, client_any(), API_InitProducerId, in);
+        const struct InitProducerIdResponse *out = session_send(t, client_any(), API_InitProducerId, in);
         if (out && !out->error_code) {
             k->producer_id = out->producer_id;
             k->producer_epoch = out->producer_epoch;
@@ -148,7 +148,7 @@ static void batch_write(struct check *k, int partition, int64_t first, int n)
     batch_build(NULL, &spec, &k->partitions[partition].batch);
 }
 
-/* The number of a record. -1: we haven't written it to this partition. */
+/* Returns the record's number from its value, or -1 if this run didn't write it to this partition. */
 static int64_t record_number(const struct check *k, int partition, struct slice value)
 {
     char text[64] = "", run[32];
@@ -163,7 +163,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
     return number;
 }
 
-/* ---- one round: writes a batch to each partition, and reads on ---- */
+/* ---- one round: a Produce and a Fetch for each partition ---- */
 
 static void partition_request(struct check *k, int i, bool writing)
 {
@@ -173,8 +173,8 @@ static void partition_request(struct check *k, int i, bool writing)
 
     l->produce = l->fetch = NULL;
     if (writing && n) {
-        if (l->judge.n < l->acked + n)
-            judge_written(&l->judge, l->acked + n - l->judge.n);
+        if (l->checker.n < l->acked + n)
+            checker_note_written(&l->checker, l->acked + n - l->checker.n);
         if (l->batch.len == 0)
             batch_write(k, i, l->acked, n);
         l->produce = record_log_produce(k->t, k->topic, i, bytes_slice(&l->batch), -1);
@@ -188,7 +188,7 @@ static void produced(struct check *k, int i)
     struct check_partition *l = &k->partitions[i];
     int64_t offset = -1, now = session_now(k->t);
     enum err err = record_log_produced(l->produce, &offset);
-    int64_t n = l->judge.n - l->acked;
+    int64_t n = l->checker.n - l->acked;
 
     if (err == E_DUPLICATE_SEQUENCE_NUMBER)
         offset = -1; /* an earlier attempt has stored the batch */
@@ -199,7 +199,7 @@ static void produced(struct check *k, int i)
         return;
     }
     for (int64_t r = 0; r < n; r++)
-        judge_acked(&l->judge, l->acked + r, offset < 0 ? -1 : offset + r);
+        checker_note_acked(&l->checker, l->acked + r, offset < 0 ? -1 : offset + r);
     if (offset >= 0)
         l->stored = offset + n;
     l->acked += n;
@@ -226,7 +226,7 @@ static void fetched(struct check *k, int i)
         record_iter_open(&it, k->t->heap, k->codecs, &view, RECORD_MAX);
         while (!(view.attributes & BATCH_CONTROL) && !record_next(&it, &r))
             if (r.offset >= l->offset)
-                judge_read(&l->judge, record_number(k, i, r.value), r.offset);
+                checker_note_read(&l->checker, record_number(k, i, r.value), r.offset);
         record_iter_close(&it);
         l->offset = view.last_offset + 1;
     }
@@ -244,7 +244,7 @@ static bool round_run(struct check *k, bool writing)
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
     bool refused = false;
 
-    session_forget(k->t);
+    session_reset_arena(k->t);
     for (int i = 0; i < k->n; i++)
         partition_request(k, i, writing);
     session_wait(k->t);
@@ -282,15 +282,15 @@ static void writing(struct check *k)
     }
 }
 
-/* patient: also wait for all acknowledged records. A new leader may learn the high watermark late, and would look as if it had
- * lost records. */
-static bool is_read(const struct check_partition *l, bool patient)
+/* True if the partition has been read to its high watermark. With `await_acked`, all acknowledged offsets must have been read as
+ * well, because a new leader may report an old high watermark at first. */
+static bool is_read(const struct check_partition *l, bool await_acked)
 {
-    return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !patient);
+    return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !await_acked);
 }
 
 /* Reads every partition to its end, and checks the records. */
-static void reading(struct check *k, const char *which)
+static void records_read_all(struct check *k, const char *which)
 {
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S, progress_at = session_now(k->t),
             before = 0;
@@ -317,7 +317,7 @@ static void reading(struct check *k, const char *which)
         screen_progress(k->t, "%s: %" PRId64 " records", which, after);
     }
     for (int i = 0; i < k->n && !k->t->ended; i++) {
-        judge_end(&k->partitions[i].judge, k->partitions[i].end);
+        checker_end_pass(&k->partitions[i].checker, k->partitions[i].end);
         k->partitions[i].offset = 0;
     }
 }
@@ -339,7 +339,7 @@ static void verdict(struct check *k)
         int64_t count = 0;
 
         for (int i = 0; i < k->n; i++)
-            count += k->partitions[i].judge.counts[f];
+            count += k->partitions[i].checker.counts[f];
         row_int(r, names[f], count);
         if (count)
             k->t->exit = EXIT_FAILED;
@@ -347,8 +347,8 @@ static void verdict(struct check *k)
     rows_begin(r, "faults", &faults);
     for (int i = 0; i < k->n; i++)
         for (int f = 0; f < RECORD_FAULTS; f++)
-            for (int n = 0; n < k->partitions[i].judge.counts[f] && n < JUDGE_FAULTS_MAX; n++)
-                row_str(r, NULL, fault_text(&k->t->arena, &k->partitions[i].judge.faults[f][n]));
+            for (int n = 0; n < k->partitions[i].checker.counts[f] && n < CHECKER_FAULTS_MAX; n++)
+                row_str(r, NULL, fault_text(&k->t->arena, &k->partitions[i].checker.faults[f][n]));
     rows_end(r);
     row_print(r, "{acknowledged} records were acknowledged and read twice: {lost} lost, {duplicate} "
                  "duplicate, {reordered} reordered, {altered} altered.\n");
@@ -366,7 +366,7 @@ static sigset_t stop_signals(void)
 }
 
 /* Discards the Ctrl-C that ended the writing, so that it doesn't kill the process now. */
-static void signals_take(void)
+static void signals_discard(void)
 {
     const sigset_t stop = stop_signals();
     const struct timespec at_once = {0};
@@ -401,24 +401,24 @@ void cmd_check(struct tool *t)
     if (!topic_create(&k))
         return;
     for (int i = 0; i < k.n; i++) {
-        judge_init(&k.partitions[i].judge, t->heap, i);
+        checker_init(&k.partitions[i].checker, t->heap, i);
         bytes_init(&k.partitions[i].batch, t->heap);
     }
     k.codecs = codec_cache_new(t->heap);
     if (producer_begin(&k))
         writing(&k);
     if (!t->ended)
-        reading(&k, "read once");
+        records_read_all(&k, "read once");
     if (!t->ended)
-        reading(&k, "read again");
+        records_read_all(&k, "read again");
     screen_progress_end(t);
     if (!t->ended)
         verdict(&k);
     topic_delete(&k);
-    signals_take();
+    signals_discard();
     codec_cache_drop(k.codecs);
     for (int i = 0; i < k.n; i++) {
-        judge_drop(&k.partitions[i].judge);
+        checker_drop(&k.partitions[i].checker);
         bytes_drop(&k.partitions[i].batch);
     }
 }

@@ -28,8 +28,8 @@ struct latency_test {
     int partitions;
 };
 
-/* The older arguments of Kafka's script: SERVERS TOPIC RECORDS ACKS SIZE [FILE]. */
-static bool words_take(struct tool *t)
+/* Accepts the older positional arguments of Kafka's script: SERVERS TOPIC RECORDS ACKS SIZE [FILE]. */
+static bool positional_parse(struct tool *t)
 {
     static const char *const names[] = {"bootstrap-server", "topic",       "num-records",
                                         "producer-acks",    "record-size", "command-config"};
@@ -49,7 +49,7 @@ static bool words_take(struct tool *t)
 
 static bool parse(struct tool *t, struct latency_test *s)
 {
-    if (!words_take(t))
+    if (!positional_parse(t))
         return false;
     const char *topic = flag_text(&t->flags, "topic"), *acks = flag_text(&t->flags, "producer-acks");
     *s = (struct latency_test){.records = flag_number(&t->flags, "num-records"),
@@ -88,7 +88,7 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
     in->topics.v[0].name = s->topic;
     in->topics.v[0].num_partitions = 1;
     in->topics.v[0].replication_factor = 1;
-    const struct CreateTopicsResponse *out = session_ask(t, client_any(), API_CreateTopics, in);
+    const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     if (out && out->topics.n == 1 && out->topics.v[0].error_code)
         tool_fail(t, "topic %.*s can't be created: %s", (int)s->topic.len, s->topic.p,
                   tool_error(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
@@ -102,7 +102,7 @@ static bool topic_find(struct tool *t, struct latency_test *s)
     PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, 1);
     in->topics.v[0].name = s->topic;
     in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_ask(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     if (!m)
         return false;
     int16_t code = m->topics.n ? m->topics.v[0].error_code : err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
@@ -115,7 +115,7 @@ static bool topic_find(struct tool *t, struct latency_test *s)
     return !t->ended;
 }
 
-/* ---- one record there and back ---- */
+/* ---- producing and consuming one record ---- */
 
 static struct slice letters(struct arena *a, int64_t size, uint32_t seed)
 {
@@ -241,7 +241,7 @@ void cmd_e2e_latency(struct tool *t)
     for (int64_t i = 0; i < s.records && !t->ended; i++) {
         int partition = (int)(i % s.partitions);
 
-        session_forget(t);
+        session_reset_arena(t);
         record_build(t, &s, &batch);
         int64_t began = session_now(t), offset = record_send(t, &s, partition, bytes_slice(&batch));
         if (offset < 0 || !record_receive(t, &s, partition, offset))

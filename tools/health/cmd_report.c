@@ -72,7 +72,8 @@ static void settings_add(struct report *r, const struct client_call *call, const
     file_add(r, name);
 }
 
-/* Adds the metrics that the broker serves at metrics.listener, which is HOST:PORT. Without a host, this is the broker's own. */
+/* Adds the metrics that the broker serves at metrics.listener (HOST:PORT). An empty or wildcard host means the broker's advertised
+ * host. */
 static void metrics_add(struct report *r, const struct view_broker *b, const struct client_call *settings,
                         const char *name)
 {
@@ -187,28 +188,28 @@ static void cluster_add(struct report *r)
     static const struct {
         int16_t api;
         const char *name;
-    } asked[] = {{API_DescribeCluster, "report/cluster.json"},
-                 {API_Metadata, "report/topics.json"},
-                 {API_ListPartitionReassignments, "report/reassignments.json"},
-                 {API_ListGroups, "report/groups.json"},
-                 {API_ListTransactions, "report/transactions.json"}};
-    struct client_call *calls[sizeof(asked) / sizeof(asked[0])];
+    } requests[] = {{API_DescribeCluster, "report/cluster.json"},
+                    {API_Metadata, "report/topics.json"},
+                    {API_ListPartitionReassignments, "report/reassignments.json"},
+                    {API_ListGroups, "report/groups.json"},
+                    {API_ListTransactions, "report/transactions.json"}};
+    struct client_call *calls[sizeof(requests) / sizeof(requests[0])];
     struct tool *t = r->t;
     struct view v;
 
-    for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++) {
-        void *in = session_request(t, asked[i].api);
+    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+        void *in = session_request(t, requests[i].api);
 
-        if (asked[i].api == API_Metadata)
+        if (requests[i].api == API_Metadata)
             ((struct MetadataRequest *)in)->topics.n = -1;
-        if (asked[i].api == API_ListPartitionReassignments)
+        if (requests[i].api == API_ListPartitionReassignments)
             ((struct ListPartitionReassignmentsRequest *)in)->topics.n = -1;
-        calls[i] = session_add(t, client_any(), asked[i].api, in);
+        calls[i] = session_add(t, client_any(), requests[i].api, in);
     }
     session_wait(t);
-    for (size_t i = 0; i < sizeof(asked) / sizeof(asked[0]); i++)
-        response_add(r, calls[i], asked[i].name);
-    if (r->responses == 0 || !view_look(t, &v))
+    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
+        response_add(r, calls[i], requests[i].name);
+    if (r->responses == 0 || !view_read_all(t, &v))
         return;
     const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
     const struct diagnosis d = diagnose(session_arena(t), &v);
@@ -246,7 +247,7 @@ static const char *output_path(struct tool *t)
     return arena_str(&t->arena, SLICE(name));
 }
 
-/* What the archive contains, for the last message. */
+/* Describes the archive's contents for the final message. */
 static const char *contents(const struct report *r)
 {
     if (!r->brokers)

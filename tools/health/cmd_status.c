@@ -129,11 +129,11 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
     row_end(r);
 }
 
-static void look(struct tool *t)
+static void status_show(struct tool *t)
 {
     struct view v;
 
-    if (!view_look(t, &v))
+    if (!view_read_all(t, &v))
         return;
     throttles_read(t, &v);
     limits_read(t, &v);
@@ -149,12 +149,12 @@ void cmd_status(struct tool *t)
     t->timeout_ms = TIMEOUT_MS;
     if (!session_begin(t))
         return;
-    look(t);
+    status_show(t);
     while (flag_given(&t->flags, "watch")) {
         tool_flush(t);
         session_pause(t, WATCH_MS);
-        session_forget(t);
-        t->ended = false; /* after an error, try again: the cluster may come back */
-        look(t);
+        session_reset_arena(t);
+        t->ended = false; /* retry after an error: the cluster may recover */
+        status_show(t);
     }
 }

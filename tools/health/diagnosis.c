@@ -16,7 +16,7 @@ struct subjects {
     int n;
     const char *names;
     const char *detail;
-    const char *advice; /* NULL: that of the table */
+    const char *advice; /* NULL: the default advice in findings.def */
 };
 
 static void subject_add(struct arena *a, struct subjects *s, const char *name)
@@ -30,7 +30,7 @@ static void node_add(struct arena *a, struct subjects *s, int32_t id)
     subject_add(a, s, arena_printf(a, "%d", id));
 }
 
-/* findings.def describes the placeholders. */
+/* Fills in the placeholders of a template, which findings.def describes. */
 static const char *expand(struct arena *a, const char *template, const struct subjects *s)
 {
     char *rest = arena_str(a, SLICE(template));
@@ -54,7 +54,7 @@ static const char *expand(struct arena *a, const char *template, const struct su
     return out;
 }
 
-/* Adds a finding if it has subjects, behind those that are at least as severe. */
+/* Adds a finding unless it has no subjects. The list stays sorted by severity. */
 static void report(struct arena *a, struct diagnosis *f, enum finding_id id, const struct subjects *s)
 {
     const struct finding_kind *kind = &finding_kinds[id];
@@ -77,7 +77,7 @@ static bool is_up(const struct view *v, int32_t broker)
     return b && !b->fenced;
 }
 
-/* FINDING_KINDS: the partition is healthy. */
+/* Returns the partition's problem, or FINDING_KINDS if it is healthy. */
 static enum finding_id partition_finding(const struct view *v, const struct view_partition *p)
 {
     int in_sync = view_in_sync(p), adding = 0;
@@ -86,14 +86,15 @@ static enum finding_id partition_finding(const struct view *v, const struct view
         adding += p->v[i].adding;
     if (p->leader < 0 || !is_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
-    /* If a partition has fewer replicas than min.insync.replicas says, all of them suffice. */
+    /* The effective min.insync.replicas is at most the number of replicas. */
     if (in_sync < (p->min_isr < p->n ? p->min_isr : p->n))
         return FINDING_UNDER_MIN_ISR;
     return is_under_replicated(in_sync, p->n, adding) ? FINDING_UNDER_REPLICATED : FINDING_KINDS;
 }
 
-/* If some of the replicas are on brokers that don't run, the advice names these brokers. */
-static void partitions_judge(struct arena *a, const struct view *v, enum finding_id id, struct diagnosis *f)
+/* Reports the partitions that have the problem `id`. If some of their replicas are on fenced brokers, the advice is to start these
+ * brokers. */
+static void partitions_check(struct arena *a, const struct view *v, enum finding_id id, struct diagnosis *f)
 {
     bool *needed = arena_alloc(a, (size_t)v->n_brokers + 1);
     struct subjects partitions = {0}, down = {0};
@@ -117,7 +118,7 @@ static void partitions_judge(struct arena *a, const struct view *v, enum finding
     report(a, f, id, &partitions);
 }
 
-static void leaders_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+static void leaders_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects s = {0};
 
@@ -128,7 +129,7 @@ static void leaders_judge(struct arena *a, const struct view *v, struct diagnosi
 
 /* ---- brokers and disks ---- */
 
-static void brokers_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+static void brokers_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects down = {0}, silent = {0};
 
@@ -143,7 +144,7 @@ static void brokers_judge(struct arena *a, const struct view *v, struct diagnosi
     report(a, f, v->controller >= 0 ? FINDING_BROKER_UNREACHABLE : FINDING_BROKER_SILENT, &silent);
 }
 
-static void disks_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+static void disks_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects failed = {0}, full = {0}, almost_full = {0};
 
@@ -164,8 +165,9 @@ static void disks_judge(struct arena *a, const struct view *v, struct diagnosis 
     report(a, f, FINDING_DISK_ALMOST_FULL, &almost_full);
 }
 
-/* A move that is being watched removes its throttle. If the tool was killed, the throttle would slow down replicas for good. */
-static void throttles_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+/* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
+ * which slows down replication permanently. */
+static void throttles_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects s = {0};
     bool moving = v->moving > 0;
@@ -183,7 +185,7 @@ static void throttles_judge(struct arena *a, const struct view *v, struct diagno
     report(a, f, FINDING_THROTTLE_LEFT, &s);
 }
 
-static void limits_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+static void limits_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     static const struct {
         enum node_limit limit;
@@ -206,7 +208,7 @@ static void limits_judge(struct arena *a, const struct view *v, struct diagnosis
 
 /* ---- controllers ---- */
 
-static void quorum_judge(struct arena *a, const struct view *v, struct diagnosis *f)
+static void quorum_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects late = {0};
     int64_t now = 0;
@@ -232,15 +234,15 @@ struct diagnosis diagnose(struct arena *a, const struct view *v)
 {
     struct diagnosis f = {0};
 
-    quorum_judge(a, v, &f);
-    partitions_judge(a, v, FINDING_PARTITIONS_OFFLINE, &f);
-    partitions_judge(a, v, FINDING_UNDER_MIN_ISR, &f);
-    partitions_judge(a, v, FINDING_UNDER_REPLICATED, &f);
-    disks_judge(a, v, &f);
-    brokers_judge(a, v, &f);
-    throttles_judge(a, v, &f);
-    limits_judge(a, v, &f);
+    quorum_check(a, v, &f);
+    partitions_check(a, v, FINDING_PARTITIONS_OFFLINE, &f);
+    partitions_check(a, v, FINDING_UNDER_MIN_ISR, &f);
+    partitions_check(a, v, FINDING_UNDER_REPLICATED, &f);
+    disks_check(a, v, &f);
+    brokers_check(a, v, &f);
+    throttles_check(a, v, &f);
+    limits_check(a, v, &f);
     report(a, &f, FINDING_MOVING, &(struct subjects){.n = v->moving});
-    leaders_judge(a, v, &f);
+    leaders_check(a, v, &f);
     return f;
 }

@@ -205,7 +205,7 @@ static void node_signal(struct tool *t, int signal, enum process_state until)
         return;
     }
     process_signal(n->pid, signal);
-    while ((n->state = process_look(n->pid, n->settings)) != until && n->state != PROCESS_GONE)
+    while ((n->state = process_get_state(n->pid, n->settings)) != until && n->state != PROCESS_GONE)
         process_pause(1);
     status_print(&lab);
 }

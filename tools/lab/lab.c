@@ -38,7 +38,7 @@ static bool node_read(struct lab *lab, int32_t id)
         else if (strcmp(name, "program") == 0)
             n->program = value;
     }
-    n->state = process_look(n->pid, n->settings);
+    n->state = process_get_state(n->pid, n->settings);
     lab->n++;
     return true;
 }
@@ -131,7 +131,7 @@ const char *lab_program(struct tool *t, const char *path)
 
 /* ---- new nodes ---- */
 
-/* Formatting creates the node's directory, so it comes before the files with the settings. */
+/* Formats the node's storage, which creates its directory, and then writes its settings files. */
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan)
 {
     struct tool *t = lab->t;
@@ -242,7 +242,7 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
     for (int waited = 0; left && waited < STOP_MS; waited += POLL_MS) {
         left = 0;
         for (int i = 0; i < n; i++) {
-            nodes[i]->state = process_look(nodes[i]->pid, nodes[i]->settings);
+            nodes[i]->state = process_get_state(nodes[i]->pid, nodes[i]->settings);
             left += nodes[i]->state != PROCESS_GONE;
         }
         if (left)
@@ -257,8 +257,8 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
 
 /* ---- wait until the nodes serve clients ---- */
 
-/* The last error in the node's log. */
-static const char *reason(struct lab *lab, const struct lab_node *n)
+/* Returns the last error in the node's log. */
+static const char *last_error(struct lab *lab, const struct lab_node *n)
 {
     struct bytes text;
     const char *path = arena_printf(&lab->t->arena, "%s/log", n->dir), *why = NULL;
@@ -276,16 +276,16 @@ static const char *reason(struct lab *lab, const struct lab_node *n)
 }
 
 /* Checks that no node has ended. false after tool_fail(). */
-static bool all_run(struct lab *lab, int *running, int *voters, int *voters_running)
+static bool nodes_check_alive(struct lab *lab, int *running, int *voters, int *voters_running)
 {
     *running = *voters = *voters_running = 0;
     for (int i = 0; i < lab->n; i++) {
         struct lab_node *n = &lab->v[i];
         bool ran = n->state == PROCESS_RUNS;
 
-        n->state = process_look(n->pid, n->settings);
+        n->state = process_get_state(n->pid, n->settings);
         if (ran && n->state == PROCESS_GONE) {
-            tool_fail(lab->t, "node %d has ended: %s", n->id, reason(lab, n));
+            tool_fail(lab->t, "node %d has ended: %s", n->id, last_error(lab, n));
             return false;
         }
         *running += n->state == PROCESS_RUNS;
@@ -295,7 +295,7 @@ static bool all_run(struct lab *lab, int *running, int *voters, int *voters_runn
     return true;
 }
 
-static int serving(const struct lab *lab, const struct DescribeClusterResponse *c)
+static int serving_count(const struct lab *lab, const struct DescribeClusterResponse *c)
 {
     int serve = 0;
 
@@ -305,14 +305,14 @@ static int serving(const struct lab *lab, const struct DescribeClusterResponse *
     return serve;
 }
 
-/* True if each running node lists all running nodes as brokers. A suspended node isn't asked, because it can't respond. */
+/* True if each running node lists all running nodes as brokers. A suspended node is skipped, because it can't respond. */
 static bool all_serve(struct lab *lab, int running)
 {
     struct tool *t = lab->t;
     struct client_call *calls[LAB_NODES_MAX];
     int n = 0, complete = 0;
 
-    session_forget(t);
+    session_reset_arena(t);
     for (const struct lab_node *node = lab->v; node < lab->v + lab->n; node++)
         if (node->state == PROCESS_RUNS) {
             session_place(t, node->id, SLICE("127.0.0.1"), node->port);
@@ -321,7 +321,7 @@ static bool all_serve(struct lab *lab, int running)
         }
     session_wait(t);
     for (int i = 0; i < n; i++)
-        complete += !calls[i]->err && serving(lab, calls[i]->out) == running;
+        complete += !calls[i]->err && serving_count(lab, calls[i]->out) == running;
     return complete == running;
 }
 
@@ -332,9 +332,9 @@ bool lab_await(struct lab *lab)
 
     t->timeout_ms = 1000;
     tool_options_at(t, lab_bootstrap(lab));
-    (void)session_open(t); /* the addresses are well-formed */
+    (void)session_open(t); /* can't fail: the addresses are well-formed */
     for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
-        if (!all_run(lab, &running, &voters, &voters_running))
+        if (!nodes_check_alive(lab, &running, &voters, &voters_running))
             return false;
         if (voters_running <= voters / 2) {
             tool_warn(t,

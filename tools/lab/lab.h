@@ -56,7 +56,8 @@ struct lab_plan {
     const char *settings; /* the text of the node's server.properties */
 };
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes);
-/* quorum: the line of the settings that names the controllers; nodes: the size of the cluster; sets: the values of --set. */
+/* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes` the size of the
+ * cluster, and `sets` the values of --set. */
 const char *lab_settings(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
                          const struct flag_value *sets);
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan);

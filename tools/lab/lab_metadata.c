@@ -53,7 +53,7 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
 
 /* ---- the metadata ---- */
 
-static struct endpoint *here(struct lab *lab, const char *name, int port)
+static struct endpoint *local_endpoint(struct lab *lab, const char *name, int port)
 {
     struct endpoint *e = arena_alloc(&lab->t->arena, sizeof(*e));
 
@@ -61,7 +61,7 @@ static struct endpoint *here(struct lab *lab, const char *name, int port)
     return e;
 }
 
-static struct image *image_here(struct lab *lab, const struct image *copy, struct free_list *g)
+static struct image *image_localize(struct lab *lab, const struct image *copy, struct free_list *g)
 {
     struct image *draft = image_draft(copy, g);
     struct meta_record r;
@@ -73,13 +73,13 @@ static struct image *image_here(struct lab *lab, const struct image *copy, struc
 
         if (b) {
             r = (struct meta_record){.type = RECORD_REGISTER_BROKER, .register_broker = b->reg};
-            r.register_broker.endpoints = here(lab, "PLAINTEXT", n->port);
+            r.register_broker.endpoints = local_endpoint(lab, "PLAINTEXT", n->port);
             r.register_broker.n_endpoints = 1;
             image_replay(draft, g, &r);
         }
         if (c) {
             r = (struct meta_record){.type = RECORD_REGISTER_CONTROLLER, .register_controller = c->reg};
-            r.register_controller.endpoints = here(lab, "CONTROLLER", n->port + 1);
+            r.register_controller.endpoints = local_endpoint(lab, "CONTROLLER", n->port + 1);
             r.register_controller.n_endpoints = 1;
             image_replay(draft, g, &r);
         }
@@ -125,7 +125,7 @@ static const char *log_dir(struct lab *lab, const struct lab_node *n, int i)
                   : arena_printf(&lab->t->arena, "%s/data-%d", n->dir, i + 1);
 }
 
-/* If the broker has registered without log directories, there are no ids to keep. */
+/* Creates a node whose log directories have the ids in `dirs`, which is empty if the broker registered without any. */
 static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_id, const char *quorum,
                       struct uuids dirs, const struct flag_value *sets)
 {
@@ -174,7 +174,7 @@ static bool create(struct lab *lab, const struct image *copy, struct free_list *
         if (!node_make(lab, &lab->v[i], cluster_id, quorum, b ? b->reg.dirs : (struct uuids){0}, sets))
             return false;
     }
-    image = image_here(lab, copy, g);
+    image = image_localize(lab, copy, g);
     done = snapshot_write(lab, first, image);
     image_unref(image, g);
     return done;
@@ -182,12 +182,12 @@ static bool create(struct lab *lab, const struct image *copy, struct free_list *
 
 bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const struct flag_value *sets)
 {
-    struct meta_place place;
+    struct meta_location place;
     struct meta_walk w;
     struct image *image;
     bool done = false;
 
-    if (!meta_place_find(lab->t, copy, &place) || !meta_walk_open(&w, lab->t, &place, META_END, false))
+    if (!meta_location_find(lab->t, copy, &place) || !meta_walk_open(&w, lab->t, &place, META_END, false))
         return false;
     image = meta_walk_to(&w, META_END);
     if (image) {

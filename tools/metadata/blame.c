@@ -22,7 +22,7 @@ static bool topic_of(const struct meta_target *t, struct slice name)
     return slice_eq(t->name, name) || (t->topic.p && slice_eq(t->topic, name));
 }
 
-/* A partition of a topic: all of them, or the one that was named. */
+/* True if the target names this partition or its whole topic. */
 static bool partition_of(const struct meta_target *t, const struct image *i, struct uuid id, int32_t n)
 {
     const struct image_topic *topic = image_topic_by_id(i, id);
@@ -62,7 +62,7 @@ static bool quota_of(const struct meta_target *t, const struct record_quota *q)
     return slice_eq(t->name, q->name);
 }
 
-bool meta_concerns(const struct meta_target *t, const struct image *i, const struct meta_record *r)
+bool meta_record_affects(const struct meta_target *t, const struct image *i, const struct meta_record *r)
 {
     const struct image_topic *topic;
     const struct image_acl *acl;
@@ -82,7 +82,7 @@ bool meta_concerns(const struct meta_target *t, const struct image *i, const str
         return topic_of(t, r->topic.name);
     case RECORD_REMOVE_TOPIC:
         topic = image_topic_by_id(i, r->remove_topic.topic_id);
-        return topic && (topic_of(t, topic->name) || /* its settings go with it */
+        return topic && (topic_of(t, topic->name) || /* deleting a topic deletes its settings */
                          image_config_slice(i, CONFIG_TOPIC, topic->name, t->name).p);
     case RECORD_PARTITION:
         return partition_of(t, i, r->partition.topic, r->partition.index);

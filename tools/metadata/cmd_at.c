@@ -85,7 +85,7 @@ static void text_head(struct tool *t, const struct image *i)
     const struct image_broker *b;
     const struct image_controller *r;
 
-    bytes_printf(&t->out, "%s\n", meta_image_place(i, &t->arena));
+    bytes_printf(&t->out, "%s\n", meta_image_position(i, &t->arena));
     while ((f = image_features_next(&features)))
         bytes_printf(&t->out, "feature %.*s: %d\n", TEXT(f->name), f->level);
     if (i->next_producer_id)
@@ -158,8 +158,8 @@ void cmd_metadata_at(struct tool *t)
 {
     const char *topic = flag_text(&t->flags, "topic");
     struct meta_point point = META_END;
-    int words = meta_words(t);
-    struct meta_place p;
+    int words = meta_first_argument(t);
+    struct meta_location p;
     struct meta_walk w;
     struct image *i;
 
@@ -169,8 +169,8 @@ void cmd_metadata_at(struct tool *t)
     i = meta_walk_to(&w, point);
     if (i) {
         if (topic && !image_topic_by_name(i, SLICE(topic)))
-            tool_fail(t, "there was no topic %s (%s)", topic, meta_image_place(i, &t->arena));
-        else if (!rows_are_text(&t->rows)) /* the two documents differ in their contents and order */
+            tool_fail(t, "there was no topic %s (%s)", topic, meta_image_position(i, &t->arena));
+        else if (!rows_are_text(&t->rows)) /* JSON and text differ in content and order */
             json_image(t, i, topic);
         else
             text_image(t, i, topic);

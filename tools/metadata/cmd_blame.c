@@ -23,7 +23,7 @@ static void print(void *arg, const struct meta_change *c)
     char time[META_TIME_LEN + 1];
 
     if (strcmp(c->kind, "partition") == 0 && !meta_names_partition(&b->target, c->subject))
-        return; /* the record has also changed something else */
+        return; /* the record also changed another partition */
     b->printed++;
     row_begin(r, NULL);
     row_int(r, "offset", offset);
@@ -42,7 +42,7 @@ static bool concerns(struct blame *b, struct meta_walk *w, const struct meta_ite
 {
     struct meta_record r;
 
-    return meta_item_record(i, &w->reader.arena, &r) && meta_concerns(&b->target, w->state.draft, &r);
+    return meta_item_record(i, &w->reader.arena, &r) && meta_record_affects(&b->target, w->state.draft, &r);
 }
 
 /* Applies one record, and prints what has changed. */
@@ -63,7 +63,7 @@ static bool apply_and_print(struct blame *b, struct meta_walk *w)
     return ok;
 }
 
-/* Prints what the oldest snapshot has of the target. The log before that snapshot doesn't exist any more. */
+/* Prints the target's state in the oldest snapshot, because the log before that snapshot has been deleted. */
 static void snapshot_print(struct blame *b, const struct image *i)
 {
     struct image_records all = image_records(i);
@@ -76,7 +76,7 @@ static void snapshot_print(struct blame *b, const struct image *i)
     for (draft = image_new(&g); image_records_next(&all, &r);) {
         struct image *before = draft;
 
-        if (!meta_concerns(&b->target, i, &r)) {
+        if (!meta_record_affects(&b->target, i, &r)) {
             image_replay(draft, &g, &r);
             continue;
         }
@@ -93,8 +93,8 @@ static void snapshot_print(struct blame *b, const struct image *i)
 void cmd_metadata_blame(struct tool *t)
 {
     struct blame b = {.t = t};
-    int words = meta_words(t);
-    struct meta_place p;
+    int words = meta_first_argument(t);
+    struct meta_location p;
     struct meta_walk w;
 
     if (!meta_open(t, &p))

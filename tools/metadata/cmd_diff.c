@@ -18,14 +18,14 @@ static void print(void *arg, const struct meta_change *c)
 
 static void compare(struct tool *t, const struct image *before, const struct image *after)
 {
-    rows_printf(&t->rows, "from %s\nto   %s\n", meta_image_place(before, &t->arena),
-                meta_image_place(after, &t->arena));
+    rows_printf(&t->rows, "from %s\nto   %s\n", meta_image_position(before, &t->arena),
+                meta_image_position(after, &t->arena));
     meta_changes(before, after, t->heap, print, t);
 }
 
 /* One of the two images that are compared. */
 struct side {
-    struct meta_place place;
+    struct meta_location place;
     struct meta_point point;
     struct meta_walk walk;
     struct image *image;
@@ -48,7 +48,7 @@ static void side_end(struct side *s)
 }
 
 /* True if both sides are places in the same log, and `a` is the earlier one. Then the log is read only once. */
-static bool forward(const struct side *a, const struct side *b)
+static bool is_forward(const struct side *a, const struct side *b)
 {
     return strcmp(a->place.path, b->place.path) == 0 && a->point.kind == b->point.kind &&
            a->point.value <= b->point.value;
@@ -68,7 +68,7 @@ static void diff_forward(struct tool *t, struct side *a, const struct side *b)
     side_end(a);
 }
 
-/* The arguments that aren't flags, in order. --bootstrap-controller is one of them, as NULL, because it stands for a path. */
+/* Lists the positional arguments in order. --bootstrap-controller replaces a path, so it is listed too, as NULL. */
 static int words(const struct tool *t, const char **out)
 {
     const char *live = flag_text(&t->flags, "bootstrap-controller");
@@ -85,7 +85,7 @@ static int words(const struct tool *t, const char **out)
     return n;
 }
 
-/* PATH A B, PATH A (to the end), PATH PATH, PATH A PATH B. */
+/* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH; PATH A PATH B. */
 static bool parse(struct tool *t, struct side side[2])
 {
     const char **word = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*word));
@@ -101,7 +101,7 @@ static bool parse(struct tool *t, struct side side[2])
         } else if (paths == 2) {
             tool_usage(t, "\"%s\" is one argument too many: PATH A B, or PATH [A] PATH [B]",
                        word[i] ? word[i] : "--bootstrap-controller");
-        } else if (!(word[i] ? meta_place_find(t, word[i], &side[paths].place)
+        } else if (!(word[i] ? meta_location_find(t, word[i], &side[paths].place)
                              : meta_live_open(t, &side[paths].place))) {
             return false;
         } else {
@@ -123,7 +123,7 @@ void cmd_metadata_diff(struct tool *t)
     t->world->interruptible(t->world->arg);
     if (!parse(t, side))
         return;
-    if (forward(&side[0], &side[1])) {
+    if (is_forward(&side[0], &side[1])) {
         diff_forward(t, &side[0], &side[1]);
         return;
     }

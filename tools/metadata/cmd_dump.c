@@ -4,8 +4,8 @@
 
 /* clang-format off */
 const struct flag flags_metadata_dump[] = {
-    {"from", 0, FLAG_NUMBER, "OFFSET", "0", NULL, "the first one"},
-    {"to", 0, FLAG_NUMBER, "OFFSET", "9223372036854775807", NULL, "the last one"},
+    {"from", 0, FLAG_NUMBER, "OFFSET", "0", NULL, "the first offset to print"},
+    {"to", 0, FLAG_NUMBER, "OFFSET", "9223372036854775807", NULL, "the last offset to print"},
     {"type", 0, FLAG_TEXT, "NAME", NULL, NULL, "only records of this type: TOPIC_RECORD, or topic"},
     {"batches", 0, FLAG_BOOL, NULL, NULL, NULL, "a line for each batch too"},
     FLAGS_METADATA,
@@ -13,7 +13,7 @@ const struct flag flags_metadata_dump[] = {
 };
 /* clang-format on */
 
-/* "topic" and "TOPIC_RECORD" mean the same. */
+/* True if --type selects this record type. "topic" is short for "TOPIC_RECORD". */
 static bool is_type(const char *wanted, const char *name)
 {
     size_t len = strlen(wanted);
@@ -84,7 +84,7 @@ static void dump(struct tool *t, const struct meta_file *v, int n)
 
 void cmd_metadata_dump(struct tool *t)
 {
-    struct meta_place p;
+    struct meta_location p;
 
     if (!meta_open(t, &p))
         return;

@@ -1,17 +1,17 @@
 /* What the subcommands of `weir metadata` share: opening the metadata that the arguments name, and parsing
- * and printing a place in its log. */
+ * and printing a position in its log. */
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/live.h"
 #include <inttypes.h>
 
-int meta_words(const struct tool *t)
+int meta_first_argument(const struct tool *t)
 {
     return flag_text(&t->flags, "bootstrap-controller") ? 0 : 1;
 }
 
-bool meta_open(struct tool *t, struct meta_place *out)
+bool meta_open(struct tool *t, struct meta_location *out)
 {
-    bool live = meta_words(t) == 0;
+    bool live = meta_first_argument(t) == 0;
 
     if (live && t->command && t->flags.n_rest == t->command->words) {
         tool_usage(t, "\"%s\" is one argument too many: --bootstrap-controller replaces the path",
@@ -19,14 +19,15 @@ bool meta_open(struct tool *t, struct meta_place *out)
         return false;
     }
     if (!live && t->flags.n_rest == 0) {
-        tool_usage(t, "which metadata? A directory (metadata.log.dir or __cluster_metadata-0), a .checkpoint "
-                      "or a .log, or --bootstrap-controller HOST:PORT");
+        tool_usage(t,
+                   "the metadata to read is missing: give a directory (metadata.log.dir or "
+                   "__cluster_metadata-0), a .checkpoint or .log file, or --bootstrap-controller HOST:PORT");
         return false;
     }
     t->world->interruptible(t->world->arg);
     if (live)
         return meta_live_open(t, out);
-    return meta_place_find(t, t->flags.rest[0], out);
+    return meta_location_find(t, t->flags.rest[0], out);
 }
 
 bool meta_point(struct tool *t, const char *text, struct meta_point *out)
@@ -56,7 +57,7 @@ void meta_flush(struct tool *t)
         tool_flush(t);
 }
 
-const char *meta_image_place(const struct image *i, struct arena *a)
+const char *meta_image_position(const struct image *i, struct arena *a)
 {
     char time[META_TIME_LEN + 1];
 

@@ -1,4 +1,4 @@
-/* `weir quorum recover`: lets the last remaining controller go on alone (quorum/recover.h). There are two
+/* `weir quorum recover`: lets the last remaining controller continue as the only voter (quorum/recover.h). There are two
  * cases:
  *
  *  - The majority of the voters is lost for good: this node becomes the only voter.
@@ -77,7 +77,7 @@ static void print_log(struct tool *t, const struct recovery *r, const char *dir,
     rows_printf(&t->rows,
                 "Perhaps not committed: offsets %" PRId64 " to %" PRId64
                 ". After the recovery they count as committed.\nLost: what the other voters have committed "
-                "from offset %" PRId64 " on, if there is anything. This disk can't tell.\n",
+                "from offset %" PRId64 " on, if there is anything. This node's disk doesn't show that.\n",
                 r->committed, r->end - 1, r->end);
 }
 
@@ -98,7 +98,7 @@ static void print_next_steps(struct tool *t, const struct recovery *r, int32_t n
         node, r->end, r->epoch);
 }
 
-/* ---- a log without its end ---- */
+/* ---- a log that has lost its last records ---- */
 
 struct unknown {
     const struct image *image;
@@ -121,8 +121,8 @@ static void partition_seen(void *arg, const char *name, enum log_dir_kind kind, 
         bytes_printf(&u->names, " …");
 }
 
-static void print_short(struct tool *t, const struct config *c, const struct recovery *r,
-                        const struct unknown *u)
+static void print_lost_end(struct tool *t, const struct config *c, const struct recovery *r,
+                           const struct unknown *u)
 {
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "logEnd", u->image->offset + 1);
@@ -133,7 +133,7 @@ static void print_short(struct tool *t, const struct config *c, const struct rec
     rows_printf(&t->rows,
                 "%s/__cluster_metadata-0 has lost its end: it had reached offset %" PRId64
                 ", and now ends at %s.\nLost: all later changes of topics, settings and brokers.\n",
-                config_metadata_dir(c), r->reached - 1, meta_image_place(u->image, &t->arena));
+                config_metadata_dir(c), r->reached - 1, meta_image_position(u->image, &t->arena));
     if (u->n > 0)
         rows_printf(&t->rows,
                     "%d partitions on this node would not be served any more; their files stay: %.*s\n", u->n,
@@ -146,15 +146,15 @@ static void print_short(struct tool *t, const struct config *c, const struct rec
 }
 
 /* Prints what would be lost. It only reads the log, and truncates nothing. */
-static void report_short(struct tool *t, const struct config *c, const struct recovery *r)
+static void report_lost_end(struct tool *t, const struct config *c, const struct recovery *r)
 {
     struct config_list dirs = config_log_dirs(c);
     struct unknown u = {0};
-    struct meta_place place;
+    struct meta_location place;
     struct meta_walk w;
     struct image *image;
 
-    if (!meta_place_find(t, config_metadata_dir(c), &place) ||
+    if (!meta_location_find(t, config_metadata_dir(c), &place) ||
         !meta_walk_open(&w, t, &place, META_END, false))
         return;
     u.image = image = meta_walk_to(&w, META_END);
@@ -163,7 +163,7 @@ static void report_short(struct tool *t, const struct config *c, const struct re
         if (log_dir_list(t->io, dirs.v[i], partition_seen, &u))
             tool_warn(t, "%s can't be read", dirs.v[i]);
     if (image) {
-        print_short(t, c, r, &u);
+        print_lost_end(t, c, r, &u);
         image_unref(image, &w.state.free_list);
     }
     bytes_drop(&u.names);
@@ -192,7 +192,7 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
     enum err err = recover(t->io, &settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
 
     if (err == E_OFFSET_OUT_OF_RANGE && !ends) {
-        report_short(t, c, &r);
+        report_lost_end(t, c, &r);
         t->exit = write ? EXIT_FAILED : t->exit;
         return;
     }
@@ -249,7 +249,7 @@ void cmd_quorum_recover(struct tool *t)
     dir = config_metadata_dir(c);
     err = config_controls(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
     if (!config_controls(c))
-        tool_fail(t, "process.roles: this node is no controller");
+        tool_fail(t, "process.roles: this node isn't a controller");
     else if (err == E_BUSY)
         tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
     else if (err)

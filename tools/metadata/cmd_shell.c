@@ -26,8 +26,8 @@ bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
         tool_usage(t, "--bootstrap-controller replaces the path: give only one of them");
         return false;
     }
-    m->words = path ? 0 : meta_words(t);
-    if (!(path ? meta_place_find(t, path, &m->place) : meta_open(t, &m->place)) ||
+    m->words = path ? 0 : meta_first_argument(t);
+    if (!(path ? meta_location_find(t, path, &m->place) : meta_open(t, &m->place)) ||
         (at && !meta_point(t, at, &point)) || !meta_walk_open(&m->walk, t, &m->place, point, false))
         return false;
     m->image = meta_walk_to(&m->walk, point);
@@ -75,7 +75,7 @@ void cmd_metadata_shell(struct tool *t)
     const char *script = flag_text(&t->flags, "script");
     struct metadata_shell m;
 
-    if (t->flags.n_rest == (path_of(t) ? 0 : meta_words(t)) && !script) {
+    if (t->flags.n_rest == (path_of(t) ? 0 : meta_first_argument(t)) && !script) {
         tool_exec(t, "weir-console", "metadata-shell");
         return;
     }

@@ -4,7 +4,7 @@
 
 const struct flag flags_metadata_stats[] = {FLAGS_METADATA, {0}};
 
-enum { TYPES_MAX = 64 }; /* record types; about half as many exist */
+enum { TYPES_MAX = 64 }; /* about twice the number of record types */
 
 struct type_count {
     const char *name;
@@ -16,8 +16,8 @@ struct stats {
     int n_types;
     int64_t batches, bytes, records, largest, first, last, first_ms, last_ms;
     int32_t epoch;
-    int64_t leaders; /* changes of the controller */
-    /* of the image at the end */
+    int64_t leaders; /* the number of leader changes */
+    /* Counts from the image at the end of the log. */
     int64_t partitions[PARTITION_OFFLINE + 1], replicas[REPLICA_OFFLINE + 1];
     int64_t brokers, fenced, configs;
 };
@@ -118,7 +118,7 @@ static void print_image(struct rows *r, const struct stats *s, const struct imag
     row_end(r);
 }
 
-/* i: NULL if the records don't make an image. */
+/* Prints the statistics. `i` is NULL if no image could be built from the records. */
 static void print(const struct stats *s, const struct image *i)
 {
     static const struct column columns[] = {
@@ -162,7 +162,7 @@ void cmd_metadata_stats(struct tool *t)
 {
     struct stats s = {.t = t};
     struct image *i = NULL;
-    struct meta_place p;
+    struct meta_location p;
     struct meta_walk w;
     bool ok;
 

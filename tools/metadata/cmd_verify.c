@@ -19,16 +19,16 @@ enum { FAULTS_MAX = 1000 }; /* printed one by one; more are only counted */
 
 struct verify {
     struct tool *t;
-    struct meta_place place;
+    struct meta_location place;
     struct meta_state state;
     bool has_state; /* the image has all records so far */
-    int64_t from;   /* offsets below are in the checkpoint that the image began with */
+    int64_t from;   /* lower offsets are covered by the checkpoint that was loaded */
     int checked;    /* how many checkpoints have been checked */
-    int64_t next;   /* offset; -1: any */
+    int64_t next;   /* the expected base offset of the next batch; -1: any */
     int32_t epoch;
     int file;
     int64_t batches, records, faults, notes;
-    const char *where; /* of faults that image_faults() reports */
+    const char *where; /* the file to name in faults from image_faults() */
 };
 
 static void fault(struct verify *v, const char *where, const char *what, bool note)
@@ -115,7 +115,7 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
         strspn(strrchr(i->batch.where, '/') ? strrchr(i->batch.where, '/') + 1 : i->batch.where,
                "0123456789") == 20 &&
         v->place.logs[i->batch.file].offset != b->base_offset)
-        fault(v, where, "the name of the segment has another first offset", false);
+        fault(v, where, "the segment's first offset differs from the offset in its name", false);
     if (b->leader_epoch < v->epoch)
         fault(v, where, arena_printf(a, "epoch %d follows epoch %d", b->leader_epoch, v->epoch), false);
     v->epoch = b->leader_epoch;
@@ -124,7 +124,7 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
     v->batches++;
 }
 
-static void backwards(struct verify *v, const struct meta_item *i, struct arena *a)
+static void check_backwards(struct verify *v, const struct meta_item *i, struct arena *a)
 {
     struct meta_record r;
     const char *why = meta_item_record(i, a, &r) ? image_backwards(v->state.draft, &r, a) : NULL;
@@ -142,14 +142,14 @@ static void check_record(struct verify *v, const struct meta_item *i, struct are
     if (!v->has_state || i->offset < v->from)
         return;
     if (i->offset != v->state.draft->offset + 1) {
-        v->has_state = false; /* the next checkpoint begins anew */
+        v->has_state = false; /* until the next checkpoint is loaded */
         fault(v, meta_item_where(i, a),
               arena_printf(a, "the state isn't known from here on, because offset %" PRId64 " is missing",
                            v->state.draft->offset + 1),
               false);
         return;
     }
-    backwards(v, i, a);
+    check_backwards(v, i, a);
     why = meta_state_apply(&v->state, i, a);
     if (why)
         fault(v, meta_item_where(i, a), why, false);
@@ -169,7 +169,7 @@ static void check_log(struct verify *v)
         meta_flush(v->t);
     }
     if (r.why && r.torn && r.batch.file == v->place.n_logs - 1)
-        fault(v, r.why, "the log ends inside a batch: it is being written, or was cut off", true);
+        fault(v, r.why, "the log ends inside a batch: it is being written, or was truncated", true);
     else if (r.why)
         fault(v, r.why, "the log after it was not read", false);
     meta_reader_close(&r);
@@ -196,9 +196,9 @@ static void summary(struct verify *v)
     row_int(r, "offset", v->state.draft->offset);
     row_int(r, "faults", v->faults);
     row_int(r, "notes", v->notes);
-    row_label(r, "end", "%s", meta_image_place(v->state.draft, &v->t->arena));
+    row_label(r, "end", "%s", meta_image_position(v->state.draft, &v->t->arena));
     row_print(r, "{batches} batches, {records} records, {checkpoints} snapshots; up to {end}: ");
-    row_print(r, v->faults ? "{faults} faults\n" : "well\n");
+    row_print(r, v->faults ? "{faults} faults\n" : "no faults\n");
     row_end(r);
 }
 

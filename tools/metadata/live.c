@@ -5,7 +5,8 @@
 
 /* ---- one request ---- */
 
-/* The response comes from `a`, not from the session, because several sources may be open at once. */
+/* Sends a request to the controller. The response is allocated from `a`, not from the session, because several sources may be open
+ * at once. */
 static enum err controller_call(const struct meta_live *l, int16_t api_key, const void *in, struct arena *a,
                                 const void **out)
 {
@@ -36,15 +37,15 @@ static const char *no_response(const struct meta_live *l, enum err err)
     case E_EOF:
         return arena_printf(a, "%s closed the connection; is that a controller's port?", l->at);
     case E_UNSUPPORTED_VERSION:
-        return arena_printf(a, "%s can't fetch by topic id: it is no controller, or older than Kafka 3.1",
-                            l->at);
+        return arena_printf(
+            a, "%s can't fetch by topic id: it isn't a controller, or is older than Kafka 3.1", l->at);
     default:
-        return arena_printf(a, "%s can't be asked: %s", l->at, err_text(err));
+        return arena_printf(a, "the request to %s failed: %s", l->at, err_text(err));
     }
 }
 
 /* Explains an error in a response. */
-static const char *refused(const struct meta_live *l, enum err err)
+static const char *error_explain(const struct meta_live *l, enum err err)
 {
     struct arena *a = &l->t->arena;
 
@@ -53,7 +54,7 @@ static const char *refused(const struct meta_live *l, enum err err)
     case E_UNKNOWN_TOPIC_OR_PARTITION:
         return arena_printf(
             a,
-            "%s is no controller's listener: a broker responded, which doesn't serve "
+            "%s isn't a controller's listener: a broker responded, which doesn't serve "
             "__cluster_metadata; controller.quorum.bootstrap.servers (or .voters) has the port",
             l->at);
     case E_NOT_LEADER_OR_FOLLOWER:
@@ -107,8 +108,8 @@ static bool is_temporary(enum err err)
            err == E_REFUSED || err == E_RESET || err == E_EOF;
 }
 
-/* Sends Fetch until there is a leader. If the leader can't be reached, asks the controllers of --bootstrap-controller again.
- * NULL: l->why has the reason. */
+/* Retries Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of --bootstrap-controller.
+ * On failure, returns NULL and sets l->why. */
 static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int64_t offset, int32_t epoch,
                                                        int32_t max, struct arena *a)
 {
@@ -141,11 +142,11 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
         if (!changed || i > 3)
             session_pause(l->t, LIVE_PAUSE_MS);
     }
-    l->why = refusal ? refused(l, refusal) : no_response(l, err);
+    l->why = refusal ? error_explain(l, refusal) : no_response(l, err);
     return NULL;
 }
 
-/* ---- the place ---- */
+/* ---- finding the start and the end of the log ---- */
 
 static bool begins_later(const struct FetchResponse_PartitionData *p)
 {
@@ -169,14 +170,14 @@ static bool start_find(struct meta_live *l, int64_t log_start, struct arena *a)
     return true;
 }
 
-bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_place *out)
+bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_location *out)
 {
     const struct FetchResponse_PartitionData *p;
     struct meta_file *f = arena_alloc(&t->arena, 2 * sizeof(*f));
     struct arena a;
 
     *l = (struct meta_live){.t = t, .at = at, .node = -1, .end = -1};
-    *out = (struct meta_place){.path = at, .logs = &f[0], .n_logs = 1};
+    *out = (struct meta_location){.path = at, .logs = &f[0], .n_logs = 1};
     arena_init(&a, t->heap, SIZE_MAX);
     p = fetch(l, 0, 0, LIVE_FETCH_BYTES, &a);
     if (p)
@@ -200,7 +201,7 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
     return p != NULL;
 }
 
-bool meta_live_open(struct tool *t, struct meta_place *out)
+bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
@@ -220,16 +221,16 @@ struct live {
     struct meta_source source;
     struct meta_live *l;
     const struct meta_file *file;
-    struct arena arena; /* the response */
-    int64_t position;   /* bytes that were passed on */
-    /* of the log */
-    struct slice rest; /* of the response */
+    struct arena arena; /* holds the current response */
+    int64_t position;   /* the number of bytes returned so far */
+    /* Used when reading the log. */
+    struct slice rest; /* the unread part of the response */
     int64_t from, next;
     int32_t epoch;
     int32_t max;
-    /* of a snapshot */
+    /* Used when reading a snapshot. */
     struct bytes have;
-    size_t used; /* of `have` */
+    size_t used; /* bytes of `have` that were returned already */
     int64_t size;
 };
 
@@ -239,7 +240,7 @@ static enum err live_fail(struct live *s, const char *why)
     return E_IO;
 }
 
-static enum err log_more(struct live *s)
+static enum err log_fetch(struct live *s)
 {
     struct meta_live *l = s->l;
     const struct FetchResponse_PartitionData *p = fetch(l, s->next, s->epoch, s->max, &s->arena);
@@ -253,8 +254,8 @@ static enum err log_more(struct live *s)
                                          l->at, s->next));
     if (p->diverging_epoch.end_offset >= 0)
         return live_fail(s, arena_printf(&l->t->arena,
-                                         "%s: %s has other records before offset %" PRId64
-                                         " than those read so far: the logs have diverged",
+                                         "%s: %s has different records before offset %" PRId64
+                                         " from those read so far: the logs have diverged",
                                          l->at, l->node < 0 ? "it" : "the new leader", s->next));
     s->rest = p->records;
     return E_OK;
@@ -276,7 +277,7 @@ static enum err log_batch(struct live *s, struct batch_view *v)
             s->max *= 2;
         else if (tries > 0)
             session_pause(l->t, LIVE_PAUSE_MS);
-        err = log_more(s);
+        err = log_fetch(s);
         if (err)
             return err;
     }
@@ -320,8 +321,8 @@ static const struct FetchSnapshotRequest *piece_request(struct live *s, struct s
     return in;
 }
 
-static enum err piece_take(struct live *s, const struct FetchSnapshotResponse *out, struct snapshot_id id,
-                           int64_t at)
+static enum err piece_append(struct live *s, const struct FetchSnapshotResponse *out, struct snapshot_id id,
+                             int64_t at)
 {
     struct slice piece;
     enum err err = snapshot_piece_read(out, id, at, &s->size, &piece);
@@ -334,7 +335,7 @@ static enum err piece_take(struct live *s, const struct FetchSnapshotResponse *o
 }
 
 /* Drops the bytes that were used, and appends the next piece of the snapshot. */
-static enum err piece_more(struct live *s)
+static enum err piece_fetch(struct live *s)
 {
     struct meta_live *l = s->l;
     size_t left = s->have.len - s->used;
@@ -353,7 +354,7 @@ static enum err piece_more(struct live *s)
         err = controller_call(l, API_FetchSnapshot, piece_request(s, id, at), &s->arena, &out);
         if (err)
             return live_fail(s, no_response(l, err));
-        err = piece_take(s, out, id, at);
+        err = piece_append(s, out, id, at);
         if (!is_temporary(err))
             break;
         session_pause(l->t, LIVE_PAUSE_MS);
@@ -365,7 +366,7 @@ static enum err piece_more(struct live *s)
                          ? arena_printf(&l->t->arena,
                                         "%s: a newer snapshot has replaced this one; run the command again",
                                         s->file->path)
-                         : refused(l, err));
+                         : error_explain(l, err));
 }
 
 static enum err snapshot_next(struct meta_source *source, struct meta_batch *out)
@@ -383,7 +384,7 @@ static enum err snapshot_next(struct meta_source *source, struct meta_batch *out
         err = batch_next(&rest, &out->view);
         if ((err != E_EOF && err != E_TRUNCATED) || all || rest.len > META_BATCH_MAX)
             break;
-        err = piece_more(s);
+        err = piece_fetch(s);
         if (err)
             return err;
     }
@@ -394,7 +395,7 @@ static enum err snapshot_next(struct meta_source *source, struct meta_batch *out
     return err;
 }
 
-/* ---- either ---- */
+/* ---- opening and closing a source ---- */
 
 static void live_close(struct meta_source *source)
 {

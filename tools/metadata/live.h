@@ -7,40 +7,40 @@
  *     snapshot ─► FetchSnapshot, piece by piece
  *
  * Any voter of weir responds. Of Apache Kafka's controllers only the leader responds. The others name the leader,
- * and it is asked next.
+ * which gets the next request.
  *
  * Loop:   the main thread, with a session.
  * Memory: one response, and the incomplete batch at the end of a snapshot's piece.
  * Always: nothing after the first high watermark is shown, because it may never commit.
- * Errors: as a sentence in meta_source.why. */
+ * Errors: as a message in meta_source.why. */
 #pragma once
 #include "tools/client/session.h"
 #include "tools/metadata/source.h"
 
 enum {
-    LIVE_FETCH_BYTES = 1 << 20, /* asked for in one response; a node may give less */
-    LIVE_TRIES = 50,            /* with a pause before each, until somebody leads */
+    LIVE_FETCH_BYTES = 1 << 20, /* the maximum size of a Fetch response */
+    LIVE_TRIES = 50,            /* attempts to find a leader, LIVE_PAUSE_MS apart */
     LIVE_PAUSE_MS = 100,
 };
 
 struct meta_live {
     struct tool *t;
     const char *at;       /* the value of --bootstrap-controller */
-    int32_t node;         /* the controller to ask; -1: any */
+    int32_t node;         /* the controller that gets the requests; -1: any */
     int32_t leader_epoch; /* from the latest response */
     int64_t end;          /* the high watermark of the first response; -1: none yet */
-    int64_t start;        /* where the log is read from: its own start, or the snapshot's end … */
-    int32_t start_epoch;  /* … and the epoch of what is before it */
+    int64_t start;        /* the first offset to read: the log start, or the snapshot's end */
+    int32_t start_epoch;  /* the epoch of the record before `start` */
     const char *why;
 };
 
 /* Starts a session with --bootstrap-controller, and calls meta_live_begin(). false after tool_fail() or tool_usage().
  * Memory: from t->arena. */
-bool meta_live_open(struct tool *t, struct meta_place *out);
+bool meta_live_open(struct tool *t, struct meta_location *out);
 
-/* Finds the leader, its high watermark, and where the log begins. false: l->why is a sentence.
+/* Finds the leader, its high watermark, and where the log begins. On failure, l->why has the message.
  * Memory: `out` borrows l. */
-bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_place *out);
+bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_location *out);
 
 /* Opens one of the files that meta_live_begin() has listed. */
 struct meta_source *meta_live_source(const struct meta_file *f, int64_t from);

@@ -7,14 +7,14 @@
 enum meta_point_kind { META_OFFSET, META_TIME };
 struct meta_point {
     enum meta_point_kind kind;
-    int64_t value; /* the last offset, or the last millisecond, that counts */
+    int64_t value; /* the last offset, or the last millisecond, to include */
 };
 #define META_END ((struct meta_point){META_OFFSET, INT64_MAX})
 
-/* 123, end, 2026-11-21T10:15:02.123Z, 2026-11-21T10:15, 2026-11-21 (UTC, its first moment), 1795272593869ms, or
- * s, m, h, d before now: -15m. false: none of these. */
+/* Accepts an offset (123), `end`, a UTC date (2026-11-21T10:15:02.123Z, 2026-11-21T10:15, 2026-11-21), a timestamp
+ * (1795272593869ms), or a time ago (-15m; also s, h, d). Returns false for anything else. */
 bool meta_point_parse(const char *text, int64_t now_ms, struct meta_point *out);
 
 enum { META_TIME_LEN = 24 };
-/* 2026-11-21T10:15:02.123Z; "-" for a time that isn't one. */
+/* Formats a timestamp as 2026-11-21T10:15:02.123Z, or as "-" if it is out of range. */
 const char *meta_time(int64_t ms, char text[META_TIME_LEN + 1]);

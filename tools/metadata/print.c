@@ -102,11 +102,11 @@ void meta_json_broker(struct json *j, const char *name, const struct image_broke
 void meta_json_partition(struct json *j, const char *name, const struct image *i,
                          const struct image_partition *p)
 {
-    static const struct image_topic nowhere; /* the topic isn't printed here */
+    static const struct image_topic no_topic; /* a placeholder: the topic isn't printed here */
     struct meta_record all;
     const struct record_partition *r = &all.partition;
 
-    partition_record(&nowhere, p, &all);
+    partition_record(&no_topic, p, &all);
     json_open(j, name, '{');
     json_int(j, "partition", r->index);
     json_str(j, "state", partition_state_name(partition_state(i, p)));
@@ -175,11 +175,11 @@ static void text_states(const struct image *i, const struct image_partition *p, 
 
 void meta_text_partition(const struct image *i, const struct image_partition *p, struct bytes *out)
 {
-    static const struct image_topic nowhere;
+    static const struct image_topic no_topic;
     struct meta_record all;
     const struct record_partition *r = &all.partition;
 
-    partition_record(&nowhere, p, &all);
+    partition_record(&no_topic, p, &all);
     bytes_printf(out, "%s", partition_state_name(partition_state(i, p)));
     if (r->leader < 0)
         bytes_printf(out, "  leader none");

@@ -12,7 +12,8 @@ void meta_json_partition(struct json *j, const char *name, const struct image *i
                          const struct image_partition *p);
 void meta_json_config(struct json *j, const char *name, const struct image_config *c);
 
-/* "Online  leader 1  epoch 3  replicas 1,2 (2 Offline)  ISR 1 …", without what is empty. */
+/* Appends a line like "Online  leader 1  epoch 3  replicas 1,2 (2 Offline)  ISR 1". Empty optional lists, such as the ELR, are
+ * omitted. */
 void meta_text_partition(const struct image *i, const struct image_partition *p, struct bytes *out);
-/* "unfenced  rack a  epoch 5  PLAINTEXT://…" */
+/* Appends a line like "unfenced  rack a  epoch 5  PLAINTEXT://…". */
 void meta_text_broker(const struct image_broker *b, struct bytes *out);

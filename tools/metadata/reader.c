@@ -20,7 +20,7 @@ void meta_reader_close(struct meta_reader *r)
     arena_drop(&r->arena);
 }
 
-/* r->why outlives the reader. */
+/* Sets r->why and returns false. The message is allocated from the tool's arena, so it outlives the reader. */
 static bool fail(struct meta_reader *r, const char *what, enum err err)
 {
     struct arena *a = &r->t->arena;
@@ -108,7 +108,7 @@ bool meta_reader_next(struct meta_reader *r, struct meta_item *out)
     return true;
 }
 
-/* ---- in words ---- */
+/* ---- converting and printing records ---- */
 
 static int endpoint_order(const void *a, const void *b)
 {
@@ -120,7 +120,7 @@ static int feature_order(const void *a, const void *b)
     return slice_cmp(((const struct feature_range *)a)->name, ((const struct feature_range *)b)->name);
 }
 
-/* Kafka keeps endpoints and feature ranges in hash maps, so they come in another order each time. */
+/* Sorts endpoints and feature ranges. Kafka keeps them in hash maps, so their order in its records varies. */
 static void registration_sort(const struct endpoint *endpoints, int32_t n_endpoints,
                               const struct feature_range *features, int32_t n_features)
 {

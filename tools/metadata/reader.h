@@ -18,7 +18,7 @@ struct meta_item {
     bool first, last; /* of its batch */
     bool is_control;
     struct slice key, value;       /* as stored */
-    struct record_message message; /* of data */
+    struct record_message message; /* the decoded value, unless is_control */
 };
 
 struct meta_reader {
@@ -28,20 +28,22 @@ struct meta_reader {
     struct meta_batch batch;
     struct record_iter it;
     bool in_batch;
-    int32_t seen; /* records of this batch */
+    int32_t seen; /* records read from this batch so far */
     struct arena arena;
-    bool torn;       /* the error is the end of a file inside a batch */
+    bool torn;       /* the error is that a file ends inside a batch */
     const char *why; /* NULL: no error */
 };
-void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source); /* takes it over */
-bool meta_reader_next(struct meta_reader *r, struct meta_item *out); /* false: the end, or `why` */
+void meta_reader_open(struct meta_reader *r, struct tool *t, struct meta_source *source); /* owns `source` */
+/* False at the end, or on an error (r->why). */
+bool meta_reader_next(struct meta_reader *r, struct meta_item *out);
 void meta_reader_close(struct meta_reader *r);
 
 /* Converts the item into a change of the image. false: it doesn't change the image. */
 bool meta_item_record(const struct meta_item *i, struct arena *a, struct meta_record *out);
 enum control_type meta_control_type(const struct meta_item *i);
-/* "…/0….log, position 1234, offset 56" */
+/* Returns the item's location for messages: "FILE, position 1234, offset 56". */
 const char *meta_item_where(const struct meta_item *i, struct arena *a);
-/* The type as Kafka prints it, "TOPIC_RECORD", "LeaderChange"; its content as one line of JSON, without secrets. */
+/* meta_item_name() returns the record type as Kafka prints it, such as "TOPIC_RECORD". meta_item_json() appends the content as one
+ * line of JSON, without secrets. */
 const char *meta_item_name(const struct meta_item *i, struct arena *a);
 void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out);

@@ -17,7 +17,7 @@ void meta_shell_drop(struct meta_shell *s)
     bytes_drop(&s->cwd);
 }
 
-static void complain(struct meta_shell *s, const char *command, const char *path, const char *what)
+static void error_print(struct meta_shell *s, const char *command, const char *path, const char *what)
 {
     bytes_printf(s->out, "%s: %s: %s\n", command, path, what);
     s->failed = true;
@@ -29,8 +29,8 @@ typedef void (*path_fn)(struct meta_shell *s, const char *path, const struct tre
 
 struct match {
     struct meta_shell *s;
-    const char *pattern; /* of this part */
-    const char *rest;    /* behind it, "" or "/…" */
+    const char *pattern; /* the path component being matched */
+    const char *rest;    /* the remaining components: "" or "/…" */
     const char *base;    /* the directory's path, "" for the root */
     path_fn each;
     void *arg;
@@ -91,7 +91,7 @@ static void each_path(struct meta_shell *s, const char *command, const char *pat
     bytes_init(&full, s->tree.heap);
     tree_path((char *)s->cwd.p, path, &full);
     if (match_from(s, "", &root, full.len > 1 ? (char *)full.p : "", each, arg) == 0)
-        complain(s, command, path, "no such file or directory");
+        error_print(s, command, path, "no such file or directory");
     bytes_drop(&full);
 }
 
@@ -124,7 +124,7 @@ static void cat_one(struct meta_shell *s, const char *path, const struct tree_no
 {
     (void)arg;
     if (n->directory)
-        complain(s, "cat", path, "is a directory");
+        error_print(s, "cat", path, "is a directory");
     else
         tree_cat(&s->tree, n, s->out);
 }
@@ -135,13 +135,13 @@ static void cd_one(struct meta_shell *s, const char *path, const struct tree_nod
     if (n->directory)
         tree_path("", path, &s->cwd);
     else
-        complain(s, "cd", path, "not a directory");
+        error_print(s, "cd", path, "not a directory");
 }
 
 struct descent {
     struct meta_shell *s;
-    struct bytes path; /* find: of the directory */
-    int depth;         /* tree: how deep */
+    struct bytes path; /* for `find`: the current directory */
+    int depth;         /* for `tree`: the nesting depth */
 };
 
 static bool tree_line(void *arg, const char *name, const struct tree_node *n)
@@ -195,21 +195,21 @@ static void find_one(struct meta_shell *s, const char *path, const struct tree_n
 
 static const struct {
     const char *name, *help;
-    path_fn each; /* of a command that takes paths */
-    bool needs;   /* at least one */
-} commands[] = {{"cat", "cat PATH…   the content of files", cat_one, true},
-                {"cd", "cd [PATH]   go there", cd_one, false},
-                {"exit", "exit        end", NULL, false},
-                {"find", "find [PATH…]  all that is below, as paths", find_one, false},
+    path_fn each; /* called for each path; NULL: the command takes none */
+    bool needs;   /* it needs at least one path */
+} commands[] = {{"cat", "cat PATH…   print files", cat_one, true},
+                {"cd", "cd [PATH]   change the directory", cd_one, false},
+                {"exit", "exit        leave the shell", NULL, false},
+                {"find", "find [PATH…]  list all paths below a directory", find_one, false},
                 {"help", "help        this text; paths may have * ? []", NULL, false},
-                {"ls", "ls [PATH…]  what is in a directory", ls_one, false},
-                {"pwd", "pwd         where you are", NULL, false},
-                {"quit", "quit        end", NULL, false},
-                {"tree", "tree [PATH…]  all that is below, indented", tree_one, false}};
+                {"ls", "ls [PATH…]  list a directory", ls_one, false},
+                {"pwd", "pwd         print the current directory", NULL, false},
+                {"quit", "quit        leave the shell", NULL, false},
+                {"tree", "tree [PATH…]  print a directory as an indented tree", tree_one, false}};
 
 enum { COMMANDS_N = sizeof(commands) / sizeof(commands[0]) };
 
-static void run_alone(struct meta_shell *s, const char *name)
+static void run_without_paths(struct meta_shell *s, const char *name)
 {
     if (strcmp(name, "pwd") == 0)
         bytes_printf(s->out, "%s\n", (char *)s->cwd.p);
@@ -228,16 +228,16 @@ static void run_words(struct meta_shell *s, char **words, int n)
         if (strcmp(commands[i].name, words[0]) != 0)
             continue;
         if (!commands[i].each)
-            run_alone(s, words[0]);
+            run_without_paths(s, words[0]);
         else if (n == 1 && commands[i].needs)
-            complain(s, words[0], "which files", words[0]);
+            error_print(s, words[0], "a path is missing", "help shows the usage");
         else if (n == 1)
             each_path(s, words[0], home, commands[i].each, &n);
         for (int k = 1; k < n && commands[i].each; k++)
             each_path(s, words[0], words[k], commands[i].each, &(int){n - 1});
         return;
     }
-    complain(s, words[0], "no such command", "help lists them");
+    error_print(s, words[0], "no such command", "help lists them");
 }
 
 void meta_shell_run(struct meta_shell *s, const char *line)
@@ -257,9 +257,9 @@ void meta_shell_run(struct meta_shell *s, const char *line)
 /* ---- completion ---- */
 
 struct completion {
-    struct bytes word; /* what is typed up to the last '/', then each candidate */
+    struct bytes word; /* the input up to the last '/', followed by the current candidate */
     size_t head;
-    const char *begin; /* of the name behind it */
+    const char *begin; /* the input after the last '/' */
     void (*each)(void *arg, const char *word);
     void *arg;
 };

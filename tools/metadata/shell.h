@@ -9,7 +9,7 @@ struct meta_shell {
     struct tree tree;
     struct bytes cwd;
     struct bytes *out;
-    void (*written)(void *arg); /* called now and then; it may print and empty `out` */
+    void (*written)(void *arg); /* called periodically; may print and empty `out` */
     void *arg;
     bool failed; /* a command has failed since the start */
     bool ended;  /* exit was typed */

@@ -7,7 +7,7 @@
 
 #define LOG_NAME "__cluster_metadata-0"
 
-/* ---- which files there are ---- */
+/* ---- listing the files ---- */
 
 static bool ends_with(const char *name, const char *suffix)
 {
@@ -26,8 +26,8 @@ static const char *base_name(const char *path)
 struct listing {
     struct tool *t;
     const char *dir;
-    struct meta_place *place;
-    int room_logs, room_checkpoints;
+    struct meta_location *place;
+    int logs_capacity, checkpoints_capacity;
     bool nested;
 };
 
@@ -49,7 +49,7 @@ static void add(struct tool *t, struct meta_file **v, int *n, int *capacity, str
 static void listed(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
-    struct meta_place *p = l->place;
+    struct meta_location *p = l->place;
     struct snapshot_id id = {0};
 
     if (is_dir && strcmp(name, LOG_NAME) == 0)
@@ -60,14 +60,14 @@ static void listed(void *arg, const char *name, bool is_dir)
     if (metadata_snapshot_parse(name, &id)) {
         f.offset = id.offset;
         f.epoch = id.epoch;
-        add(l->t, &p->checkpoints, &p->n_checkpoints, &l->room_checkpoints, f);
+        add(l->t, &p->checkpoints, &p->n_checkpoints, &l->checkpoints_capacity, f);
     } else if (ends_with(name, ".log") && strspn(name, "0123456789") == strlen(name) - 4) {
         f.offset = strtoll(name, NULL, 10);
-        add(l->t, &p->logs, &p->n_logs, &l->room_logs, f);
+        add(l->t, &p->logs, &p->n_logs, &l->logs_capacity, f);
     }
 }
 
-static bool list(struct tool *t, const char *dir, struct meta_place *out)
+static bool list(struct tool *t, const char *dir, struct meta_location *out)
 {
     struct listing l = {.t = t, .dir = dir, .place = out};
     enum err err = dir_list(t->io, dir, listed, &l);
@@ -91,7 +91,7 @@ static bool list(struct tool *t, const char *dir, struct meta_place *out)
 }
 
 /* A segment that doesn't begin at 0 isn't enough for an image, so the checkpoints beside it are listed, too. */
-static void place_segment(struct tool *t, const char *path, struct meta_place *out)
+static void place_segment(struct tool *t, const char *path, struct meta_location *out)
 {
     struct meta_file f = {.path = path};
     const char *name = base_name(path);
@@ -106,17 +106,17 @@ static void place_segment(struct tool *t, const char *path, struct meta_place *o
             out->n_checkpoints = 0;
     }
     out->logs = NULL;
-    out->n_logs = l.room_logs = 0;
-    add(t, &out->logs, &out->n_logs, &l.room_logs, f);
+    out->n_logs = l.logs_capacity = 0;
+    add(t, &out->logs, &out->n_logs, &l.logs_capacity, f);
 }
 
-bool meta_place_find(struct tool *t, const char *path, struct meta_place *out)
+bool meta_location_find(struct tool *t, const char *path, struct meta_location *out)
 {
     struct meta_file f = {.path = path};
     struct snapshot_id id;
     int capacity = 0;
 
-    *out = (struct meta_place){.path = path};
+    *out = (struct meta_location){.path = path};
     if (ends_with(path, ".checkpoint")) {
         if (metadata_snapshot_parse(base_name(path), &id)) {
             f.offset = id.offset;
@@ -132,7 +132,7 @@ bool meta_place_find(struct tool *t, const char *path, struct meta_place *out)
     return true;
 }
 
-/* ---- reading them one after the other ---- */
+/* ---- reading the files in order ---- */
 
 struct files {
     struct meta_source source;

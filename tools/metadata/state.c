@@ -17,7 +17,7 @@ void meta_state_drop(struct meta_state *s)
 }
 
 /* Returns the current image, and continues with a new draft of it. */
-static struct image *split(struct meta_state *s)
+static struct image *seal_and_continue(struct meta_state *s)
 {
     struct image *now = s->draft;
 
@@ -28,7 +28,7 @@ static struct image *split(struct meta_state *s)
 
 struct image *meta_state_image(struct meta_state *s)
 {
-    return s->draft->before ? image_ref(s->draft->before) : split(s);
+    return s->draft->before ? image_ref(s->draft->before) : seal_and_continue(s);
 }
 
 /* ---- records ---- */
@@ -39,7 +39,7 @@ static const char *apply_data(struct meta_state *s, const struct meta_item *i, s
     const char *why;
 
     if (!meta_item_record(i, a, &r)) {
-        s->elsewhere++;
+        s->ignored++;
         return NULL;
     }
     why = image_refuses(s->draft, &r, a);

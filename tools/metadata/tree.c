@@ -23,11 +23,11 @@ enum kind {
     PRODUCER_IDS,
     ACLS,
     QUOTAS,
-    TOPIC_BY_NAME, /* from here on: entries of the image */
+    TOPIC_BY_NAME, /* this and the next three are directories made from image entries */
     TOPIC_BY_ID,
     RESOURCE,
     QUOTA_ENTITY,
-    VERSION, /* from here on: files */
+    VERSION, /* this and all later kinds are files */
     PROVENANCE,
     NEXT_PRODUCER_ID,
     TOPIC_NAME,
@@ -339,7 +339,7 @@ static bool number_parse(const char *name, int32_t *out)
     return len > 0 && len < 10 && strspn(name, "0123456789") == len;
 }
 
-/* Finds a child without listing all, because there may be a million. */
+/* Looks up a topic or partition by its key instead of scanning the directory, which may have a million entries. */
 static bool child_directly(const struct tree *t, const struct tree_node *dir, const char *name,
                            struct tree_node *out)
 {

@@ -6,7 +6,7 @@
  *     /image/producerIds/nextProducerId           /image/provenance      /local/version
  *     /image/acls/<acl id>                        /image/clientQuotas/<user alice, client-id default>/<quota>
  *
- * Loop:   any. Memory: nodes are values that borrow the image; names are lent for a callback.
+ * Loop:   any. Memory: nodes are values that borrow the image; a name is valid only during its callback.
  * Names:  a '/' inside one is written %2F, a '%' %25. */
 #pragma once
 #include "metadata/image.h"
@@ -19,9 +19,9 @@ struct tree_node {
     const struct image_broker *broker;
     const struct image_controller *controller;
     const struct image_feature *feature;
-    const struct image_config *config; /* of a resource: any one of its settings */
+    const struct image_config *config; /* for a resource's directory: any one of its settings */
     const struct image_acl *acl;
-    const struct image_quota *quota; /* of an entity: any one of its quotas */
+    const struct image_quota *quota; /* for an entity's directory: any one of its quotas */
 };
 
 struct tree {
@@ -34,7 +34,7 @@ bool tree_child(const struct tree *t, const struct tree_node *dir, const char *n
 /* false from `each` ends the walk. */
 typedef bool (*tree_fn)(void *arg, const char *name, const struct tree_node *node);
 void tree_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg);
-/* The content of a file, with a newline. */
+/* Appends the content of a file, and a newline. */
 void tree_cat(const struct tree *t, const struct tree_node *file, struct bytes *out);
 
 /* Makes `path` absolute, without "." and "..", and without a '/' at its end unless it is the root. */

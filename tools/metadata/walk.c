@@ -27,7 +27,7 @@ const char *meta_checkpoint(struct tool *t, const struct meta_file *f, struct me
     return why;
 }
 
-/* ---- where to begin ---- */
+/* ---- choosing the checkpoint to start from ---- */
 
 /* The time of a checkpoint's last record. INT64_MAX: it can't be read. */
 static int64_t checkpoint_ms(struct tool *t, const struct meta_file *f)
@@ -63,10 +63,10 @@ static bool load(struct meta_walk *w, const struct meta_file *f)
     return false;
 }
 
-/* Loads the newest usable checkpoint, and returns the offset behind it. -1: there is none. */
+/* Loads the newest usable checkpoint, and returns the offset after it. -1: there is none. */
 static int64_t load_newest(struct meta_walk *w, struct meta_point point)
 {
-    const struct meta_place *p = w->place;
+    const struct meta_location *p = w->place;
 
     for (int i = p->n_checkpoints - 1; i >= 0; i--)
         if (before(w->t, &p->checkpoints[i], point) && load(w, &p->checkpoints[i]))
@@ -76,7 +76,7 @@ static int64_t load_newest(struct meta_walk *w, struct meta_point point)
 
 static int64_t load_oldest(struct meta_walk *w)
 {
-    const struct meta_place *p = w->place;
+    const struct meta_location *p = w->place;
     int64_t first = p->n_logs ? p->logs[0].offset : 0;
 
     for (int i = 0; i < p->n_checkpoints; i++)
@@ -85,7 +85,7 @@ static int64_t load_oldest(struct meta_walk *w)
     return -1;
 }
 
-bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_place *place,
+bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest)
 {
     int64_t first = place->n_logs ? place->logs[0].offset : -1, from = -1;
@@ -114,26 +114,26 @@ void meta_walk_close(struct meta_walk *w)
     meta_state_drop(&w->state);
 }
 
-/* ---- going on ---- */
+/* ---- applying records ---- */
 
-static void ended_badly(struct meta_walk *w)
+static void read_error_report(struct meta_walk *w)
 {
     const char *last = w->place->n_logs ? w->place->logs[w->place->n_logs - 1].path : "";
 
     if (w->reader.torn && strcmp(last, w->reader.batch.where) == 0)
-        tool_warn(w->t, "%s (being written at this moment, or cut off)", w->reader.why);
+        tool_warn(w->t, "%s (being written at this moment, or truncated)", w->reader.why);
     else
         tool_fail(w->t, "%s", w->reader.why);
 }
 
 /* Reads the next record. Skips those that the state has already, because a checkpoint may end inside a batch. */
-static void read_on(struct meta_walk *w)
+static void record_read_next(struct meta_walk *w)
 {
     int64_t next = w->state.draft->offset + 1;
 
     w->ended = !meta_reader_next(&w->reader, &w->held);
     if (w->ended && w->reader.why)
-        ended_badly(w);
+        read_error_report(w);
     w->holds = !w->ended && w->held.offset >= next;
     if (w->holds && w->held.offset > next) {
         w->ended = true;
@@ -145,7 +145,7 @@ static void read_on(struct meta_walk *w)
 const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point point)
 {
     while (!w->holds && !w->ended)
-        read_on(w);
+        record_read_next(w);
     if (w->ended ||
         (point.kind == META_OFFSET ? w->held.offset > point.value : w->held.time_ms > point.value))
         return NULL;

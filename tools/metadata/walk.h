@@ -9,7 +9,7 @@
 
 struct meta_walk {
     struct tool *t;
-    const struct meta_place *place;
+    const struct meta_location *place;
     struct meta_state state;
     struct meta_reader reader;
     struct meta_item held; /* read and not applied yet */
@@ -17,7 +17,7 @@ struct meta_walk {
 };
 /* Begins at the newest checkpoint that isn't after `point`. oldest: begins as early as the files allow. Skips damaged
  * checkpoints with a warning. */
-bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_place *place,
+bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest);
 /* Returns the next record up to `point` without applying it. NULL: there is none, or after tool_fail(). If the last file ends
  * inside a batch, that is only a warning, because the batch may be being written. */

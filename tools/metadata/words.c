@@ -14,7 +14,7 @@ struct words {
     void *arg;
 };
 
-/* ---- pieces ---- */
+/* ---- formatting helpers ---- */
 
 const char *meta_ids(struct ids ids, struct arena *a)
 {
@@ -80,7 +80,7 @@ static void emit(struct words *w, const char *kind, const char *subject, const c
     w->each(w->arg, &c);
 }
 
-/* "leader 1 -> 2" */
+/* Reports a change in the form "leader 1 -> 2". */
 static void emit_change(struct words *w, const char *kind, const char *subject, const char *what,
                         const char *before, const char *after)
 {
@@ -410,7 +410,7 @@ static void quota(void *arg, const struct image_quota *before, const struct imag
     arena_reset(a);
 }
 
-static void alone(struct words *w)
+static void producer_ids_compare(struct words *w)
 {
     struct arena *a = &w->arena;
     int64_t from = w->before ? w->before->next_producer_id : 0, to = w->after->next_producer_id;
@@ -437,7 +437,7 @@ void meta_changes(const struct image *before, const struct image *after, struct 
                                    .arg = &w};
 
     arena_init(&w.arena, h, SIZE_MAX);
-    alone(&w);
+    producer_ids_compare(&w);
     image_diff(before, after, &ops);
     arena_drop(&w.arena);
 }

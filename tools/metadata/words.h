@@ -11,14 +11,14 @@
 #include "metadata/image.h"
 
 struct meta_change {
-    const char *kind;           /* feature broker controller topic partition config producer-ids */
+    const char *kind;           /* "feature", "broker", "topic", "partition", "config", … */
     const char *subject;        /* "orders-0", "2", "topic orders" */
-    const char *what;           /* leader isr fenced … created deleted */
+    const char *what;           /* "leader", "fenced", "created", "deleted", … */
     const char *before, *after; /* the old and the new value; NULL: none */
-    const char *words;          /* the whole line */
+    const char *words;          /* the complete description, as one line */
 };
 typedef void (*meta_change_fn)(void *arg, const struct meta_change *c);
-/* before NULL: an empty image. */
+/* Calls `each` for every difference between the images. If `before` is NULL, it counts as empty. */
 void meta_changes(const struct image *before, const struct image *after, struct heap *h, meta_change_fn each,
                   void *arg);
 

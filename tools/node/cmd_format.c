@@ -29,7 +29,7 @@ const struct flag flags_random_uuid[] = {FLAGS_TOOL, {0}};
 
 /* ---- Directories ---- */
 
-void storage_alone(struct tool *t, const struct config *c, struct formatted *out)
+void storage_standalone_voter(struct tool *t, const struct config *c, struct formatted *out)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
     struct formatted_voter *v = &out->v[0];
@@ -72,7 +72,7 @@ static struct uuid directory_id(struct tool *t, const struct formatted *first, i
 }
 
 /* Writes meta.properties last, so a directory with this file is completely formatted. */
-static bool one_format(struct tool *t, const struct config *c, const char *dir, bool metadata,
+static bool dir_format(struct tool *t, const struct config *c, const char *dir, bool metadata,
                        const struct log_meta *like, const struct storage_plan *plan)
 {
     static const struct formatted no_voters;
@@ -136,7 +136,7 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
     else if (!like.cluster_id[0])
         storage_random_uuid(t, like.cluster_id);
     for (int i = 0; i < n; i++)
-        if (is_fresh[i] && !one_format(t, c, dirs[i], i == 0, &like, plan))
+        if (is_fresh[i] && !dir_format(t, c, dirs[i], i == 0, &like, plan))
             return false;
     if (fresh == 0)
         rows_printf(&t->rows, "All of the log directories are already formatted.\n");
@@ -259,7 +259,7 @@ static void formatted_row(struct tool *t, const struct config *c)
 /* ---- the first voters ---- */
 
 /* At most one of these flags may be given. */
-static bool flags_agree(struct tool *t)
+static bool voter_flags_check(struct tool *t)
 {
     static const char *const words[] = {"standalone", "no-initial-controllers", "initial-controllers"};
     static const char letters[] = {'s', 'N', 'I'};
@@ -299,7 +299,7 @@ static bool voters_find(struct tool *t, const struct config *c, struct formatted
     else if (list && !voter_list_parse(list, out, why))
         tool_fail(t, "%s", why);
     else if (alone)
-        storage_alone(t, c, out);
+        storage_standalone_voter(t, c, out);
     return !t->ended;
 }
 
@@ -317,7 +317,7 @@ void cmd_format(struct tool *t)
         return;
     }
     plan.features = initial_features_of((int16_t)release_level(t));
-    if (t->ended || !flags_agree(t) || !(c = storage_config_flags(t)))
+    if (t->ended || !voter_flags_check(t) || !(c = storage_config_flags(t)))
         return;
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&
         voters_find(t, c, &plan.first) && features_choose(t, c, &plan.features) &&

@@ -60,7 +60,7 @@ static void guide(struct server *s, unsigned port)
     rows_printf(&t->rows, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
 }
 
-/* Prints how to connect as admin. A single node that a person starts prints more: guide(). */
+/* Prints how to connect as admin. A single node started without --config prints guide() instead. */
 static void secure_hint(struct server *s)
 {
     rows_printf(
@@ -115,8 +115,8 @@ static void restart(void *arg)
     config_drop(s->config);
 }
 
-/* True if the settings name no other controller that could know a cluster to which this node belongs. */
-static bool is_alone(struct tool *t, const struct config *c, enum node_kind kind)
+/* True if the settings name no other controller from which this node could learn a cluster id. */
+static bool is_standalone(struct tool *t, const struct config *c, enum node_kind kind)
 {
     struct config_list others = config_list(c, C_controller_quorum_bootstrap_servers);
     int n, n_voters;
@@ -136,7 +136,7 @@ static bool is_alone(struct tool *t, const struct config *c, enum node_kind kind
     return others.n == 0;
 }
 
-/* A secure cluster begins with the user admin, who then adds others. */
+/* With --secure, creates the first user, admin, who can then add other users. */
 static bool admin_make(struct server *s, struct initial_users *out)
 {
     const char *user =
@@ -149,7 +149,7 @@ static bool admin_make(struct server *s, struct initial_users *out)
     return scram_users_parse(s->tool, &users, out);
 }
 
-/* cluster_id NULL: use that of a formatted directory, or a new one. */
+/* Formats the log directories. If cluster_id is NULL, uses the id of an already formatted directory, or a new one. */
 static bool format(struct server *s, const char *cluster_id)
 {
     struct storage_plan plan = {
@@ -157,9 +157,9 @@ static bool format(struct server *s, const char *cluster_id)
 
     if (s->presets.kind == NODE_CLUSTER)
         plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */
-    if (is_alone(s->tool, s->config, s->presets.kind) && config_controls(s->config) &&
+    if (is_standalone(s->tool, s->config, s->presets.kind) && config_controls(s->config) &&
         config_list(s->config, C_controller_quorum_voters).n == 0)
-        storage_alone(s->tool, s->config, &plan.first);
+        storage_standalone_voter(s->tool, s->config, &plan.first);
     return admin_make(s, &plan.users) && storage_format(s->tool, s->config, &plan);
 }
 
@@ -184,7 +184,7 @@ static void formed(void *arg, enum err err, const char *cluster_id)
     config_drop(s->config);
 }
 
-/* True if one of the directories belongs to a cluster already. The others are new disks then. */
+/* True if at least one directory is already formatted for a cluster. The others are then new disks. */
 static bool has_cluster(struct tool *t, const struct config *c)
 {
     const char **dirs;
@@ -200,7 +200,7 @@ static void format_and_start(struct server *s)
 {
     const struct forming_options forming = {.config = s->config, .done = formed, .arg = s};
 
-    if (is_alone(s->tool, s->config, s->presets.kind) || has_cluster(s->tool, s->config)) {
+    if (is_standalone(s->tool, s->config, s->presets.kind) || has_cluster(s->tool, s->config)) {
         formed(s, E_OK, "");
         return;
     }
@@ -208,7 +208,7 @@ static void format_and_start(struct server *s)
     forming_start(s->tool->io, &forming);
 }
 
-/* --check. If a running node has locked the directories (E_BUSY), it has checked them already. */
+/* Implements --check. If the directories are locked (E_BUSY), a running node has already checked them. */
 static void check(struct tool *t, const struct config *c, bool formats)
 {
     struct log_dirs log_dirs;
@@ -265,7 +265,7 @@ void cmd_server(struct tool *t)
     int n;
     const char **sets = sets_of(t, &n);
 
-    if (!path && t->flags.n_rest) /* as kafka-server-start.sh takes it */
+    if (!path && t->flags.n_rest) /* kafka-server-start.sh takes the file as a positional argument */
         path = t->flags.rest[0];
     s->tool = t;
     s->embedded = !path;

@@ -20,7 +20,7 @@ void cmd_settings(struct tool *t)
         {0},
     };
     static const struct layout layout = {.columns = columns, .padding = PAD_LIST};
-    const char *word = tool_word(t);
+    const char *word = tool_first_argument(t);
     struct rows *r = &t->rows;
     int found = 0;
 

@@ -96,7 +96,7 @@ void storage_random_uuid(struct tool *t, char text[])
 
     do {
         io_random(t->io, id.b, sizeof(id.b));
-        id.b[6] = (id.b[6] & 0x0f) | 0x40; /* version 4, as Java's */
+        id.b[6] = (id.b[6] & 0x0f) | 0x40; /* a version 4 UUID, as in Java */
         id.b[8] = (id.b[8] & 0x3f) | 0x80;
         uuid_text(id, text);
     } while (text[0] == '-');

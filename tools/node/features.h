@@ -1,15 +1,15 @@
-/* Kafka's feature levels: what each metadata version brings, by name and number.
+/* Kafka's feature levels: the names and numbers of metadata versions, and the default feature levels of each.
  * Loop: any. Memory: constants. */
 #pragma once
 #include "base/mem.h"
 
 enum { FEATURES_FIRST = 7, FEATURES_LAST = 30, FEATURES_N = 6 };
 
-/* The names of the other features, in the order in which Kafka's tool prints them. */
+/* The names of the features other than metadata.version, in the order in which Kafka's tool prints them. */
 extern const char *const features_names[FEATURES_N];
 
-/* "4.3-IV0", or "4.3" for the last of that release; -1: no such version. */
+/* Returns the level of a metadata version such as "4.3-IV0", or of the last one of a release such as "4.3". -1: no such version. */
 int features_find(const char *text);
 const char *features_version_name(int level);
-int features_level(int feature, int metadata_version); /* in a new cluster of that version */
+int features_level(int feature, int metadata_version); /* the default level for that version */
 int features_max(int feature);

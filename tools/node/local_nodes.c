@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Reads the command line of a process. 0: the process has ended or belongs to another user. */
+/* Reads the command line of a process. Returns the number of arguments, or 0 if the process has ended or belongs to another user. */
 static int words_read(struct tool *t, int pid, char ***out)
 {
     char path[64];
@@ -87,7 +87,7 @@ static void settings_read(struct tool *t, struct local_node *p, char **words, in
         }
 }
 
-static struct local_node *node_look(struct tool *t, int pid)
+static struct local_node *node_inspect(struct tool *t, int pid)
 {
     char **words;
     int n = words_read(t, pid, &words), from;
@@ -112,7 +112,7 @@ struct local_node *local_nodes(struct tool *t)
     for (struct dirent *e = dir ? readdir(dir) : NULL; e; e = readdir(dir)) {
         int pid = atoi(e->d_name);
 
-        if (pid > 0 && pid != getpid() && (*end = node_look(t, pid)))
+        if (pid > 0 && pid != getpid() && (*end = node_inspect(t, pid)))
             end = &(*end)->next;
     }
     if (dir)

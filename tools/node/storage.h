@@ -7,28 +7,28 @@
 #include "metadata/controller.h"
 #include "tools/cli/tool.h"
 
-/* The settings of a node, completed by its presets (node_presets.h), which are also written to `presets`. NULL after
+/* Loads the settings of a node, and fills in its presets (node_presets.h), which are also returned in `presets`. NULL after
  * tool_fail(). */
 struct config *storage_node(struct tool *t, const struct node_source *from, struct node_presets *presets);
-/* The same from a file (NULL: none) and name=value words. */
+/* Loads the settings from a file (NULL: none) and name=value overrides. */
 struct config *storage_config(struct tool *t, const char *path, const char *const *sets, int n_sets);
-/* The same from --config and --set of the command. */
+/* Loads the settings from the command's --config and --set. */
 struct config *storage_config_flags(struct tool *t);
 /* Lists the metadata log's directory and then log.dirs, each once. Returns their number. */
 int storage_dirs(struct tool *t, const struct config *c, const char ***out);
 
 struct storage_plan {
     const char *cluster_id; /* NULL: a random one, or that of the directories that are formatted already */
-    bool again;             /* directories may be formatted already */
+    bool again;             /* skip directories that are already formatted */
     struct initial_features features; /* of a new cluster */
     struct initial_users users;
     struct formatted first; /* the first voters, if controller.quorum.voters doesn't name them */
 };
 /* Makes this node the only voter: with the address of its controller listener, and a new directory id. */
-void storage_alone(struct tool *t, const struct config *c, struct formatted *out);
+void storage_standalone_voter(struct tool *t, const struct config *c, struct formatted *out);
 /* Creates missing directories, and formats those that aren't formatted yet. Prints what it does. false after tool_fail(). */
 bool storage_format(struct tool *t, const struct config *c, const struct storage_plan *plan);
-/* False if a directory has to be formatted. One that can't be read doesn't count: the server reports that. */
+/* Returns false if a directory needs formatting. An unreadable directory is ignored here, because the server reports it. */
 bool storage_ready(struct tool *t, const struct config *c);
 void storage_random_uuid(struct tool *t, char text[]); /* never begins with '-' */
 /* Print the feature levels of --release-version, and the features that each --feature depends on. `weir storage` and

@@ -2,8 +2,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-static bool no(char *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static bool no(char *why, const char *fmt, ...)
+static bool reject(char *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static bool reject(char *why, const char *fmt, ...)
 {
     va_list args;
 
@@ -14,7 +14,7 @@ static bool no(char *why, const char *fmt, ...)
 }
 
 /* Parses a number from 0 to max, which may have only digits. */
-static bool number(struct slice s, int64_t max, int64_t *out)
+static bool number_parse(struct slice s, int64_t max, int64_t *out)
 {
     *out = 0;
     for (size_t i = 0; i < s.len; i++) {
@@ -37,7 +37,7 @@ static struct slice trim(struct slice s)
 }
 
 /* Moves the text before `c` from `rest` to `out`, and drops `c`. */
-static bool until(struct slice *rest, char c, struct slice *out)
+static bool split_at(struct slice *rest, char c, struct slice *out)
 {
     const uint8_t *at = rest->len ? memchr(rest->p, c, rest->len) : NULL;
 
@@ -48,60 +48,60 @@ static bool until(struct slice *rest, char c, struct slice *out)
     return true;
 }
 
-static bool take_host(struct slice *rest, struct formatted_voter *v, char *why)
+static bool host_parse(struct slice *rest, struct formatted_voter *v, char *why)
 {
     struct slice host;
 
     if (rest->len && rest->p[0] == '[') {
         *rest = slice_of(rest->p + 1, rest->len - 1);
-        if (!until(rest, ']', &host))
-            return no(why, "Hostname began with left bracket, but no right bracket was found.");
+        if (!split_at(rest, ']', &host))
+            return reject(why, "Hostname began with left bracket, but no right bracket was found.");
         if (rest->len == 0 || rest->p[0] != ':')
-            return no(why, "Port section must start with a colon.");
+            return reject(why, "Port section must start with a colon.");
         *rest = slice_of(rest->p + 1, rest->len - 1);
-    } else if (!until(rest, ':', &host)) {
-        return no(why, "No colon following hostname could be found.");
+    } else if (!split_at(rest, ':', &host)) {
+        return reject(why, "No colon following hostname could be found.");
     }
     if (host.len == 0 || host.len > FORMATTED_HOST_MAX)
-        return no(why, "node %d needs a host of 1 to %d letters", v->node, FORMATTED_HOST_MAX);
+        return reject(why, "node %d needs a host of 1 to %d characters", v->node, FORMATTED_HOST_MAX);
     memcpy(v->host, host.p, host.len);
     return true;
 }
 
-static bool take(struct slice s, struct formatted_voter *v, char *why)
+static bool voter_parse(struct slice s, struct formatted_voter *v, char *why)
 {
     struct slice rest = trim(s), part;
     int64_t n;
 
     *v = (struct formatted_voter){.node = -1};
-    if (!until(&rest, '@', &part))
-        return no(why, "No @ found in dynamic voter string.");
-    if (!number(part, INT32_MAX - 1, &n))
-        return no(why, "Failed to parse node id in dynamic voter string.");
+    if (!split_at(&rest, '@', &part))
+        return reject(why, "No @ found in dynamic voter string.");
+    if (!number_parse(part, INT32_MAX - 1, &n))
+        return reject(why, "Failed to parse node id in dynamic voter string.");
     v->node = (int32_t)n;
-    if (!take_host(&rest, v, why))
+    if (!host_parse(&rest, v, why))
         return false;
-    if (!until(&rest, ':', &part))
-        return no(why, "No colon following port could be found.");
-    if (!number(part, INT32_MAX, &n))
-        return no(why, "Failed to parse port in dynamic voter string.");
+    if (!split_at(&rest, ':', &part))
+        return reject(why, "No colon following port could be found.");
+    if (!number_parse(part, INT32_MAX, &n))
+        return reject(why, "Failed to parse port in dynamic voter string.");
     if (n == 0 || n > UINT16_MAX)
-        return no(why, "Invalid port %d in dynamic voter string.", (int)n);
+        return reject(why, "Invalid port %d in dynamic voter string.", (int)n);
     v->port = (uint16_t)n;
     if (!uuid_parse(rest, &v->directory_id) || uuid_is_zero(v->directory_id))
-        return no(why, "Failed to parse directory ID in dynamic voter string.");
+        return reject(why, "Failed to parse directory ID in dynamic voter string.");
     return true;
 }
 
-static bool fits(const struct formatted *f, const struct formatted_voter *v, char *why)
+static bool voter_check(const struct formatted *f, const struct formatted_voter *v, char *why)
 {
     for (int i = 0; i < f->n; i++) {
         if (f->v[i].node == v->node)
-            return no(why, "Node id %d was specified more than once.", v->node);
+            return reject(why, "Node id %d was specified more than once.", v->node);
         if (uuid_eq(f->v[i].directory_id, v->directory_id))
-            return no(why, "nodes %d and %d have the same directory id", f->v[i].node, v->node);
+            return reject(why, "nodes %d and %d have the same directory id", f->v[i].node, v->node);
     }
-    return f->n < VOTERS_MAX || no(why, "there can't be more than %d voters", VOTERS_MAX);
+    return f->n < VOTERS_MAX || reject(why, "there can't be more than %d voters", VOTERS_MAX);
 }
 
 bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LIST_WHY_MAX])
@@ -113,13 +113,13 @@ bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LI
         struct formatted_voter v;
         struct slice one = rest;
 
-        if (!until(&rest, ',', &one))
+        if (!split_at(&rest, ',', &one))
             rest.len = 0;
         if (trim(one).len == 0)
             continue;
-        if (!take(one, &v, why) || !fits(out, &v, why))
+        if (!voter_parse(one, &v, why) || !voter_check(out, &v, why))
             return false;
         out->v[out->n++] = v;
     }
-    return out->n > 0 || no(why, "No voters given.");
+    return out->n > 0 || reject(why, "No voters given.");
 }

@@ -80,7 +80,7 @@ static const char *list_parse(struct arena *a, json_t *root, struct assignments 
 
         if (json_unpack(row, "{s:s, s:I}", "topic", &topic, "partition", &partition) || partition < 0 ||
             partition > INT32_MAX)
-            return "each of \"partitions\" has a topic and a partition";
+            return "each entry of \"partitions\" needs a topic and a partition";
         p->topic = arena_copy(a, SLICE(topic));
         p->partition = (int32_t)partition;
         why = replicas_parse(a, p, json_object_get(row, "replicas"), json_object_get(row, "log_dirs"));
@@ -88,7 +88,7 @@ static const char *list_parse(struct arena *a, json_t *root, struct assignments 
     assignments_sort(out);
     for (int i = 1; !why && i < out->n; i++)
         if (assignment_order(&out->v[i - 1], &out->v[i]) == 0)
-            why = arena_printf(a, "%.*s-%d comes twice", (int)out->v[i].topic.len, out->v[i].topic.p,
+            why = arena_printf(a, "%.*s-%d is listed twice", (int)out->v[i].topic.len, out->v[i].topic.p,
                                out->v[i].partition);
     return why;
 }
@@ -99,7 +99,7 @@ static json_t *root_parse(struct arena *a, struct slice json, const char **why)
     json_t *root = json_loadb((const char *)json.p, json.len, 0, &fault);
 
     if (!root)
-        *why = arena_printf(a, "line %d: this is no JSON: %s", fault.line, fault.text);
+        *why = arena_printf(a, "line %d: invalid JSON: %s", fault.line, fault.text);
     return root;
 }
 
@@ -133,7 +133,7 @@ bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int
         }
         for (int k = 0; k < *n; k++)
             if (slice_eq((*topics)[k], SLICE(name)))
-                *why = arena_printf(a, "%s comes twice", name);
+                *why = arena_printf(a, "%s is listed twice", name);
         (*topics)[(*n)++] = arena_copy(a, SLICE(name));
     }
     json_decref(root);

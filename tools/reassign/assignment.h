@@ -30,7 +30,7 @@ const struct assignment *assignments_find(const struct assignments *sorted, stru
                                           int32_t partition);
 bool replicas_contain(const int32_t *v, int n, int32_t broker);
 
-/* One partition of a move. Leaders among `sources` send its records to the new replicas on `targets`. */
+/* The copying for one partition: the leader, one of `sources`, sends the records to the new replicas on `targets`. */
 struct copy {
     struct slice topic;
     int32_t partition;

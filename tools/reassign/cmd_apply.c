@@ -27,8 +27,8 @@ struct apply {
 
 /* ---- read the cluster ---- */
 
-/* Asks for the file's topics by name. A list of all topics would leave out those that this user may not describe, and they
- * would look like new ones. With --prune, asks for all other topics as well. */
+/* Requests the metadata of the file's topics by name. A request for all topics would omit those that this user may not describe,
+ * so they would look new. With --prune, also requests all other topics. */
 static bool topics_read(struct tool *t, struct apply *s)
 {
     struct MetadataRequest *named = session_request(t, API_Metadata), *all = session_request(t, API_Metadata);
@@ -45,7 +45,7 @@ static bool topics_read(struct tool *t, struct apply *s)
         calls[1] = session_add(t, client_any(), API_Metadata, all);
     session_wait(t);
     for (int c = 0; c < 2; c++) {
-        const struct MetadataResponse *m = calls[c] ? tool_answer(t, calls[c]) : NULL;
+        const struct MetadataResponse *m = calls[c] ? tool_response(t, calls[c]) : NULL;
         struct present_topic *v =
             arena_alloc(&t->arena, ((size_t)s->n_have + (size_t)(m ? m->topics.n : 0) + 1) * sizeof(*v));
 
@@ -89,7 +89,7 @@ static bool settings_read(struct tool *t, struct apply *s)
         in->resources.v[i].resource_name = SLICE(s->have[i].name);
         in->resources.v[i].configuration_keys.n = -1;
     }
-    const struct DescribeConfigsResponse *out = session_ask(t, client_any(), API_DescribeConfigs, in);
+    const struct DescribeConfigsResponse *out = session_send(t, client_any(), API_DescribeConfigs, in);
     for (int i = 0; out && i < out->results.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
 
@@ -206,7 +206,7 @@ static void create(struct tool *t, const struct differences *d, bool check)
             topic->configs.v[k].value = SLICE(from->settings.v[k].value);
         }
     }
-    const struct CreateTopicsResponse *out = at ? session_ask(t, client_any(), API_CreateTopics, in) : NULL;
+    const struct CreateTopicsResponse *out = at ? session_send(t, client_any(), API_CreateTopics, in) : NULL;
     for (int i = 0; out && i < out->topics.n; i++)
         failed(t, out->topics.v[i].name, "can't be created", out->topics.v[i].error_code,
                out->topics.v[i].error_message);
@@ -228,7 +228,7 @@ static void grow(struct tool *t, const struct differences *d, bool check)
             in->topics.v[at++].assignments.n = -1;
         }
     const struct CreatePartitionsResponse *out =
-        at ? session_ask(t, client_any(), API_CreatePartitions, in) : NULL;
+        at ? session_send(t, client_any(), API_CreatePartitions, in) : NULL;
     for (int i = 0; out && i < out->results.n; i++)
         failed(t, out->results.v[i].name, "can't get more partitions", out->results.v[i].error_code,
                out->results.v[i].error_message);
@@ -257,7 +257,7 @@ static void delete (struct tool *t, const struct differences *d)
     for (int i = 0; i < d->n; i++)
         if (d->v[i].kind == TOPIC_DELETE)
             in->topics.v[at++].name = SLICE(d->v[i].topic);
-    const struct DeleteTopicsResponse *out = at ? session_ask(t, client_any(), API_DeleteTopics, in) : NULL;
+    const struct DeleteTopicsResponse *out = at ? session_send(t, client_any(), API_DeleteTopics, in) : NULL;
     for (int i = 0; out && i < out->responses.n; i++)
         failed(t, out->responses.v[i].name, "can't be deleted", out->responses.v[i].error_code,
                out->responses.v[i].error_message);
@@ -291,7 +291,7 @@ void cmd_apply(struct tool *t)
 {
     struct apply s = {0};
     struct bytes text;
-    const char *path = tool_word(t), *why;
+    const char *path = tool_first_argument(t), *why;
 
     if (!*path) {
         tool_usage(t, "apply needs a file; `weir topics --describe --json` prints one");

@@ -23,7 +23,7 @@ static const char *cordon(struct tool *t, int32_t id, bool on)
     const struct setting_change c = {SETTING_BROKER, SLICE(arena_printf(&t->arena, "%d", id)),
                                      SLICE("cordoned.log.dirs"), on ? SLICE("*") : SLICE_NULL};
 
-    return settings_refused(t, &c, 1, false);
+    return settings_try_change(t, &c, 1, false);
 }
 
 /* ---- --cancel ---- */
@@ -112,7 +112,7 @@ static void next_steps_print(struct tool *t, const struct view_broker *b,
 
 /* ---- the drain ---- */
 
-/* A copy that outlives the view. */
+/* Copies a broker's entry, so that it outlives the view. */
 static struct view_broker broker_copy(struct tool *t, const struct view_broker *b)
 {
     struct view_broker copy = *b;
@@ -173,10 +173,10 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
 void cmd_drain(struct tool *t)
 {
     char *end = "x";
-    long id = strtol(tool_word(t), &end, 10);
+    long id = strtol(tool_first_argument(t), &end, 10);
     struct view v;
 
-    if (!*tool_word(t) || *end || id < 0 || id > INT32_MAX) {
+    if (!*tool_first_argument(t) || *end || id < 0 || id > INT32_MAX) {
         tool_usage(
             t,
             "drain needs the id of a broker: `weir drain ID`; `weir cluster list-endpoints` shows the ids");

@@ -10,7 +10,7 @@ const char *assignments_text(struct tool *t,
 /* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false after tool_fail(). ---- */
 
 bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rate);
-/* Tries again until --timeout, because a broker may not have the replica yet that another move brings to it. */
+/* Starts the moves. Retries until --timeout, because a replica that is being moved to a broker may not exist there yet. */
 bool dirs_start(struct tool *t, const struct assignments *target);
 bool dirs_cancel(struct tool *t, const struct view *v, const struct assignments *target);
 /* Prints the state of each move. true: at least one is still in progress. */

@@ -7,7 +7,7 @@
 
 enum { GUESSED_RATE = 100000000 }; /* bytes per second, to estimate the time without a throttle */
 
-/* The list has text only with `before`: a table that compares both loads. */
+/* Adds the load of each broker. Text output shows it only if `before` is given, as a table that compares the two. */
 static void loads_print(struct tool *t, const char *key, const struct load *v, const struct load *before,
                         int n)
 {
@@ -146,7 +146,7 @@ static void start(struct tool *t, const struct view *v, const struct plan *plan)
         rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
-static struct plan plan_asked_for(struct tool *t, const struct view *v)
+static struct plan plan_from_flags(struct tool *t, const struct view *v)
 {
     const struct flag_value *topics = flag_list(&t->flags, "topic");
     int64_t replicas = flag_number(&t->flags, "replication-factor");
@@ -173,7 +173,7 @@ void reassign_planned(struct tool *t)
             v.moving);
         return;
     }
-    struct plan plan = plan_asked_for(t, &v);
+    struct plan plan = plan_from_flags(t, &v);
     if (plan.why) {
         tool_fail(t, "%s", plan.why);
         return;

@@ -83,7 +83,7 @@ static int moves_try(struct tool *t, struct dir_move *v, int n)
         calls[i] = v[i].started ? NULL : move_add(t, &v[i]);
     session_wait(t);
     for (int i = 0; i < n && !t->ended; i++) {
-        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_answer(t, calls[i]) : NULL;
+        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_response(t, calls[i]) : NULL;
 
         if (!out || out->results.n != 1 || out->results.v[0].partitions.n != 1)
             continue;
@@ -149,7 +149,7 @@ bool dirs_cancel(struct tool *t, const struct view *view, const struct assignmen
 
         if (r && r->next.p) {
             v[active] = v[i];
-            v[active++].dir = r->dir; /* a move to the present directory cancels the one in progress */
+            v[active++].dir = r->dir; /* moving a replica to its current directory cancels the move */
         }
     }
     if (active)

@@ -15,7 +15,7 @@ const struct flag flags_reassign_partitions[] = {
     {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list all moves that are in progress"},
     {"balance", 0, FLAG_BOOL, NULL, NULL, NULL, "give all brokers an equal share of bytes, replicas and leaders, and copy as little as possible"},
     {"replication-factor", 0, FLAG_NUMBER, "N", NULL, NULL, "give every partition N replicas; with --topic: only the partitions of that topic"},
-    {"topic", 0, FLAG_LIST, "NAME", NULL, NULL, "with --replication-factor: change only this topic; may come several times"},
+    {"topic", 0, FLAG_LIST, "NAME", NULL, NULL, "with --replication-factor: change only this topic; may be repeated"},
     {"reassignment-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"replicas\":[1,2],\"log_dirs\":[\"any\",\"/dir\"]}]}"},
     {"topics-to-move-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"version\":1,\"topics\":[{\"topic\":\"t\"}]}"},
     {"broker-list", 0, FLAG_TEXT, "0,1,2", NULL, NULL, "the brokers that --generate uses"},
@@ -123,7 +123,7 @@ const char *assignments_text(struct tool *t, const struct assignments *s)
     return out;
 }
 
-/* The JSON of an action whose text is Kafka's sentences. */
+/* Adds a count for --json. The text output of these actions is Kafka's, and is printed separately. */
 static void count_print(struct tool *t, const char *key, int64_t n)
 {
     row_begin(&t->rows, NULL);
@@ -144,7 +144,7 @@ static void list(struct tool *t)
 
     in->topics.n = -1;
     const struct ListPartitionReassignmentsResponse *out =
-        session_ask(t, session_changes(t), API_ListPartitionReassignments, in);
+        session_send(t, session_controller_route(t), API_ListPartitionReassignments, in);
     if (!out)
         return;
     if (out->error_code) {
@@ -444,7 +444,7 @@ enum { GENERATE = 1, EXECUTE = 2, VERIFY = 4, CANCEL = 8, LIST = 16, BALANCE = 3
 static const struct {
     const char *name;
     int with, needed;
-} belongs[] = {
+} flag_actions[] = {
     {"reassignment-json-file", EXECUTE | VERIFY | CANCEL, EXECUTE | VERIFY | CANCEL},
     {"topics-to-move-json-file", GENERATE, GENERATE},
     {"broker-list", GENERATE, GENERATE},
@@ -485,13 +485,13 @@ void cmd_reassign_partitions(struct tool *t)
                       "--balance and --replication-factor");
         return;
     }
-    for (size_t i = 0; i < sizeof(belongs) / sizeof(belongs[0]) && !t->ended; i++) {
-        bool given = flag_given(&t->flags, belongs[i].name);
+    for (size_t i = 0; i < sizeof(flag_actions) / sizeof(flag_actions[0]) && !t->ended; i++) {
+        bool given = flag_given(&t->flags, flag_actions[i].name);
 
-        if (given && !(belongs[i].with & 1 << action))
-            tool_usage(t, "--%s can't be combined with --%s", belongs[i].name, actions[action].name);
-        else if (!given && belongs[i].needed & 1 << action)
-            tool_usage(t, "--%s also needs --%s", actions[action].name, belongs[i].name);
+        if (given && !(flag_actions[i].with & 1 << action))
+            tool_usage(t, "--%s can't be combined with --%s", flag_actions[i].name, actions[action].name);
+        else if (!given && flag_actions[i].needed & 1 << action)
+            tool_usage(t, "--%s also needs --%s", actions[action].name, flag_actions[i].name);
     }
     if (!t->ended && session_begin(t))
         actions[action].run(t);

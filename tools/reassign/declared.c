@@ -41,7 +41,7 @@ static const char *topic_parse(struct arena *a, struct declared_topic *topic, js
            *replicas = json_object_get(row, "replicationFactor");
 
     if (!name)
-        return "each topic looks like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
+        return "each topic must look like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
                "\"configs\": {}}";
     topic->name = arena_str(a, SLICE(name));
     if (json_is_array(partitions)) {
@@ -53,7 +53,7 @@ static const char *topic_parse(struct arena *a, struct declared_topic *topic, js
     if (replicas)
         topic->replicas = (int)json_integer_value(replicas);
     if ((partitions && topic->partitions < 1) || (replicas && topic->replicas < 1))
-        return arena_printf(a, "%s: \"partitions\" and \"replicationFactor\" are numbers from 1 on", name);
+        return arena_printf(a, "%s: \"partitions\" and \"replicationFactor\" must be at least 1", name);
     return settings_parse(a, topic, json_object_get(row, "configs"));
 }
 
@@ -71,7 +71,7 @@ static const char *list_parse(struct arena *a, json_t *list, struct declared *ou
     qsort(out->v, (size_t)out->n, sizeof(*out->v), declared_order);
     for (int i = 1; i < out->n; i++)
         if (declared_order(&out->v[i - 1], &out->v[i]) == 0)
-            return arena_printf(a, "%s comes twice", out->v[i].name);
+            return arena_printf(a, "%s is listed twice", out->v[i].name);
     return NULL;
 }
 
@@ -82,7 +82,7 @@ bool declared_parse(struct arena *a, struct slice json, struct declared *out, co
 
     *out = (struct declared){0};
     if (!root) {
-        *why = arena_printf(a, "line %d: this is no JSON: %s", fault.line, fault.text);
+        *why = arena_printf(a, "line %d: invalid JSON: %s", fault.line, fault.text);
         return false;
     }
     *why = list_parse(a, root, out);
@@ -136,7 +136,7 @@ static void topic_compare(struct arena *a, const struct declared_topic *want,
                           const struct present_topic *have, struct differences *d)
 {
     if (want->partitions && want->partitions < have->partitions)
-        d->why = arena_printf(a, "%s has %d partitions, and the file says %d: partitions can't be taken away",
+        d->why = arena_printf(a, "%s has %d partitions, and the file says %d: partitions can't be removed",
                               want->name, have->partitions, want->partitions);
     else if (want->replicas && want->replicas != have->replicas)
         d->why = arena_printf(

@@ -21,7 +21,7 @@ struct declared {
     int n;
 };
 
-/* The topics that a cluster has. */
+/* The topics and settings that the cluster currently has. */
 struct present_setting {
     const char *name, *value;
     bool own; /* set for this topic, not inherited from the broker or the default */
@@ -36,8 +36,8 @@ struct present_topic {
 struct difference {
     enum { TOPIC_CREATE, TOPIC_GROW, SETTING_SET, SETTING_UNSET, TOPIC_DELETE } kind;
     const char *topic;
-    const struct declared_topic *declared; /* of TOPIC_CREATE, TOPIC_GROW */
-    const char *name;                      /* of SETTING_SET, SETTING_UNSET: the name of the setting */
+    const struct declared_topic *declared; /* for TOPIC_CREATE and TOPIC_GROW */
+    const char *name;                      /* the setting, for SETTING_SET and SETTING_UNSET */
     const char *from, *to;                 /* the old and the new value as text; NULL: none */
 };
 

@@ -4,17 +4,17 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_MS = 60000, LOOK_MS = 500, OP_SET = 0, OP_DELETE = 1 };
+enum { TIMEOUT_MS = 60000, POLL_MS = 500, OP_SET = 0, OP_DELETE = 1 };
 
 /* ---- settings ---- */
 
 static struct client_call *change_add(struct tool *t, const struct setting_change *v, int n, bool check)
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
-    /* The settings of a broker are validated by that broker. A controller takes those of all. */
+    /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
     struct client_route to = v->type == SETTING_BROKER && !session_is_controller(t)
                                  ? client_node(atoi(arena_str(&t->arena, v->of)))
-                                 : session_changes(t);
+                                 : session_controller_route(t);
 
     PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
     in->validate_only = check;
@@ -30,7 +30,7 @@ static struct client_call *change_add(struct tool *t, const struct setting_chang
     return session_add(t, to, API_IncrementalAlterConfigs, in);
 }
 
-const char *settings_refused(struct tool *t, const struct setting_change *v, int n, bool check)
+const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check)
 {
     struct client_call **calls =
         arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
@@ -61,7 +61,7 @@ const char *settings_refused(struct tool *t, const struct setting_change *v, int
 
 bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check)
 {
-    const char *why = settings_refused(t, v, n, check);
+    const char *why = settings_try_change(t, v, n, check);
 
     if (why)
         tool_fail(t, "%s", why);
@@ -192,7 +192,7 @@ static bool reassign(struct tool *t, const struct assignments *target, bool keep
         }
     }
     const struct AlterPartitionReassignmentsResponse *out =
-        session_ask(t, session_changes(t), API_AlterPartitionReassignments, in);
+        session_send(t, session_controller_route(t), API_AlterPartitionReassignments, in);
     if (!out)
         return false;
     if (out->error_code) {
@@ -260,11 +260,12 @@ int64_t moves_bytes(const struct view *v, const struct assignments *target)
     return bytes;
 }
 
-/* What is left to do. Returns a partition that neither moves nor is where it should be, or NULL. */
+/* Counts the unfinished partitions in *left. If no move is in progress any more, returns one of them, which has stalled; else
+ * NULL. */
 static const struct view_partition *progress_read(const struct view *v, const struct assignments *target,
                                                   int *left)
 {
-    const struct view_partition *rests = NULL;
+    const struct view_partition *stalled = NULL;
 
     *left = 0;
     for (int i = 0; i < target->n; i++) {
@@ -274,37 +275,38 @@ static const struct view_partition *progress_read(const struct view *v, const st
             continue; /* a topic that was deleted meanwhile has nothing to move */
         ++*left;
         if (v->moving == 0)
-            rests = p;
+            stalled = p;
     }
-    return rests;
+    return stalled;
 }
 
 bool moves_follow(struct tool *t, const struct assignments *target)
 {
     int64_t began = session_now(t), first = -1;
     int left = 1;
-    bool rested = false;
+    bool was_stalled = false;
     struct view v;
 
     while (left) {
-        session_forget(t);
+        session_reset_arena(t);
         if (!view_read(t, &v)) {
             if (flag_number(&t->flags, "throttle") >= 0)
-                tool_warn(t,
-                          "The moves go on, and their throttle stays set. `weir status` says how to remove "
-                          "it when they have ended.");
+                tool_warn(
+                    t, "The moves continue, and their throttle stays set. `weir status` says how to remove "
+                       "it when they have ended.");
             return false;
         }
-        /* The controller reports moves, and a broker the replicas. The broker may be a moment behind, so this needs two looks. */
-        const struct view_partition *rests = progress_read(&v, target, &left);
-        if (rests && rested) {
+        /* Moves come from the controller and replicas from a broker, which may lag. So a stall counts only if two polls in a row
+         * show it. */
+        const struct view_partition *stalled = progress_read(&v, target, &left);
+        if (stalled && was_stalled) {
             screen_progress_end(t);
-            tool_fail(t, "%.*s-%d has stopped moving before it arrived: somebody has cancelled its move",
-                      (int)rests->topic.len, rests->topic.p, rests->id);
+            tool_fail(t, "%.*s-%d didn't reach its new brokers, because its move was cancelled",
+                      (int)stalled->topic.len, stalled->topic.p, stalled->id);
             (void)moves_unthrottle(t, &v, target);
             return false;
         }
-        rested = rests != NULL;
+        was_stalled = stalled != NULL;
         int64_t bytes = moves_bytes(&v, target), seconds = (session_now(t) - began) / NS_PER_S;
         if (first < 0)
             first = bytes;
@@ -316,7 +318,7 @@ bool moves_follow(struct tool *t, const struct assignments *target)
         screen_progress(t, "%d of %d partitions are in place; %s left to copy%s", target->n - left, target->n,
                         text_of_bytes(session_arena(t), bytes), rest);
         if (left)
-            session_pause(t, LOOK_MS);
+            session_pause(t, POLL_MS);
     }
     screen_progress_end(t);
     return moves_unthrottle(t, &v, target);

@@ -1,7 +1,7 @@
 /* Starts, throttles and follows moves of replicas on a running cluster. `weir reassign-partitions` and `weir drain` use it.
  *
  * Loop:   the main thread, with a session (session.h).
- * Memory: arguments must be allocated from t->arena, because moves_follow() calls session_forget().
+ * Memory: arguments must be allocated from t->arena, because moves_follow() calls session_reset_arena().
  * Errors: each function returns false after tool_fail(). */
 #pragma once
 #include "tools/client/view.h"
@@ -13,12 +13,12 @@ struct setting_change {
     struct slice of; /* the name of the topic, or the id of the broker */
     struct slice name, value;
 };
-/* Changes of the same topic or broker must be next to each other. check: only validate the changes. */
+/* Applies the changes, or only validates them if `check` is true. Changes of the same topic or broker must be adjacent. */
 bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check);
-/* The same without tool_fail(). Returns NULL, or a sentence that says which change was refused and why. */
-const char *settings_refused(struct tool *t, const struct setting_change *v, int n, bool check);
+/* Like settings_change(), but doesn't call tool_fail(). Returns NULL, or a message that says which change was refused and why. */
+const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check);
 
-/* Which brokers copy which partitions to reach the target. */
+/* Returns, for each partition of the target, the brokers that send and those that receive its records. */
 struct copy *moves_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n);
 /* Limits the copying to `rate` bytes per second, by the settings (leader|follower).replication.throttled.(replicas|rate). */
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate);
@@ -32,7 +32,7 @@ bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignm
 bool moves_start(struct tool *t, const struct assignments *target, bool keep_factor);
 bool moves_cancel(struct tool *t, const struct assignments *target);
 /* Waits until all replicas are on the brokers that `target` names, and shows the progress. Then it removes the throttles, also if
- * somebody has cancelled the moves. */
+ * the moves were cancelled. */
 bool moves_follow(struct tool *t, const struct assignments *target);
 
 /* True if the partition has the replicas of the target in the same order, and none is being moved. */

@@ -14,7 +14,7 @@ struct planned {
     bool changed;
 };
 
-struct place {
+struct candidate {
     const struct view_broker *broker;
     bool usable; /* the broker may get replicas */
     int64_t bytes, free_bytes;
@@ -27,20 +27,20 @@ struct draft {
     const struct view *view;
     struct planned *parts;
     int n_parts;
-    struct place *places;
-    int n_places, racks;
+    struct candidate *candidates;
+    int n_candidates, racks;
 };
 
 /* ---- begin with the present assignment ---- */
 
-static struct place *place_of(const struct draft *d, int32_t broker)
+static struct candidate *candidate_of(const struct draft *d, int32_t broker)
 {
     const struct view_broker *b = view_broker(d->view, broker);
 
-    return b ? &d->places[b - d->view->brokers] : NULL;
+    return b ? &d->candidates[b - d->view->brokers] : NULL;
 }
 
-static bool is_open(const struct view_broker *b, int64_t *free_bytes)
+static bool accepts_replicas(const struct view_broker *b, int64_t *free_bytes)
 {
     bool open = false;
 
@@ -55,28 +55,28 @@ static bool is_open(const struct view_broker *b, int64_t *free_bytes)
     return open && !b->fenced && !b->silent;
 }
 
-static void places_begin(struct draft *d)
+static void candidates_init(struct draft *d)
 {
     const struct view *v = d->view;
 
-    d->n_places = v->n_brokers;
-    d->places = arena_alloc(d->a, ((size_t)v->n_brokers + 1) * sizeof(*d->places));
+    d->n_candidates = v->n_brokers;
+    d->candidates = arena_alloc(d->a, ((size_t)v->n_brokers + 1) * sizeof(*d->candidates));
     for (int i = 0; i < v->n_brokers; i++) {
-        struct place *p = &d->places[i];
+        struct candidate *p = &d->candidates[i];
 
         p->broker = &v->brokers[i];
-        p->usable = is_open(p->broker, &p->free_bytes);
+        p->usable = accepts_replicas(p->broker, &p->free_bytes);
         p->rack = -1;
         for (int k = 0; k < i && p->rack < 0 && p->broker->rack.len; k++)
             if (slice_eq(v->brokers[k].rack, p->broker->rack))
-                p->rack = d->places[k].rack;
+                p->rack = d->candidates[k].rack;
         if (p->rack < 0)
             p->rack = d->racks++;
     }
 }
 
-/* Moves in progress count as finished: the replicas are taken to be on their new brokers. */
-static void parts_begin(struct draft *d)
+/* Starts from the current assignment. A move in progress counts as finished, with its replicas on their new brokers. */
+static void parts_init(struct draft *d)
 {
     const struct view *v = d->view;
 
@@ -88,15 +88,15 @@ static void parts_begin(struct draft *d)
         *p = (struct planned){.seen = seen, .size = view_partition_size(seen)};
         p->replicas = arena_alloc(d->a, ((size_t)seen->n + 1) * sizeof(*p->replicas));
         for (int k = 0; k < seen->n; k++) {
-            struct place *place = place_of(d, seen->v[k].broker);
+            struct candidate *candidate = candidate_of(d, seen->v[k].broker);
 
             p->fixed = p->fixed || seen->v[k].adding || seen->v[k].removing;
             if (seen->v[k].removing)
                 continue;
-            if (place) {
-                place->bytes += p->size;
-                place->replicas++;
-                place->leaders += p->n == 0;
+            if (candidate) {
+                candidate->bytes += p->size;
+                candidate->replicas++;
+                candidate->leaders += p->n == 0;
             }
             p->replicas[p->n++] = seen->v[k].broker;
         }
@@ -107,24 +107,24 @@ static struct draft draft_begin(struct arena *a, const struct view *v)
 {
     struct draft d = {.a = a, .view = v};
 
-    places_begin(&d);
-    parts_begin(&d);
+    candidates_init(&d);
+    parts_init(&d);
     return d;
 }
 
 /* ---- one replica ---- */
 
 /* The number of racks that the partition would use if its replica `at` were on `to`. */
-static int racks_with(const struct draft *d, const struct planned *p, int at, const struct place *to)
+static int racks_with(const struct draft *d, const struct planned *p, int at, const struct candidate *to)
 {
     int n = 0;
 
     for (int i = 0; i < p->n; i++) {
-        const struct place *x = i == at ? to : place_of(d, p->replicas[i]);
+        const struct candidate *x = i == at ? to : candidate_of(d, p->replicas[i]);
         bool first = x != NULL;
 
         for (int k = 0; k < i && first; k++) {
-            const struct place *y = k == at ? to : place_of(d, p->replicas[k]);
+            const struct candidate *y = k == at ? to : candidate_of(d, p->replicas[k]);
 
             first = !y || y->rack != x->rack;
         }
@@ -138,27 +138,27 @@ static int racks_now(const struct draft *d, const struct planned *p)
     return racks_with(d, p, -1, NULL);
 }
 
-static bool may_take(const struct draft *d, const struct planned *p, int at, const struct place *to)
+static bool can_move_to(const struct draft *d, const struct planned *p, int at, const struct candidate *to)
 {
     return to->usable && !replicas_contain(p->replicas, p->n, to->broker->id) && to->free_bytes >= p->size &&
            racks_with(d, p, at, to) >= racks_now(d, p);
 }
 
 /* Adds replica `at` of the partition to the load of a broker, or subtracts it (sign = -1). */
-static void load_add(struct place *place, const struct planned *p, int at, int sign)
+static void load_add(struct candidate *candidate, const struct planned *p, int at, int sign)
 {
-    if (!place)
+    if (!candidate)
         return;
-    place->bytes += sign * p->size;
-    place->replicas += sign;
-    place->leaders += at == 0 ? sign : 0;
-    if (place->free_bytes != INT64_MAX)
-        place->free_bytes -= sign * p->size;
+    candidate->bytes += sign * p->size;
+    candidate->replicas += sign;
+    candidate->leaders += at == 0 ? sign : 0;
+    if (candidate->free_bytes != INT64_MAX)
+        candidate->free_bytes -= sign * p->size;
 }
 
-static void replica_put(struct draft *d, struct planned *p, int at, struct place *to)
+static void replica_put(struct draft *d, struct planned *p, int at, struct candidate *to)
 {
-    load_add(place_of(d, p->replicas[at]), p, at, -1);
+    load_add(candidate_of(d, p->replicas[at]), p, at, -1);
     load_add(to, p, at, 1);
     p->replicas[at] = to->broker->id;
     p->changed = true;
@@ -181,12 +181,12 @@ static void racks_spread(struct draft *d)
         struct planned *p = &d->parts[i];
 
         for (int at = p->n - 1; at >= 0 && !p->fixed; at--) {
-            struct place *best = NULL;
+            struct candidate *best = NULL;
 
-            for (int k = 0; k < d->n_places; k++) {
-                struct place *to = &d->places[k];
+            for (int k = 0; k < d->n_candidates; k++) {
+                struct candidate *to = &d->candidates[k];
 
-                if (may_take(d, p, at, to) && racks_with(d, p, at, to) > racks_now(d, p) &&
+                if (can_move_to(d, p, at, to) && racks_with(d, p, at, to) > racks_now(d, p) &&
                     (!best || to->bytes < best->bytes))
                     best = to;
             }
@@ -197,7 +197,8 @@ static void racks_spread(struct draft *d)
 }
 
 /* The replica that balances the bytes of two brokers best: its size is closest to half their difference. */
-static struct planned *by_bytes(const struct draft *d, const struct place *from, const struct place *to)
+static struct planned *pick_by_bytes(const struct draft *d, const struct candidate *from,
+                                     const struct candidate *to)
 {
     int64_t gap = from->bytes - to->bytes, best_miss = gap / 2;
     struct planned *best = NULL;
@@ -207,7 +208,7 @@ static struct planned *by_bytes(const struct draft *d, const struct place *from,
         int at = replica_at(p, from->broker->id);
         int64_t miss = llabs(gap / 2 - p->size);
 
-        if (at >= 0 && !p->fixed && p->size > 0 && miss < best_miss && may_take(d, p, at, to)) {
+        if (at >= 0 && !p->fixed && p->size > 0 && miss < best_miss && can_move_to(d, p, at, to)) {
             best = p;
             best_miss = miss;
         }
@@ -216,7 +217,8 @@ static struct planned *by_bytes(const struct draft *d, const struct place *from,
 }
 
 /* The replica to move in order to balance the number of replicas: the smallest one. */
-static struct planned *by_number(const struct draft *d, const struct place *from, const struct place *to)
+static struct planned *pick_by_count(const struct draft *d, const struct candidate *from,
+                                     const struct candidate *to)
 {
     int64_t most = from->bytes - to->bytes;
     struct planned *best = NULL;
@@ -227,36 +229,36 @@ static struct planned *by_number(const struct draft *d, const struct place *from
 
         /* `to` must not end up with more bytes than `from` had. */
         if (at >= 0 && !p->fixed && (p->size <= most || p->size == 0) && (!best || p->size < best->size) &&
-            may_take(d, p, at, to))
+            can_move_to(d, p, at, to))
             best = p;
     }
     return best;
 }
 
-static int64_t load(const struct place *p, bool bytes)
+static int64_t load(const struct candidate *p, bool bytes)
 {
     return bytes ? p->bytes : p->replicas;
 }
 
 /* Moves one replica from a broker with a high load to one with a low load. false: no move would improve the balance. */
-static bool step(struct draft *d, bool bytes, int64_t tolerance)
+static bool balance_step(struct draft *d, bool bytes, int64_t tolerance)
 {
-    struct place *from = NULL, *to = NULL;
+    struct candidate *from = NULL, *to = NULL;
     struct planned *part = NULL;
     int64_t best = tolerance;
 
-    for (int i = 0; i < d->n_places; i++)
-        for (int k = 0; k < d->n_places; k++) {
-            int64_t gap = load(&d->places[i], bytes) - load(&d->places[k], bytes);
+    for (int i = 0; i < d->n_candidates; i++)
+        for (int k = 0; k < d->n_candidates; k++) {
+            int64_t gap = load(&d->candidates[i], bytes) - load(&d->candidates[k], bytes);
 
-            if (gap <= best || !d->places[k].usable)
+            if (gap <= best || !d->candidates[k].usable)
                 continue;
-            struct planned *p = bytes ? by_bytes(d, &d->places[i], &d->places[k])
-                                      : by_number(d, &d->places[i], &d->places[k]);
+            struct planned *p = bytes ? pick_by_bytes(d, &d->candidates[i], &d->candidates[k])
+                                      : pick_by_count(d, &d->candidates[i], &d->candidates[k]);
             if (p) {
                 part = p;
-                from = &d->places[i];
-                to = &d->places[k];
+                from = &d->candidates[i];
+                to = &d->candidates[k];
                 best = gap;
             }
         }
@@ -269,9 +271,9 @@ static int64_t average(const struct draft *d, bool bytes)
 {
     int64_t sum = 0, n = 0;
 
-    for (int i = 0; i < d->n_places; i++) {
-        sum += load(&d->places[i], bytes);
-        n += d->places[i].usable;
+    for (int i = 0; i < d->n_candidates; i++) {
+        sum += load(&d->candidates[i], bytes);
+        n += d->candidates[i].usable;
     }
     return n ? sum / n : 0;
 }
@@ -279,11 +281,11 @@ static int64_t average(const struct draft *d, bool bytes)
 /* Makes another replica the preferred leader, which copies nothing. false: that wouldn't improve the balance. */
 static bool leader_change(const struct draft *d, struct planned *p)
 {
-    struct place *from = p->n && !p->fixed ? place_of(d, p->replicas[0]) : NULL, *best = NULL;
+    struct candidate *from = p->n && !p->fixed ? candidate_of(d, p->replicas[0]) : NULL, *best = NULL;
     int at = 0;
 
     for (int i = 1; from && i < p->n; i++) {
-        struct place *to = place_of(d, p->replicas[i]);
+        struct candidate *to = candidate_of(d, p->replicas[i]);
 
         if (to && to->usable && from->leaders - to->leaders >= 2 && (!best || to->leaders < best->leaders)) {
             best = to;
@@ -352,14 +354,14 @@ static struct plan plan_of(struct draft *d)
 struct plan plan_balance(struct arena *a, const struct view *v)
 {
     struct draft d = draft_begin(a, v);
-    int64_t some = average(&d, true) * TOLERANCE_PERCENT / 100;
-    /* Each step improves the balance, so the loops end. The limit only protects against a bug in that. */
+    int64_t tolerance = average(&d, true) * TOLERANCE_PERCENT / 100;
+    /* Each step improves the balance, so the loops end. The limit only guards against a bug. */
     int steps = 4 * d.n_parts + 16;
 
     racks_spread(&d);
-    while (steps-- > 0 && step(&d, true, some))
+    while (steps-- > 0 && balance_step(&d, true, tolerance))
         ;
-    while (steps-- > 0 && step(&d, false, 1))
+    while (steps-- > 0 && balance_step(&d, false, 1))
         ;
     while (steps-- > 0 && leader_step(&d))
         ;
@@ -368,14 +370,16 @@ struct plan plan_balance(struct arena *a, const struct view *v)
 
 /* ---- drain, and another number of replicas ---- */
 
-/* leaving: the broker that is being drained; -1: none. */
-static struct place *new_home(const struct draft *d, const struct planned *p, int at, int32_t leaving)
+/* Chooses the broker for replica `at`: the one that gives the most racks, then the least loaded. `leaving` is the broker being
+ * drained; -1: none. */
+static struct candidate *broker_choose(const struct draft *d, const struct planned *p, int at,
+                                       int32_t leaving)
 {
-    struct place *best = NULL;
+    struct candidate *best = NULL;
     int best_racks = 0;
 
-    for (int i = 0; i < d->n_places; i++) {
-        struct place *to = &d->places[i];
+    for (int i = 0; i < d->n_candidates; i++) {
+        struct candidate *to = &d->candidates[i];
         int racks = racks_with(d, p, at, to);
 
         if (!to->usable || to->broker->id == leaving || replicas_contain(p->replicas, p->n, to->broker->id) ||
@@ -391,13 +395,14 @@ static struct place *new_home(const struct draft *d, const struct planned *p, in
     return best;
 }
 
-static const char *no_home(struct arena *a, const struct draft *d, const struct planned *p, int32_t leaving)
+static const char *no_broker_reason(struct arena *a, const struct draft *d, const struct planned *p,
+                                    int32_t leaving)
 {
     int others = 0;
     int64_t free_bytes = 0;
 
-    for (int i = 0; i < d->n_places; i++) {
-        const struct place *to = &d->places[i];
+    for (int i = 0; i < d->n_candidates; i++) {
+        const struct candidate *to = &d->candidates[i];
 
         if (!to->usable || to->broker->id == leaving)
             continue;
@@ -422,14 +427,14 @@ static const char *no_home(struct arena *a, const struct draft *d, const struct 
 }
 
 /* True if the records can't be copied, because the broker is down and no other replica is in sync. */
-static bool is_last(const struct draft *d, const struct planned *p, int32_t broker)
+static bool is_only_copy_offline(const struct draft *d, const struct planned *p, int32_t broker)
 {
-    const struct place *place = place_of(d, broker);
+    const struct candidate *candidate = candidate_of(d, broker);
 
     for (int i = 0; i < p->seen->n; i++)
         if (p->seen->v[i].in_sync && p->seen->v[i].broker != broker)
             return false;
-    return place && place->broker->fenced;
+    return candidate && candidate->broker->fenced;
 }
 
 struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker)
@@ -445,20 +450,20 @@ struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker)
             p->changed = now && now->removing; /* the replica is being removed already: wait for that, too */
             continue;
         }
-        if (is_last(&d, p, broker))
+        if (is_only_copy_offline(&d, p, broker))
             return (struct plan){
                 .why = arena_printf(
                     a, "broker %d isn't running and has the only replica in sync of %.*s-%d: start it first",
                     broker, (int)p->seen->topic.len, p->seen->topic.p, p->seen->id)};
-        struct place *to = new_home(&d, p, at, broker);
+        struct candidate *to = broker_choose(&d, p, at, broker);
         if (!to)
-            return (struct plan){.why = no_home(a, &d, p, broker)};
+            return (struct plan){.why = no_broker_reason(a, &d, p, broker)};
         replica_put(&d, p, at, to);
     }
     return plan_of(&d);
 }
 
-/* Removes a replica that isn't in sync. If there is none, removes the last one that the number of racks doesn't depend on. */
+/* Removes one replica: an out-of-sync one if there is any, or else the last one whose removal keeps the most racks. */
 static void replica_remove(struct draft *d, struct planned *p)
 {
     int at = p->n - 1;
@@ -471,10 +476,10 @@ static void replica_remove(struct draft *d, struct planned *p)
         if (racks_with(d, p, i, NULL) > racks_with(d, p, at, NULL))
             at = i;
     }
-    load_add(place_of(d, p->replicas[at]), p, at, -1);
+    load_add(candidate_of(d, p->replicas[at]), p, at, -1);
     p->n--;
     memmove(p->replicas + at, p->replicas + at + 1, (size_t)(p->n - at) * sizeof(*p->replicas));
-    struct place *first = place_of(d, p->replicas[0]);
+    struct candidate *first = candidate_of(d, p->replicas[0]);
     if (at == 0 && first)
         first->leaders++;
     p->changed = true;
@@ -503,10 +508,10 @@ struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, c
         p->replicas = all;
         p->n = replicas;
         for (int at = had; at < replicas; at++) {
-            struct place *to = new_home(&d, p, at, -1);
+            struct candidate *to = broker_choose(&d, p, at, -1);
 
             if (!to)
-                return (struct plan){.why = no_home(a, &d, p, -1)};
+                return (struct plan){.why = no_broker_reason(a, &d, p, -1)};
             replica_put(&d, p, at, to);
         }
         leader_change(&d, p);
@@ -517,7 +522,8 @@ struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, c
 /* ---- generate ---- */
 
 /* Orders the brokers so that neighbours are in different racks. */
-static int brokers_weave(const struct draft *d, const int32_t *brokers, int n, bool racks, struct place **out)
+static int brokers_interleave(const struct draft *d, const int32_t *brokers, int n, bool racks,
+                              struct candidate **out)
 {
     int found = 0;
 
@@ -528,7 +534,7 @@ static int brokers_weave(const struct draft *d, const int32_t *brokers, int n, b
             int nth = 0;
 
             for (int i = 0; i < n; i++) {
-                struct place *p = place_of(d, brokers[i]);
+                struct candidate *p = candidate_of(d, brokers[i]);
 
                 if (p && (!racks || p->rack == rack) && nth++ == round)
                     out[found++] = p;
@@ -545,8 +551,8 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
                                  uint32_t seed)
 {
     struct draft d = draft_begin(a, v);
-    struct place **order = arena_alloc(a, ((size_t)n_brokers + 1) * sizeof(struct place *));
-    int n = brokers_weave(&d, brokers, n_brokers, racks, order), nth = 0;
+    struct candidate **order = arena_alloc(a, ((size_t)n_brokers + 1) * sizeof(struct candidate *));
+    int n = brokers_interleave(&d, brokers, n_brokers, racks, order), nth = 0;
     struct assignments out = {.v = arena_alloc(a, ((size_t)d.n_parts + 1) * sizeof(*out.v))};
 
     for (int i = 0; i < d.n_parts; i++) {
@@ -561,11 +567,11 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
         uint32_t first = seed + (uint32_t)nth, shift = (uint32_t)(nth / (n ? n : 1));
         p->n = 0;
         for (int k = 0; k < have; k++) {
-            struct place *best = NULL;
+            struct candidate *best = NULL;
 
             /* The next broker without a replica of this partition, in a new rack if there is one. */
             for (int l = 0; l < n; l++) {
-                struct place *to = order[(first + (uint32_t)(k + l) + (k ? shift : 0)) % (uint32_t)n];
+                struct candidate *to = order[(first + (uint32_t)(k + l) + (k ? shift : 0)) % (uint32_t)n];
                 if (replicas_contain(p->replicas, p->n, to->broker->id))
                     continue;
                 p->replicas[p->n] = to->broker->id;
@@ -588,20 +594,20 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
 struct load *plan_loads(struct arena *a, const struct view *v, const struct assignments *moved, int *n)
 {
     struct draft d = draft_begin(a, v);
-    struct load *out = arena_alloc(a, ((size_t)d.n_places + 1) * sizeof(*out));
+    struct load *out = arena_alloc(a, ((size_t)d.n_candidates + 1) * sizeof(*out));
 
     for (int i = 0; moved && i < d.n_parts; i++) {
         struct planned *p = &d.parts[i];
         const struct assignment *to = assignments_find(moved, p->seen->topic, p->seen->id);
 
         for (int k = 0; k < p->n && to; k++)
-            load_add(place_of(&d, p->replicas[k]), p, k, -1);
+            load_add(candidate_of(&d, p->replicas[k]), p, k, -1);
         for (int k = 0; to && k < to->n; k++)
-            load_add(place_of(&d, to->replicas[k]), p, k, 1);
+            load_add(candidate_of(&d, to->replicas[k]), p, k, 1);
     }
-    *n = d.n_places;
-    for (int i = 0; i < d.n_places; i++)
-        out[i] = (struct load){d.places[i].broker->id, d.places[i].bytes, d.places[i].replicas,
-                               d.places[i].leaders};
+    *n = d.n_candidates;
+    for (int i = 0; i < d.n_candidates; i++)
+        out[i] = (struct load){d.candidates[i].broker->id, d.candidates[i].bytes, d.candidates[i].replicas,
+                               d.candidates[i].leaders};
     return out;
 }

@@ -30,7 +30,7 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
                                  int n_topics, const int32_t *brokers, int n_brokers, bool racks,
                                  uint32_t seed);
 
-/* The load of each broker; `moved`: as it would be after these moves. */
+/* A broker's load. plan_loads() returns that of each broker, after the moves in `moved` unless it is NULL. */
 struct load {
     int32_t broker;
     int64_t bytes;

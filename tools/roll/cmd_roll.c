@@ -10,7 +10,7 @@ const struct flag flags_roll[] = {
 /* clang-format on */
 
 /* The host name comes from the cluster and becomes part of a shell command, so it must not contain anything special. */
-static bool is_harmless(struct slice host)
+static bool is_shell_safe(struct slice host)
 {
     for (size_t i = 0; i < host.len; i++)
         if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:_-", host.p[i]) ||
@@ -47,10 +47,10 @@ static const char *restart(void *arg, int32_t id, struct slice host)
     const char *command = command_for(t, flag_text(&t->flags, "exec"), id, host);
     int code;
 
-    if (!is_harmless(host))
+    if (!is_shell_safe(host))
         return "its host name has characters that have a special meaning in a shell";
     code = process_shell(command);
-    return code ? arena_printf(&t->arena, "`%s` ended with %d", command, code) : NULL;
+    return code ? arena_printf(&t->arena, "`%s` exited with code %d", command, code) : NULL;
 }
 
 /* Quotes a text for the shell. */

@@ -50,8 +50,8 @@ int process_start(char *const *argv, const char *output, pid_t *out)
 
     while (argv[1])
         argv++;
-    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_look() takes the process for gone. */
-    for (int ms = 0; !err && ms < EXEC_MS && process_look(*out, *argv) == PROCESS_GONE; ms++) {
+    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_get_state() would return PROCESS_GONE. */
+    for (int ms = 0; !err && ms < EXEC_MS && process_get_state(*out, *argv) == PROCESS_GONE; ms++) {
         if (!process_signal(*out, 0))
             break; /* it has ended */
         process_pause(1);
@@ -89,7 +89,7 @@ static size_t file_of(pid_t pid, const char *name, char *to, size_t size)
     return len;
 }
 
-enum process_state process_look(pid_t pid, const char *word)
+enum process_state process_get_state(pid_t pid, const char *word)
 {
     char text[8192];
     const char *state;
@@ -97,7 +97,7 @@ enum process_state process_look(pid_t pid, const char *word)
 
     if (pid <= 0)
         return PROCESS_GONE;
-    (void)waitpid(pid, NULL, WNOHANG); /* a child that has ended stays a zombie until then */
+    (void)waitpid(pid, NULL, WNOHANG); /* reaps the process if it is a child that has ended */
     len = file_of(pid, "cmdline", text, sizeof(text));
     while (at < len && strcmp(text + at, word) != 0)
         at += strlen(text + at) + 1;

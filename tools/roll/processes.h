@@ -5,13 +5,14 @@
 #include <sys/types.h>
 
 /* Starts argv[0] in a session of its own, so that it outlives this process. Its output is appended to the file `output`.
- * Returns 0 or an errno. On return, process_look() finds the process unless it has ended. */
+ * Returns 0 or an errno. On return, process_get_state() finds the process unless it has ended. */
 int process_start(char *const *argv, const char *output, pid_t *out);
 /* Runs the command in a shell on this terminal and waits for it. Returns its exit code; from 128 on, a signal ended it. */
 int process_shell(const char *command);
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
-/* The kernel may have given the pid to another process. So PROCESS_GONE also means that no argument of the process is `word`. */
-enum process_state process_look(pid_t pid, const char *word);
+/* Returns the state of a process. The kernel may have reused the pid, so a process that doesn't have `word` among its arguments
+ * counts as PROCESS_GONE. */
+enum process_state process_get_state(pid_t pid, const char *word);
 bool process_signal(pid_t pid, int signal);
 void process_pause(int ms); /* sleeps */

@@ -2,14 +2,14 @@
 #include "base/check.h"
 #include <stdio.h>
 
-static int32_t needed(const struct view_partition *p)
+static int32_t min_isr_of(const struct view_partition *p)
 {
     return p->min_isr > 1 ? p->min_isr : 1;
 }
 
 bool roll_unavailable(const struct view_partition *p, int32_t node)
 {
-    return view_replica(p, node) && p->n - 1 < needed(p);
+    return view_replica(p, node) && p->n - 1 < min_isr_of(p);
 }
 
 /* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is left. */
@@ -47,7 +47,7 @@ int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NO
 
 /* ---- may the node restart? ---- */
 
-static bool quorum_spares(const struct view *v, int32_t id, struct roll_step *out)
+static bool quorum_allows_restart(const struct view *v, int32_t id, struct roll_step *out)
 {
     int voters = v->n_voters, current = 0;
 
@@ -56,7 +56,7 @@ static bool quorum_spares(const struct view *v, int32_t id, struct roll_step *ou
     for (int i = 0; i < voters; i++)
         current += v->voters[i].id != id && v->now_ms - v->voters[i].caught_up_ms <= ROLL_SILENCE_MS;
     if (voters < 3 ||
-        current > voters / 2) /* a quorum of one or two needs all its voters, so waiting is in vain */
+        current > voters / 2) /* a quorum of one or two never has a spare voter, so don't wait */
         return true;
     snprintf(out->why, sizeof(out->why),
              "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
@@ -64,18 +64,18 @@ static bool quorum_spares(const struct view *v, int32_t id, struct roll_step *ou
     return false;
 }
 
-static bool partitions_spare(const struct view *v, int32_t id, struct roll_step *out)
+static bool partitions_allow_restart(const struct view *v, int32_t id, struct roll_step *out)
 {
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *p = &v->partitions[i];
         const struct view_replica *own = view_replica(p, id);
         int32_t others = view_in_sync(p) - (own && own->in_sync);
 
-        if (!own || roll_unavailable(p, id) || others >= needed(p))
+        if (!own || roll_unavailable(p, id) || others >= min_isr_of(p))
             continue;
         snprintf(out->why, sizeof(out->why),
                  "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", (int)p->topic.len,
-                 p->topic.p, p->id, others, id, needed(p));
+                 p->topic.p, p->id, others, id, min_isr_of(p));
         return false;
     }
     return true;
@@ -85,29 +85,29 @@ static bool partitions_spare(const struct view *v, int32_t id, struct roll_step 
 
 static bool is_back(const struct roll *r, const struct view *v, struct roll_step *out)
 {
-    const struct view_broker *b = view_broker(v, r->away);
-    const struct view_voter *voter = view_voter(v, r->away);
+    const struct view_broker *b = view_broker(v, r->restarting);
+    const struct view_voter *voter = view_voter(v, r->restarting);
 
     if (r->epoch >= 0 && (!b || b->epoch == r->epoch || b->epoch < 0)) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't registered again", r->away);
+        snprintf(out->why, sizeof(out->why), "node %d hasn't registered again", r->restarting);
         return false;
     }
     if (voter ? voter->caught_up_ms < r->since_ms : !b) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->away);
+        snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->restarting);
         return false;
     }
     if (b && b->fenced) {
-        snprintf(out->why, sizeof(out->why), "node %d has registered, but is fenced", r->away);
+        snprintf(out->why, sizeof(out->why), "node %d has registered, but is fenced", r->restarting);
         return false;
     }
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *p = &v->partitions[i];
-        const struct view_replica *own = view_replica(p, r->away);
+        const struct view_replica *own = view_replica(p, r->restarting);
 
         if (!own || own->in_sync)
             continue;
         snprintf(out->why, sizeof(out->why), "the replica of %.*s-%d on node %d isn't in the ISR yet",
-                 (int)p->topic.len, p->topic.p, p->id, r->away);
+                 (int)p->topic.len, p->topic.p, p->id, r->restarting);
         return false;
     }
     return true;
@@ -118,23 +118,23 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
     const struct view_broker *b;
 
     *out = (struct roll_step){.action = ROLL_WAIT, .node = -1};
-    if (r->away >= 0) {
+    if (r->restarting >= 0) {
         if (r->since_ms < 0)
             r->since_ms = v->now_ms;
         if (!is_back(r, v, out))
             return;
-        restarted(r, r->away);
-        r->away = -1;
+        restarted(r, r->restarting);
+        r->restarting = -1;
     }
     if (r->n_left == 0) {
         out->action = ROLL_FINISHED;
         return;
     }
     out->node = choose(r, v);
-    if (!quorum_spares(v, out->node, out) || !partitions_spare(v, out->node, out))
+    if (!quorum_allows_restart(v, out->node, out) || !partitions_allow_restart(v, out->node, out))
         return;
     b = view_broker(v, out->node);
-    r->away = out->node;
+    r->restarting = out->node;
     r->epoch = b ? b->epoch : -1;
     r->since_ms = -1;
     out->action = ROLL_RESTART;

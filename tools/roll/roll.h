@@ -24,9 +24,9 @@ enum {
 struct roll {
     int32_t left[ROLL_NODES_MAX]; /* nodes that haven't been restarted yet */
     int n_left;
-    int32_t away;     /* the node that is restarting; -1: none */
-    int64_t epoch;    /* its broker epoch before the restart */
-    int64_t since_ms; /* the time of the first view after the restart; -1: none yet */
+    int32_t restarting; /* the node that is restarting; -1: none */
+    int64_t epoch;      /* its broker epoch before the restart */
+    int64_t since_ms;   /* the time of the first view after the restart; -1: none yet */
 };
 
 enum roll_action { ROLL_WAIT, ROLL_RESTART, ROLL_FINISHED };

@@ -2,9 +2,9 @@
 #include "base/time.h"
 #include <stdlib.h>
 
-enum { POLL_MS = 200, ASK_MS = 5000 };
+enum { POLL_MS = 200, REQUEST_TIMEOUT_MS = 5000 };
 
-/* A broker that can be asked for a view. */
+/* A broker from which the view can be read. */
 struct source {
     int32_t id;
     struct slice host;
@@ -15,9 +15,9 @@ struct run {
     struct tool *t;
     const struct roll_options *o;
     struct view view;
-    const char *why; /* why the last view couldn't be read; NULL: it could */
+    const char *why; /* why reading the last view failed; NULL: it succeeded */
     VECTOR(struct source) sources;
-    int source; /* the index of the one to ask; -1: any of the bootstrap servers */
+    int source; /* the index of the broker to query; -1: any bootstrap server */
     struct roll roll;
 };
 
@@ -48,10 +48,10 @@ static void sources_update(struct run *r)
     }
 }
 
-/* false: r->why has the reason, and the next call asks another broker. */
+/* Reads a new view. On failure, returns false with the reason in r->why, and the next call tries another broker. */
 static bool view_update(struct run *r)
 {
-    session_forget(r->t);
+    session_reset_arena(r->t);
     r->why =
         view_poll(r->t, r->source < 0 ? client_any() : client_node(r->sources.v[r->source].id), &r->view);
     sources_update(r);
@@ -70,7 +70,7 @@ static bool has_node(const struct view *v, int32_t id)
     return view_broker(v, id) || view_voter(v, id);
 }
 
-/* The advertised host of a node that the view has. */
+/* Returns the advertised host of a node, which must be in the view. */
 static struct slice host_of(const struct view *v, int32_t id)
 {
     const struct view_broker *b = view_broker(v, id);
@@ -186,8 +186,8 @@ static void stopped(struct run *r, const char *what, const char *why)
 
     for (int i = 0; i < r->roll.n_left; i++)
         left = arena_printf(&r->t->arena, "%s%s%d", left, i ? "," : "", r->roll.left[i]);
-    tool_fail(r->t, "the roll has stopped: %s%s. This goes on with it:\n  %s --nodes %s", what, why,
-              r->o->again, left);
+    tool_fail(r->t, "the roll has stopped: %s%s. To resume it, run:\n  %s --nodes %s", what, why, r->o->again,
+              left);
 }
 
 static void back_print(struct tool *t, int32_t id, int64_t ms)
@@ -222,26 +222,27 @@ static void roll_all(struct run *r)
     struct tool *t = r->t;
     struct roll_step step = {.action = ROLL_WAIT};
     int64_t began = io_wall_ms(t->io);
-    int32_t away = -1;
+    int32_t restarting = -1;
 
     for (;;) {
         bool seen = view_update(r);
 
         if (seen)
             roll_next(&r->roll, &r->view, &step);
-        if (away >= 0 && r->roll.away != away)
-            back_print(t, away, io_wall_ms(t->io) - began);
+        if (restarting >= 0 && r->roll.restarting != restarting)
+            back_print(t, restarting, io_wall_ms(t->io) - began);
         if (seen && step.action == ROLL_FINISHED)
             return;
         if (seen && step.action == ROLL_RESTART) {
-            away = step.node;
+            restarting = step.node;
             began = io_wall_ms(t->io);
-            if (!restart(r, away))
+            if (!restart(r, restarting))
                 return;
             continue;
         }
-        if (away != r->roll.away) { /* the last node is back, but the next one can't restart yet */
-            away = r->roll.away;
+        if (restarting !=
+            r->roll.restarting) { /* the previous node is back, but the next one can't restart yet */
+            restarting = r->roll.restarting;
             began = io_wall_ms(t->io);
         }
         if (io_wall_ms(t->io) - began > r->o->timeout_ms) {
@@ -255,7 +256,7 @@ static void roll_all(struct run *r)
 
 static bool first_view(struct run *r)
 {
-    for (int64_t end = io_wall_ms(r->t->io) + ASK_MS; !view_update(r);) {
+    for (int64_t end = io_wall_ms(r->t->io) + REQUEST_TIMEOUT_MS; !view_update(r);) {
         if (io_wall_ms(r->t->io) > end) {
             tool_fail(r->t, "%s at %s", r->why, r->t->options.bootstrap);
             return false;
@@ -273,9 +274,9 @@ static bool first_view(struct run *r)
 
 void roll_run(struct tool *t, const struct roll_options *o)
 {
-    struct run r = {.t = t, .o = o, .source = -1, .roll = {.away = -1, .since_ms = -1}};
+    struct run r = {.t = t, .o = o, .source = -1, .roll = {.restarting = -1, .since_ms = -1}};
 
-    t->options.timeout_ns = ASK_MS * NS_PER_MS;
+    t->options.timeout_ns = REQUEST_TIMEOUT_MS * NS_PER_MS;
     if (!session_open(t)) {
         tool_usage(t,
                    "--bootstrap-server takes host:port, or several of them separated by commas, not \"%s\"",

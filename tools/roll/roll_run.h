@@ -1,5 +1,5 @@
 /* Carries out a rolling restart (roll.h): looks at the cluster, restarts nodes, and reports the progress. If it has to stop,
- * it prints the command that continues.
+ * it prints the command that resumes the restart.
  *
  * Loop:   the main thread.
  * Errors: tool_fail(). */
@@ -11,7 +11,7 @@ struct roll_options {
     bool dry_run;      /* only print the order, and the topics that would be unavailable */
     bool allow_unavailable;
     int64_t timeout_ms; /* for each step */
-    const char *again;  /* the command that continues, without --nodes */
+    const char *again;  /* the command line that resumes the roll, without --nodes */
     /* Restarts a node and waits until that is done. Returns NULL, or why it failed. */
     const char *(*restart)(void *arg, int32_t id, struct slice host);
     void *arg;

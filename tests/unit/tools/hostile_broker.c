@@ -84,7 +84,7 @@ static struct slice usual_text(struct fill *c, const struct proto_type *t, const
     return SLICE(f->kind != PROTO_STRING ? "" : place ? arena_printf(c->arena, "t%d", place) : "t");
 }
 
-/* A batch of one record. Its header may be absurd, but its checksum is right. */
+/* Builds a batch with one record. Its header may be invalid, but its checksum is correct. */
 static struct slice batch_make(struct fill *c)
 {
     struct batch_record record = {.value = is_hostile(c) ? SLICE_NULL : hostile_text(c)};
@@ -99,7 +99,8 @@ static struct slice batch_make(struct fill *c)
     bytes_init(&b, c->arena->heap);
     batch_build(NULL, &spec, &b);
     if (is_hostile(c))
-        b.p[BATCH_CRC_FROM + 1] = (uint8_t)below(c, 256); /* the codec and the kind of batch */
+        b.p[BATCH_CRC_FROM + 1] =
+            (uint8_t)below(c, 256); /* the attributes: compression codec and batch type */
     if (is_hostile(c))
         b.p[BATCH_CRC_FROM + below(c, b.len - BATCH_CRC_FROM)] = 0x7f;
     put_be32(b.p + BATCH_CRC_FROM - 4, crc32c(0, b.p + BATCH_CRC_FROM, b.len - BATCH_CRC_FROM));
@@ -172,7 +173,7 @@ static void fill_struct(struct fill *c, const struct proto_type *t, void *msg, i
 
         if (!proto_in(f->versions, c->version))
             continue;
-        if (f->flags & PROTO_POINTER) /* a cursor: the usual response is the last page */
+        if (f->flags & PROTO_POINTER) /* a paging cursor; null means the last page */
             *(proto_pointer *)at = null ? arena_alloc(c->arena, f->sub->size) : NULL;
         if (f->flags & PROTO_POINTER && null)
             fill_struct(c, f->sub, *(proto_pointer *)at, place);
@@ -187,7 +188,7 @@ static void fill_struct(struct fill *c, const struct proto_type *t, void *msg, i
     }
 }
 
-/* Without these a client would send nothing more. */
+/* Fills in the real API versions. Without them, a client would send no further requests. */
 static void versions_announce(struct ApiVersionsResponse *out, struct arena *a)
 {
     out->error_code = 0;
@@ -226,7 +227,7 @@ static enum err response_add(struct hostile_broker *b, struct slice frame, struc
         b->edit(r.key, out, &a);
     CHECK_OK(proto_response_frame(r.api, r.version, r.correlation_id, out, to, NULL));
     arena_drop(&a);
-    b->answers++;
+    b->responses++;
     return err;
 }
 
@@ -236,7 +237,7 @@ struct connection {
     struct sock sock;
     struct hostile_broker *broker;
     struct bytes in;
-    uint8_t room[4096];
+    uint8_t buffer[4096];
 };
 
 struct response {
@@ -262,14 +263,14 @@ static struct slice on_room(struct sock *s)
 {
     struct connection *c = container_of(s, struct connection, sock);
 
-    return slice_of(c->room, sizeof(c->room));
+    return slice_of(c->buffer, sizeof(c->buffer));
 }
 
 static void on_came(struct sock *s, size_t len)
 {
     struct connection *c = container_of(s, struct connection, sock);
 
-    bytes_add(&c->in, c->room, len);
+    bytes_add(&c->in, c->buffer, len);
     while (c->in.len >= 4 && c->in.len >= (len = 4 + get_be32(c->in.p))) {
         struct response *r = heap_alloc(c->broker->heap, sizeof(*r));
 

@@ -1,4 +1,4 @@
-/* A server in the simulator that answers every request with a response that fits the schema but may make no sense.
+/* A server in the simulator that responds to every request with values that fit the schema but may make no sense.
  * Most values are those of a small healthy cluster, so that a client gets far: nodes and partitions count from 0, and every
  * topic, group and user is called "t". The others are extreme, missing or repeated. */
 #pragma once
@@ -11,16 +11,16 @@
 
 struct hostile_broker {
     struct test_random random;
-    uint32_t one_in; /* one value in so many is hostile; 0: none */
+    uint32_t one_in; /* on average, one in this many values is hostile; 0: none */
     /* Changes a response before it is sent. May be NULL. */
     void (*edit)(int16_t key, void *response, struct arena *a);
     /* Makes the responses to all requests but ApiVersions, in place of the random ones. May be NULL. It returns E_OK to send
      * `response`, E_EOF to close the connection, or E_TIMEOUT to send nothing. */
     enum err (*respond)(struct hostile_broker *b, int16_t key, const void *request, void *response,
                         struct arena *a);
-    uint16_t port;        /* 0: that of HOSTILE_ADDRESS */
-    uint32_t claimed_len; /* not 0: each response is only this length, and no bytes follow */
-    int answers;          /* so far */
+    uint16_t port;        /* 0: the port of HOSTILE_ADDRESS */
+    uint32_t claimed_len; /* if not 0, each response is only a size prefix with this value */
+    int responses;        /* the number of responses sent so far */
     /* private */
     struct listener listener;
     struct loop *loop;

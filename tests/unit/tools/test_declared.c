@@ -20,18 +20,19 @@ static const struct {
      "2 a retention.ms;2 a segment.ms;"},
     {"[{\"topic\":\"a\",\"configs\":{\"retention.ms\":\"5\"}}]", true, "4 z;"},
     {"[]", false, ""},
-    {"[{\"topic\":\"a\",\"partitions\":2}]", false, "partitions can't be taken away"},
+    {"[{\"topic\":\"a\",\"partitions\":2}]", false, "partitions can't be removed"},
     {"[{\"topic\":\"a\",\"replicationFactor\":2}]", false, "--replication-factor 2 --topic a` changes that"},
-    {"[{\"topic\":\"a\"},{\"topic\":\"a\"}]", false, "a comes twice"},
-    {"[{\"partitions\":2}]", false, "each topic looks like"},
-    {"[{\"topic\":\"a\",\"partitions\":0}]", false, "numbers from 1 on"},
+    {"[{\"topic\":\"a\"},{\"topic\":\"a\"}]", false, "a is listed twice"},
+    {"[{\"partitions\":2}]", false, "each topic must look like"},
+    {"[{\"topic\":\"a\",\"partitions\":0}]", false, "must be at least 1"},
     {"[{\"topic\":\"a\",\"configs\":{\"x\":[]}}]", false, "neither text nor a number"},
     {"{}", false, "a list of topics is expected"},
-    {"[", false, "no JSON"},
+    {"[", false, "invalid JSON"},
 };
 
-/* Only differences lead to changes, topics are deleted only with --prune, and an impossible change is refused with the reason. */
-TEST_EACH(declared, says_what_has_to_change, CASES)
+/* `weir apply` lists only the changes that the cluster needs to match the file. It deletes topics only with --prune, and it
+ * refuses an impossible change with the reason. */
+TEST_EACH(declared, lists_the_needed_changes, CASES)
 {
     struct heap *h = heap_new(true);
     struct arena a;

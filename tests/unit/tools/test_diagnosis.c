@@ -39,7 +39,7 @@ static struct world *world_new(void)
     return w;
 }
 
-static void all_is_well(struct world *w)
+static void healthy(struct world *w)
 {
 }
 static void no_leader(struct world *w)
@@ -47,7 +47,7 @@ static void no_leader(struct world *w)
     w->partition.leader = -1;
     w->brokers[1].fenced = true;
 }
-static void too_few(struct world *w)
+static void under_min_isr(struct world *w)
 {
     w->replicas[0].in_sync = w->replicas[1].in_sync = false;
 }
@@ -55,11 +55,11 @@ static void lone_replica(struct world *w)
 {
     w->partition.n = 1;
 }
-static void one_behind(struct world *w)
+static void replica_out_of_sync(struct world *w)
 {
     w->replicas[2].in_sync = false;
 }
-static void one_is_new(struct world *w)
+static void replica_being_added(struct world *w)
 {
     w->replicas[2].in_sync = false;
     w->replicas[2].adding = true;
@@ -77,7 +77,7 @@ static void disk_very_full(struct world *w)
 {
     w->dirs[1].usable = 1;
 }
-static void nobody_controls(struct world *w)
+static void no_controller(struct world *w)
 {
     w->view.controller = -1;
 }
@@ -109,16 +109,17 @@ static const struct {
     enum verdict level;
     const char *first, *next;
 } CASES[] = {
-    {all_is_well, VERDICT_OK, NULL, NULL},
+    {healthy, VERDICT_OK, NULL, NULL},
     {no_leader, VERDICT_CRITICAL, "1 partition has no leader", "start broker 2"},
-    {too_few, VERDICT_CRITICAL, "fewer replicas in sync than min.insync.replicas", "look into the logs"},
+    {under_min_isr, VERDICT_CRITICAL, "fewer replicas in sync than min.insync.replicas",
+     "look into the logs"},
     {lone_replica, VERDICT_OK, NULL, NULL},
-    {one_behind, VERDICT_WARNING, "1 partition has a replica that isn't in sync (t-0)", "wait"},
-    {one_is_new, VERDICT_OK, "1 partition is being moved", "--list"},
+    {replica_out_of_sync, VERDICT_WARNING, "1 partition has a replica that isn't in sync (t-0)", "wait"},
+    {replica_being_added, VERDICT_OK, "1 partition is being moved", "--list"},
     {disk_failed, VERDICT_CRITICAL, "1 directory is offline: /d of broker 2", "replace the disk"},
     {disk_full, VERDICT_WARNING, "/d of broker 2, 90 %", "retention"},
     {disk_very_full, VERDICT_CRITICAL, "/d of broker 2, 99 %", "retention"},
-    {nobody_controls, VERDICT_CRITICAL, "no controller leads", "controller.quorum.voters"},
+    {no_controller, VERDICT_CRITICAL, "no controller leads", "controller.quorum.voters"},
     {voter_down, VERDICT_WARNING, "controller 3 is behind or down; if one more fails", "start it"},
     {unreachable, VERDICT_WARNING, "broker 3 at h:0 can't be reached from here", "advertised.listeners"},
     {throttle_left, VERDICT_WARNING, "is still set on broker 2",
@@ -127,8 +128,8 @@ static const struct {
     {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
 };
 
-/* Each problem is reported with its level, a description and the next step. */
-TEST_EACH(diagnosis, names_the_trouble_and_the_next_step, CASES)
+/* `weir status` reports each problem of a cluster with its severity, a description and advice for the operator. */
+TEST_EACH(diagnosis, reports_each_problem_with_advice, CASES)
 {
     struct world *w = world_new();
 
@@ -141,12 +142,12 @@ TEST_EACH(diagnosis, names_the_trouble_and_the_next_step, CASES)
     heap_drop(w->heap);
 }
 
-/* The worst problem comes first. */
-TEST(diagnosis, begins_with_the_worst)
+/* `weir status` lists the most severe problem first. */
+TEST(diagnosis, worst_problem_is_first)
 {
     struct world *w = world_new();
 
-    one_behind(w);
+    replica_out_of_sync(w);
     unreachable(w);
     disk_failed(w);
     struct diagnosis d = diagnose(&w->arena, &w->view);
@@ -155,12 +156,13 @@ TEST(diagnosis, begins_with_the_worst)
     heap_drop(w->heap);
 }
 
-/* Without a controller, a dead broker still counts as running. So the operator is told to start it, not to check the network. */
+/* Without an active controller, a dead broker is never fenced. So if a broker doesn't respond then, `weir status` advises starting
+ * it, not checking the network. */
 TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
 {
     struct world *w = world_new();
 
-    nobody_controls(w);
+    no_controller(w);
     unreachable(w);
     struct diagnosis d = diagnose(&w->arena, &w->view);
     CHECK_EQ(d.n, 2);
@@ -168,8 +170,8 @@ TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
     heap_drop(w->heap);
 }
 
-/* A disk's severity changes exactly at the limits of findings.def. */
-TEST(diagnosis, disk_limits_are_those_of_the_table)
+/* Disk usage becomes a warning, and then critical, exactly at the thresholds in findings.def. */
+TEST(diagnosis, disk_severity_follows_the_thresholds)
 {
     struct world *w = world_new();
 

@@ -40,8 +40,8 @@ static bool parse(struct world *w, int rest_max, int argc, const char **argv)
     parse(w, rest, (int)(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *)),                            \
           (const char *[]){__VA_ARGS__})
 
-/* A value follows its flag, as a word of its own or after '='. A flag that isn't given has its default. */
-TEST(flags, values_come_both_ways)
+/* A flag's value may be the next argument or follow '='. A flag that isn't given has its default value. */
+TEST(flags, value_follows_a_space_or_equals_sign)
 {
     struct world w = world_new();
 
@@ -56,19 +56,19 @@ TEST(flags, values_come_both_ways)
     heap_drop(w.heap);
 }
 
-/* A beginning that only one flag has stands for it; the whole name wins over longer ones. */
-TEST(flags, a_unique_beginning_is_enough)
+/* A flag may be abbreviated to a unique prefix. An exact name takes precedence over longer names that begin with it. */
+TEST(flags, unique_prefix_selects_a_flag)
 {
     struct world w = world_new();
 
     CHECK(PARSE(&w, 0, "--part", "9", "--topic", "x"));
     CHECK_EQ(flag_number(&w.f, "partitions"), 9);
     CHECK(!flag_given(&w.f, "topic-id"));
-    CHECK(!PARSE(&w, 0, "--co", "9")); /* codec and config */
+    CHECK(!PARSE(&w, 0, "--co", "9")); /* ambiguous: --codec or --config */
     heap_drop(w.heap);
 }
 
-/* A list takes several words and several turns; an optional value may be left out. */
+/* A list flag takes several values and may be repeated. A flag with an optional value uses its preset if the value is omitted. */
 TEST(flags, lists_and_optional_values)
 {
     struct world w = world_new();
@@ -84,8 +84,8 @@ TEST(flags, lists_and_optional_values)
     heap_drop(w.heap);
 }
 
-/* Each mistake in the arguments gets a message that names it. */
-TEST(flags, refusals_say_what_to_do)
+/* For each kind of invalid argument, the error message says what is wrong. */
+TEST(flags, errors_name_the_invalid_argument)
 {
     struct world w = world_new();
 
@@ -100,7 +100,7 @@ TEST(flags, refusals_say_what_to_do)
     CHECK(!PARSE(&w, 0, "--topic", "--sync"));
     CHECK(!PARSE(&w, 0, "--sync=yes"));
     CHECK(!PARSE(&w, 0, "word"));
-    CHECK_STR((char *)w.why.p, "\"word\" belongs to no flag");
+    CHECK_STR((char *)w.why.p, "\"word\" is an unexpected argument");
     CHECK(PARSE(&w, 1, "word"));
     CHECK_STR(w.f.rest[0], "word");
     heap_drop(w.heap);
@@ -117,8 +117,8 @@ TEST(flags, a_dash_may_begin_a_value)
     heap_drop(w.heap);
 }
 
-/* The nearest word is the one that takes the fewest changes, and none if all take many. */
-TEST(flags, nearest_word)
+/* For a misspelled word, nearest() suggests the candidate with the smallest edit distance, or none if no candidate is similar. */
+TEST(flags, suggests_the_most_similar_word)
 {
     static const char *const words[] = {"topics", "configs", "consume", "produce"};
 

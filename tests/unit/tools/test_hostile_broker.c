@@ -1,10 +1,10 @@
-/* Commands run in the simulator against a broker that answers nonsense (hostile_broker.h). */
+/* Runs commands in the simulator against a broker that sends nonsensical responses (hostile_broker.h). */
 #include "tests/sim/io/sim_impl.h"
 #include "tests/unit/tools/hostile_broker.h"
 #include "tools/cli/commands.h"
 #include <stdlib.h>
 
-enum { TOOL_NODE = 2, SLOW_NODE = 3, WORDS_MAX = 24, SEEDS = 60, ANSWERS_MAX = 20000 };
+enum { TOOL_NODE = 2, SLOW_NODE = 3, WORDS_MAX = 24, SEEDS = 60, RESPONSES_MAX = 20000 };
 
 static const struct {
     const char *path, *text;
@@ -42,9 +42,9 @@ static int terminal_size(void *arg)
     return ((struct run *)arg)->terminal ? 100 : 0;
 }
 
-static bool read_line(void *arg, char *to, size_t room)
+static bool read_line(void *arg, char *to, size_t size)
 {
-    snprintf(to, room, "y\n");
+    snprintf(to, size, "y\n");
     return ((struct run *)arg)->terminal;
 }
 
@@ -54,10 +54,10 @@ static void interruptible(void *arg)
 
 static void check_progress(const struct run *r)
 {
-    CHECK(r->broker->answers < ANSWERS_MAX && sim_now(r->sim) < 3600 * NS_PER_S);
+    CHECK(r->broker->responses < RESPONSES_MAX && sim_now(r->sim) < 3600 * NS_PER_S);
 }
 
-/* The command runs on a DISK loop, which a slow name lookup suspends. */
+/* Lets the other loops run. The command runs on a DISK loop, which the simulator suspends during a slow name lookup. */
 static void yield(void *arg)
 {
     struct run *r = arg;
@@ -192,11 +192,11 @@ static const struct {
     {"metadata dump" CONTROLLER},
 };
 
-/* Whatever a broker answers, a command exits cleanly: with plain output, at a terminal, and with --json. */
-TEST_EACH(hostile_broker, no_answer_crashes_a_command, COMMANDS)
+/* No response from a broker makes a command crash, hang or leak memory, whether it prints plain text, to a terminal, or JSON. */
+TEST_EACH(hostile_broker, no_response_crashes_a_command, COMMANDS)
 {
     static const uint32_t one_in[] = {4, 10, 30, 100};
-    int answers = 0;
+    int responses = 0;
 
     for (int seed = 0; seed < SEEDS; seed++) {
         struct hostile_broker broker = {.one_in = one_in[seed % 4]};
@@ -206,10 +206,10 @@ TEST_EACH(hostile_broker, no_answer_crashes_a_command, COMMANDS)
         test_random_init(&broker.random, (uint64_t)seed);
         snprintf(line, sizeof(line), "%s%s", row->line, seed % 3 == 2 ? " --json" : "");
         run_command(&run, &broker, line);
-        answers += broker.answers;
+        responses += broker.responses;
     }
-    if (answers < SEEDS)
-        test_fail(__FILE__, __LINE__, "weir %s asks no broker", row->line);
+    if (responses < SEEDS)
+        test_fail(__FILE__, __LINE__, "weir %s sends no request", row->line);
 }
 
 static void never_the_last_page(int16_t key, void *response, struct arena *a)
@@ -222,14 +222,14 @@ static void never_the_last_page(int16_t key, void *response, struct arena *a)
     out->next_cursor->topic_name = SLICE("t");
 }
 
-/* A broker whose pages never end makes `topics --describe` fail. */
+/* If a broker's paging cursor never advances, `topics --describe` fails instead of looping forever. */
 TEST(hostile_broker, pages_must_advance)
 {
     struct hostile_broker broker = {.edit = never_the_last_page};
     struct run run = {0};
 
     CHECK_EQ(run_command(&run, &broker, "topics --describe" BROKER), EXIT_FAILED);
-    CHECK(broker.answers < 10);
+    CHECK(broker.responses < 10);
 }
 
 static void settings_twice(int16_t key, void *response, struct arena *a)
@@ -244,8 +244,8 @@ static void settings_twice(int16_t key, void *response, struct arena *a)
     out->results.v[0] = out->results.v[1] = first;
 }
 
-/* `apply` takes the settings of a topic once, even if the response has them twice. */
-TEST(hostile_broker, settings_may_come_twice)
+/* `weir apply` succeeds even if the DescribeConfigs response lists a topic twice. */
+TEST(hostile_broker, apply_accepts_duplicate_settings)
 {
     struct hostile_broker broker = {.edit = settings_twice};
     struct run run = {0};
@@ -253,8 +253,9 @@ TEST(hostile_broker, settings_may_come_twice)
     CHECK_EQ(run_command(&run, &broker, "apply /topics --yes" BROKER), EXIT_OK);
 }
 
-/* Before it has answered ApiVersions, a server can't make a client allocate a large frame and wait for it. */
-TEST(hostile_broker, first_response_is_small)
+/* If the first response (ApiVersions) claims a huge size, the client fails instead of allocating a buffer and waiting for the
+ * bytes. */
+TEST(hostile_broker, oversized_first_response_is_rejected)
 {
     struct hostile_broker broker = {.claimed_len = 500 << 20};
     struct run run = {0};

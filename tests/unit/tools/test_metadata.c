@@ -1,4 +1,4 @@
-/* weir metadata without files: places in time, words, blame, the tree and its shell. */
+/* Tests the parts of `weir metadata` that need no files: parsing offsets and times, describing changes, blame, and the shell. */
 #include "tests/unit/metadata/meta_world.h"
 #include "tools/metadata/blame.h"
 #include "tools/metadata/point.h"
@@ -7,7 +7,7 @@
 
 static const struct {
     const char *text;
-    int kind; /* -1: none */
+    int kind; /* -1: the text is invalid */
     int64_t value;
 } POINTS[] = {{"0", META_OFFSET, 0},
               {"123", META_OFFSET, 123},
@@ -29,8 +29,8 @@ static const struct {
               {"", -1, 0},
               {"-99999999999d", -1, 0}};
 
-/* Offsets and times are told apart by their looks; what is neither is refused. */
-TEST_EACH(metadata, points_are_what_they_look_like, POINTS)
+/* An argument of `weir metadata` is parsed as an offset or a time, depending on its format. Any other text is rejected. */
+TEST_EACH(metadata, parses_offsets_and_times, POINTS)
 {
     struct meta_point p;
     char text[META_TIME_LEN + 1];
@@ -50,7 +50,7 @@ struct pair {
     struct heap *heap;
     struct free_list g;
     struct image *before, *after;
-    struct bytes told;
+    struct bytes output;
 };
 
 static const int32_t ONE_TWO[] = {1, 2}, TWO[] = {2};
@@ -75,7 +75,7 @@ static void pair_start(struct pair *p)
 
     *p = (struct pair){.heap = heap_new(false)};
     free_list_init(&p->g, p->heap);
-    bytes_init(&p->told, p->heap);
+    bytes_init(&p->output, p->heap);
     p->before = image_new(&p->g);
     for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
         image_replay(p->before, &p->g, &first[i]);
@@ -88,33 +88,33 @@ static void pair_end(struct pair *p)
     image_unref(p->before, &p->g);
     image_unref(p->after, &p->g);
     free_list_drain(&p->g);
-    bytes_drop(&p->told);
+    bytes_drop(&p->output);
     CHECK_EQ(heap_used(p->heap), 0);
     heap_drop(p->heap);
 }
 
-static void tell(void *arg, const struct meta_change *c)
+static void change_append(void *arg, const struct meta_change *c)
 {
     struct pair *p = arg;
 
-    bytes_printf(&p->told, "%s\n", c->words);
+    bytes_printf(&p->output, "%s\n", c->words);
 }
 
-static const char *told(struct pair *p)
+static const char *output(struct pair *p)
 {
-    bytes_add(&p->told, "", 1);
-    return (char *)p->told.p;
+    bytes_add(&p->output, "", 1);
+    return (char *)p->output.p;
 }
 
-/* Each thing that changed is a line, with what was and what is. */
-TEST(metadata, changes_in_words)
+/* The diff of two metadata images has one line for each change, with the old and the new value. */
+TEST(metadata, diff_describes_each_change)
 {
-    struct meta_record gone = {.type = RECORD_PARTITION_CHANGE,
-                               .partition_change = partition_unchanged((struct uuid){{1}}, 0)};
+    struct meta_record change = {.type = RECORD_PARTITION_CHANGE,
+                                 .partition_change = partition_unchanged((struct uuid){{1}}, 0)};
     const struct meta_record later[] = {
         {.type = RECORD_BROKER_CHANGE,
          .broker_change = {.id = 1, .epoch = 5, .fenced = 1, .dirs = UUIDS_SAME, .cordoned = UUIDS_SAME}},
-        gone,
+        change,
         {.type = RECORD_CONFIG, .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE_NULL}},
         {.type = RECORD_CONFIG, .config = {CONFIG_BROKER, SLICE(""), SLICE("x"), SLICE("1")}},
         {.type = RECORD_TOPIC, .topic = {.name = SLICE("b"), .topic_id = {{2}}}},
@@ -132,34 +132,34 @@ TEST(metadata, changes_in_words)
         }
         image_replay(p.after, &p.g, &r);
     }
-    meta_changes(p.before, p.after, p.heap, tell, &p);
-    CHECK_STR(told(&p), "feature weir.version: level 1 -> 2\n"
-                        "broker 1: fenced\n"
-                        "partition a-0: leader 1 -> 2 (leader epoch 0 -> 1)\n"
-                        "partition a-0: ISR 1,2 -> 2\n"
-                        "topic b: created, id AgAAAAAAAAAAAAAAAAAAAA\n"
-                        "config of topic a: retention.ms back to its default (was 9)\n"
-                        "config of all brokers: x = (hidden) (was not set)\n");
+    meta_changes(p.before, p.after, p.heap, change_append, &p);
+    CHECK_STR(output(&p), "feature weir.version: level 1 -> 2\n"
+                          "broker 1: fenced\n"
+                          "partition a-0: leader 1 -> 2 (leader epoch 0 -> 1)\n"
+                          "partition a-0: ISR 1,2 -> 2\n"
+                          "topic b: created, id AgAAAAAAAAAAAAAAAAAAAA\n"
+                          "config of topic a: retention.ms back to its default (was 9)\n"
+                          "config of all brokers: x = (hidden) (was not set)\n");
     pair_end(&p);
 }
 
-/* Two images that share nothing but are equal differ in no word; from nothing, everything is new. */
-TEST(metadata, equal_images_have_no_words_between_them)
+/* The diff of two equal images is empty, even if they share no memory. The diff against no image reports everything as created. */
+TEST(metadata, diff_of_equal_images_is_empty)
 {
     struct pair p, q;
 
     pair_start(&p);
     pair_start(&q);
-    meta_changes(p.before, q.before, p.heap, tell, &p);
-    CHECK_EQ(p.told.len, 0);
-    meta_changes(NULL, p.before, p.heap, tell, &p);
-    CHECK(strstr(told(&p), "partition a-0: created Online: leader 1, replicas 1,2, ISR 1,2\n"));
+    meta_changes(p.before, q.before, p.heap, change_append, &p);
+    CHECK_EQ(p.output.len, 0);
+    meta_changes(NULL, p.before, p.heap, change_append, &p);
+    CHECK(strstr(output(&p), "partition a-0: created Online: leader 1, replicas 1,2, ISR 1,2\n"));
     pair_end(&q);
     pair_end(&p);
 }
 
-/* A word means all that it may mean: topic, partition, broker, setting. */
-TEST(metadata, blame_finds_what_a_word_may_mean)
+/* `weir metadata blame NAME` selects the records that affect a topic, partition, broker or setting of that name. */
+TEST(metadata, blame_matches_records_by_name)
 {
     struct meta_target a = meta_target("a"), a0 = meta_target("a-0"), a1 = meta_target("a-1"),
                        one = meta_target("1"), setting = meta_target("retention.ms");
@@ -172,12 +172,12 @@ TEST(metadata, blame_finds_what_a_word_may_mean)
     struct pair p;
 
     pair_start(&p);
-    CHECK(meta_concerns(&a, p.before, &change) && meta_concerns(&a0, p.before, &change));
-    CHECK(!meta_concerns(&a1, p.before, &change) && !meta_concerns(&one, p.before, &change));
-    CHECK(meta_concerns(&one, p.before, &fence) && !meta_concerns(&a, p.before, &fence));
-    CHECK(meta_concerns(&setting, p.before, &config) && meta_concerns(&a, p.before, &config));
-    CHECK(!meta_concerns(&one, p.before, &config));
-    CHECK(meta_concerns(&setting, p.before, &removal)); /* the topic's setting goes with it */
+    CHECK(meta_record_affects(&a, p.before, &change) && meta_record_affects(&a0, p.before, &change));
+    CHECK(!meta_record_affects(&a1, p.before, &change) && !meta_record_affects(&one, p.before, &change));
+    CHECK(meta_record_affects(&one, p.before, &fence) && !meta_record_affects(&a, p.before, &fence));
+    CHECK(meta_record_affects(&setting, p.before, &config) && meta_record_affects(&a, p.before, &config));
+    CHECK(!meta_record_affects(&one, p.before, &config));
+    CHECK(meta_record_affects(&setting, p.before, &removal)); /* deleting the topic deletes its setting */
     CHECK(meta_names_partition(&a, "a-0") && meta_names_partition(&a0, "a-0") &&
           !meta_names_partition(&a1, "a-0"));
     pair_end(&p);
@@ -189,7 +189,7 @@ static void nothing(void *arg)
 }
 
 static const struct {
-    const char *line, *told;
+    const char *line, *output;
     bool failed;
 } LINES[] = {
     {"pwd", "/\n", false},
@@ -217,16 +217,17 @@ static const struct {
     {"", "", false},
 };
 
-/* The shell answers like one of files: what is there, and in a sentence what isn't. */
-TEST_EACH(metadata, shell, LINES)
+/* The metadata shell's commands (ls, cat, find, …) behave like those of a Unix shell, and report missing paths and unknown
+ * commands. */
+TEST_EACH(metadata, shell_runs_commands, LINES)
 {
     struct meta_shell s;
     struct pair p;
 
     pair_start(&p);
-    meta_shell_init(&s, p.heap, p.before, &p.told, nothing, NULL);
+    meta_shell_init(&s, p.heap, p.before, &p.output, nothing, NULL);
     meta_shell_run(&s, row->line);
-    CHECK_STR(told(&p), row->told);
+    CHECK_STR(output(&p), row->output);
     CHECK_EQ(s.failed, row->failed);
     meta_shell_drop(&s);
     pair_end(&p);
@@ -248,17 +249,17 @@ static const struct {
                    {"cat /image/topics/byName/a/", "/image/topics/byName/a/id /image/topics/byName/a/0 ", 4},
                    {"cat nix/", "", 4}};
 
-/* Tab knows commands first, then paths, from where you are. */
-TEST_EACH(metadata, completion, COMPLETIONS)
+/* In the metadata shell, Tab completes the first word as a command and later words as paths, relative to the current directory. */
+TEST_EACH(metadata, shell_completes_commands_and_paths, COMPLETIONS)
 {
     struct meta_shell s;
     struct pair p;
     size_t from;
 
     pair_start(&p);
-    meta_shell_init(&s, p.heap, p.before, &p.told, nothing, NULL);
-    meta_shell_complete(&s, row->line, &from, word, &p.told);
-    CHECK_STR(told(&p), row->words);
+    meta_shell_init(&s, p.heap, p.before, &p.output, nothing, NULL);
+    meta_shell_complete(&s, row->line, &from, word, &p.output);
+    CHECK_STR(output(&p), row->words);
     CHECK_EQ(from, row->from);
     meta_shell_drop(&s);
     pair_end(&p);

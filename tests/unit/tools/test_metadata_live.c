@@ -28,20 +28,20 @@ struct cluster {
     struct bytes log, snapshot;
     size_t at[BATCHES + 1]; /* where each batch begins */
     int64_t log_start, committed;
-    bool strict;           /* as Apache Kafka's: the epoch before the log's start has to be right */
+    bool strict;           /* like Apache Kafka: a fetch at the log start must have the right last epoch */
     int32_t leader, epoch; /* leader -1: none */
     bool has_snapshot;
-    size_t most;               /* bytes in a response */
-    int32_t share;             /* a response takes one in so many of the bytes that it may have */
+    size_t max_bytes;          /* the maximum size of a response, in bytes */
+    int32_t share;             /* a response has at most 1/share of the requested bytes */
     enum err drops, refuses;   /* drops: E_EOF or E_TIMEOUT in place of a response */
-    int requests, misdirected; /* misdirected: to a controller that doesn't lead */
+    int requests, misdirected; /* misdirected: requests to a controller that isn't the leader */
     int switches,
         pauses; /* requests that went to another controller than the one before, or came LIVE_PAUSE_MS later */
     int32_t last_id;
     int64_t last_ns;
 };
 
-static void fill(struct cluster *c)
+static void log_and_snapshot_build(struct cluster *c)
 {
     struct image *i;
     struct free_list g;
@@ -74,29 +74,29 @@ static void fill(struct cluster *c)
 static void log_respond(struct cluster *c, const struct FetchRequest *in,
                         struct FetchResponse_PartitionData *p, struct arena *a)
 {
-    const struct FetchRequest_FetchPartition *asked = &in->topics.v[0].partitions.v[0];
-    int64_t offset = asked->fetch_offset;
-    size_t len = (size_t)(asked->partition_max_bytes / c->share), left;
+    const struct FetchRequest_FetchPartition *requested = &in->topics.v[0].partitions.v[0];
+    int64_t offset = requested->fetch_offset;
+    size_t len = (size_t)(requested->partition_max_bytes / c->share), left;
 
     p->high_watermark = c->committed;
     p->log_start_offset = c->log_start;
     if (offset < c->log_start ||
-        (c->strict && c->has_snapshot && offset == c->log_start && asked->last_fetched_epoch != 1)) {
+        (c->strict && c->has_snapshot && offset == c->log_start && requested->last_fetched_epoch != 1)) {
         p->snapshot_id.end_offset = SNAPSHOT_AT;
         p->snapshot_id.epoch = 1;
         return;
     }
-    if (offset > c->log_start && asked->last_fetched_epoch != 1 + (offset - 1) / SNAPSHOT_AT) {
+    if (offset > c->log_start && requested->last_fetched_epoch != 1 + (offset - 1) / SNAPSHOT_AT) {
         p->diverging_epoch.epoch = 1;
         p->diverging_epoch.end_offset = SNAPSHOT_AT;
         return;
     }
     left = c->log.len - c->at[offset / RECORDS];
-    len = len < c->most ? len : c->most;
+    len = len < c->max_bytes ? len : c->max_bytes;
     p->records = arena_copy(a, slice_of(c->log.p + c->at[offset / RECORDS], len < left ? len : left));
 }
 
-static enum err leads(struct cluster *c, int32_t node, int32_t epoch)
+static enum err leader_check(struct cluster *c, int32_t node, int32_t epoch)
 {
     if (node != c->leader) {
         c->misdirected++;
@@ -118,7 +118,7 @@ static void fetch_respond(struct cluster *c, int32_t node, const struct FetchReq
     PROTO_ARRAY_NEW(a, FetchResponse_FetchableTopicResponse, out->responses, 1);
     PROTO_ARRAY_NEW(a, FetchResponse_PartitionData, out->responses.v[0].partitions, 1);
     p = &out->responses.v[0].partitions.v[0];
-    err = leads(c, node, in->topics.v[0].partitions.v[0].current_leader_epoch);
+    err = leader_check(c, node, in->topics.v[0].partitions.v[0].current_leader_epoch);
     p->error_code = err_wire(err);
     p->current_leader.leader_id = c->leader;
     p->current_leader.leader_epoch = c->epoch;
@@ -130,28 +130,28 @@ static void fetch_respond(struct cluster *c, int32_t node, const struct FetchReq
     }
     if (!err)
         log_respond(c, in, p, a);
-    c->committed += RECORDS; /* a cluster doesn't stand still */
+    c->committed += RECORDS; /* the high watermark advances while the tool reads */
 }
 
 static void piece_respond(struct cluster *c, int32_t node, const struct FetchSnapshotRequest *in,
                           struct FetchSnapshotResponse *out, struct arena *a)
 {
-    const struct FetchSnapshotRequest_PartitionSnapshot *asked = &in->topics.v[0].partitions.v[0];
+    const struct FetchSnapshotRequest_PartitionSnapshot *requested = &in->topics.v[0].partitions.v[0];
     struct FetchSnapshotResponse_PartitionSnapshot *p;
-    size_t left = c->snapshot.len - (size_t)asked->position;
+    size_t left = c->snapshot.len - (size_t)requested->position;
 
     PROTO_ARRAY_NEW(a, FetchSnapshotResponse_TopicSnapshot, out->topics, 1);
     PROTO_ARRAY_NEW(a, FetchSnapshotResponse_PartitionSnapshot, out->topics.v[0].partitions, 1);
     p = &out->topics.v[0].partitions.v[0];
-    p->error_code =
-        err_wire(c->has_snapshot ? leads(c, node, asked->current_leader_epoch) : E_SNAPSHOT_NOT_FOUND);
-    p->snapshot_id =
-        (struct FetchSnapshotResponse_SnapshotId){asked->snapshot_id.end_offset, asked->snapshot_id.epoch};
+    p->error_code = err_wire(c->has_snapshot ? leader_check(c, node, requested->current_leader_epoch)
+                                             : E_SNAPSHOT_NOT_FOUND);
+    p->snapshot_id = (struct FetchSnapshotResponse_SnapshotId){requested->snapshot_id.end_offset,
+                                                               requested->snapshot_id.epoch};
     p->size = (int64_t)c->snapshot.len;
-    p->position = asked->position;
-    CHECK_EQ(asked->snapshot_id.end_offset, SNAPSHOT_AT);
-    p->unaligned_records =
-        arena_copy(a, slice_of(c->snapshot.p + asked->position, left < c->most ? left : c->most));
+    p->position = requested->position;
+    CHECK_EQ(requested->snapshot_id.end_offset, SNAPSHOT_AT);
+    p->unaligned_records = arena_copy(
+        a, slice_of(c->snapshot.p + requested->position, left < c->max_bytes ? left : c->max_bytes));
 }
 
 static enum err respond(struct hostile_broker *b, int16_t key, const void *in, void *out, struct arena *a)
@@ -190,7 +190,7 @@ static void cluster_start_at(struct cluster *c, const char *bootstrap)
                           .committed = RECORDS * (BATCHES - 5),
                           .leader = 1,
                           .epoch = 3,
-                          .most = SIZE_MAX,
+                          .max_bytes = SIZE_MAX,
                           .share = 1,
                           .last_id = 1};
     for (int i = 0; i < CONTROLLERS; i++) {
@@ -207,7 +207,7 @@ static void cluster_start_at(struct cluster *c, const char *bootstrap)
     CHECK(session_open(&c->t));
     bytes_init(&c->log, c->t.heap);
     bytes_init(&c->snapshot, c->t.heap);
-    fill(c);
+    log_and_snapshot_build(c);
 }
 
 static void cluster_start(struct cluster *c)
@@ -226,8 +226,8 @@ static void cluster_end(struct cluster *c)
     sim_drop(c->sim);
 }
 
-/* Reads all of the log; where it has to begin and what comes after its last record. */
-static void read_log(struct cluster *c, const struct meta_place *p, int64_t first, int64_t end)
+/* Reads the whole log, and checks that its batches cover exactly the offsets from `first` to `end` (exclusive). */
+static void read_log(struct cluster *c, const struct meta_location *p, int64_t first, int64_t end)
 {
     struct meta_source *s = meta_files(&c->t, p->logs, p->n_logs, 0);
     struct meta_batch b = {0};
@@ -245,22 +245,23 @@ static void read_log(struct cluster *c, const struct meta_place *p, int64_t firs
 }
 
 static const struct {
-    size_t most;
+    size_t max_bytes;
     int32_t share;
 } PIECES[] = {{SIZE_MAX, 1}, {200, 1}, {400, 1}, {SIZE_MAX, LIVE_FETCH_BYTES / 60}};
 
-/* Each batch is read once, however the responses are cut. Reading ends at the first high watermark. */
-TEST_EACH(meta_live, the_log_comes_whole_and_ends_where_it_ended, PIECES)
+/* `weir metadata` reads each batch of a running controller's log exactly once, whatever the size of the Fetch responses. It stops
+ * at the first high watermark that it saw. */
+TEST_EACH(meta_live, reads_each_batch_once_up_to_the_high_watermark, PIECES)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
     int64_t end;
 
     cluster_start(&c);
-    c.most = row->most;
+    c.max_bytes = row->max_bytes;
     c.share = row->share;
-    end = c.committed + RECORDS; /* the first response has the epoch, the second the end */
+    end = c.committed + RECORDS; /* the first response has only the epoch, the second the high watermark */
     CHECK(meta_live_begin(&l, &c.t, "here", &p));
     CHECK(p.n_logs == 1 && p.n_checkpoints == 0 && p.logs[0].offset == 0);
     read_log(&c, &p, 0, end);
@@ -273,7 +274,7 @@ TEST(meta_live, reading_may_begin_inside_the_log)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
     struct meta_source *s;
     struct meta_batch b;
 
@@ -286,14 +287,14 @@ TEST(meta_live, reading_may_begin_inside_the_log)
     cluster_end(&c);
 }
 
-/* A log that no longer begins at 0: its snapshot comes too, in pieces of any size, and the log either from its start
- * (a voter of ours) or from the snapshot's end (Apache Kafka's). */
-TEST_EACH(meta_live, a_snapshot_leads_to_a_log_that_was_cut, PIECES)
+/* If the start of the log was deleted, the tool fetches the snapshot, in chunks of any size. Then it reads the log from its start
+ * offset (weir) or from the snapshot's end (Apache Kafka). */
+TEST_EACH(meta_live, reads_the_snapshot_if_the_log_start_was_deleted, PIECES)
 {
     for (int strict = 0; strict < 2; strict++) {
         struct cluster c;
         struct meta_live l;
-        struct meta_place p;
+        struct meta_location p;
         struct meta_state s;
 
         cluster_start(&c);
@@ -303,23 +304,23 @@ TEST_EACH(meta_live, a_snapshot_leads_to_a_log_that_was_cut, PIECES)
         CHECK(meta_live_begin(&l, &c.t, "here", &p));
         CHECK(p.n_checkpoints == 1 && p.checkpoints[0].offset == SNAPSHOT_AT);
         CHECK_EQ(p.logs[0].offset, strict ? SNAPSHOT_AT : 50);
-        c.most = row->most < SIZE_MAX ? row->most / 50 : SIZE_MAX;
+        c.max_bytes = row->max_bytes < SIZE_MAX ? row->max_bytes / 50 : SIZE_MAX;
         meta_state_init(&s, c.t.heap);
         CHECK(!meta_checkpoint(&c.t, &p.checkpoints[0], &s));
         CHECK_EQ(s.draft->offset, SNAPSHOT_AT - 1);
         meta_state_drop(&s);
-        c.most = row->most;
+        c.max_bytes = row->max_bytes;
         read_log(&c, &p, p.logs[0].offset, l.end);
         cluster_end(&c);
     }
 }
 
-/* A follower names the leader, and the next requests go there. The same happens when the leader changes. */
-TEST(meta_live, the_leader_is_followed)
+/* If a controller responds that another one is the leader, the tool sends its next requests there, also after a leader change. */
+TEST(meta_live, follows_the_leader)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
 
     cluster_start(&c);
     c.leader = 2;
@@ -342,8 +343,8 @@ static const struct {
     {.leader = -1, .words = "no leader yet: the controllers at here have elected none"},
     {.leader = 1,
      .refuses = E_UNKNOWN_TOPIC_ID,
-     .words = "here is no controller's listener: a broker responded"},
-    {.leader = 1, .refuses = E_UNKNOWN_TOPIC_OR_PARTITION, .words = "here is no controller's listener"},
+     .words = "here isn't a controller's listener: a broker responded"},
+    {.leader = 1, .refuses = E_UNKNOWN_TOPIC_OR_PARTITION, .words = "here isn't a controller's listener"},
     {.leader = 1, .refuses = E_CLUSTER_AUTHORIZATION_FAILED, .words = "refuses to show its metadata"},
     {.leader = 1, .refuses = E_INVALID_REQUEST, .words = "here refuses: "},
     {.leader = 1, .bootstrap = "10.0.0.1:1", .words = "no controller listens at here"},
@@ -352,12 +353,12 @@ static const struct {
     {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't respond in time"},
 };
 
-/* Each error is reported as a sentence. Only temporary errors are retried. */
-TEST_EACH(meta_live, refusals_are_sentences, REFUSALS)
+/* If the tool can't read from the controllers, its error message explains why. It retries only temporary errors. */
+TEST_EACH(meta_live, errors_are_explained, REFUSALS)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
 
     cluster_start_at(&c, row->bootstrap ? row->bootstrap : HOSTILE_ADDRESS);
     int64_t start = sim_now(c.sim);
@@ -371,7 +372,7 @@ TEST_EACH(meta_live, refusals_are_sentences, REFUSALS)
     cluster_end(&c);
 }
 
-/* The reader's sentence is the source's, not an error's text. */
+/* Checks that reading the file fails, and that the reader passes on the source's error message, which contains `words`. */
 static void read_fails(struct cluster *c, const struct meta_file *f, const char *words)
 {
     struct meta_reader r;
@@ -383,29 +384,29 @@ static void read_fails(struct cluster *c, const struct meta_file *f, const char 
     meta_reader_close(&r);
 }
 
-/* A batch that never comes whole is a failure, not a log that is being written. */
-TEST(meta_live, a_batch_that_never_comes_is_reported)
+/* If a controller keeps sending an incomplete batch, the tool reports an error instead of treating it as a write in progress. */
+TEST(meta_live, incomplete_batch_is_an_error)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
 
     cluster_start(&c);
     CHECK(meta_live_begin(&l, &c.t, "here", &p));
-    c.most = 100;
+    c.max_bytes = 100;
     read_fails(&c, &p.logs[0], "here sent no complete batch from offset 0 on");
-    c.most = 0;
+    c.max_bytes = 0;
     read_fails(&c, &p.logs[0], "here sent no complete batch from offset 0 on");
     CHECK(c.pauses > 0);
     cluster_end(&c);
 }
 
-/* A snapshot or records that disappear between two requests are reported, not skipped. */
+/* If a snapshot or records are deleted between two requests, the tool reports an error instead of skipping them. */
 TEST(meta_live, deleted_data_is_reported)
 {
     struct cluster c;
     struct meta_live l;
-    struct meta_place p;
+    struct meta_location p;
 
     cluster_start(&c);
     c.log_start = 50;

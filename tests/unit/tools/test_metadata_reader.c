@@ -1,4 +1,4 @@
-/* weir metadata on batches from memory: any source will do. */
+/* Tests the record reader of `weir metadata` with batches in memory. */
 #include "proto/bigend.h"
 #include "proto/recompress.h"
 #include "tests/unit/metadata/meta_world.h"
@@ -50,7 +50,7 @@ static void world_end(struct world *w)
     heap_drop(w->t.heap);
 }
 
-/* How many items came and how many of them the state took. */
+/* Reads the batches and applies their records to w->state. Returns the number of records read; *taken is the number applied. */
 static int feed(struct world *w, struct slice batches, int *taken)
 {
     struct meta_item i;
@@ -72,8 +72,8 @@ static int feed(struct world *w, struct slice batches, int *taken)
     return n;
 }
 
-/* A history of ours in batches of ten. */
-static void history(struct world *w, uint64_t seed, int batches, struct bytes *out)
+/* Generates a random, valid metadata log with ten records in each batch. */
+static void log_generate(struct world *w, uint64_t seed, int batches, struct bytes *out)
 {
     struct meta_state s;
     struct bytes values;
@@ -105,7 +105,7 @@ static void history(struct world *w, uint64_t seed, int batches, struct bytes *o
 
 static const enum codec CODECS[] = {CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 
-/* Batches in any codec lead to the same image as those that aren't compressed. */
+/* Compressed metadata batches produce the same image as uncompressed ones, with every codec. */
 TEST_EACH(meta_reader, compressed_batches_are_read, CODECS)
 {
     struct world w, plain;
@@ -120,7 +120,7 @@ TEST_EACH(meta_reader, compressed_batches_are_read, CODECS)
     codecs = codec_cache_new(w.t.heap);
     bytes_init(&batches, w.t.heap);
     bytes_init(&small, w.t.heap);
-    history(&w, 3, 20, &batches);
+    log_generate(&w, 3, 20, &batches);
     for (rest = bytes_slice(&batches); !batch_next(&rest, &v);)
         CHECK_OK(batch_recompress(codecs, &v, *row, INT32_MIN, 1 << 20, &small));
     CHECK_EQ(feed(&plain, bytes_slice(&batches), &taken), 200);
@@ -136,19 +136,19 @@ TEST_EACH(meta_reader, compressed_batches_are_read, CODECS)
     world_end(&w);
 }
 
-/* A wrong byte is told, with its place, before anything is decoded; where the checksum was mended, it is told by what follows or
- * does no harm. */
-TEST(meta_reader, any_wrong_byte_is_told_or_harmless)
+/* The reader reports a corrupt byte with the batch's position before it decodes any record. If the checksum matches the corrupt
+ * batch, the reader either reports the error later or ignores it, but never crashes. */
+TEST(meta_reader, corrupt_byte_is_reported_or_harmless)
 {
     struct test_random r;
     struct bytes batches;
     struct world w;
     struct batch_view v;
-    int taken, told = 0;
+    int taken, reported = 0;
 
     world_start(&w);
     bytes_init(&batches, w.t.heap);
-    history(&w, 5, 1, &batches);
+    log_generate(&w, 5, 1, &batches);
     test_random_init(&r, 1);
     for (int n = 0; n < 4000; n++) {
         size_t at = BATCH_CRC_FROM + test_random_below(&r, batches.len - BATCH_CRC_FROM);
@@ -158,19 +158,19 @@ TEST(meta_reader, any_wrong_byte_is_told_or_harmless)
         batches.p[at] ^= (uint8_t)(1 + test_random_below(&r, 255));
         world_start(&one);
         if (n % 2 && !batch_view(bytes_slice(&batches), &v))
-            batch_max_timestamp_set(&v, v.max_timestamp); /* mends the checksum */
+            batch_max_timestamp_set(&v, v.max_timestamp); /* recomputes the checksum */
         else
             CHECK_EQ(feed(&one, bytes_slice(&batches), &taken), 0);
         if (!(n % 2))
             CHECK(one.reader.why && strstr(one.reader.why, "memory, position 0: "));
         else
-            told += feed(&one, bytes_slice(&batches), &taken) < 10 || taken < 10;
+            reported += feed(&one, bytes_slice(&batches), &taken) < 10 || taken < 10;
         world_end(&one);
         batches.p[at] = was;
         if (!batch_view(bytes_slice(&batches), &v))
             batch_max_timestamp_set(&v, v.max_timestamp);
     }
-    CHECK(told > 500);
+    CHECK(reported > 500);
     bytes_drop(&batches);
     world_end(&w);
 }

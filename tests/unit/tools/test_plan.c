@@ -1,7 +1,7 @@
 #include "tests/check.h"
 #include "tools/reassign/plan.h"
 
-/* A view of a cluster that exists only in the test. Each broker has a rack. Replicas are written as "1,2". */
+/* A made-up view of a cluster. In world_new(), racks[i] is the rack of broker i + 1; NULL: no racks. */
 struct world {
     struct heap *heap;
     struct arena arena;
@@ -61,7 +61,7 @@ static const struct load *load_of(struct world *w, const struct plan *plan, int3
     return NULL;
 }
 
-/* A new broker gets its share of bytes, replicas and leaders, and nothing else is copied. */
+/* Balancing gives a new broker its share of bytes, replicas and leaders, and copies nothing else. */
 TEST(plan, balance_fills_a_new_broker_with_no_more_than_its_share)
 {
     struct world *w = world_new(3, NULL);
@@ -102,7 +102,7 @@ TEST(plan, balance_of_leaders_copies_nothing)
     world_drop(w);
 }
 
-/* The replicas of a partition are spread over different racks, and no move puts them into the same one. */
+/* Balancing spreads the replicas of each partition over different racks. */
 TEST(plan, balance_spreads_a_partition_over_the_racks)
 {
     struct world *w = world_new(4, "aabb");
@@ -142,12 +142,12 @@ TEST(plan, drain_leaves_nothing_on_the_broker)
     CHECK(!plan.why);
     CHECK_EQ(plan.moves.n, 6);
     CHECK_EQ(load_of(w, &plan, 3)->replicas, 0);
-    CHECK_EQ(load_of(w, &plan, 4)->replicas, 12); /* the only other one in that rack */
+    CHECK_EQ(load_of(w, &plan, 4)->replicas, 12); /* the only other broker in that rack */
     world_drop(w);
 }
 
-/* A second drain waits for the moves of the first one and moves nothing twice. */
-TEST(plan, drain_continues_where_it_was)
+/* A drain that is run again waits for the moves in progress and doesn't move a replica twice. */
+TEST(plan, drain_resumes_moves_in_progress)
 {
     struct world *w = world_new(3, NULL);
     struct view_partition *p = ADD(w, 10, 1, 3);
@@ -161,7 +161,7 @@ TEST(plan, drain_continues_where_it_was)
 }
 
 /* A drain is refused if there are too few other brokers, or if their disks are too small. */
-TEST(plan, drain_says_why_it_cant_be)
+TEST(plan, impossible_drain_is_refused)
 {
     struct world *w = world_new(2, NULL);
 
@@ -177,8 +177,9 @@ TEST(plan, drain_says_why_it_cant_be)
     world_drop(w);
 }
 
-/* One node has grown to three: every partition gets two more replicas, and every node its share of the leaders. */
-TEST(plan, more_replicas_go_to_other_brokers_and_leaders_are_shared)
+/* Raising the replication factor from 1 to 3 on three brokers gives each broker a replica of every partition and a third of the
+ * leaders. */
+TEST(plan, higher_replication_factor_spreads_replicas_and_leaders)
 {
     struct world *w = world_new(3, NULL);
 
@@ -192,8 +193,8 @@ TEST(plan, more_replicas_go_to_other_brokers_and_leaders_are_shared)
     world_drop(w);
 }
 
-/* If there are fewer replicas than before, those in sync stay, and the racks stay different. */
-TEST(plan, fewer_replicas_keep_the_records_and_the_racks)
+/* Lowering the replication factor removes out-of-sync replicas first, and keeps the remaining replicas in different racks. */
+TEST(plan, lower_replication_factor_keeps_in_sync_replicas_and_racks)
 {
     struct world *w = world_new(4, "aabb");
     struct view_partition *p = ADD(w, 10, 1, 2, 3);
@@ -207,7 +208,7 @@ TEST(plan, fewer_replicas_keep_the_records_and_the_racks)
     world_drop(w);
 }
 
-/* Only the topics that were named change, and of those only partitions that don't have that many replicas yet. */
+/* Changing the replication factor affects only the named topics, and only their partitions with a different number of replicas. */
 TEST(plan, other_topics_keep_their_replicas)
 {
     struct world *w = world_new(3, NULL);
@@ -224,8 +225,8 @@ TEST(plan, other_topics_keep_their_replicas)
     world_drop(w);
 }
 
-/* --generate uses only the brokers in its list, each once for a partition, and uses every rack before it uses one twice. */
-TEST(plan, generate_uses_each_rack_before_one_comes_twice)
+/* --generate assigns replicas only to the listed brokers, and puts the replicas of a partition into different racks. */
+TEST(plan, generate_spreads_replicas_over_racks)
 {
     struct world *w = world_new(6, "aaabbc");
     const int32_t brokers[] = {1, 2, 3, 4, 6};
@@ -247,8 +248,8 @@ TEST(plan, generate_uses_each_rack_before_one_comes_twice)
     world_drop(w);
 }
 
-/* --execute can read the file that --execute prints. */
-TEST(plan, an_assignment_survives_its_json)
+/* A reassignment file that is parsed and printed again is unchanged. */
+TEST(plan, assignment_json_round_trip)
 {
     struct world *w = world_new(1, NULL);
     const char *text = "{\"version\":1,\"partitions\":[{\"topic\":\"a\",\"partition\":1,\"replicas\":[3,1],"
@@ -267,20 +268,20 @@ TEST(plan, an_assignment_survives_its_json)
 static const struct {
     const char *text, *why;
 } BAD[] = {
-    {"{", "no JSON"},
+    {"{", "invalid JSON"},
     {"{\"version\":2,\"partitions\":[]}", "version"},
     {"{\"partitions\":[]}", "empty"},
-    {"{\"partitions\":[{\"topic\":\"a\"}]}", "has a topic and a partition"},
+    {"{\"partitions\":[{\"topic\":\"a\"}]}", "needs a topic and a partition"},
     {"{\"partitions\":[{\"topic\":\"a\",\"partition\":0,\"replicas\":[]}]}", "no \"replicas\""},
     {"{\"partitions\":[{\"topic\":\"a\",\"partition\":0,\"replicas\":[1,1]}]}", "broker 1 twice"},
     {"{\"partitions\":[{\"topic\":\"a\",\"partition\":0,\"replicas\":[-1]}]}", "ids of brokers"},
     {"{\"partitions\":[{\"topic\":\"a\",\"partition\":0,\"replicas\":[1],\"log_dirs\":[]}]}", "0 log_dirs"},
     {"{\"partitions\":[{\"topic\":\"a\",\"partition\":0,\"replicas\":[1]},{\"topic\":\"a\",\"partition\":0,"
      "\"replicas\":[2]}]}",
-     "comes twice"},
+     "is listed twice"},
 };
 
-/* An invalid file is refused with a message that says what is wrong. */
+/* An invalid reassignment file is rejected with a message that says what is wrong. */
 TEST_EACH(plan, a_bad_file_is_refused, BAD)
 {
     struct world *w = world_new(1, NULL);
@@ -292,8 +293,9 @@ TEST_EACH(plan, a_bad_file_is_refused, BAD)
     world_drop(w);
 }
 
-/* The lists of throttled replicas are the same as in Kafka: the sending replicas for leaders, the receiving ones for followers. */
-TEST(plan, throttles_name_senders_and_receivers)
+/* As in Kafka, leader.replication.throttled.replicas lists the source replicas of a move, and
+ * follower.replication.throttled.replicas lists the new ones. */
+TEST(plan, throttles_list_source_and_target_replicas)
 {
     struct world *w = world_new(1, NULL);
     int32_t one[] = {1, 2}, two[] = {3};

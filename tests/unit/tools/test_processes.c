@@ -4,8 +4,9 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
-/* A process is found as soon as it has been started, although the kernel shows its arguments a moment later. */
-TEST(processes, a_new_process_runs_at_once)
+/* A process counts as running as soon as process_start() returns, although the kernel shows its arguments only a moment after the
+ * spawn. */
+TEST(processes, new_process_is_found_immediately)
 {
     char *argv[] = {"/bin/sleep", "600", NULL}, output[300];
 
@@ -15,7 +16,7 @@ TEST(processes, a_new_process_runs_at_once)
         pid_t pid;
 
         CHECK(process_start(argv, output, &pid) == 0);
-        state = process_look(pid, "600");
+        state = process_get_state(pid, "600");
         process_signal(pid, SIGKILL);
         waitpid(pid, NULL, 0);
         CHECK(state == PROCESS_RUNS);

@@ -24,7 +24,7 @@ static void isr_set(struct cluster *c, int n)
 
 static void cluster_init(struct cluster *c)
 {
-    *c = (struct cluster){.roll = {.away = -1, .since_ms = -1}};
+    *c = (struct cluster){.roll = {.restarting = -1, .since_ms = -1}};
     for (int i = 0; i < NODES; i++) {
         c->brokers[i] = (struct view_broker){.id = i + 1, .epoch = 10 + i};
         c->roll.left[c->roll.n_left++] = i + 1;
@@ -50,10 +50,10 @@ static enum roll_action next(struct cluster *c)
     return c->step.action;
 }
 
-/* The node has registered again, and all nodes have caught up with the metadata. */
-static void come_back(struct cluster *c, int32_t id)
+/* Simulates the end of a restart: the node registers again, and all voters catch up with the metadata. */
+static void restart_finish(struct cluster *c, int32_t id)
 {
-    next(c); /* the cluster is seen for the first time after the restart */
+    next(c); /* the first view after the restart */
     c->view.now_ms += 1000;
     for (int i = 0; i < 3; i++)
         c->voters[i].caught_up_ms = c->view.now_ms;
@@ -71,26 +71,26 @@ TEST(tools_roll, restarts_the_active_controller_last)
     CHECK(roll_order(&c.roll, &c.view, order) == NODES && memcmp(order, expected, sizeof(expected)) == 0);
     for (int i = 0; i < NODES; i++) {
         CHECK(next(&c) == ROLL_RESTART && c.step.node == expected[i]);
-        come_back(&c, expected[i]);
+        restart_finish(&c, expected[i]);
     }
     CHECK(next(&c) == ROLL_FINISHED);
 }
 
-/* If the controller moves to a node that was to be next, that node waits for the others. */
-TEST(tools_roll, follows_the_controller_when_it_moves)
+/* If the node that would restart next becomes the active controller, the rolling restart postpones it until the end. */
+TEST(tools_roll, postpones_a_node_that_becomes_the_controller)
 {
     struct cluster c;
 
     cluster_init(&c);
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
-    come_back(&c, 2);
+    restart_finish(&c, 2);
     c.view.controller = 3;
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 1);
 }
 
 /* After a restart, the roll waits until the node has registered again, has caught up with the metadata and is unfenced, and its
  * replicas are in the ISR. */
-TEST(tools_roll, waits_until_the_node_is_back_entirely)
+TEST(tools_roll, waits_until_the_node_has_fully_recovered)
 {
     struct cluster c;
 
@@ -100,7 +100,7 @@ TEST(tools_roll, waits_until_the_node_is_back_entirely)
     c.brokers[1].epoch = 50;
     c.brokers[1].fenced = true;
     c.voters[1].caught_up_ms = c.view.now_ms - 1;
-    isr_set(&c, 1); /* node 1 alone */
+    isr_set(&c, 1); /* only node 1 is in sync */
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "hasn't caught up"));
     c.voters[1].caught_up_ms = c.view.now_ms;
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "fenced"));
@@ -111,7 +111,7 @@ TEST(tools_roll, waits_until_the_node_is_back_entirely)
 }
 
 /* A node doesn't restart while a partition would have fewer in-sync replicas than min.insync.replicas without it. */
-TEST(tools_roll, keeps_a_node_that_a_partition_needs)
+TEST(tools_roll, waits_for_min_insync_replicas)
 {
     struct cluster c;
 
@@ -123,8 +123,9 @@ TEST(tools_roll, keeps_a_node_that_a_partition_needs)
     CHECK(next(&c) == ROLL_RESTART);
 }
 
-/* The roll doesn't wait for a partition that always needs all its replicas, because it has reported that partition before. */
-TEST(tools_roll, passes_partitions_that_need_every_replica)
+/* If a partition needs all its replicas to be available, the rolling restart doesn't wait for it. The operator has already
+ * accepted that outage. */
+TEST(tools_roll, does_not_wait_for_partitions_that_need_every_replica)
 {
     struct cluster c;
 
@@ -138,8 +139,8 @@ TEST(tools_roll, passes_partitions_that_need_every_replica)
     CHECK(roll_unavailable(&c.partition, 1) && !roll_unavailable(&c.partition, 2));
 }
 
-/* A controller doesn't restart while the others aren't a majority that has all metadata. A node that is only a broker may restart. */
-TEST(tools_roll, keeps_a_controller_that_the_quorum_needs)
+/* A controller doesn't restart until the other controllers are a caught-up majority. A broker-only node may restart regardless. */
+TEST(tools_roll, waits_for_a_majority_of_controllers)
 {
     struct cluster c;
 

@@ -1,4 +1,4 @@
-/* The same rows in each format (tools/cli/rows.h). */
+/* Tests how rows are printed as plain text, at a terminal and as JSON (tools/cli/rows.h). */
 #include "tests/check.h"
 #include "tools/cli/rows.h"
 
@@ -59,7 +59,7 @@ static void check_output(void (*build)(struct rows *, const struct layout *, int
     heap_drop(h);
 }
 
-/* JSON has all fields, nested as they were built, and none of the text. */
+/* JSON output has all fields, nested as they were added, and omits what is printed only for text output. */
 TEST(rows, json_has_the_fields_and_no_text)
 {
     check_output(topic_rows, ROWS_JSON, (struct layout){.columns = columns}, 2,
@@ -67,14 +67,14 @@ TEST(rows, json_has_the_fields_and_no_text)
                  "{\"partition\":1,\"leader\":null,\"isr\":[]}]}\n");
 }
 
-/* Plain output has the padding that the layout names. A template sees the fields of the outer row. */
+/* In plain output, a table's columns have the widths of the layout. A cell's template can use fields of the enclosing row. */
 TEST(rows, plain_table_is_padded_as_the_layout_says)
 {
     check_output(topic_rows, ROWS_PLAIN, (struct layout){.columns = columns, .padding = PAD_WIDTHS}, 2,
                  "{t  }\nPARTITION    LEADER  ISR\nt-0          1       1,2\nt-1          none    \n");
 }
 
-/* If a layout has a line and columns, only a terminal gets the table. */
+/* If a layout has both a line template and columns, a terminal gets the table and a pipe gets the lines. */
 TEST(rows, terminal_gets_the_table_and_a_pipe_the_lines)
 {
     const struct layout both = {.line = "{topic}:{partition}\n", .columns = columns};
@@ -84,14 +84,14 @@ TEST(rows, terminal_gets_the_table_and_a_pipe_the_lines)
                  "{t  }\nPARTITION  LEADER  ISR\nt-0        1       1,2\n");
 }
 
-/* The text for an empty list replaces the table and its headings. */
+/* An empty list prints the layout's `empty` text instead of a table with only headings. */
 TEST(rows, empty_list_prints_its_own_text)
 {
     check_output(topic_rows, ROWS_PLAIN, (struct layout){.columns = columns, .empty = "none\n"}, 0,
                  "{t  }\nnone\n");
 }
 
-/* Each row outside a list is one line of JSON. A label changes only the text. */
+/* With --json, each top-level row is printed as one line. row_label() changes only the text output. */
 TEST(rows, stream_has_one_line_for_each_row)
 {
     const struct layout names = {.line = " {}"};

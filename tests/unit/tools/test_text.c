@@ -1,4 +1,4 @@
-/* Tables, JSON, properties, lines of the console clients, features, latencies. */
+/* Tests of text handling in the tools: tables, JSON, properties, input lines of `weir produce`, feature levels and latencies. */
 #include "tests/check.h"
 #include "tools/cli/lists.h"
 #include "tools/cli/moment.h"
@@ -7,7 +7,7 @@
 #include "tools/console/lines.h"
 #include "tools/node/features.h"
 
-/* Columns line up, and no line ends in blanks. */
+/* A table's columns are aligned, and no line has trailing spaces. */
 TEST(table, columns_line_up)
 {
     struct heap *h = heap_new(true);
@@ -27,8 +27,9 @@ TEST(table, columns_line_up)
     heap_drop(h);
 }
 
-/* As Kafka's newer tools print: a column is as wide as it has to be, letters count and not bytes, and 0 pads nothing. */
-TEST(table, wide_columns_have_a_least_width)
+/* As in Kafka's newer tools, a column has a minimum width and grows to fit its cells. Widths count characters, not bytes, and
+ * width 0 turns padding off. */
+TEST(table, columns_have_a_minimum_width)
 {
     struct heap *h = heap_new(true);
     struct table t;
@@ -48,14 +49,14 @@ TEST(table, wide_columns_have_a_least_width)
 
 static const struct {
     const char *text;
-    int64_t ms; /* -1: none */
+    int64_t ms; /* -1: the text is invalid */
 } DURATIONS[] = {{"P2D", 172800000}, {"PT1H30M", 5400000}, {"P1DT0.5S", 86400500},
                  {"pt-5m", -300000}, {"-PT5M", -300000},   {"PT0S", 0},
                  {"P", -1},          {"PT", -1},           {"1H", -1},
                  {"P1H", -1},        {"PT1M1H", -1},       {"PT5", -1},
                  {"PT1H ", -1},      {"PTinfS", -1},       {"", -1}};
 
-/* Durations are Java's. */
+/* ISO 8601 durations such as PT1H30M are parsed as in Java, and malformed ones are rejected. */
 TEST_EACH(moment, durations_are_iso_8601, DURATIONS)
 {
     int64_t ms = 0;
@@ -65,8 +66,8 @@ TEST_EACH(moment, durations_are_iso_8601, DURATIONS)
         CHECK_EQ(ms, row->ms);
 }
 
-/* JSON has its commas where they belong, and quotes what needs it. */
-TEST(table, json_is_json)
+/* The JSON writer puts commas between values, escapes special characters, and replaces invalid UTF-8. */
+TEST(table, json_is_well_formed)
 {
     struct heap *h = heap_new(true);
     struct bytes out;
@@ -107,8 +108,8 @@ static struct props props_new(void)
     return w;
 }
 
-/* Commas separate settings, but not inside brackets, which are taken off. */
-TEST(properties, brackets_hold_lists_together)
+/* In --add-config, commas separate settings, except inside square brackets. The brackets are removed from the value. */
+TEST(properties, brackets_protect_commas)
 {
     struct props w = props_new();
 
@@ -126,8 +127,8 @@ TEST(properties, brackets_hold_lists_together)
     heap_drop(w.heap);
 }
 
-/* A properties file: comments, blanks around names, lines that go on, Java's escapes, CRLF. */
-TEST(properties, files_as_java_reads_them)
+/* Properties files are parsed as in Java, including comments, spaces around names, continuation lines, escapes and CRLF. */
+TEST(properties, files_are_parsed_as_in_java)
 {
     static const char text[] = "# no\n! no\n\n  a = 1 \r\nb:two\nc three\nd=x\\\n   y\ne=t\\tt\\\\\nf";
     struct props w = props_new();
@@ -135,7 +136,7 @@ TEST(properties, files_as_java_reads_them)
     properties_parse(&w.arena, SLICE(text), &w.p);
     CHECK_EQ(w.p.n, 6);
     CHECK_STR(w.p.v[0].name, "a");
-    CHECK_STR(w.p.v[0].value, "1 "); /* as Java: what follows a value belongs to it */
+    CHECK_STR(w.p.v[0].value, "1 "); /* as in Java, trailing spaces are part of the value */
     CHECK_STR(w.p.v[1].value, "two");
     CHECK_STR(w.p.v[2].value, "three");
     CHECK_STR(w.p.v[3].value, "xy");
@@ -169,7 +170,7 @@ static void check_slice(struct slice got, const char *want)
     CHECK(!want || slice_eq(got, SLICE(want)));
 }
 
-/* A line becomes headers, key and value by Kafka's rules. */
+/* `weir produce` splits an input line into headers, key and value as Kafka's console producer does. */
 TEST_EACH(lines, split_as_kafka_does, line_rows)
 {
     struct heap *h = heap_new(true);
@@ -193,8 +194,8 @@ TEST_EACH(lines, split_as_kafka_does, line_rows)
     heap_drop(h);
 }
 
-/* Ambiguous separators and unknown properties are refused. */
-TEST(lines, unclear_rules_are_refused)
+/* `weir produce` rejects unknown reader properties, and separators that are empty or equal to each other. */
+TEST(lines, invalid_properties_are_rejected)
 {
     struct line_rules rules;
 
@@ -205,7 +206,7 @@ TEST(lines, unclear_rules_are_refused)
     CHECK(line_rules_check(&rules));
 }
 
-/* A metadata version by its name or its release, and the features that came with it. */
+/* A metadata version can be looked up by its name (3.3-IV3) or its release (3.7), and it determines the default feature levels. */
 TEST(features, levels_of_a_release)
 {
     CHECK_EQ(features_find("3.3-IV3"), 7);
@@ -219,7 +220,7 @@ TEST(features, levels_of_a_release)
     CHECK_EQ(features_level(1, 24), 2);
 }
 
-/* Percentiles are those of what was added, whatever the order, and the window begins anew. */
+/* Latency percentiles don't depend on the order of the samples. Printing a reporting window resets it but keeps the totals. */
 TEST(latency, percentiles_and_windows)
 {
     struct heap *h = heap_new(true);

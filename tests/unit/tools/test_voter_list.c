@@ -4,8 +4,8 @@
 #define A "JEXY6aqzQY-32P5TStzaFg"
 #define B "MvDxzVmcRsaTz33bUuRU6A"
 
-/* A list of voters is taken as Kafka's formatter takes it: spaces around one, addresses of IPv6 in brackets. */
-TEST(voter_list, is_taken)
+/* --initial-controllers is parsed as in Kafka: entries may have spaces around them, and IPv6 addresses are in brackets. */
+TEST(voter_list, valid_list_is_parsed)
 {
     struct formatted f;
     struct uuid a;
@@ -21,7 +21,7 @@ TEST(voter_list, is_taken)
 }
 
 static const struct bad {
-    const char *text, *said;
+    const char *text, *message;
 } bad[] = {
     {"", "No voters given."},
     {"1", "No @ found"},
@@ -42,13 +42,13 @@ static const struct bad {
     {"1@h:1:" A ",2@h:1:" A, "nodes 1 and 2 have the same directory id"},
 };
 
-/* What can't be one is refused, with what is wrong. */
-TEST_EACH(voter_list, refuses, bad)
+/* An invalid --initial-controllers list is rejected with a message that says what is wrong. */
+TEST_EACH(voter_list, invalid_list_is_rejected, bad)
 {
     struct formatted f;
     char why[VOTER_LIST_WHY_MAX];
 
     CHECK(!voter_list_parse(row->text, &f, why));
-    if (!strstr(why, row->said))
+    if (!strstr(why, row->message))
         test_fail(__FILE__, __LINE__, "%s: %s", row->text, why);
 }

@@ -5,7 +5,7 @@
 
 enum { SLICE_MS = 250, METADATA_MS = 30000, FILE_MAX = 1 << 20 };
 
-/* Kafka's name, librdkafka's name, and a divisor for the value. NULL: the setting is accepted, but has no effect. */
+/* Kafka's name, librdkafka's name, and a divisor for the value. If librdkafka's name is NULL, the setting is accepted but ignored. */
 static const struct {
     const char *kafka, *name;
     int divide;
@@ -65,7 +65,7 @@ bool console_conf_flag(struct console *c, const char *name, const char *flag)
 }
 
 /* Suppresses librdkafka's log, except for critical errors, because weir prints its own messages. */
-static void quiet(const rd_kafka_t *rk, int level, const char *facility, const char *text)
+static void log_critical_only(const rd_kafka_t *rk, int level, const char *facility, const char *text)
 {
     (void)rk;
     if (level <= 2)
@@ -79,13 +79,13 @@ static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
     (void)rk;
     (void)reason;
     if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
-        c->exit = EXIT_FAILED; /* console_metadata() looks at this */
+        c->exit = EXIT_FAILED; /* console_metadata() checks this */
 }
 
 bool console_conf_begin(struct console *c)
 {
     c->conf = rd_kafka_conf_new();
-    rd_kafka_conf_set_log_cb(c->conf, quiet);
+    rd_kafka_conf_set_log_cb(c->conf, log_critical_only);
     rd_kafka_conf_set_error_cb(c->conf, on_error);
     rd_kafka_conf_set_opaque(c->conf, c);
     return console_conf_set(c, "bootstrap.servers", flag_text(&c->flags, "bootstrap-server")) &&
@@ -125,7 +125,7 @@ static bool properties_add(struct console *c, const char *flag, struct propertie
 
     for (int i = 0; i < list->n; i++)
         if (!property_split(&c->arena, list->list[i],
-                            vector_add(&c->arena, out))) { /* blanks count: key.separator=' ' */
+                            vector_add(&c->arena, out))) { /* don't trim: key.separator=' ' */
             console_usage(c, "--%s takes name=value, not \"%s\"", flag, list->list[i]);
             return false;
         }
@@ -190,7 +190,7 @@ bool console_start(struct console *c, rd_kafka_type_t type)
     return c->rk != NULL;
 }
 
-/* NULL: there is no response yet, or after console_fail(). */
+/* Requests the metadata once. Returns NULL if it isn't available yet, or after console_fail(). */
 static const struct rd_kafka_metadata *metadata_try(struct console *c, rd_kafka_topic_t *topic)
 {
     const struct rd_kafka_metadata *m;

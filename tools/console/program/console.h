@@ -27,9 +27,9 @@ struct console {
     const char *group;                /* group.id; NULL: it wasn't given */
     bool transactional;               /* transactional.id was given */
     struct console_setting *security; /* settings of TLS and SASL with Kafka's names, the latest first */
-    void *user;                       /* the command's own, for callbacks */
-    bool failed;                      /* an error was printed … */
-    int exit;                         /* … and this is the exit code */
+    void *user;                       /* the command's state, for librdkafka's callbacks */
+    bool failed;                      /* an error was printed */
+    int exit;                         /* the exit code for that error */
 };
 
 extern const struct flag flags_produce[], flags_consume[], flags_perf_produce[], flags_perf_consume[];
@@ -44,11 +44,11 @@ void console_usage(struct console *c, const char *fmt, ...) __attribute__((forma
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
 void console_warn(const char *from, const char *text);
 void console_flush(struct console *c);
-bool console_stopped(void);   /* Ctrl-C or SIGTERM came */
+bool console_stopped(void);   /* true after Ctrl-C or SIGTERM */
 int64_t console_now_us(void); /* monotonic */
 int64_t console_wall_ms(void);
 
-/* Remembers a setting of TLS or SASL that librdkafka doesn't know by this name. false: it is no such setting. */
+/* Stores a TLS or SASL setting that needs translation for librdkafka. Returns false for any other setting. */
 bool console_security_keep(struct console *c, const char *name, const char *value);
 /* Translates the remembered settings into those of librdkafka. false after console_fail(). */
 bool console_security_apply(struct console *c);
@@ -60,7 +60,7 @@ bool console_file(struct console *c, const char *path, struct slice *out);
 bool console_conf_begin(struct console *c);
 bool console_conf_set(struct console *c, const char *name, const char *value); /* name: Kafka's */
 bool console_conf_flag(struct console *c, const char *name,
-                       const char *flag); /* a flag's value, if it has one */
+                       const char *flag); /* sets it to the flag's value, if the flag was given */
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag);
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */

@@ -206,7 +206,7 @@ static bool offset_parse(struct console *c, int64_t *out)
         return true;
     *out = strtoll(text, &end, 10);
     if (end == text || *end || *out < 0)
-        console_usage(c, "--offset takes a number from 0 on, earliest or latest, not \"%s\"", text);
+        console_usage(c, "--offset takes a non-negative number, earliest or latest, not \"%s\"", text);
     return !c->failed;
 }
 

@@ -1,5 +1,5 @@
 /* Reads records of one or more topics into one queue. With a group, the group assigns the partitions. Without
- * one, or if a partition was named, all partitions that were asked for are read. */
+ * one, or if a partition was named, the selected partitions are read directly. */
 #include "base/regex.h"
 #include "metadata/topic_name.h"
 #include "tools/console/program/console.h"
@@ -28,7 +28,7 @@ static bool feed_start(struct console *c, struct feed *f, const struct rd_kafka_
     return !c->failed;
 }
 
-static void feed_room(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
+static void feed_allocate(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
 {
     size_t n = 0;
 
@@ -38,7 +38,8 @@ static void feed_room(struct console *c, struct feed *f, const struct rd_kafka_m
     f->parts = arena_alloc(&c->arena, (n + 1) * sizeof(*f->parts));
 }
 
-/* A broker may send any name. librdkafka has no handle for a long one, and takes one with '^' for a pattern. */
+/* True if the topic should be read. Invalid names from a broker are skipped: librdkafka can't create a handle for a long name, and
+ * treats a name with '^' as a pattern. */
 static bool is_included(struct console *c, const struct feed *f, const char *topic)
 {
     struct regex_matcher *m = regex_matcher_new(c->heap);
@@ -51,7 +52,7 @@ static bool is_included(struct console *c, const struct feed *f, const char *top
     return included;
 }
 
-/* Subscribes by name, because librdkafka would read the expression in another way than Java. */
+/* Subscribes to the matching topics by name, because librdkafka's regular expressions differ from Java's. */
 static void feed_subscribe(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
 {
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1), *before = NULL;
@@ -92,7 +93,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
     if (f->member) {
         feed_subscribe(c, f, m);
     } else {
-        feed_room(c, f, m);
+        feed_allocate(c, f, m);
         for (int i = 0; i < m->topic_cnt && !c->failed; i++)
             if (is_included(c, f, m->topics[i].topic))
                 (void)feed_start(c, f, &m->topics[i], partition, offset);

@@ -9,7 +9,7 @@ struct perf {
     struct console *c;
     int64_t n, bytes;
     int64_t start_ms, start_us, joined_us; /* joined_us: when partitions were known */
-    int64_t last_n, last_bytes, last_us;   /* of the reporting interval */
+    int64_t last_n, last_bytes, last_us;   /* at the start of the reporting interval */
 };
 
 static void time_text(int64_t ms, char text[64])
@@ -73,7 +73,7 @@ static void messages_read(struct perf *p, struct feed *f, int64_t max)
             last = console_now_us();
         report(p);
         if (console_now_us() - last > timeout * 1000) {
-            fprintf(stderr, "weir: gave up after %lld ms without a record; --timeout gives it more\n",
+            fprintf(stderr, "weir: gave up after %lld ms without a record; raise --timeout to wait longer\n",
                     (long long)timeout);
             break;
         }
@@ -95,7 +95,7 @@ static void total_print(struct perf *p)
     row_number(r, "fetchSeconds", fetch, 3);
     row_end(r);
     if (flag_given(&p->c->flags, "show-detailed-stats"))
-        return; /* as in Kafka, the text has no total then */
+        return; /* like Kafka, print no total with --show-detailed-stats */
     time_text(p->start_ms, from);
     time_text(console_wall_ms(), to);
     rows_printf(r, "%s, %s, %.4f, %.4f, %lld, %.4f, %lld, %lld, %.4f, %.4f\n", from, to, mb(p->bytes),
@@ -122,16 +122,16 @@ static void on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t err, rd_kafka_topic
                          void *opaque)
 {
     struct perf *p = ((struct console *)opaque)->user;
-    bool gives = err == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    bool assigned = err == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     const char *protocol = rd_kafka_rebalance_protocol(rk);
 
-    if (gives && p->joined_us == 0)
+    if (assigned && p->joined_us == 0)
         p->joined_us = console_now_us();
     if (protocol && strcmp(protocol, "COOPERATIVE") == 0)
-        rd_kafka_error_destroy(gives ? rd_kafka_incremental_assign(rk, v)
-                                     : rd_kafka_incremental_unassign(rk, v));
+        rd_kafka_error_destroy(assigned ? rd_kafka_incremental_assign(rk, v)
+                                        : rd_kafka_incremental_unassign(rk, v));
     else
-        (void)rd_kafka_assign(rk, gives ? v : NULL);
+        (void)rd_kafka_assign(rk, assigned ? v : NULL);
 }
 
 int console_perf_consume(struct console *c)

@@ -10,7 +10,7 @@ enum { LETTERS_MORE = 4096 };
 struct payloads {
     struct slice *v;
     int n;
-    int64_t size; /* of random records, if there are no payloads; -1: records are increasing numbers */
+    int64_t size; /* the size of random values, without --payload-file; -1: values are increasing numbers */
     uint8_t *
         letters; /* random letters; each record is a part of them, because new ones for each would take too long */
 };
@@ -20,7 +20,7 @@ struct perf {
     struct latency all, steady; /* steady: after the warmup */
     int64_t warmup, interval_us;
     int64_t transaction_us; /* how long each transaction takes; 0: there are none */
-    int64_t begun_us;       /* the open one; 0: none is open */
+    int64_t begun_us;       /* when the open transaction began; 0: none is open */
     int64_t failed;
 };
 
@@ -43,7 +43,7 @@ static void delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
     }
 }
 
-/* ---- What is sent ---- */
+/* ---- Record values ---- */
 
 static bool payloads_read(struct console *c, struct payloads *p, const char *path)
 {
@@ -238,7 +238,7 @@ static void total_print(struct perf *p, struct latency *l, const char *which, in
         (double)l->all.max_us / 1000, ms[0], ms[1], ms[2], ms[3]);
 }
 
-/* One of the two flags, or a transactional.id in the settings, is enough. */
+/* Turns on transactions if --transactional-id or --transaction-duration-ms is given, or if transactional.id is set. */
 static bool transactions_conf(struct console *c)
 {
     if (flag_given(&c->flags, "transaction-duration-ms") && !c->transactional &&

@@ -83,7 +83,7 @@ static bool text_set(struct console *c, const char *from, const char *to)
     return !find(c, from) || console_conf_set(c, to, find(c, from));
 }
 
-/* librdkafka runs kinit with the keytab, unless it is told not to. */
+/* Sets the Kerberos options. librdkafka runs kinit with the keytab, which is turned off here if the ticket cache is used. */
 static bool kerberos_set(struct console *c, const struct jaas *module)
 {
     const char *keytab = jaas_option(module, "keyTab"), *principal = jaas_option(module, "principal"),

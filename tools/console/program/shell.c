@@ -40,7 +40,7 @@ static void run_line(struct session *s, const char *line)
 /* ---- completion ---- */
 
 struct candidates {
-    struct bytes common; /* what all of them begin with */
+    struct bytes common; /* the longest common prefix */
     struct bytes list;
     int n;
 };

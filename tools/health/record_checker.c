@@ -1,19 +1,19 @@
-#include "tools/health/record_judge.h"
+#include "tools/health/record_checker.h"
 #include "base/check.h"
 #include <inttypes.h>
 
-void judge_init(struct record_judge *j, struct heap *h, int32_t partition)
+void checker_init(struct record_checker *j, struct heap *h, int32_t partition)
 {
-    *j = (struct record_judge){.heap = h, .partition = partition, .last = -1};
+    *j = (struct record_checker){.heap = h, .partition = partition, .last = -1};
 }
 
-void judge_drop(struct record_judge *j)
+void checker_drop(struct record_checker *j)
 {
     heap_free(j->heap, j->acked);
     heap_free(j->heap, j->seen);
 }
 
-void judge_written(struct record_judge *j, int64_t n)
+void checker_note_written(struct record_checker *j, int64_t n)
 {
     if (j->n + n > j->capacity) {
         j->capacity = (j->n + n) * 2;
@@ -24,41 +24,41 @@ void judge_written(struct record_judge *j, int64_t n)
         j->acked[j->n] = j->seen[j->n] = -1;
 }
 
-static void found(struct record_judge *j, enum record_fault kind, int64_t record, int64_t offset,
-                  int64_t other)
+static void fault_add(struct record_checker *j, enum record_fault kind, int64_t record, int64_t offset,
+                      int64_t other)
 {
-    if (j->counts[kind] < JUDGE_FAULTS_MAX)
+    if (j->counts[kind] < CHECKER_FAULTS_MAX)
         j->faults[kind][j->counts[kind]] = (struct fault){kind, j->partition, record, offset, other};
     j->counts[kind]++;
 }
 
-void judge_acked(struct record_judge *j, int64_t record, int64_t offset)
+void checker_note_acked(struct record_checker *j, int64_t record, int64_t offset)
 {
     ASSERT(record >= 0 && record < j->n);
     j->acked[record] = offset < 0 ? INT64_MAX : offset;
 }
 
-void judge_read(struct record_judge *j, int64_t record, int64_t offset)
+void checker_note_read(struct record_checker *j, int64_t record, int64_t offset)
 {
     if (record < 0 || record >= j->n) {
-        found(j, RECORD_FOREIGN, record, offset, -1);
+        fault_add(j, RECORD_FOREIGN, record, offset, -1);
         return;
     }
     if (j->seen[record] >= 0) {
-        found(j, RECORD_DUPLICATE, record, offset, j->seen[record]);
+        fault_add(j, RECORD_DUPLICATE, record, offset, j->seen[record]);
         return;
     }
     j->seen[record] = offset;
     if (record < j->last)
-        found(j, RECORD_REORDERED, record, offset, j->last);
+        fault_add(j, RECORD_REORDERED, record, offset, j->last);
     j->last = record > j->last ? record : j->last;
 }
 
-void judge_end(struct record_judge *j, int64_t log_end)
+void checker_end_pass(struct record_checker *j, int64_t log_end)
 {
     for (int64_t i = 0; i < j->n; i++) {
         if (j->acked[i] >= 0 && j->seen[i] < 0)
-            found(j, RECORD_LOST, i, j->acked[i] == INT64_MAX ? -1 : j->acked[i], log_end);
+            fault_add(j, RECORD_LOST, i, j->acked[i] == INT64_MAX ? -1 : j->acked[i], log_end);
         j->seen[i] = -1;
     }
     j->last = -1;
@@ -86,12 +86,13 @@ const char *fault_text(struct arena *a, const struct fault *f)
     case RECORD_REORDERED:
         return arena_printf(a,
                             "reordered: record %" PRId64 " of partition %d is at offset %" PRId64
-                            ", behind record %" PRId64 ", which was written later",
+                            ", after record %" PRId64 ", which was written later",
                             f->record, f->partition, f->offset, f->other);
     case RECORD_FOREIGN:
     case RECORD_FAULTS:
         break;
     }
-    return arena_printf(a, "altered: partition %d has a record at offset %" PRId64 " that nobody wrote",
-                        f->partition, f->offset);
+    return arena_printf(
+        a, "altered: partition %d has a record at offset %" PRId64 " that this check didn't write",
+        f->partition, f->offset);
 }

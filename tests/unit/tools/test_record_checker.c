@@ -1,7 +1,8 @@
 #include "tests/check.h"
-#include "tools/health/record_judge.h"
+#include "tools/health/record_checker.h"
 
-/* Five records were acknowledged at the offsets 10 to 14. `read` has what was read: record, offset, …, -1. */
+/* Five records were acknowledged at offsets 10 to 14. `read` lists what the consumer read, as pairs of record number and offset,
+ * and ends with -1. */
 static const struct {
     int64_t read[16];
     enum record_fault kind;
@@ -16,48 +17,49 @@ static const struct {
      "duplicate: record 2 of partition 7 is at offset 12 and at offset 13"},
     {{0, 10, 2, 11, 1, 12, 3, 13, 4, 14, -1},
      RECORD_REORDERED,
-     "reordered: record 1 of partition 7 is at offset 12, behind record 2"},
+     "reordered: record 1 of partition 7 is at offset 12, after record 2"},
     {{0, 10, 1, 11, 2, 12, 99, 13, 3, 14, 4, 15, -1},
      RECORD_FOREIGN,
      "altered: partition 7 has a record at offset 13"},
 };
 
-/* Each fault is found once, with the offsets that prove it, and a second pass over the same log finds it again. */
-TEST_EACH(record_judge, proves_each_fault, CASES)
+/* The checker of `weir check` reports a lost, duplicated, reordered or altered record once for each pass over the log, with its
+ * offsets. */
+TEST_EACH(record_checker, reports_each_fault_with_offsets, CASES)
 {
     struct heap *h = heap_new(true);
-    struct record_judge j;
+    struct record_checker j;
     struct arena a;
 
     arena_init(&a, h, SIZE_MAX);
-    judge_init(&j, h, 7);
-    judge_written(&j, 5);
+    checker_init(&j, h, 7);
+    checker_note_written(&j, 5);
     for (int i = 0; i < 5; i++)
-        judge_acked(&j, i, 10 + i);
+        checker_note_acked(&j, i, 10 + i);
     for (int pass = 1; pass <= 2; pass++) {
         for (int i = 0; row->read[i] >= 0; i += 2)
-            judge_read(&j, row->read[i], row->read[i + 1]);
-        judge_end(&j, 15);
+            checker_note_read(&j, row->read[i], row->read[i + 1]);
+        checker_end_pass(&j, 15);
         for (int k = 0; k < RECORD_FAULTS; k++)
             CHECK_EQ(j.counts[k], row->proof && k == (int)row->kind ? pass : 0);
     }
     CHECK(!row->proof || strstr(fault_text(&a, &j.faults[row->kind][0]), row->proof));
-    judge_drop(&j);
+    checker_drop(&j);
     heap_drop(h);
 }
 
-/* A record that was never acknowledged may be missing. */
-TEST(record_judge, an_unacknowledged_record_may_be_missing)
+/* A missing record doesn't count as lost if it was never acknowledged. */
+TEST(record_checker, an_unacknowledged_record_may_be_missing)
 {
     struct heap *h = heap_new(true);
-    struct record_judge j;
+    struct record_checker j;
 
-    judge_init(&j, h, 0);
-    judge_written(&j, 2);
-    judge_acked(&j, 0, 0);
-    judge_read(&j, 0, 0);
-    judge_end(&j, 1);
+    checker_init(&j, h, 0);
+    checker_note_written(&j, 2);
+    checker_note_acked(&j, 0, 0);
+    checker_note_read(&j, 0, 0);
+    checker_end_pass(&j, 1);
     CHECK_EQ(j.counts[RECORD_LOST], 0);
-    judge_drop(&j);
+    checker_drop(&j);
     heap_drop(h);
 }

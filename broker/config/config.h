@@ -12,7 +12,7 @@
 #include "base/io.h"
 #include "metadata/image.h"
 
-/* Kafka's numbers, as DescribeConfigs answers them. */
+/* Kafka's type codes, as in DescribeConfigs responses. */
 enum config_type {
     CONFIG_BOOLEAN = 1,
     CONFIG_STRING,
@@ -66,7 +66,7 @@ struct config_value {
     };
 };
 
-/* One of `listeners`, with the address that clients are told. */
+/* An entry of `listeners`, with its advertised address. */
 struct config_listener {
     const char *name;            /* PLAINTEXT, CONTROLLER … */
     const char *host;            /* "" for every address */
@@ -74,7 +74,7 @@ struct config_listener {
     const char *protocol;        /* PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL */
     const char *advertised_host; /* "": none was given, and the server uses the machine's name */
     uint16_t advertised_port;    /* 0: the port bound */
-    bool advertised;             /* true if clients are told of it; never so for a controller listener */
+    bool advertised;             /* true if clients get its address; never for a controller listener */
     bool controller;
     int32_t connections_max; /* listener.name.<name>.max.connections */
     int32_t creation_rate;   /* listener.name.<name>.max.connection.creation.rate */
@@ -112,7 +112,7 @@ struct config_peers {
 const struct config_peers *config_brokers(const struct config *c);
 const struct config_peers *config_controllers(const struct config *c);
 bool config_serves(const struct config *c);                               /* process.roles has broker */
-bool config_controls(const struct config *c);                             /* … controller */
+bool config_controls(const struct config *c);                             /* process.roles has controller */
 const struct config_voter *config_voters(const struct config *c, int *n); /* in the order given */
 const char *config_voters_text(const struct config *c, struct arena *a); /* the same list as text; "": none */
 struct config_list config_log_dirs(const struct config *c);              /* log.dirs, else log.dir */
@@ -125,7 +125,7 @@ const char *config_metadata_dir(const struct config *c);  /* metadata.log.dir, e
  * means all addresses. Returns false if the setting is empty. */
 bool config_metrics_listener(const struct config *c, struct arena *a, const char **host, uint16_t *port);
 
-/* A name and its value, as the image stores overrides; value.p == NULL is null. Lent. */
+/* A name and its value, as the image stores overrides; value.p == NULL is null. The bytes are borrowed. */
 struct config_entry {
     struct slice name;
     struct slice value;
@@ -182,8 +182,8 @@ struct slice config_value_shown(enum config_resource resource, struct slice name
 /* True for a broker's settings of listeners, TLS, SASL and principal names. A listener's connection limits aren't included. */
 bool config_is_security(struct slice name);
 
-/* Parses a setting of a client, such as a tool, and returns it as text. Those of TLS and SASL have the rules of the broker's settings
- * with the same names; others are only trimmed. NULL: it is invalid, and `why` is a clause. */
+/* Parses a setting of a client, such as a tool, and returns it as text. TLS and SASL settings follow the rules of the broker's settings
+ * with the same names; others are only trimmed. NULL: the value is invalid, and `why` has the reason. */
 const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t room);
 
 /* A setting as DescribeConfigs shows it. */
@@ -211,11 +211,11 @@ struct config_described *config_describe(const struct config *c, enum config_res
                                          bool cluster_default, const struct config_entry *own, int n,
                                          struct arena *a, int *n_out);
 
-/* The controller's access to settings (metadata/controller.h); `c` is lent. */
+/* Gives the controller access to settings (metadata/controller.h). `c` must outlive `out`. */
 struct ctl_rules;
 void config_rules(const struct config *c, struct ctl_rules *out);
 
-/* A row, for tools and tests. */
+/* A row of config.def, for tools and tests. */
 struct config_row {
     enum config_resource resource;
     const char *name;
@@ -230,7 +230,7 @@ struct config_row {
     const char *later;   /* the feature that is missing; NULL: it works */
     const char *idle;    /* why the setting has no effect; NULL: it has one */
     const char *builtin; /* values other than the default that are built in: comma-separated */
-    const char *doc;     /* NULL if config_doc() says it all */
+    const char *doc;     /* NULL if the text that config_doc() generates is enough */
 };
 const struct config_row *config_row(enum config_id id);
 /* What the setting does, and whether it is supported. */

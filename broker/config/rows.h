@@ -67,14 +67,14 @@ int config_family(enum config_id id, enum config_id to[3]);
 /* The broker setting with the most similar name; NULL: none is similar. */
 const char *config_nearest(struct slice name);
 
-/* Parses a value; memory from the arena. False: `why` is a clause. */
+/* Parses a value, with memory from the arena. False: it is invalid, and `why` has the reason as a clause for a longer message. */
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
                   char *why, size_t room);
 /* true for the default and for values that are built in */
 bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
-/* config_parse() and then config_print(). NULL: the value is invalid, and `why` is a clause. */
+/* config_parse() and then config_print(). NULL: the value is invalid, and `why` has the reason. */
 const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
                              size_t room);
 
@@ -90,7 +90,7 @@ enum config_own { OWN_NONE, OWN_CONNECTIONS, OWN_RATE, OWN_THREADS, OWN_SECURITY
 enum config_own config_own(struct slice name, struct slice *listener);
 /* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
 const char *config_own_security(struct slice name, struct slice value, struct arena *a);
-/* Checks such a setting. False: `why` is a clause. */
+/* Checks the value of a listener's own setting. False: `why` has the reason. */
 bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
                       size_t room);
 
@@ -105,7 +105,7 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
 bool config_listeners_resolve(struct config *c, char *why, size_t room);
 bool config_agrees(const struct config *c, char *why, size_t room);
 
-/* Splits NAME://host:port; the parts are lent. */
+/* The parts of NAME://host:port. They point into the parsed text. */
 struct config_endpoint {
     struct slice name;
     struct slice host; /* without brackets */
@@ -117,6 +117,6 @@ bool config_host_port(struct slice text, struct slice *host, uint16_t *port);
 /* Checks only the resource's name. Callers with an image look up topics. */
 enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t room);
 
-/* Replaces ${env:NAME} and ${file:path:key}. False: `why` is a clause. */
+/* Replaces ${env:NAME} and ${file:path:key}. False: `why` has the reason. */
 bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
                    char *why, size_t room);

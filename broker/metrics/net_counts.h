@@ -1,7 +1,7 @@
 /* The request metrics of one NET loop: numbers of requests, latencies and errors.
  * Loop:   the NET loop's. The monitor reads by a message to it (monitor/collect.h), so these are plain numbers.
- * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics go as new
- *         ones come. */
+ * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
+ *         ones are added. */
 #pragma once
 #include "base/map.h"
 #include "base/vector.h"
@@ -36,10 +36,10 @@ enum { API_ROWS_MAX = 160, ERROR_ROWS_MAX = 256 };
 struct net_counts {
     struct heap *heap;
     VECTOR(struct api_counts) apis; /* in order of appearance */
-    uint8_t api_at[API_ROWS_MAX];   /* by key: its place in `apis` plus one */
+    uint8_t api_at[API_ROWS_MAX];   /* by API key: its index in `apis` plus one */
     VECTOR(struct error_counts) errors;
     struct map topics;  /* id → struct topic_reads */
-    uint32_t looked_at; /* in topics */
+    uint32_t looked_at; /* cursor in `topics`, for finding deleted topics */
     uint64_t received_bytes;
     uint64_t sent_bytes;
     uint64_t connections; /* since the start */
@@ -47,7 +47,7 @@ struct net_counts {
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
 void net_counts_drop(struct net_counts *c);
-/* A request has been answered, ns after it came. error: the first error code in the answer, or 0. */
+/* Counts a request that took `ns` from arrival to response. error: the first error code in the response, or 0. */
 void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns);
 /* image: the newest metadata of this loop. */
 void net_counts_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,

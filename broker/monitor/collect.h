@@ -5,7 +5,7 @@
  *      └──────► DISK loops and other brokers: the lag of consumer groups (group_lag.h)
  *
  * Loop:   the monitor's loop; the shares are filled in on the other loops.
- * Memory: each loop writes into a share of its own. If a loop hasn't answered after COLLECT_MS, the collection ends
+ * Memory: each loop writes into a share of its own. If a loop hasn't responded after COLLECT_MS, the collection ends
  *         without it, and its share is freed when it comes back. So the monitor never reads memory that a loop may
  *         still write. Requests that come at about the same time get the same collection.
  * Always: a step of a share takes a loop less than a millisecond, whatever the number of partitions. */
@@ -32,14 +32,14 @@ struct collection {
 
 struct collect_wait {
     struct list link;
-    void (*done)(struct collect_wait *w, struct collection *c); /* never inside collect(); c is held for it */
+    void (*done)(struct collect_wait *w, struct collection *c); /* never inside collect(); the callback gets a reference to c */
 };
 
 /* net: the monitor's loop. slot: has the newest image; if it is NULL,
  * only the control loop and the NET loops are asked, which is quick. */
 struct collector *collector_new(struct net_loop *net, struct image_slot *slot);
 void collect(struct collector *c, struct collect_wait *w);
-/* True: too many controllers are dead to elect a leader, so the numbers name no active controller. Any loop. */
+/* Call it with true when too many controllers are dead to elect a leader; the metrics then show no active controller. Any loop. */
 void collector_set_quorum_lost(struct collector *c, bool is);
 void collection_hold(struct collection *c);
 void collection_release(struct collection *c);

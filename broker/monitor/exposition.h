@@ -10,8 +10,8 @@ struct exposition {
     struct cluster_counts cluster;
     bool partitions; /* metrics.partitions */
     int metric;      /* the row of metrics.def that comes next */
-    int at;          /* its series */
+    int at;          /* the next series of that metric */
 };
 struct exposition exposition_of(const struct numbers *n, bool partitions);
-/* Appends lines until there are about `len` bytes more. false: nothing is left. */
+/* Appends about `len` bytes of complete lines. Returns false when all metrics are written. */
 bool exposition_more(struct exposition *e, struct bytes *to, size_t len);

@@ -6,14 +6,14 @@
  *
  * Loop:   the monitor's loop.
  * Memory: the result is in the arena, and has the names of topics from the image.
- * Always: a broker that doesn't answer a request within GROUP_LAG_MS costs only the lag of its partitions. */
+ * Always: if a broker doesn't respond within GROUP_LAG_MS, only the lag of its partitions is missing. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/peer/channel.h"
 
 enum { GROUP_LAG_MS = 700 };
-/* Pairs of a group and a topic. The broker's partitions of __consumer_offsets have equal shares of them, and each takes its oldest
- * groups first. So new groups can't push out the others. */
+/* The limit on pairs of a group and a topic. It is divided equally among the broker's partitions of __consumer_offsets, and each reports
+ * its oldest groups first. So new groups can't push out the others. */
 enum { GROUP_LAG_SERIES_MAX = 500000 };
 /* Groups with a longer id are left out, because the metrics repeat the id for each topic. */
 enum { GROUP_LAG_ID_MAX = 512 };
@@ -23,7 +23,7 @@ struct group_lag {
     const struct image *image;
     struct arena *arena;
     void (*done)(struct group_lag *l); /* never inside group_lag_start() */
-    /* the answer */
+    /* the result */
     struct group_numbers *groups;
     int n;
     /* private */
@@ -31,7 +31,7 @@ struct group_lag {
     struct arena scratch;        /* for all but the result */
     struct offsets_copy *copies; /* one for each partition of __consumer_offsets that this broker leads */
     int n_copies;
-    int copying, summed; /* how many of them */
+    int copying, summed; /* how many of the copies are in progress, and how many are added up */
     struct map topics;   /* topic id → struct topic_ends */
     int n_calls;         /* ListOffsets requests in progress, one for each leader */
     struct msg step;

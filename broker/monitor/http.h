@@ -40,6 +40,6 @@ bool http_is_busy(const struct http *h);
 void http_answer(struct http_request *r, int status, const char *type, struct http_body *body);
 /* The same for bytes that outlive the server. */
 void http_answer_static(struct http_request *r, int status, const char *type, struct slice text);
-/* Closes everything. Returns `call` when every connection has ended and every request was answered. */
+/* Closes everything. Returns `call` when every connection has ended and every request has its response. */
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);

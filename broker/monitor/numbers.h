@@ -58,7 +58,7 @@ struct dir_numbers {
 
 struct loop_numbers {
     char name[24];
-    bool late;          /* it hasn't answered in time */
+    bool late;          /* the loop hasn't reported its numbers in time */
     int64_t waited_ns;  /* how long a message waited before it ran */
     double cpu_seconds; /* negative: not known */
 };

@@ -52,7 +52,7 @@ struct account *account_of_client(struct budgets *b, struct slice user);
 struct account *account_of_node(struct budgets *b); /* for one connection of another node */
 struct account *account_of_guests(struct budgets *b);
 
-/* Takes memory for something that starts. False: there is no room; the share then counts as waiting for the next second. */
+/* Reserves memory for a new request or response. False: there isn't enough; the share then counts as waiting for the next second. */
 bool share_start(struct share *s, int64_t bytes, int64_t now);
 /* The same for a small request. Heartbeats and requests for metadata go on while a user's large requests wait. */
 bool share_start_small(struct share *s, int64_t bytes);

@@ -38,5 +38,5 @@ void client_log_flush(struct client_log *log); /* ends the period */
 struct io *client_log_io(const struct net *net);
 
 /* Formats a client's name for the log, so that it can't be mistaken for another name or for a part of the line. Unless it is one plain
- * word, it gets quotes and \xff escapes. A long name is cut, and three dots follow its closing quote. Returns `to`. */
+ * word, it gets quotes and \xff escapes. A long name is truncated, and three dots follow its closing quote. Returns `to`. */
 const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name);

@@ -1,4 +1,4 @@
-/* A small world for loading settings: files and an environment in memory, warnings kept. */
+/* A fake environment for loading settings: files and environment variables are in memory, and warnings are recorded. */
 #pragma once
 #include "broker/config/config.h"
 #include "tests/check.h"
@@ -13,9 +13,9 @@ struct small_world {
 };
 
 void small_world_init(struct small_world *w);
-/* Loads `text` as server.properties over what one node needs; NULL: it failed, and w->why tells. */
+/* Loads `text` as server.properties, and adds the settings that a single node needs. NULL: it failed, and w->why has the reason. */
 struct config *small_load(struct small_world *w, const char *text);
 struct config *small_load_bare(struct small_world *w, const char *text, const char *const *sets, int n_sets);
 bool small_said(const struct bytes *b, const char *part);
-/* Both at once, for a text that must load. heap_drop(w->heap) ends it all. */
+/* small_world_init() and small_load(), for a text that must be valid. heap_drop(w->heap) frees everything. */
 struct config *small_config(struct small_world *w, const char *text);

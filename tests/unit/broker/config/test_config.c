@@ -10,7 +10,7 @@ static struct config_entry entry(const char *name, const char *value)
     return (struct config_entry){.name = SLICE(name), .value = value ? SLICE(value) : SLICE_NULL};
 }
 
-/* A value for this broker wins over one for the cluster, that over the file, that over the default. */
+/* The order of precedence is: this broker's dynamic value, the cluster's dynamic value, the file, the default. */
 TEST(config, layers)
 {
     struct small_world w;
@@ -33,7 +33,7 @@ TEST(config, layers)
     heap_drop(w.heap);
 }
 
-/* A topic's own value wins over the broker's synonyms, whose finer unit wins over the coarser. */
+/* A topic's own setting overrides the broker's synonyms. Among synonyms, the one with the finer unit wins. */
 TEST(config, topics_fall_back_to_synonyms)
 {
     struct small_world w;
@@ -66,7 +66,7 @@ TEST(config, topics_fall_back_to_synonyms)
     heap_drop(w.heap);
 }
 
-/* Every setting is found by its resource and name; no other name is. */
+/* Every setting is found by its resource type and name, and unknown names aren't found. */
 TEST(config, rows_are_found_by_name)
 {
     for (int id = 0; id < CONFIG_COUNT; id++) {
@@ -105,7 +105,7 @@ static clock_t load_unknown_settings(int n)
     for (int i = 0; i < told; i++)
         if (strncmp(d[i].name, "my.", 3) == 0)
             seen++;
-    CHECK_EQ(seen, n - 1); /* the one that came twice is there once, as it came last */
+    CHECK_EQ(seen, n - 1); /* the duplicate appears once, with its last value */
     CHECK_EQ(with->unknown.n, n - 1);
     CHECK_STR(with->unknown.v[0].value, "new");
     CHECK_STR(with->unknown.v[n - 2].value, "old");
@@ -116,7 +116,7 @@ static clock_t load_unknown_settings(int n)
     return from;
 }
 
-/* Settings that nobody knows cost the same each, however many are stored. */
+/* The time to load unknown settings grows only linearly with their number. */
 TEST(config, many_unknown_settings)
 {
     test_check_linear(load_unknown_settings, 100000, 100);
@@ -131,7 +131,7 @@ static int16_t check(const struct config *c, enum config_resource type, const ch
                                  why, sizeof(why)));
 }
 
-/* Altering follows Kafka's rules and answers with its codes. */
+/* Changes of settings are validated by Kafka's rules, and refused with Kafka's error codes. */
 TEST(config, alterations_are_checked_as_kafka_does)
 {
     static const struct {
@@ -213,8 +213,8 @@ static int16_t check_all(const struct config *c, enum config_resource type, cons
     return err_wire(config_check_all(c, type, SLICE(resource), &n, &v, 1, why, sizeof(why)));
 }
 
-/* What one setting can't tell is checked on all of a resource together. */
-TEST(config, alterations_agree)
+/* Rules that involve several settings are checked against all settings of the resource together. */
+TEST(config, alterations_are_checked_together)
 {
     struct small_world w;
     struct config *c = small_config(&w, "log.cleaner.min.compaction.lag.ms=10\n");
@@ -238,7 +238,7 @@ static const struct config_described *of(const struct config_described *v, int n
     return NULL;
 }
 
-/* A description names what is in force first and everything behind it in Kafka's order. */
+/* DescribeConfigs shows the value in force first, then the synonyms that it overrides, in Kafka's order. */
 TEST(config, descriptions_name_sources_and_synonyms)
 {
     struct small_world w;
@@ -289,7 +289,7 @@ TEST(config, descriptions_name_sources_and_synonyms)
     heap_drop(w.heap);
 }
 
-/* A coarser name that stands alone isn't told behind a finer one, as in Kafka. */
+/* As in Kafka, if a setting in milliseconds isn't set, its synonyms in coarser units aren't listed. */
 TEST(config, synonyms_begin_with_the_name_itself)
 {
     struct small_world w;
@@ -313,7 +313,7 @@ TEST(config, synonyms_begin_with_the_name_itself)
     heap_drop(w.heap);
 }
 
-/* The controller finds its rules: list types, fallbacks, and every topic setting once, by name. */
+/* config_rules() gives the controller the list types, the defaults, the checks, and each topic setting exactly once. */
 TEST(config, rules_of_the_controller)
 {
     struct small_world w;
@@ -332,7 +332,7 @@ TEST(config, rules_of_the_controller)
     CHECK(!rules.fallback(rules.arg, CONFIG_TOPIC, SLICE("nope")).p);
     CHECK_EQ(rules.check(rules.arg, CONFIG_BROKER, SLICE("1"), SLICE("num.io.threads"), SLICE("99"), why,
                          sizeof(why)),
-             E_OK); /* the broker's own business */
+             E_OK); /* only the broker itself checks this value */
     CHECK_EQ(rules.check(rules.arg, CONFIG_BROKER, SLICE("x"), SLICE("num.io.threads"), SLICE("8"), why,
                          sizeof(why)),
              E_INVALID_REQUEST);

@@ -1,7 +1,7 @@
 #include "tests/unit/broker/config/config_world.h"
 
-/* Every setting of Kafka 4.3.1 is here with its type, default, importance and the way it may be changed. */
-TEST(config, rows_are_kafkas)
+/* Every setting of Kafka 4.3.1 exists, with the same type, default, importance and update mode. */
+TEST(config, rows_match_kafka)
 {
     static const struct {
         enum config_resource resource;
@@ -34,8 +34,8 @@ TEST(config, rows_are_kafkas)
     }
 }
 
-/* A process of one role has that role's listeners, and votes only as a controller. */
-TEST(config, roles_agree)
+/* A node's listeners must match its process.roles, and only a controller may be among the voters. */
+TEST(config, listeners_and_voters_must_match_roles)
 {
     static const struct {
         const char *roles, *listeners, *voters, *said; /* NULL: nothing is wrong */
@@ -70,7 +70,7 @@ TEST(config, roles_agree)
     }
 }
 
-/* The file that Kafka ships for one combined node starts weir. */
+/* The server.properties that Kafka ships for a combined broker and controller loads without warnings. */
 TEST(config, the_stock_file_loads)
 {
     struct small_world w;
@@ -113,8 +113,8 @@ TEST(config, the_stock_file_loads)
     heap_drop(w.heap);
 }
 
-/* A bad value is told with file, line, name, value and reason, and every bad one is told at once. */
-TEST(config, bad_values_are_told_with_their_place)
+/* All invalid values are reported together, each with its file, line, name, value and reason. */
+TEST(config, bad_values_are_reported_with_their_line)
 {
     struct small_world w;
 
@@ -130,7 +130,7 @@ TEST(config, bad_values_are_told_with_their_place)
     heap_drop(w.heap);
 }
 
-/* A name that nobody knows is a warning with the nearest one that is known, and the start goes on. */
+/* An unknown setting doesn't stop the start. It gets a warning that suggests the most similar known name. */
 TEST(config, unknown_names_warn_with_the_nearest)
 {
     struct small_world w;
@@ -143,7 +143,7 @@ TEST(config, unknown_names_warn_with_the_nearest)
     heap_drop(w.heap);
 }
 
-/* A setting from which nothing follows is taken, with a warning where it isn't the default. */
+/* A setting that has no effect in weir is accepted, with a warning unless it has its default value. */
 TEST(config, settings_without_effect_warn)
 {
     struct small_world w;
@@ -155,7 +155,8 @@ TEST(config, settings_without_effect_warn)
     heap_drop(w.heap);
 }
 
-/* A listener's own limits are read by its name in any case, dynamic ones first; others are refused with the reason. */
+/* A listener can have its own connection limits: its name is case-insensitive, and dynamic values override the file. Invalid listener
+ * settings are refused with a reason. */
 TEST(config, listeners_have_limits_of_their_own)
 {
     struct small_world w;
@@ -181,7 +182,7 @@ TEST(config, listeners_have_limits_of_their_own)
     heap_drop(w.heap);
 }
 
-/* A listener may have the name of its protocol, which is also how its settings begin. */
+/* Per-listener settings also work for a listener named SSL, although "ssl." then occurs twice in their names. */
 TEST(config, a_listener_named_ssl_has_settings_of_its_own)
 {
     struct small_world w;
@@ -217,7 +218,7 @@ static const struct {
     {"super.users=User:a;admin\n", "it must be principals"},
 };
 
-/* A security setting that isn't understood, or OAUTHBEARER without an expected issuer and audience, stops the start. */
+/* The node refuses to start with an invalid security setting, or with OAUTHBEARER but no expected issuer and audience. */
 TEST_EACH(config, doubtful_security_stops_the_start, securities)
 {
     struct small_world w;
@@ -229,7 +230,7 @@ TEST_EACH(config, doubtful_security_stops_the_start, securities)
 }
 
 /* An empty value is refused where one of several words is required, and so is a regular expression that is too large. */
-TEST(config, values_that_would_end_a_node_are_refused)
+TEST(config, values_that_would_crash_a_node_are_refused)
 {
     struct small_world w;
     const struct config *c;
@@ -267,7 +268,7 @@ TEST(config, listeners_and_clients_get_parsed_values)
     heap_drop(w.heap);
 }
 
-/* node.id and broker.id are two names of one number, in values and in what is told. */
+/* broker.id has the same value as node.id. */
 TEST(config, node_and_broker_id_are_one)
 {
     struct small_world w;
@@ -279,7 +280,7 @@ TEST(config, node_and_broker_id_are_one)
     heap_drop(w.heap);
 }
 
-/* A setting of a feature that isn't there stops the start unless it has its default or what is built in. */
+/* The node refuses to start if a setting requests an unsupported feature. The setting's default and built-in values are accepted. */
 TEST(config, missing_features_stop_the_start)
 {
     static const char *const bad[] = {
@@ -307,8 +308,8 @@ TEST(config, missing_features_stop_the_start)
     heap_drop(w.heap);
 }
 
-/* A password is never repeated. */
-TEST(config, passwords_are_not_told)
+/* An error message about a setting never shows a password. */
+TEST(config, errors_hide_passwords)
 {
     struct small_world w;
 
@@ -318,7 +319,7 @@ TEST(config, passwords_are_not_told)
     heap_drop(w.heap);
 }
 
-/* Files read as java.util.Properties reads them. */
+/* Configuration files are parsed as java.util.Properties parses them. */
 TEST(config, properties_syntax)
 {
     struct small_world w;
@@ -339,7 +340,7 @@ TEST(config, properties_syntax)
     heap_drop(w.heap);
 }
 
-/* A byte-order mark at the start of a file belongs to no setting. */
+/* A byte-order mark at the start of a file is ignored. */
 TEST(config, a_byte_order_mark_is_skipped)
 {
     struct small_world w;
@@ -348,8 +349,8 @@ TEST(config, a_byte_order_mark_is_skipped)
     heap_drop(w.heap);
 }
 
-/* Values come from the environment and from other files where they say so. */
-TEST(config, values_from_elsewhere)
+/* ${env:NAME} and ${file:path:key} in a value are replaced from the environment and from other files. */
+TEST(config, values_from_environment_and_files)
 {
     struct small_world w;
     struct config *c;
@@ -371,8 +372,8 @@ TEST(config, values_from_elsewhere)
     heap_drop(w.heap);
 }
 
-/* --set wins over the file. */
-TEST(config, sets_come_last)
+/* A value given with --set overrides the file. */
+TEST(config, set_overrides_the_file)
 {
     struct small_world w;
     const char *sets[] = {"num.partitions=9", "broken"};
@@ -391,8 +392,8 @@ TEST(config, sets_come_last)
     heap_drop(w.heap);
 }
 
-/* What Kafka refuses between settings is refused. */
-TEST(config, settings_agree)
+/* Combinations of settings that Kafka refuses are refused here too. */
+TEST(config, conflicting_settings_are_refused)
 {
     static const struct {
         const char *text, *said;

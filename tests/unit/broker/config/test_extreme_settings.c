@@ -5,7 +5,7 @@
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct extreme {
-    const char *values[3]; /* a setting gets the first that it accepts */
+    const char *values[3]; /* each setting gets the first value that it accepts */
 } EXTREMES[] = {
     {{"9223372036854775807", "2147483647", "1"}},
     {{"9223372036854775806", "2147483646", "1"}},
@@ -79,7 +79,7 @@ TEST_EACH(extreme_settings, a_broker_survives_them, EXTREMES)
     node_world_drop(w);
 }
 
-/* Each partition reads its topic's settings, so a number can't be made long with leading zeros. */
+/* A number with very many leading zeros is refused, because every partition parses its topic's settings. */
 TEST(extreme_settings, a_padded_number_is_refused)
 {
     static char padded[1000];

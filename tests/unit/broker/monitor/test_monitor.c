@@ -1,4 +1,4 @@
-/* The HTTP server for metrics, health and the status page, in a whole node. It gives the right answers and never blocks the node. */
+/* The HTTP server for metrics, health checks and the status page, in a complete node. It responds correctly and never blocks the node. */
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/http.h"
@@ -180,8 +180,8 @@ TEST(monitor, refuses_web_pages_under_other_names)
     node_world_drop(w);
 }
 
-/* /health answers with a status and a reason. An unknown path and a request that isn't HTTP get an error. */
-TEST(monitor, answers_each_path)
+/* /health responds with a status and a reason. An unknown path and a request that isn't HTTP get an error. */
+TEST(monitor, responds_to_each_path)
 {
     static char too_long[HTTP_REQUEST_MAX + 100];
     struct node_world *w = node_world_new(2, 1, sets, 3);
@@ -197,7 +197,7 @@ TEST(monitor, answers_each_path)
 }
 
 /* The connection of a client that sends nothing is closed after HTTP_REQUEST_MS, or as soon as HTTP_CONNS_MAX younger ones exist. */
-TEST(monitor, cuts_silent_and_surplus_connections)
+TEST(monitor, closes_silent_and_surplus_connections)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
     struct getter *v[HTTP_CONNS_MAX + 1];
@@ -218,8 +218,8 @@ TEST(monitor, cuts_silent_and_surplus_connections)
     node_world_drop(w);
 }
 
-/* Clients that ask for a long page and don't read it can't keep out a health check. */
-TEST(monitor, cuts_a_slow_reader_for_a_new_connection)
+/* Clients that request a long page and don't read it can't block a health check. */
+TEST(monitor, closes_a_slow_reader_for_a_new_connection)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
     struct getter *v[HTTP_CONNS_MAX];
@@ -238,7 +238,7 @@ TEST(monitor, cuts_a_slow_reader_for_a_new_connection)
         free(v[i]);
 }
 
-/* Requests that wait for the numbers can't keep out a health check either. */
+/* Requests that wait for metrics to be collected can't take all connections and block a health check. */
 TEST(monitor, keeps_connections_for_health_checks)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
@@ -286,7 +286,7 @@ static void commit(struct node_world *w, const char *group, const char *topic, i
     }
 }
 
-/* The metrics have the lag of all groups, also if the offsets of one are larger than any response may be. */
+/* The metrics show the lag of all groups, even if one group's offsets are too large for any response. */
 TEST(monitor, a_large_group_hides_no_lag)
 {
     enum { PARTITIONS = 1100, AT_ONCE = 50 };
@@ -314,7 +314,7 @@ TEST(monitor, a_large_group_hides_no_lag)
     node_world_drop(w);
 }
 
-/* If a thread hangs, the metrics name it and come without its numbers. Its late answer does no harm. */
+/* If a thread hangs, the metrics are served without its numbers and mark it as late. Its numbers may safely arrive afterwards. */
 TEST(monitor, does_not_wait_for_a_loop_that_hangs)
 {
     struct node_world *w = node_world_new(4, 1, sets, 3);
@@ -337,8 +337,8 @@ TEST(monitor, does_not_wait_for_a_loop_that_hangs)
     node_world_drop(w);
 }
 
-/* A node can shut down while it answers a request, also if a slow disk delays the numbers. */
-TEST(monitor, stops_while_it_is_asked)
+/* A node can shut down during a metrics request, even if a slow disk delays the collection. */
+TEST(monitor, stops_during_a_request)
 {
     for (int ms = 0; ms < 2; ms++) {
         struct node_world *w = node_world_new(5, 1, sets, 3);
@@ -352,7 +352,7 @@ TEST(monitor, stops_while_it_is_asked)
     }
 }
 
-/* The bytes read from deleted topics are forgotten, even if nobody asks for metrics. */
+/* The read counters of deleted topics are freed, even if the metrics are never scraped. */
 TEST(monitor, forgets_deleted_topics)
 {
     struct heap *heap = heap_new(true);

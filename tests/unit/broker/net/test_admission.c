@@ -38,7 +38,7 @@ static void send_frame(struct raw *r, size_t bytes)
     send_topics(r, "test", 1, bytes);
 }
 
-/* Sends requests that are never answered until no more of them start. Returns how many have. */
+/* Sends requests that get no response, until the user's share of memory is full. Returns how many of them have started. */
 static int fill_share(struct net_world *w, struct raw **r, int n)
 {
     int before = w->n_held;
@@ -86,7 +86,7 @@ static const char with_logins[] = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONT
                                   "org.apache.kafka.common.security.plain.PlainLoginModule required "
                                   "user_alice=\"secret\" user_bob=\"secret\" user_node=\"secret\";\n";
 
-/* Requests never hold more than the budget, and each is served in the end. */
+/* Requests never hold more memory than the budget, and every request is eventually served. */
 TEST(admission, the_budget_bounds_requests_and_starves_nobody)
 {
     enum { CONNS = 24 };
@@ -158,7 +158,8 @@ TEST(admission, small_requests_pass_large_ones)
     nw_drop(w);
 }
 
-/* Clients can't make a broker's request wait, even if they have its address and nobody logs in. */
+/* Clients that use up their memory don't delay a broker's request, even if they share its address and the listener has no
+ * authentication. */
 TEST(admission, a_broker_does_not_wait_for_clients)
 {
     enum { CONNS = 10 };
@@ -184,8 +185,8 @@ static const struct {
     bool of_cluster;
 } claims[] = {{"node", true}, {"alice", false}};
 
-/* A client id alone doesn't give a connection the cluster's memory: it needs CLUSTER_ACTION. */
-TEST_EACH(admission, only_the_right_makes_a_broker, claims)
+/* A broker's client id alone doesn't let a connection use the memory reserved for brokers: it also needs the CLUSTER_ACTION permission. */
+TEST_EACH(admission, cluster_memory_needs_cluster_action, claims)
 {
     static const struct authorizer only_node = {.super_users = "User:node"};
     struct net_world *w = world(46);
@@ -205,7 +206,7 @@ TEST_EACH(admission, only_the_right_makes_a_broker, claims)
 }
 
 /* A user can't fill the budget with the first requests of many connections. */
-TEST(admission, first_requests_leave_room_for_other_users)
+TEST(admission, first_requests_leave_memory_for_other_users)
 {
     enum { CONNS = 120 };
     struct net_world *w = world(51);
@@ -226,7 +227,7 @@ TEST(admission, first_requests_leave_room_for_other_users)
     nw_drop(w);
 }
 
-/* One connection can't use up its user's share. */
+/* One connection can't use up all of its user's share of request memory. */
 TEST(admission, a_connection_holds_a_part_of_the_budget)
 {
     struct net_world *w = world(47);
@@ -255,8 +256,8 @@ static const struct {
     int topics;
     size_t name_bytes;
 } too_large[] = {
-    {BUDGET, 4, 30000},     /* its frame */
-    {BUDGET, 10000, 1},     /* when it is decoded */
+    {BUDGET, 4, 30000},     /* the frame is too large */
+    {BUDGET, 10000, 1},     /* too large once it is decoded */
     {384 << 20, 50001, 1},  /* too many elements */
     {384 << 20, 500, 30000} /* too much text */
 };
@@ -343,7 +344,7 @@ static void reply_repeats_in_steps(struct request *r)
 static void (*const greedy_handlers[])(struct request *r) = {reply_copies, reply_repeats_at_once,
                                                              reply_repeats_in_steps};
 
-/* A handler without any limit of its own can't exceed the limit of its request. Only that request fails. */
+/* If a handler allocates more memory than its request may use, that request fails and others are unaffected. */
 TEST_EACH(admission, a_request_that_grows_too_much_fails_alone, greedy_handlers)
 {
     struct net_world *w = world(48);
@@ -373,8 +374,8 @@ static void hold_if_allowed(struct request *r)
         request_reply(r);
 }
 
-/* Requests that wait for an event never take so much of a user's share that the user's next request must wait. */
-TEST(admission, waiting_requests_leave_room_for_others)
+/* Requests that wait for an event, such as long polls, never hold so much memory that the same user's next request must wait. */
+TEST(admission, waiting_requests_leave_memory_for_others)
 {
     enum { CONNS = 40 };
     struct net_world *w = world(49);
@@ -394,8 +395,8 @@ TEST(admission, waiting_requests_leave_room_for_others)
     nw_drop(w);
 }
 
-/* A client that announces frames and sends nothing keeps their memory only while nobody waits for it. */
-TEST(admission, slow_frames_give_way_to_those_who_wait)
+/* A client that sends a frame's length but not its body keeps the reserved memory only until another client needs it. */
+TEST(admission, stalled_frames_release_memory_for_others)
 {
     struct net_world *w = world(14);
     struct raw *slow[2], *good;
@@ -414,8 +415,8 @@ TEST(admission, slow_frames_give_way_to_those_who_wait)
     nw_drop(w);
 }
 
-/* Answers that are ready behind a request that waits keep their memory only while nobody waits for it. */
-TEST(admission, answers_behind_a_waiting_request_give_way)
+/* Finished responses that are queued behind a waiting request keep their memory only until another client needs it. */
+TEST(admission, queued_responses_release_memory_for_others)
 {
     struct net_world *w = world(51);
     struct raw *hoards, *good;
@@ -472,7 +473,7 @@ TEST(admission, throttled_clients_are_not_slow)
     nw_drop(w);
 }
 
-/* Connections that close while they wait for memory hold nobody up. */
+/* A connection that closes while it waits for memory doesn't block the connections queued behind it. */
 TEST(admission, a_connection_may_close_while_it_waits)
 {
     enum { CONNS = 10 };

@@ -22,7 +22,7 @@ static void end(struct node_world *w)
     node_world_drop(w);
 }
 
-/* How often the node's log has this text. */
+/* Counts the occurrences of `text` in the node's log. */
 static int logged(struct node_world *w, const char *text)
 {
     struct arena *a = &w->asks[1].arena;
@@ -66,7 +66,7 @@ TEST(audit, has_every_allowed_change)
     end(w);
 }
 
-/* While the log is too far behind, changes are refused. */
+/* While the node can't write its log output fast enough, it refuses changes, because it couldn't audit them. */
 TEST(audit, refuses_changes_while_the_log_is_behind)
 {
     struct node_world *w = begin(&allows);
@@ -94,8 +94,8 @@ static void setting_change(struct node_world *w, int8_t type, const char *resour
     (void)node_ask(w, 0, -1, in);
 }
 
-/* The log says which setting, which ACL and which user were changed, and has no secret. */
-TEST(audit, says_what_was_changed_without_secrets)
+/* The audit log names the setting, ACL or user that was changed, and contains no secrets. */
+TEST(audit, records_changes_without_secrets)
 {
     struct node_world *w = begin(&allows);
     struct arena *a = &w->asks[0].arena;
@@ -134,7 +134,7 @@ TEST(audit, says_what_was_changed_without_secrets)
     end(w);
 }
 
-/* A client that is refused again and again gets only some lines. The number of the others is logged, even if nothing more happens. */
+/* Only the first denials of a client are logged. A later line reports how many were suppressed, even if no further request arrives. */
 TEST(audit, limits_refusals_and_counts_the_rest)
 {
     struct node_world *w = begin(&refuses);

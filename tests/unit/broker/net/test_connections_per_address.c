@@ -2,7 +2,7 @@
 #include "broker/api/handlers.h"
 #include "tests/unit/broker/support/net_world.h"
 
-/* max.connections.per.ip and its overrides refuse what is above them, by address. */
+/* max.connections.per.ip and its overrides limit the connections of each address; further connections are closed. */
 TEST(listener, connections_of_an_address_are_bounded)
 {
     struct net_world *w = nw_make(19);
@@ -40,7 +40,7 @@ static void controllers_open(struct loop *loop, void *arg)
 }
 
 /* Clients that use up max.connections.per.ip don't keep a controller with the same address out. */
-TEST(listener, connections_of_controllers_count_apart)
+TEST(listener, controller_connections_are_counted_separately)
 {
     struct net_world *w = nw_make(45);
     struct raw *r[4];

@@ -1,4 +1,4 @@
-/* What fetching a key set needs of HTTP. */
+/* The HTTP client that fetches JSON Web Key Sets. */
 #include "broker/net/http.h"
 #include "tests/check.h"
 
@@ -20,8 +20,8 @@ static const struct url {
     {"ftp://a/", NULL, NULL, NULL, 0},
 };
 
-/* A URL's host may be an IPv6 address, and its port goes into Host:. */
-TEST_EACH(http, urls_are_taken_apart, urls)
+/* A URL is split into host, port and path, and the host may be an IPv6 address. Malformed URLs are refused. */
+TEST_EACH(http, urls_are_parsed, urls)
 {
     struct http_url url;
 
@@ -56,7 +56,7 @@ static const struct answer {
     {"SSH-2.0-server\r\n", NULL, false},
 };
 
-/* An answer that arrives byte by byte is complete at its last byte, and not before. */
+/* An HTTP response that arrives byte by byte is complete at its last byte, and not before. */
 TEST_EACH(http, answers_are_read_in_pieces, answers)
 {
     struct heap *h = heap_new(true);
@@ -81,7 +81,7 @@ TEST_EACH(http, answers_are_read_in_pieces, answers)
     heap_drop(h);
 }
 
-/* A response may have exactly the limit's size. One byte more fails, without more memory. */
+/* An HTTP response may be exactly as large as the limit. One byte more is an error, and no more memory is allocated. */
 TEST(http, response_has_a_limit)
 {
     const struct slice text = SLICE("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab");

@@ -1,4 +1,4 @@
-/* A listener whose tokens are checked by keys from a URL, and the server with these keys. */
+/* An OAUTHBEARER listener that fetches its verification keys from a URL, and a simulated server for these keys. */
 #include "broker/net/key_fetch.h"
 #include "tests/unit/broker/support/net_world.h"
 
@@ -8,8 +8,8 @@ enum { KEY_SERVER = 2, PORT = 80 };
     "\"y\":\"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU\"}]}"
 
 struct key_server {
-    const char *answer; /* NULL: it never answers */
-    bool endless;       /* it repeats the answer */
+    const char *answer; /* NULL: the server never responds */
+    bool endless;       /* the server repeats the response forever */
     struct io *io;
     struct listener listener;
     struct sock sock;
@@ -89,8 +89,8 @@ static const struct served {
     {NULL, false, false},
 };
 
-/* A listener opens before its keys are there. A server that never answers, or never ends, neither holds up the node's stop nor
- * takes memory without limit. */
+/* A listener opens before it has fetched its keys. A key server that never responds, or sends an endless response, neither delays the
+ * node's shutdown nor makes it use unlimited memory. */
 TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
 {
     struct key_server k = {.answer = row->answer, .endless = row->endless};
@@ -118,7 +118,7 @@ TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
     "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"                        \
     "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/"
 
-/* The settings change, as after kafka-configs.sh. */
+/* Applies changed settings, as after kafka-configs.sh. */
 static void settings_change(struct loop *loop, void *arg)
 {
     struct net_world *w = arg;
@@ -134,7 +134,7 @@ static void settings_change(struct loop *loop, void *arg)
     heap_drop(settings.heap);
 }
 
-/* Keys from another URL replace the old ones at once. They stay if something else changes. */
+/* If the keys' URL changes, the listener fetches new keys at once. If its settings are reloaded with the same URL, it keeps its keys. */
 TEST(key_fetch, a_changed_url_takes_effect)
 {
     struct key_server k = {.answer = served[0].answer};

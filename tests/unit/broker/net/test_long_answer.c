@@ -1,4 +1,5 @@
-/* Long answers, asked of a network side alone: each frame asks for as many topics as its topic's name has bytes. */
+/* Long responses, on a node that has only its network layer. Each request gets as many topics in its response as its topic name has
+ * bytes. */
 #include "broker/api/handlers.h"
 #include "proto/bigend.h"
 #include "tests/unit/broker/support/net_world.h"
@@ -82,7 +83,7 @@ static void ask(struct raw *r, int32_t correlation, size_t topics)
     bytes_drop(&b);
 }
 
-/* The i-th answer has so many topics. */
+/* Checks that the i-th response has that many topics. */
 static void check_answer(const struct raw *r, int i, int topics)
 {
     const struct proto_api *api = proto_api(API_Metadata);
@@ -96,7 +97,7 @@ static void check_answer(const struct raw *r, int i, int topics)
     arena_drop(&a);
 }
 
-/* What is told in steps is the same message as if it had been told at once, with elements inside elements too. */
+/* A response that is encoded in steps decodes as one ordinary message, even if it has nested arrays. */
 TEST(long_answer, is_one_message)
 {
     struct net_world *w = world(1, 64 << 20);
@@ -134,8 +135,8 @@ static void note_steps(struct request *r)
     handler_find(API_ApiVersions)->run(r);
 }
 
-/* While a long answer is made, others are answered: no callback of it takes more than its share. */
-TEST(long_answer, lets_others_through)
+/* A long response is encoded in short steps, so other requests are served in the meantime. */
+TEST(long_answer, does_not_block_other_requests)
 {
     struct net_world *w = world(2, 64 << 20);
     struct raw *long_one = raw_dial(w, 2), *skip = raw_dial(w, 3), *short_one = raw_dial(w, 4);
@@ -160,8 +161,8 @@ TEST(long_answer, lets_others_through)
     nw_drop(w);
 }
 
-/* Nor does a short answer wait until a long one is made. */
-TEST(long_answer, lets_short_ones_pass)
+/* A short response that uses the same mechanism doesn't wait until another connection's long response is encoded. */
+TEST(long_answer, does_not_delay_short_ones)
 {
     struct net_world *w = world(11, 64 << 20);
     struct raw *long_one = raw_dial(w, 2), *short_one = raw_dial(w, 4);
@@ -179,7 +180,7 @@ TEST(long_answer, lets_short_ones_pass)
     nw_drop(w);
 }
 
-/* Answers keep the order of requests, long ones among short ones. */
+/* Responses are sent in the order of their requests, even if long and short ones are mixed. */
 TEST(long_answer, keeps_the_order_of_requests)
 {
     struct net_world *w = world(3, 8 << 20);
@@ -210,8 +211,8 @@ static void answer_large_or_at_length(struct request *r)
     request_reply(r);
 }
 
-/* Large answers that are ready hold no answer up that must leave before them. */
-TEST(long_answer, goes_before_large_ones_that_are_ready)
+/* Large finished responses don't block an earlier long response on the same connection. */
+TEST(long_answer, is_not_blocked_by_later_large_ones)
 {
     struct net_world *w = world(8, 8 << 20);
     struct raw *r = raw_dial(w, 2);
@@ -225,7 +226,8 @@ TEST(long_answer, goes_before_large_ones_that_are_ready)
     nw_drop(w);
 }
 
-/* An answer may take longer than connections.max.idle.ms as long as some of it is read; who reads nothing is idle. */
+/* Sending a response may take longer than connections.max.idle.ms while the client keeps reading. A client that reads nothing is
+ * disconnected as idle. */
 TEST(long_answer, may_be_read_slowly)
 {
     struct net_world *w = nw_make(9);
@@ -254,8 +256,8 @@ TEST(long_answer, may_be_read_slowly)
     nw_drop(w);
 }
 
-/* Who asks for what was told to another gets the same bytes: they are made once, and lie in memory once. */
-TEST(long_answer, is_shared_by_those_who_ask_the_same)
+/* Clients that send the same request share one response: it is encoded once and held in memory once. */
+TEST(long_answer, is_shared_by_identical_requests)
 {
     enum { ASKERS = 12, TOPICS = 2000 };
     struct net_world *w = world(4, 64 << 20);
@@ -269,7 +271,7 @@ TEST(long_answer, is_shared_by_those_who_ask_the_same)
     }
     nw_run(w, 3000);
     CHECK_EQ(n_begun, ASKERS);
-    CHECK(n_steps < 2 * TOPICS); /* only the first page is made for each */
+    CHECK(n_steps < 2 * TOPICS); /* only the first page is encoded for each client */
     CHECK(net_budget_used(w->shared) > TOPICS * TOPIC_BYTES);
     CHECK(net_budget_used(w->shared) < 2 * NW_LOOPS * TOPICS * TOPIC_BYTES);
     for (int i = 0; i < ASKERS; i++)
@@ -283,7 +285,7 @@ TEST(long_answer, is_shared_by_those_who_ask_the_same)
     nw_drop(w);
 }
 
-/* The budget bounds long answers, and each client gets its answer. */
+/* Long responses never use more memory than the budget, and each client gets its response. */
 TEST(long_answer, budget_bounds_it_and_starves_nobody)
 {
     enum { ASKERS = 16, TOPICS = 1000, MAX = 6 << 20 };
@@ -307,7 +309,7 @@ TEST(long_answer, budget_bounds_it_and_starves_nobody)
     nw_drop(w);
 }
 
-/* Everybody is answered even if the first pages of all answers take much of the budget. */
+/* Every client gets its response, even if the first pages of all responses take much of the memory budget. */
 TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
 {
     enum { ASKERS = 48, TOPICS = 600 };
@@ -327,7 +329,7 @@ TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
     nw_drop(w);
 }
 
-/* Asks for so many topics in a request that is large itself. */
+/* Sends a large request whose response has that many topics. */
 static void ask_largely(struct raw *r, size_t topics)
 {
     enum { NAMES = 10000 };
@@ -348,7 +350,7 @@ static void ask_largely(struct raw *r, size_t topics)
     arena_drop(&a);
 }
 
-/* Large requests whose answers are long too wait for each other, but not for ever. */
+/* Large requests with long responses may wait for each other's memory, but they don't deadlock. */
 TEST(long_answer, large_requests_with_long_answers_all_end)
 {
     enum { ASKERS = 6, TOPICS = 2000 };
@@ -371,8 +373,8 @@ TEST(long_answer, large_requests_with_long_answers_all_end)
     nw_drop(w);
 }
 
-/* Who doesn't read long answers loses its connection once others wait for the memory; alone, it may take its time. */
-TEST(long_answer, deaf_readers_give_way)
+/* A client that doesn't read its long response is disconnected only when other clients wait for the memory. */
+TEST(long_answer, stalled_readers_are_closed_when_memory_is_needed)
 {
     enum { DEAF = 12, TOPICS = 2000, MAX = 8 << 20 };
     struct net_world *w = world(6, MAX);
@@ -401,8 +403,8 @@ static bool is_answered_in(struct raw *r, int64_t ms)
     return sim_run(r->w->sim, is_answered, r, ms * 1000000);
 }
 
-/* However large the answers are that some don't read: others wait for a long one a few seconds, for a short one not at all. */
-TEST(long_answer, deaf_readers_hold_nobody_up)
+/* While some clients don't read their huge responses, another client gets a long response within seconds, and a short one at once. */
+TEST(long_answer, stalled_readers_do_not_block_others)
 {
     enum { DEAF = 4, TOPICS = 32000 };
     struct net_world *w = world(10, 96 << 20);
@@ -428,7 +430,7 @@ TEST(long_answer, deaf_readers_hold_nobody_up)
     nw_drop(w);
 }
 
-/* Connections that end while their answers wait, are made or are sent leave nothing behind and hold nobody up. */
+/* If a connection closes while its response is queued, encoded or sent, its memory is freed and other connections are still served. */
 TEST(long_answer, ends_with_its_connection)
 {
     for (int delay = 0; delay < 40; delay += 3) {
@@ -466,8 +468,8 @@ static void reply_many(struct request *r)
     request_reply(r);
 }
 
-/* An answer that a handler has made whole goes the same way if it is long. */
-TEST(long_answer, takes_elements_that_are_there)
+/* If a handler builds a large response in one go, it is also encoded in steps, and arrives complete. */
+TEST(long_answer, encodes_a_prebuilt_response)
 {
     struct net_world *w = world(7, 8 << 20);
     struct raw *r = raw_dial(w, 2);

@@ -27,7 +27,7 @@ static void versions_frame(struct bytes *to, int version, int32_t correlation)
     frame_add(to, API_ApiVersions, version, correlation, &m);
 }
 
-/* A request is answered whatever pieces its bytes come in. */
+/* A request is handled even if it arrives one byte at a time. */
 TEST(net, one_byte_at_a_time)
 {
     struct net_world *w = nw_new(1);
@@ -73,7 +73,7 @@ TEST(net, spare_bytes_at_the_end_of_a_request_are_ignored)
     nw_drop(w);
 }
 
-/* Answers leave in the order of the requests, whatever order they are ready in. */
+/* Responses are sent in the order of their requests, whatever order they become ready in. */
 TEST(net, answers_keep_the_order_of_requests)
 {
     struct net_world *w = nw_new(2);
@@ -95,7 +95,7 @@ TEST(net, answers_keep_the_order_of_requests)
     nw_drop(w);
 }
 
-/* A request that asks for no answer leaves no gap in those that follow. */
+/* A request without a response, such as Produce with acks=0, doesn't block the responses after it. */
 TEST(net, skipped_requests_leave_no_gap)
 {
     struct net_world *w = nw_new(3);
@@ -113,7 +113,7 @@ TEST(net, skipped_requests_leave_no_gap)
     nw_drop(w);
 }
 
-/* A large frame's memory serves the next one, and goes back when a loop has no connection left. */
+/* The buffer of a large frame is reused for the next one, and is freed when the loop's last connection closes. */
 TEST(net, memory_of_large_frames_is_kept_for_the_next)
 {
     struct net_world *w = nw_new(40);
@@ -136,7 +136,7 @@ TEST(net, memory_of_large_frames_is_kept_for_the_next)
     nw_drop(w);
 }
 
-/* An aborted request closes its connection, and what the others still do comes to nothing but an end. */
+/* Aborting a request closes its connection, and the handlers of its other pending requests are notified. */
 TEST(net, abort_closes_the_connection)
 {
     struct net_world *w = nw_new(4);
@@ -153,8 +153,8 @@ TEST(net, abort_closes_the_connection)
     nw_drop(w);
 }
 
-/* A handler that waits is told once when its connection closes, and its frame's memory comes back. */
-TEST(net, gone_is_told_to_waiting_handlers)
+/* When a connection closes, each waiting handler is notified once, and the memory of its request is released. */
+TEST(net, waiting_handlers_are_notified_of_a_close)
 {
     struct net_world *w = nw_new(5);
     struct raw *r = raw_dial(w, 2);
@@ -170,7 +170,7 @@ TEST(net, gone_is_told_to_waiting_handlers)
     nw_drop(w);
 }
 
-/* A connection has at most CONN_REQUESTS_MAX requests in flight; the others wait in order and are all answered. */
+/* A connection has at most CONN_REQUESTS_MAX requests in flight. Further requests wait, and all get their responses in order. */
 TEST(net, requests_in_flight_are_bounded)
 {
     struct net_world *w = nw_new(6);
@@ -201,7 +201,7 @@ static void reply_large(struct request *r)
     request_reply(r);
 }
 
-/* Who doesn't read its answers isn't served further: a few large answers are the most that is held for it. */
+/* If a client doesn't read its responses, the broker stops reading its requests, and buffers only a few large responses for it. */
 TEST(net, slow_readers_are_not_read)
 {
     struct net_world *w = nw_new(7);
@@ -238,7 +238,7 @@ static const struct {
     {"body cut off", {0, 0, 0, 12, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0}, 16},
 };
 
-/* What can't be a request ends its connection, and costs nothing that stays. */
+/* Bytes that aren't a valid request close the connection and leak no memory. */
 TEST_EACH(net, hostile_bytes_close_the_connection, hostile)
 {
     struct net_world *w = nw_new(11);
@@ -287,7 +287,8 @@ TEST(net, random_bytes_never_crash)
     nw_drop(w);
 }
 
-/* A client of a newer ApiVersions is answered in version 0 with the versions of ApiVersions alone. */
+/* If a client sends an unsupported version of ApiVersions, the response has version 0 and lists only the supported versions of
+ * ApiVersions. */
 TEST(net, unsupported_api_versions_is_answered_in_version_0)
 {
     struct net_world *w = nw_new(13);
@@ -303,7 +304,7 @@ TEST(net, unsupported_api_versions_is_answered_in_version_0)
     nw_drop(w);
 }
 
-/* A connection on which nothing moves for connections.max.idle.ms is closed, as in Kafka even if it waits for an answer. */
+/* A connection without traffic for connections.max.idle.ms is closed, even if it waits for a response, as in Kafka. */
 TEST(net, idle_connections_are_closed)
 {
     struct net_world *w = nw_make(14);
@@ -334,8 +335,8 @@ TEST(net, idle_connections_are_closed)
     nw_drop(w);
 }
 
-/* Every connection is a small struct and nothing else while nothing happens on it. */
-TEST(net, a_connection_at_rest_is_small)
+/* An idle connection uses less than 1 KB of memory. */
+TEST(net, an_idle_connection_is_small)
 {
     struct net_world *w = nw_new(15);
     struct raw *r[50];
@@ -351,7 +352,8 @@ TEST(net, a_connection_at_rest_is_small)
     nw_drop(w);
 }
 
-/* Stopping lets requests end and delivers their answers; what still waits after the grace is told that it is gone. */
+/* A shutdown delivers the responses that are ready. Handlers that still wait after the grace period are notified that their connection
+ * has closed. */
 TEST(net, stop_delivers_due_answers)
 {
     struct net_world *w = nw_new(16);
@@ -382,7 +384,7 @@ static void spread_run(struct loop *loop, void *arg)
     listeners_spread(w->shared, w->loop_ptrs, NW_LOOPS);
 }
 
-/* Connections go evenly to the loops that there are, the new ones too when their number changes. */
+/* Connections are spread evenly over the network loops, including loops that were added later. */
 TEST(net, connections_are_spread_evenly)
 {
     struct net_world *w = nw_new(17);
@@ -404,7 +406,7 @@ TEST(net, connections_are_spread_evenly)
 
 static const bool of_listener_rows[] = {false, true};
 
-/* max.connections, of all or of a listener: who comes too many waits, and comes in when another has left. */
+/* A connection beyond max.connections (the broker's or a listener's) waits, and is accepted when another one closes. */
 TEST_EACH(net, max_connections_makes_others_wait, of_listener_rows)
 {
     struct net_world *w = nw_make(18);
@@ -428,7 +430,7 @@ TEST_EACH(net, max_connections_makes_others_wait, of_listener_rows)
     nw_drop(w);
 }
 
-/* max.connection.creation.rate: a second's worth may come at once, the others one by one. */
+/* max.connection.creation.rate allows a burst of one second's connections; further ones are accepted at the configured rate. */
 TEST_EACH(net, connection_rate_is_bounded, of_listener_rows)
 {
     struct net_world *w = nw_make(20);
@@ -449,7 +451,7 @@ TEST_EACH(net, connection_rate_is_bounded, of_listener_rows)
     nw_drop(w);
 }
 
-/* The same frames under delays, stalls, resets and tiny buffers: what is answered is in order, and nothing stays. */
+/* With network delays, stalls, resets and tiny buffers, responses still arrive in order and no memory leaks. */
 TEST(net, survives_a_bad_network)
 {
     for (uint64_t seed = 100; seed < 110; seed++) {

@@ -26,7 +26,8 @@ static struct raw *heartbeat_send(struct net_world *w, int node)
     return r;
 }
 
-/* A connection moves to the cluster's loop with a node's first request, and no request is lost or answered out of order. */
+/* A connection moves to the loop for traffic between nodes when it sends its first such request. No request is lost, and the responses
+ * stay in order. */
 TEST(nodes, a_connection_moves_between_two_requests)
 {
     struct net_world *w = controller_listener(1, NULL);
@@ -52,8 +53,8 @@ TEST(nodes, a_connection_moves_between_two_requests)
     nw_drop(w);
 }
 
-/* Nothing is left of a connection that closes, or whose node stops, at any moment of its move. */
-TEST(nodes, a_move_may_be_cut_short)
+/* Nothing leaks if a connection closes, or its node stops, at any moment while the connection moves to another loop. */
+TEST(nodes, a_move_may_be_interrupted)
 {
     for (int us = 0; us < 400; us += 4) {
         struct net_world *w = controller_listener((uint64_t)us, NULL);
@@ -69,7 +70,7 @@ TEST(nodes, a_move_may_be_cut_short)
 }
 
 /* Without the permission CLUSTER_ACTION, a request that looks like a node's doesn't reach the cluster's loop. */
-TEST(nodes, only_the_right_opens_the_clusters_loop)
+TEST(nodes, the_cluster_loop_needs_cluster_action)
 {
     static const struct authorizer strict = {.super_users = "User:node"};
     struct net_world *w = controller_listener(2, &strict);

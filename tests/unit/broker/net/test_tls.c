@@ -158,7 +158,7 @@ static void secure_drop(struct secure *s)
     free(s);
 }
 
-/* The principal of a client is the subject of its certificate, written as Java writes it. */
+/* The principal of a client is the subject of its certificate, in Java's format. */
 TEST(tls, a_certificate_names_the_principal)
 {
     struct secure *s = secure_new(1, "SSL", DAY_S, "10.0.0.1");
@@ -308,7 +308,7 @@ static const struct {
     int answers;
 } bare_tokens[] = {{"\0alice\0secret", 13, 3}, {"\0alice\0wrong", 12, 1}, {"", 0, 1}};
 
-/* After SaslHandshake version 0, a client sends its tokens without a request around them. A wrong one ends the connection. */
+/* After SaslHandshake version 0, a client sends its tokens without Kafka's request header. A wrong token closes the connection. */
 TEST_EACH(tls, old_clients_send_bare_tokens, bare_tokens)
 {
     struct secure *s = secure_new(5, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
@@ -395,7 +395,7 @@ static const struct kerberos_case {
     {"SASL_PLAINTEXT", "missing/kafka.keytab", "alice@SIM", "kafka", E_SASL_AUTHENTICATION_FAILED},
 };
 
-/* A client logs in by GSSAPI with a ticket for this service, as the user whom the rules make of its principal. */
+/* A client with a Kerberos ticket for this service can log in by GSSAPI. The mapping rules turn its principal into the user's name. */
 TEST_EACH(tls, kerberos_names_the_user, kerberos_cases)
 {
     struct secure *s = kerberos_new(9, row->protocol, row->keytab);
@@ -410,7 +410,7 @@ TEST_EACH(tls, kerberos_names_the_user, kerberos_cases)
     secure_drop(s);
 }
 
-/* While Kerberos works on a token, nothing more is read, so the next tokens may have arrived already. */
+/* A client may send its next tokens while Kerberos still checks the previous one; they are handled afterwards, in order. */
 TEST(tls, kerberos_tokens_wait_for_their_turn)
 {
     struct SaslHandshakeRequest in = {.mechanism = SLICE("GSSAPI")};
@@ -460,7 +460,7 @@ TEST(tls, a_client_ends_during_a_kerberos_login)
     }
 }
 
-/* What a client has sent behind a wrong password takes no memory from the requests of others. */
+/* Bytes that a client sends after a wrong password are dropped and use no request memory. */
 TEST(tls, bytes_behind_a_failed_login_are_dropped)
 {
     struct secure *s = secure_new(8, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
@@ -489,7 +489,7 @@ TEST(tls, bytes_behind_a_failed_login_are_dropped)
     secure_drop(s);
 }
 
-/* A client can't make the listener allocate memory by announcing a long hello. */
+/* A client can't make the listener allocate memory by announcing a huge TLS ClientHello. */
 TEST(tls, an_announced_long_hello_is_refused)
 {
     static const uint8_t record[] = {22, 3, 1, 0, 6, /* a hello of 128 KB */ 1, 2, 0, 0, 3, 3};
@@ -511,7 +511,7 @@ struct rude {
     struct raw *raw;
     SSL_CTX *ctx;
     SSL *ssl;
-    size_t read; /* of raw->got */
+    size_t read; /* bytes of raw->got that OpenSSL has received */
 };
 
 /* Carries bytes between OpenSSL and the connection. */
@@ -572,7 +572,7 @@ static void answer_much(struct request *r)
     answer_names(r, 50);
 }
 
-/* A client may leave in the middle of an answer, with a malformed request behind it. */
+/* The broker copes with a client that sends a malformed request and disconnects in the middle of the previous response. */
 TEST(tls, a_client_leaves_during_an_answer)
 {
     struct secure *s = secure_new(6, "SSL", DAY_S, "10.0.0.1");
@@ -626,7 +626,8 @@ TEST(tls, a_connection_moves_to_another_loop)
     secure_drop(s);
 }
 
-/* TLS 1.3 answers each request for new keys. A client that sends many and reads nothing is disconnected. */
+/* TLS 1.3 responds to each KeyUpdate request. A client that sends many and reads nothing is disconnected, so that the responses don't
+ * pile up. */
 TEST(tls, requests_for_new_keys_cost_no_memory)
 {
     struct secure *s = secure_new(7, "SSL", DAY_S, "10.0.0.1");
@@ -686,7 +687,8 @@ TEST_EACH(tls, names_are_written_as_java_does, names)
     heap_drop(h);
 }
 
-/* Java keeps the order of the values within one part, and writes neither a NUL nor an unusual kind of string as plain text. */
+/* As in Java, the attributes within one component of a name keep their order, a NUL is escaped, and an unusual string type is written in
+ * hexadecimal. */
 TEST(tls, unusual_names_are_written_as_java_does)
 {
     X509_NAME *name = X509_NAME_new();

@@ -51,7 +51,7 @@ static void flood_begin(struct flood *f)
     nw_run(f->w, 10);
 }
 
-/* A connection that announces the largest frame and sends so many bytes of it. */
+/* Opens a connection that announces the largest frame and sends `bytes` of it. begins: it sends a SaslHandshake first. */
 static void flood_add(struct flood *f, int node, bool begins, size_t bytes)
 {
     struct raw *r = f->v[f->n++] = raw_dial(f->w, node);
@@ -85,7 +85,7 @@ static void flood_end(struct flood *f)
     nw_drop(f->w);
 }
 
-/* A length that is only announced takes no memory and closes no connection. */
+/* Before the login, a frame's length prefix alone allocates no memory and gets no connection closed. */
 TEST(guests, an_announced_length_costs_nothing)
 {
     struct flood f;
@@ -101,7 +101,7 @@ TEST(guests, an_announced_length_costs_nothing)
 }
 
 /* An address that sends too many bytes before the login loses its own connections, and no others. */
-TEST(guests, bytes_are_limited_at_the_cost_of_their_address)
+TEST(guests, too_many_bytes_close_only_the_senders_connections)
 {
     struct flood f;
 
@@ -118,8 +118,8 @@ static const struct {
     bool begins;
 } floods[] = {{HOSTILE, true}, {HOSTILE, false}, {HONEST, false}};
 
-/* A flood of connections doesn't close a login from another address, or one that has progressed further than the flood's. */
-TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
+/* A flood of connections doesn't evict a client that is logging in from another address, or whose login has progressed further. */
+TEST_EACH(guests, a_flood_closes_only_its_own_connections, floods)
 {
     struct flood f;
 
@@ -132,7 +132,7 @@ TEST_EACH(guests, places_are_limited_at_the_cost_of_the_flood, floods)
 }
 
 /* The memory that SCRAM keeps after the first message counts against the limit, and an oversized message is refused. */
-TEST(guests, what_a_login_keeps_is_counted_and_limited)
+TEST(guests, scram_state_is_counted_and_limited)
 {
     static const size_t lengths[] = {4000, 100000};
     struct flood f;

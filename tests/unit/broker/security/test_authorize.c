@@ -1,4 +1,4 @@
-/* Refusals on the wire: a node whose authorizer refuses everything, and each API that there is. */
+/* Authorization, tested through the protocol: every API is sent to a node whose authorizer denies everything. */
 #include "broker/api/handlers.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
@@ -273,7 +273,7 @@ static const void *of_transactions(struct node_world *w, struct arena *a)
     return in;
 }
 
-/* Those that need the cluster, or one group, and nothing of the request. */
+/* Defines a request with only default values, for APIs that are authorized against the cluster, a group or a transactional id. */
 #define PLAIN(name, api)                                                                                     \
     static const void *name(struct node_world *w, struct arena *a)                                           \
     {                                                                                                        \
@@ -388,11 +388,11 @@ static const struct refused REFUSED[] = {
 };
 enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };
 
-/* From this version on brokers ask. */
+/* From version 4 on, AddPartitionsToTxn is sent by brokers. */
 static const struct refused more_partitions = {API_AddPartitionsToTxn, 5, of_more_partitions,
                                                CLUSTER_REFUSED};
 
-/* There is a transactional id to be listed. */
+/* Creates a transactional id, so that ListTransactions has something to hide. */
 static void transaction_begin(struct node_world *w)
 {
     struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
@@ -426,9 +426,9 @@ static void check_refused(struct node_world *w, const struct refused *row)
     bytes_drop(&text);
 }
 
-/* What the authorizer refuses is refused on the wire, by each API with the error that Kafka has for it, and who asks is
- * named to it: no API that is announced does without, but ApiVersions, which tells nothing of anybody. */
-TEST(authorize, refusals_reach_the_wire_for_every_api)
+/* If the authorizer denies everything, every API responds with Kafka's authorization error or hides its results. Only ApiVersions, which
+ * reveals nothing, is exempt. */
+TEST(authorize, every_api_checks_authorization)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
     int n = 0;
@@ -473,7 +473,7 @@ static void allow(struct node_world *w, const char *who, enum acl_operation op, 
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
-/* Creates an ACL for somebody else. So with allow_everyone, nobody else may use the resource. */
+/* Creates an ACL for another user. Even with allow_everyone, only that user may then use the resource. */
 static void reserve(struct node_world *w, enum acl_resource type, const char *name)
 {
     allow(w, "User:owner", OP_ALL, type, name);
@@ -481,7 +481,7 @@ static void reserve(struct node_world *w, enum acl_resource type, const char *na
 
 static const struct authorizer everyone = {.allow_everyone = true};
 
-/* Takes too long for a name that begins with "reserved", and no time for others. */
+/* A regular expression that exceeds the time limit on names that begin with "reserved", and is fast on all others. */
 #define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
 
 /* A consumer's pattern is matched only with topics that it may describe, even if the search takes several steps. */

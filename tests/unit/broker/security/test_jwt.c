@@ -162,7 +162,7 @@ TEST_EACH(sasl, tokens_are_checked, tokens)
     heap_drop(h);
 }
 
-/* Without keys, a listener couldn't check any token, so it doesn't start. */
+/* An OAUTHBEARER listener without a source of keys doesn't start, because it couldn't verify any token. */
 TEST(sasl, tokens_need_keys)
 {
     static const char *const list[] = {"sasl.enabled.mechanisms", "OAUTHBEARER", NULL};

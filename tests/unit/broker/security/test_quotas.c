@@ -97,7 +97,7 @@ TEST(quotas, produce_rate_holds_over_all_loops)
     node_world_drop(w);
 }
 
-/* Consumers keep to their quota within 5 %. A consumer that asks too early gets no records, and the time to wait. */
+/* Consumers keep to their quota within 5 %. A throttled Fetch gets no records and a throttle time. */
 TEST(quotas, fetch_rate_holds)
 {
     const struct node_batch b = {.producer_id = -1, .n = 1, .fill = FILL};
@@ -135,8 +135,7 @@ static const struct CreateTopicsResponse *create(struct node_world *w, int wire,
     return node_wait(w, wire, 60000);
 }
 
-/* A client that has created more partitions than its quota allows is refused, and succeeds after the time that the response
- * tells it to wait. */
+/* A client that has created more partitions than its quota allows is refused, and succeeds after the throttle time. */
 TEST(quotas, controller_mutations_are_refused_for_a_while)
 {
     const char *const sets[] = {"controller.quota.window.num=2"};
@@ -184,8 +183,8 @@ static void markers_send(struct node_world *w, int wire)
     node_send(w, wire, 1, in);
 }
 
-/* Brokers and clients may share an account, such as that of ANONYMOUS. Requests between brokers don't wait because clients have
- * used up the quota, and aren't counted. */
+/* Brokers and clients may share a quota, such as that of ANONYMOUS. Requests between brokers are neither throttled by it nor counted
+ * against it. */
 TEST(quotas, requests_between_brokers_are_exempt)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);

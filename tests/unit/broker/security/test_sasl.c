@@ -217,7 +217,7 @@ TEST(sasl, a_session_ends_unless_the_client_logs_in_again)
     exchange_drop(x);
 }
 
-/* A token may expire in the year 9999. */
+/* A session that lasts thousands of years, as with a token that expires in the year 9999, doesn't overflow the clock. */
 TEST(sasl, a_session_may_be_very_long)
 {
     const int64_t eight_thousand_years = INT64_C(8000) * 365 * 24 * 3600 * 1000;
@@ -314,7 +314,7 @@ static const struct {
     {"RULE:[1:$1](x)s/x//", "x@ANY", NULL},           /* nothing is left */
 };
 
-/* sasl.kerberos.principal.to.local.rules: the first rule that applies makes the name, which may have no / and no @. */
+/* sasl.kerberos.principal.to.local.rules: the first matching rule produces the user's name, which must not contain / or @. */
 TEST_EACH(sasl, names_of_kerberos_principals_follow_rules, principals)
 {
     struct heap *h = heap_new(true);
@@ -337,7 +337,7 @@ static const char *const wrong_rules[] = {"RULE",         "RULE:[1:$1",  "RULE:[
                                           "RULE:[1:$1]x", "RULE:[3:$1]", "RULE:[1:$2]",   "RULE:[1:$1](()",
                                           "DEFAULT,",     "default"};
 
-/* A mistake in these rules is reported when the node starts. */
+/* A mistake in sasl.kerberos.principal.to.local.rules is reported when the node starts. */
 TEST_EACH(sasl, wrong_rules_for_principals_are_reported, wrong_rules)
 {
     struct heap *h = heap_new(true);
@@ -364,7 +364,7 @@ static const struct {
     {"x.PlainLoginModule required user_a=\"b\";", "kafka", "Krb5LoginModule"},
 };
 
-/* GSSAPI needs a service name and the principal of the broker; what is missing is named. */
+/* GSSAPI needs a service name and the broker's principal. The error message names the missing setting. */
 TEST_EACH(sasl, missing_kerberos_settings_are_named, kerberos_settings)
 {
     const char *const list[] = {"sasl.enabled.mechanisms",

@@ -93,7 +93,7 @@ static void end_run(struct loop *loop, void *arg)
     e->how(e->w->held[e->i]);
 }
 
-/* Only for requests of loop 0, which is the one of sim_call. */
+/* Only for requests of loop 0, because sim_call() runs there. */
 static void nw_end(struct net_world *w, int i, void (*how)(struct request *r))
 {
     struct end e = {.w = w, .i = i, .how = how};
@@ -241,7 +241,7 @@ void nw_stop(struct net_world *w)
         s[i] = (struct stop){.w = w, .net = w->loops[i].net};
     CHECK(sim_call(w->sim, w->io, LOOP_NET, drop_begin, s));
     CHECK(sim_run(w->sim, all_stopped, w, INT64_C(5) * 1000000000));
-    nw_run(w, 10); /* the closed come back to the acceptor */
+    nw_run(w, 10); /* lets the acceptor learn of the closed connections */
 }
 
 void nw_drop(struct net_world *w)

@@ -1,4 +1,4 @@
-/* A node that is only its network side, in the simulator, and raw connections to it: bytes in, bytes out. */
+/* A simulated node that has only its network layer, and raw connections to it that send and receive plain bytes. */
 #pragma once
 #include "broker/net/internal.h"
 #include "broker/net/net.h"
@@ -23,32 +23,32 @@ struct net_world {
         *properties; /* settings of a listener with TLS or SASL, set before nw_start(); NULL: plain text */
     /* Set before nw_start(): the listener is the controller listener, and loops[1] is the cluster's loop. */
     bool for_nodes;
-    int n_heartbeats[NW_LOOPS]; /* of brokers, by the loop that has answered them */
+    int n_heartbeats[NW_LOOPS]; /* BrokerHeartbeat requests that each loop has handled */
     struct small_world settings;
     struct config_listener listener;
     struct config *config;
-    size_t heap_before; /* the simulator's own */
+    size_t heap_before; /* heap in use before the node started */
     int n_stopped;
-    /* requests that the test's own handlers keep until told otherwise */
+    /* Requests that the test's handlers hold until the test finishes them. */
     struct request *held[NW_HELD_MAX];
     int n_held;
     int n_gone;
     int n_ran;
     void (*run)(struct request *r);      /* the body of the test's Metadata handler */
-    void (*versions)(struct request *r); /* in place of ApiVersions, if set */
+    void (*versions)(struct request *r); /* replaces the ApiVersions handler, if set */
     struct io *peers[8];
-    void *test; /* the test's own */
+    void *test; /* free for the test's use */
 };
 
-/* Starts the node; limits are generous where the test has not set w->limits before. */
+/* Creates and starts a node with generous limits. */
 struct net_world *nw_new(uint64_t seed);
 struct net_world *nw_make(uint64_t seed); /* not started yet: set limits, then nw_start() */
 void nw_start(struct net_world *w);
-void nw_stop(struct net_world *w); /* in order, with half a second of grace */
-void nw_drop(struct net_world *w); /* stops it unless it has been, and checks that nothing is left */
+void nw_stop(struct net_world *w); /* a clean shutdown, with a grace period of half a second */
+void nw_drop(struct net_world *w); /* stops the node if it still runs, and checks that no memory has leaked */
 struct net_world *nw_of(const struct request *r);
 
-/* The test's Metadata handler keeps every request; this ends the i-th that is held, in any order. */
+/* The default Metadata handler holds every request. The next three functions finish the i-th held request, in any order. */
 void nw_hold(struct request *r);
 void nw_reply(struct net_world *w, int i);
 void nw_skip(struct net_world *w, int i);
@@ -63,23 +63,23 @@ struct raw {
     struct bytes got;
     uint8_t room[4096];
     bool open, closed;
-    bool deaf; /* doesn't read */
+    bool deaf; /* the client doesn't read from its socket */
     enum err why;
     struct addr to;
 };
 struct raw *raw_dial(struct net_world *w, int node);
 struct raw *raw_dial_port(struct net_world *w, int node, uint16_t port);
 void raw_send(struct raw *r, const void *p, size_t len);
-void raw_hear(struct raw *r); /* reads again */
+void raw_hear(struct raw *r); /* resumes reading */
 void raw_close(struct raw *r);
-void raw_free(struct raw *r); /* closed */
+void raw_free(struct raw *r); /* closes the connection first, if it is open */
 void nw_run(struct net_world *w, int64_t ms);
-int raw_answers(const struct raw *r);                /* whole frames that came */
-struct slice raw_answer(const struct raw *r, int i); /* without its length */
+int raw_answers(const struct raw *r);                /* the number of complete responses received */
+struct slice raw_answer(const struct raw *r, int i); /* without its length prefix */
 int32_t raw_correlation(const struct raw *r, int i);
 
-/* Frames. */
+/* These append a request frame to `to`. */
 void frame_add(struct bytes *to, int16_t key, int version, int32_t correlation, const void *msg);
-void frame_heartbeat(struct bytes *to, int32_t correlation); /* of a broker */
+void frame_heartbeat(struct bytes *to, int32_t correlation); /* a BrokerHeartbeat request */
 void frame_metadata(struct bytes *to, int32_t correlation,
-                    size_t topic_bytes); /* one topic name of that length */
+                    size_t topic_bytes); /* the request has one topic, with a name of that length */

@@ -133,7 +133,7 @@ void node_world_drop(struct node_world *w)
     free(w);
 }
 
-/* ---- asking ---- */
+/* ---- sending requests ---- */
 
 void *node_in(struct node_world *w, int i, int16_t key)
 {
@@ -193,7 +193,7 @@ void *node_ask(struct node_world *w, int i, int version, const void *in)
     return node_wait(w, i, 5000);
 }
 
-/* ---- the usual ones ---- */
+/* ---- common requests ---- */
 
 int16_t node_topic(struct node_world *w, const char *name, int partitions, const struct node_setting *v,
                    int n)

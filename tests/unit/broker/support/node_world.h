@@ -1,4 +1,4 @@
-/* A whole node in the simulator and clients that ask it one thing after the other. */
+/* A complete node in the simulator, and a client with several connections to it, each with one request at a time. */
 #pragma once
 #include "proto/batch.h"
 #include "tests/check.h"
@@ -13,32 +13,32 @@ struct node_world {
     struct io *client;
     struct loop *loop;
     struct wire wires[NODE_WIRES];
-    struct wire_ask asks[NODE_WIRES]; /* the one under way on each wire */
+    struct wire_ask asks[NODE_WIRES]; /* the current request of each connection */
     bool answered[NODE_WIRES];
     struct slice raw;
-    enum err end; /* of the last ask */
+    enum err end; /* the result of the last request */
 };
 
-/* A node that is ready, and wires that are open. */
+/* Starts a node, waits until it is ready, and opens the client's connections. */
 struct node_world *node_world_new(uint64_t seed, int n_dirs, const char *const *sets, int n_sets);
 struct node_world *node_world_with(const struct sim_options *o, int n_dirs, const char *const *sets,
                                    int n_sets);
-void node_world_start(struct node_world *w); /* waits until it is ready */
-bool node_world_try(struct node_world *w);   /* false: it gave up, and is down again */
-void node_world_stop(struct node_world *w);  /* in order; checks that nothing is left */
+void node_world_start(struct node_world *w); /* waits until the node is ready */
+bool node_world_try(struct node_world *w);   /* false: the start failed and the node is down again */
+void node_world_stop(struct node_world *w);  /* a clean shutdown; checks that nothing has leaked */
 void node_world_crash(struct node_world *w, enum sim_crash how);
-void node_world_drop(struct node_world *w); /* stops it if it is up */
+void node_world_drop(struct node_world *w); /* stops the node if it is running */
 void node_run(struct node_world *w, int64_t ms);
 
-/* A request with defaults for wire i: lent until the next. */
+/* Returns a request with default values for connection i. It is valid until the next call for that connection. */
 void *node_in(struct node_world *w, int i, int16_t key);
 void node_send(struct node_world *w, int i, int version, const void *in); /* version -1: the newest */
 bool node_answered(const struct node_world *w, int i);
 void *node_wait(struct node_world *w, int i,
-                int64_t ms); /* the answer; it fails the test if none comes in time */
-void *node_ask(struct node_world *w, int i, int version, const void *in); /* both */
+                int64_t ms); /* returns the response; fails the test if none arrives in time */
+void *node_ask(struct node_world *w, int i, int version, const void *in); /* node_send(), then node_wait() */
 
-/* ---- the usual ones, on wire 0 ---- */
+/* ---- common requests, on connection 0 ---- */
 struct node_setting {
     const char *name, *value;
 };
@@ -50,7 +50,7 @@ struct node_batch {
     int32_t sequence;
     int n;                        /* records */
     int first;                    /* their values are "v<first>" … */
-    size_t fill;                  /* bytes more in each value */
+    size_t fill;                  /* padding bytes in each value */
     const char *transactional_id; /* NULL: it belongs to no transaction */
     const char *key;              /* of all records; may be NULL */
 };
@@ -61,7 +61,7 @@ struct ProduceResponse_PartitionProduceResponse *node_produce(struct node_world 
 void *node_fetch_in(struct node_world *w, int i, const char *topic, int partition, int64_t offset,
                     int wait_ms, int min_bytes);
 struct FetchResponse_PartitionData *node_fetched(const void *fetch_response);
-/* Counts the records in the fetch's answer and checks that they are v<first> … from that offset on. */
+/* Counts the records in a Fetch response, and checks that from `offset` on their values are v<first>, v<first + 1> and so on. */
 int node_records(struct node_world *w, const struct FetchResponse_PartitionData *p, int64_t offset,
                  int first);
 int64_t node_offset(struct node_world *w, const char *topic, int partition,

@@ -115,7 +115,7 @@ struct reassigning {
     int32_t partition;
 };
 
-/* True if every running node knows the topic. */
+/* True if no running node shows the partition as being reassigned. */
 static bool is_reassigned(void *arg)
 {
     const struct reassigning *r = arg;

@@ -298,6 +298,6 @@ void trio_deleted(struct trio *w, int i, int topic)
     CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     out = w->asks[i].out;
-    if (out->responses.v[0].error_code != 3) /* it had committed before it was asked of the next leader */
+    if (out->responses.v[0].error_code != 3) /* 3, UNKNOWN_TOPIC_OR_PARTITION: the deletion committed before the retry */
         CHECK_EQ(out->responses.v[0].error_code, 0);
 }

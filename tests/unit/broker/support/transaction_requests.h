@@ -1,5 +1,5 @@
-/* Requests of a producer with the transactional id "x", as clients of transaction.version 1 send them. They are made in the
- * arena of the ask. */
+/* Requests of a producer with the transactional id "x", as clients of transaction.version 1 send them. They are allocated from the arena
+ * of `a`. */
 #pragma once
 #include "tests/sim/clients/connection.h"
 

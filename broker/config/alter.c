@@ -64,14 +64,14 @@ static const char *thread_fault(const struct config *c, enum config_id id, int64
         if (n < 1)
             return "it must be at least 1";
         if (n < config_int(c, id) / 2)
-            return "it must be at least half of what it is now";
+            return "it must be at least half of its current value";
         if (n > config_int(c, id) * 2 && id != C_log_cleaner_threads)
-            return "it must be at most double what it is now";
+            return "it must be at most twice its current value";
     }
     return NULL;
 }
 
-/* A setting of one listener. */
+/* Checks a change of listener.name.<listener>.<setting>. */
 static enum err check_own(const struct config *c, struct slice name, struct slice value, struct arena *a,
                           char *why, size_t room)
 {

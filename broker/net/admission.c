@@ -1,6 +1,6 @@
 /* Decides when a request may start, and counts all memory that it takes (budget.h has the rules).
  *
- *   length ─► room in its user's share? ── yes ─► read, decode, handle, answer ─► all its memory is returned
+ *   length ─► fits in its user's share? ── yes ─► read, decode, handle, respond ─► all its memory is returned
  *                  ▲        │ no                           │ grows beyond a limit
  *                  └─ the connection waits                 └─► it changes nothing more, and its connection closes
  *
@@ -20,7 +20,7 @@ enum {
     CONN_PART = 16           /* a connection may hold 1/CONN_PART of the budget, plus one request */
 };
 
-/* ---- Whose memory ---- */
+/* ---- Which account is charged ---- */
 
 /* Anonymous users are told apart by their address. */
 static struct account *account_of_user(struct net *net, struct slice name, const struct addr *peer)
@@ -99,7 +99,7 @@ void request_charge(struct net_request *q, int64_t bytes)
     (void)share_count(share_of(q), bytes);
 }
 
-/* share_start() has taken `taken` bytes for it. */
+/* taken: the bytes that share_start() has already reserved for the request. */
 static void request_open(struct net_request *q, struct account *account, int64_t taken)
 {
     size_t size =
@@ -128,7 +128,7 @@ void request_open_local(struct net_request *q)
     request_open(q, account_of_node(&q->net->shared->budgets), 0);
 }
 
-/* Updates what the request holds of its connection's limit. */
+/* Updates how much of its connection's memory limit the request uses. */
 static void conn_charge(struct net_request *q, int64_t bytes)
 {
     if (q->r.conn)

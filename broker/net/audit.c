@@ -1,4 +1,4 @@
-/* The audit log: who was refused, and who was allowed to change what.
+/* The audit log: denied operations, and every change that was allowed.
  *
  *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics)
  *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
@@ -58,7 +58,7 @@ static bool is_bracket(char c, const char pair[2])
     return c == pair[0] || c == pair[1];
 }
 
-/* Adds `text` or `field=text`, after a blank if it begins something. A full line is continued in the next one. */
+/* Adds `text` or `field=text`, with a space before it unless it is next to a bracket. A full line is continued in the next one. */
 static void put(struct details *d, const char *field, const char *text)
 {
     size_t field_len = field ? strlen(field) : 0, text_len = strlen(text);
@@ -233,7 +233,7 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
     uint64_t hash = map_hash((uint64_t)r->came + (op << 8 | type), name);
     char text[CLIENT_NAME_MAX];
 
-    if (hash == q->last_logged) /* handlers ask for each partition of a topic */
+    if (hash == q->last_logged) /* handlers authorize the topic once per partition */
         return true;
     if (io_log_is_behind(io))
         return false;

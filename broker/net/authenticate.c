@@ -1,8 +1,8 @@
 /* Handles clients that haven't authenticated yet ("guests"): their requests, their tokens and their limits.
  *
  * 1. A client must complete its authentication within AUTHENTICATE_NS after it has connected.
- * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. What it sends before it has
- *    the answer isn't read yet. These frames don't count against the budget for requests. Their memory grows with the
+ * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. Further bytes aren't read until it has
+ *    the response. These frames don't count against the budget for requests. Their memory grows with the
  *    bytes that arrive, so an announced length costs nothing.
  * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and the state of their logins.
  *    guests.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
@@ -17,7 +17,7 @@ enum {
     TLS_PLACES = 4, /* a guest with TLS takes this many, because its handshake needs memory (tls.h) */
     GUEST_BYTES_MAX = 8 << 20,
     /* Tokens stay queued for the GSSAPI thread even after their connections close, so they need a limit of their own. */
-    STEP_BYTES = 4096, /* of one step, beside its frame */
+    STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
     STEPS_BYTES_MAX = GUEST_BYTES_MAX + GUEST_PLACES * STEP_BYTES,
 };
 #define AUTHENTICATE_NS (10 * NS_PER_S)
@@ -93,7 +93,7 @@ void guest_frame_grow(struct conn *c)
     guest_count(c);
 }
 
-/* ---- Who the client is ---- */
+/* ---- The client's identity ---- */
 
 /* With secure=true, the controller listener is for super users, which includes the nodes. */
 static const char *login_refusal(void *arg, struct slice user)
@@ -311,7 +311,7 @@ static void step_done(void *arg)
     (q->r.in ? token_answer : bare_token_answer)(arg);
 }
 
-/* Answers when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
+/* Responds when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
 static void token_start(struct request *r, struct slice token)
 {
     struct gssapi *g = r->conn ? authentication_gssapi(&r->conn->authentication) : NULL;

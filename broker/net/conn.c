@@ -2,7 +2,7 @@
  *
  * Each read goes where the next bytes belong: into the frame in progress, else into the loop's scratch buffer,
  * which is parsed at once (conn_eat). Bytes that can't be parsed yet are copied to the stash. A connection with a
- * stash isn't read. Of a client that hasn't authenticated yet, only the four bytes of a frame's length are read first.
+ * stash isn't read. For an unauthenticated client, the four bytes of a frame's length are read on their own.
  *
  * Invariants, checked by conn_check():
  * 1. A frame is read only after its length has arrived and admission.c has admitted it.
@@ -40,7 +40,7 @@ static bool may_take(const struct conn *c)
            c->unsent < CONN_UNSENT_MAX;
 }
 
-/* Keeps idle connections in front; the timer looks at the first. */
+/* Moves the connection to the end of the list, so that the idle timer only needs to check the first one. */
 static void touch(struct conn *c)
 {
     c->touched = loop_now(c->net->loop);
@@ -66,7 +66,7 @@ static int64_t transferred(const struct net_request *q)
     return q->r.ended ? q->r.conn->stream.sock.sent : (int64_t)q->r.conn->read;
 }
 
-/* A frame or an answer is in transfer from now on, and holds memory until it is complete. */
+/* Starts to watch the progress of a frame or a response, which holds memory until its transfer is complete. */
 static void transfer_begin(struct net_request *q)
 {
     struct net *net = q->net;
@@ -147,7 +147,7 @@ static size_t fill(uint8_t *to, size_t want, struct slice in)
     return n;
 }
 
-/* Parses what it may and returns the number of bytes used. */
+/* Parses as many bytes as the connection's limits allow, and returns their number. */
 static size_t conn_eat(struct conn *c, struct slice in)
 {
     size_t at = 0;
@@ -221,7 +221,7 @@ static struct slice conn_room(struct sock *s)
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
     if (c->reading) {
-        size_t len = c->reading->r.frame.len, room = c->reading->buf.capacity; /* less only for a guest */
+        size_t len = c->reading->r.frame.len, room = c->reading->buf.capacity; /* smaller only before the login */
 
         return slice_of(c->reading->r.frame.p + c->read, (len < room ? len : room) - c->read);
     }
@@ -521,7 +521,7 @@ static void idle_fire(struct timer *timer)
     }
 }
 
-/* Closes connections that hardly move any bytes while others wait for the memory that they hold. */
+/* Closes connections that transfer too slowly while others wait for the memory that they hold. */
 static void slow_fire(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, slow);
@@ -584,7 +584,7 @@ void net_stop(struct net *net, int64_t grace_ns, struct msg *call)
             struct request *r = container_of(waiting, struct request, link);
 
             if (r->hurry && !r->ended)
-                r->hurry(r); /* answers later, not in this call */
+                r->hurry(r); /* responds later, not in this call */
         }
         if (c->n_requests == 0)
             conn_close(c);

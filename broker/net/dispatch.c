@@ -38,8 +38,8 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
     return false;
 }
 
-/* Tells the client that its request has too many elements, so that the client doesn't keep retrying it. False: the response has
- * no error code for the whole request. */
+/* Responds with INVALID_REQUEST to a request with too many elements, so that the client doesn't keep retrying it. False: the response
+ * has no error code for the whole request. */
 static bool too_many_reply(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "errorCode");

@@ -2,7 +2,7 @@
 #include "base/call.h"
 #include "broker/net/internal.h"
 
-/* Makes a request of a frame whose header has been read. */
+/* Creates a request from a frame whose header has been parsed. */
 static struct net_request *request_of_frame(struct net *net, struct slice frame,
                                             const struct proto_request *head, const struct handler *handler)
 {

@@ -15,28 +15,28 @@
 #include <stdatomic.h>
 
 enum {
-    CONN_REQUESTS_MAX = 64,      /* of one connection in progress */
+    CONN_REQUESTS_MAX = 64,      /* requests in progress on one connection */
     CONN_UNSENT_MAX = 64 * 1024, /* bytes of encoded answers after which a connection isn't read any more */
     SCRATCH_BYTES = 16 * 1024,   /* a first read; the rest of a larger body is read into its frame */
     POOL_MAX = 256,              /* requests that a loop keeps for reuse */
-    POOL_BYTES_MAX = 4096,       /* size of the frame and reply buffers in them */
-    KEPT_MAX = 32,               /* larger frame buffers that a loop keeps, */
-    KEPT_BYTES_MAX = 12 << 20,   /* and their total size, while it has connections */
-    LONG_KEPT_BYTES = 4 << 20,   /* size of a long answer that is kept for others with the same request */
+    POOL_BYTES_MAX = 4096,       /* the largest frame and response buffers that they keep */
+    KEPT_MAX = 32,               /* larger frame buffers that a loop keeps while it has connections */
+    KEPT_BYTES_MAX = 12 << 20,   /* the total size of those buffers */
+    LONG_KEPT_BYTES = 4 << 20,   /* the largest long response that is cached for identical requests */
     MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and answers that wait for memory */
-    SLOW_CHECK_NS = NS_PER_S,  /* while others wait for memory, a connection that holds some must move … */
-    SLOW_BYTES = 128 * 1024,   /* … so many bytes … */
-    SLOW_NS = 2 * NS_PER_S,    /* … in so long */
-    BLOCKED_BYTES = 32 * 1024, /* it may hold more behind a waiting request only for SLOW_NS */
-    LOGIN_THREADS = 1,         /* each loop has so many; a step of a login takes less than a millisecond */
+    SLOW_CHECK_NS = NS_PER_S,  /* how often slow connections are looked for */
+    SLOW_BYTES = 128 * 1024,   /* while others wait for memory, a transfer must move this much per SLOW_NS */
+    SLOW_NS = 2 * NS_PER_S,    /* a slower connection is closed after this time */
+    BLOCKED_BYTES = 32 * 1024, /* more memory may be queued behind a waiting request only for SLOW_NS */
+    LOGIN_THREADS = 1,         /* per loop; a step of a login takes less than a millisecond */
     GUEST_FRAME_FIRST = 512,   /* the memory for a frame before the login; it doubles whenever it is full */
     TRIAL_PLACES = 16,         /* on each loop, for connections on trial (nodes.c) */
-    FRAME_MIN = 10,            /* key, version, correlation, client id */
+    FRAME_MIN = 10,            /* bytes of the shortest header: key, version, correlation id, client id */
     PARTS_INLINE = 4,
 };
 
-/* A handler's work is linear in the elements of its request, so these limit the time of a callback. A follower names all
- * partitions that it has in common with its leader. */
+/* A handler's work is linear in the number of array elements in its request, so these limits bound the time of a callback. The cluster's
+ * is higher because a follower's Fetch names all partitions that it shares with the leader. */
 enum { CLIENT_ELEMENTS_MAX = 50000, CLUSTER_ELEMENTS_MAX = 200000 };
 
 struct net_request;
@@ -52,19 +52,19 @@ bool account_is_cluster(const struct net *net, const struct account *a);
 void request_open_embedded(struct net_request *q, struct net_request *outer);
 void request_open_local(struct net_request *q); /* charges it to the cluster */
 void request_close(struct net_request *q);      /* returns all its memory */
-/* Counts memory that is in use already, outside its arenas; negative: returns it. */
+/* Counts memory that the request already uses outside its arenas. A negative number releases it. */
 void request_charge(struct net_request *q, int64_t bytes);
-void request_count_waiting(struct net_request *q); /* all that it holds counts for its connection */
-size_t request_room(const struct net_request *q);  /* how much it may still grow */
+void request_count_waiting(struct net_request *q); /* counts all its memory against its connection's limit */
+size_t request_room(const struct net_request *q);  /* how many more bytes it may allocate */
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request);
 
 /* ---- Long answers (long_answer.c) ---- */
 
 struct answer_queue {
     struct net *net;
-    struct list small;        /* net_request.turn: answers of one page so far */
+    struct list small;        /* net_request.turn: responses that fit one page so far */
     struct list waiting;      /* answers that need more pages */
-    struct list large;        /* answers that get them */
+    struct list large;        /* responses that may allocate more pages */
     struct long_answer *kept; /* the newest answer that others may share */
     struct timer retry;       /* runs while answers are waiting */
     struct msg msg;
@@ -72,7 +72,7 @@ struct answer_queue {
 };
 
 void answer_queue_init(struct answer_queue *l, struct net *net);
-void long_next(struct conn *c);    /* nothing is being sent: if a long answer is next, it joins the queue */
+void long_next(struct conn *c);    /* call when nothing is being sent: queues the next long response */
 void long_forget(struct net *net); /* frees the answer that is kept for others */
 void long_unuse(struct long_answer *a);
 bool request_reply_listed(struct request *r); /* true: r->out has many elements, so it is answered in steps */
@@ -89,13 +89,13 @@ struct net {
     struct heap *heap;
     struct list waiting;          /* conn.wait: connections whose next request waits for memory */
     struct timer retry;           /* runs while there are any */
-    bool account_waits[ACCOUNTS]; /* one of them belongs to that account */
-    struct list conns;            /* the one that was idle for longest first */
+    bool account_waits[ACCOUNTS]; /* true if a waiting connection belongs to that account */
+    struct list conns;            /* the longest idle first */
     struct list transfers;        /* net_request.turn: frames being read and answers being sent */
     int n_conns;
     int n_admitted; /* counted by the acceptor */
     int n_requests; /* including those whose connection has closed */
-    int n_fetches;  /* of keys: key_fetch.c */
+    int n_fetches;  /* key fetches in progress (key_fetch.c) */
     struct timer idle;
     struct timer grace;
     struct timer slow; /* runs while there are transfers */
@@ -113,7 +113,7 @@ struct net {
     struct guests guests;       /* connections that haven't logged in yet */
     struct guests trials;       /* connections on trial: nodes.c */
     struct host_lookups logins; /* threads for steps of GSSAPI */
-    size_t login_bytes;         /* of the steps that wait for them */
+    size_t login_bytes;         /* memory of the GSSAPI steps that wait for those threads */
     uint8_t scratch[SCRATCH_BYTES];
 };
 
@@ -131,10 +131,10 @@ struct net_request {
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long answer */
     struct long_plan plan;
     struct list turn;    /* in net.transfers, or in the loop's answer_queue */
-    int64_t transferred; /* bytes of its frame, later of its connection's answers, at … */
+    int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;
     struct long_answer *answer; /* the pages of its long answer */
-    struct published *held;     /* the image and settings while that is built */
+    struct published *held;     /* keeps the image and settings alive while the long response is built */
     int16_t error;              /* the first error code in its answer; 0: none */
     struct account *account;    /* the account that its memory is charged to */
     int64_t charged;            /* bytes of its frame, its encoded answer and its initial buffers */
@@ -170,7 +170,7 @@ struct conn {
     bool beyond_limits; /* its listener was full, so it doesn't count there */
     bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
     struct guest trial;
-    struct conn_move *move; /* NULL unless it moves to the cluster's loop; it isn't read meanwhile */
+    struct conn_move *move; /* set while it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
     bool has_started; /* it has started a request */
     bool says_broker; /* its client id is that of a broker */
@@ -183,7 +183,7 @@ struct conn {
     struct list link;        /* in net.conns; before that, in the listener's queue */
     struct list wait;        /* in net.waiting */
     struct account *account; /* NULL: not known yet */
-    int64_t held;         /* the frames of its requests, and all memory of those that wait or are answered */
+    int64_t held;         /* bytes of its requests' frames, and all memory of waiting or finished requests */
     struct list requests; /* in order of arrival */
     struct list in_send;  /* requests whose answers the socket is sending */
     struct net_request *reading;
@@ -197,7 +197,7 @@ struct conn {
     int64_t busy_ns;              /* time of its requests on this loop that no quota has counted yet */
     bool exempt;                  /* its last request was one between brokers: request_exempt() */
     struct timer throttle; /* runs while the connection isn't read, because a client quota is used up */
-    struct timer blocked;  /* runs while its first request keeps later ones from being answered */
+    struct timer blocked;  /* runs while its first request blocks the responses to later ones */
 };
 
 void conn_adopt(struct msg *msg); /* on its own loop */
@@ -207,9 +207,9 @@ bool conn_leave_loop(struct conn *c, struct bytes *unread);
 void conn_enter_loop(struct conn *c, struct slice unread); /* next, on the new loop, which is c->net */
 
 void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
-void conn_close(struct conn *c);                             /* at once: answers that are due are dropped */
+void conn_close(struct conn *c);                             /* closes at once and drops pending responses */
 void conn_flush(struct conn *c);          /* sends the answers that are ready and next in order */
-void conn_resume(struct conn *c);         /* reads on if it may */
+void conn_resume(struct conn *c);         /* resumes reading, if that is allowed */
 bool conn_is_guest(const struct conn *c); /* it hasn't authenticated yet */
 void conn_throttle(struct conn *c, int32_t ms);
 void net_check_stopped(struct net *net);
@@ -220,20 +220,20 @@ void logins_init(struct net *net);
 void logins_drop(struct net *net);
 void guest_arrives(struct conn *c);
 void guest_leaves(struct conn *c);             /* it has authenticated, or closes */
-bool guest_frame(struct conn *c, size_t size); /* false: close the connection */
+bool guest_frame(struct conn *c, size_t size); /* checks a frame's size. False: close the connection */
 void guest_frame_grow(struct conn *c); /* the memory of c->reading is full; may close the connection */
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
 bool identity_of_certificate(struct conn *c);
-void identity_lend(const struct conn *c, struct net_request *q); /* sets its principal and address */
+void identity_lend(const struct conn *c, struct net_request *q); /* copies the principal and address into q */
 
 /* ---- Connections of other nodes (nodes.c) ---- */
 
 enum request_route {
     ROUTE_HERE,
     ROUTE_MOVES,  /* drop the request: it is read again on the cluster's loop */
-    ROUTE_REFUSED /* close the connection: the listener has no room for a client */
+    ROUTE_REFUSED /* close the connection: the listener is full */
 };
 enum request_route request_route(struct request *r); /* r is decoded */
 void trial_begin(struct conn *c);
@@ -249,7 +249,7 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);
 void request_free(struct net_request *q); /* may keep it for reuse */
-void request_drop(struct net_request *q); /* one that was kept */
+void request_drop(struct net_request *q); /* frees it without keeping it for reuse */
 void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_prepare(struct net_request *q, struct proto_request *head);
@@ -257,7 +257,7 @@ void request_embedded_reply(struct net_request *q); /* the answer to a request t
 void request_respond_local(struct net_request *q);
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
-/* Encodes the answer around the array in q->answer. request_encoded() ends it. */
+/* Encodes the response around the array in q->answer. Call request_encoded() afterwards. */
 enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes);
 void request_encoded(struct net_request *q, enum err err);
 
@@ -306,7 +306,7 @@ struct net_shared {
     /* used by the acceptor */
     struct loop *loop;
     struct net *acceptor;
-    struct net_listener *net_listeners; /* room for NET_LISTENERS_MAX */
+    struct net_listener *net_listeners; /* allocated for NET_LISTENERS_MAX */
     int n_net_listeners;
     struct net **targets;
     int n_targets;

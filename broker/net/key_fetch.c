@@ -1,10 +1,10 @@
 /* Implements key_fetch.h:
  *
- *   resting ──timer──► looking up the host ──► connecting to an address ──► reading the answer ──► resting
- *                                                     ▲                             │
- *                                                     └── another address ◄─failed──┘
+ *   idle ──timer──► looking up the host ──► connecting to an address ──► reading the answer ──► idle
+ *                                                  ▲                             │
+ *                                                  └── another address ◄─failed──┘
  *
- * `busy` is true in all states but "resting". The lookup or the socket will call back then, so a stopped fetch is freed only in
+ * `busy` is true in all states but "idle". The lookup or the socket will call back then, so a stopped fetch is freed only in
  * these callbacks. */
 #include "broker/net/key_fetch.h"
 #include "base/check.h"
@@ -17,7 +17,7 @@
 
 #define FIRST_KEYS_NS (1 * NS_PER_S)  /* between two attempts while there are no keys */
 #define LOOK_NS       (10 * NS_PER_S) /* how often the timer checks whether newer keys are needed */
-#define RESPONSE_NS   (10 * NS_PER_S) /* how long one address may take to answer */
+#define RESPONSE_NS   (10 * NS_PER_S) /* the timeout for each address */
 /* Replaced keys are kept until KEPT newer sets have come, because another loop may be using them in a callback. */
 enum { KEPT = 16, ADDRS_MAX = 8, RESPONSE_MAX = 256 * 1024 };
 
@@ -151,7 +151,7 @@ static void fetch_free(struct key_fetch *f)
     net_check_stopped(net);
 }
 
-/* The answer has been read, or no address gave one. */
+/* Called when the response has been read, or when all addresses have failed. */
 static void fetch_end(struct key_fetch *f)
 {
     struct jwt_keys *newest = NULL;
@@ -244,7 +244,7 @@ static void server_closed(struct sock *s, enum err why)
 static const struct sock_ops server_ops = {
     .open = server_open, .get_buffer = server_room, .received = server_came, .closed = server_closed};
 
-/* Connects to the next address, unless the answer is there. */
+/* Connects to the next address, unless the response is complete. */
 static void address_next(struct key_fetch *f)
 {
     const struct stream_tls tls = {
@@ -316,6 +316,6 @@ void key_fetch_stop(struct key_fetch *f)
     f->stopping = true;
     if (!f->busy)
         fetch_free(f);
-    else if (f->tried > 0) /* else the lookup ends it */
+    else if (f->tried > 0) /* otherwise the lookup's callback frees it */
         cut(f);
 }

@@ -54,7 +54,8 @@ static void listeners_of(const struct config *c, struct net_limits *out)
             out->listeners[at++] = (struct listener_limit){v[i].connections_max, v[i].creation_rate};
 }
 
-/* By default a quarter of a small machine's memory. A large machine gives a smaller part, and keeps the rest for the page cache. */
+/* By default, the budget is a quarter of a small machine's memory. On a large machine it is a smaller part, which leaves more for the
+ * page cache. */
 static int64_t request_budget(const struct config *c, int64_t memory)
 {
     int64_t set = config_int(c, C_queued_max_request_bytes);

@@ -5,7 +5,7 @@
  *  2. It waits in the listener's queue while max.connections are in use or connections arrive faster than
  *     allowed.
  *  3. Then it goes to the NET loop with the fewest connections.
- *  4. When it has closed, that loop tells the acceptor's loop, which accepts the next one.
+ *  4. When it has closed, that loop notifies the acceptor's loop, which accepts the next one.
  *
  * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections don't count
  * for max.connections, have no rate limit, and are counted separately for max.connections.per.ip. They begin on the acceptor's
@@ -130,7 +130,7 @@ static bool is_full(const struct net_listener *d)
     return d->n_conns >= d->connections_max || (!d->early && s->n_conns >= s->limits.connections_max);
 }
 
-/* Accepts more connections on trial than the loops have places for, so that the loops can choose which ones to close. */
+/* Accepts more connections on trial (nodes.c) than the loops have slots for, so that the loops can choose which ones to close. */
 static bool admits_on_trial(const struct net_listener *d)
 {
     const struct net_shared *s = d->shared;

@@ -1,12 +1,12 @@
 /* Builds long answers in pages. `small`, `waiting` and `large` are the lists of a loop's answer_queue.
  *
  *   answer ─► small ─ first page ─┬─► sent
- *                                 └─► waiting ─ room in its user's share? ─► large ─ all other pages ─► sent
+ *                                 └─► waiting ─ fits in its user's share? ─► large ─ all other pages ─► sent
  *
  * Invariants:
  * 1. An answer is in answer_queue only while its request is the first of its connection and nothing is being sent there.
  * 2. A long answer in progress holds the published image until it is complete.
- * 3. Each account has at most one answer in `large`, and no two there are the same. They take turns.
+ * 3. Each account has at most one answer in `large`, and no two there are identical. They take turns.
  * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for answers, until no
  *    request uses them. The answer that is kept for equal requests (`kept`) isn't counted while it is unused. */
 #include "broker/net/long_answer.h"
@@ -18,8 +18,8 @@ enum {
     PAGE_BYTES = 64 * 1024,
     PAGE_FIRST = 2 * 1024, /* later pages are larger */
     PAGE_LEFT = 4 * 1024,  /* begin the next page when less is left */
-    STEP_UNITS = 500, /* work in one callback, once for small answers and once for a large one: pieces, … */
-    UNIT_BYTES = 32,  /* … and bytes for each of them */
+    STEP_UNITS = 500, /* the units of work in one callback, once for small responses and once for a large one */
+    UNIT_BYTES = 32,  /* each piece costs one unit, plus one for this many bytes */
     BEGIN_UNITS = 20,
     LISTED_MIN = 64, /* answers with fewer elements are encoded at once */
 };
@@ -38,7 +38,7 @@ struct long_answer {
     bool open;
     struct bytes tail; /* the rest of the open element */
     struct arena scratch;
-    size_t max;          /* of len */
+    size_t max;          /* the limit of len */
     struct share *share; /* counts the pages; NULL: none does */
     int64_t charged;
 
@@ -54,7 +54,7 @@ struct long_answer {
 
 /* ---- pages ---- */
 
-/* Makes room for a piece at the end. */
+/* Returns a page with free space for the next piece. */
 static struct bytes *page(struct long_answer *a)
 {
     struct bytes *last = a->n_pages > 0 ? &a->pages[a->n_pages - 1] : NULL;
@@ -170,7 +170,7 @@ static bool is_same(const struct long_answer *a, const struct long_answer *b)
            slice_eq(a->who_name, b->who_name) && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
-/* Counts the pages that are new. False: the share has no room for them. */
+/* Charges the new pages to the share. False: they exceed its limit. */
 static bool charge(struct long_answer *a)
 {
     int64_t more = (int64_t)a->len - a->charged;
@@ -267,7 +267,7 @@ static void answered(struct net_request *q)
     request_encoded(q, err);
 }
 
-/* Uses the kept answer if it is the same. True: the request has been answered. */
+/* Uses the cached response if it is identical. True: the request is finished. */
 static bool reuse_kept(struct answer_queue *l, struct net_request *q)
 {
     if (!l->kept || !is_same(l->kept, q->answer))

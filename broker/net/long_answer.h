@@ -1,4 +1,4 @@
-/* Long answers: a response with one array of perhaps thousands of elements is encoded in steps, so that the
+/* Long responses: a response with one array of perhaps thousands of elements is encoded in steps, so that the
  * loop can serve others in between. Requests for the same data can share the result.
  *
  *   handler ─ request_reply_long() ─► queue ─► begin() ─► step() … step() ─► encode the rest of the response ─► sent
@@ -6,7 +6,7 @@
  *
  * Loop:   the request's. One callback runs steps for about half a millisecond.
  * Memory: the encoded array lies in pages. They count in the limit of the request. From the second page on, an
- *         answer waits for room in its user's share (budget.h). While others wait for that memory, a client that doesn't read
+ *         answer waits for free memory in its user's share (budget.h). While others wait for that memory, a client that doesn't read
  *         its answer loses its connection. The image and settings that begin() saw stay valid until the last step.
  *         A loop keeps the newest shared answer, up to LONG_KEPT_BYTES and while its image is the newest; that isn't counted.
  * Order:  as for all answers. A long answer is built only when its request is the first of its connection.
@@ -20,8 +20,7 @@ struct long_answer;
 
 struct long_plan {
     void *array; /* the field of r->out for the elements: &out->topics */
-    /* Adds one small piece (a partition, a topic without its partitions) or nothing. False: that was the
-     * last. */
+    /* Adds one small piece (a partition, a topic without its partitions) or nothing. Returns false at the end. */
     bool (*step)(struct long_answer *a, struct request *r, void *state);
     void *state;
     /* requests with the same API, version, listener, principal and flags get the same elements */
@@ -41,7 +40,7 @@ void long_add(struct long_answer *a, const struct proto_type *t, const void *msg
  * long_add() adds to it until long_close(). */
 void long_open(struct long_answer *a, const struct proto_type *t, const void *msg);
 void long_close(struct long_answer *a);
-/* Counts this step as that many usual ones, which take up to a microsecond each. */
+/* Counts this step as `steps` ordinary steps, each of which takes up to a microsecond. */
 void long_work(struct long_answer *a, int steps);
 struct arena *long_scratch(struct long_answer *a); /* empty at each step */
 size_t long_bytes(const struct long_answer *a);    /* size so far */

@@ -11,8 +11,8 @@
  *         message.
  * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. All memory of a
  *         request counts in its user's share of a budget, from before its frame is read until its answer has been sent
- *         (budget.h, admission.c). While others wait for memory, a connection is closed if its frame or answer hardly moves,
- *         or if it holds much behind a request that waits.
+ *         (budget.h, admission.c). While others wait for memory, a connection is closed if it transfers its frame or response too slowly,
+ *         or if it holds much memory behind a request that waits.
  * Always: requests between nodes never wait for memory that clients hold. A connection has at
  *         most CONN_REQUESTS_MAX requests in progress and CONN_UNSENT_MAX bytes of unsent answers plus one
  *         answer; then it isn't read. */
@@ -35,17 +35,17 @@ enum { NET_LISTENERS_MAX = 16 };
 /* Limits, from the settings named beside them. Those marked * may change while the node runs. */
 struct net_limits {
     int32_t request_bytes_max; /* socket.request.max.bytes */
-    int64_t queued_bytes_max;  /* queued.max.request.bytes; if that is -1, a part of the memory */
+    int64_t queued_bytes_max;  /* queued.max.request.bytes; if that is -1, derived from the machine's memory */
     int64_t idle_ns;           /* connections.max.idle.ms; 0: never */
     int32_t backlog;           /* socket.listen.backlog.size: connections that may wait */
     int32_t connections_max;   /* * max.connections */
     int32_t per_ip_max;        /* * max.connections.per.ip */
-    int32_t creation_rate;     /* * max.connection.creation.rate, a second */
+    int32_t creation_rate;     /* * max.connection.creation.rate, per second */
     struct listener_limit {
         int32_t connections_max;
         int32_t creation_rate;
     } listeners[NET_LISTENERS_MAX]; /* * in the order of opening, without the controller listener */
-    const struct ip_limit *per_ip;  /* * lent until net_limits_set() gives another */
+    const struct ip_limit *per_ip;  /* * must stay valid until net_limits_set() replaces it */
     int n_per_ip;
 };
 
@@ -73,12 +73,12 @@ void net_shared_drop(struct net_shared *s); /* after every net has stopped and t
 struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* after it has stopped */
 
-/* On its own loop. Reads no more requests. Each connection closes when its answers have been sent, or after
- * grace_ns, which ends waiting handlers by `gone`. `done` runs when no connection and no request is left. */
+/* Call it on net's loop. Stops reading requests. Each connection closes when its responses have been sent, or after grace_ns; waiting
+ * handlers then get their `gone` callback. `call` is returned when no connection and no request is left. */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* metrics/net_counts.h */
-void net_adopt(struct net *net);                /* the loop has adopted an image or settings */
+void net_adopt(struct net *net);                /* call it when the loop has a new image or new settings */
 
 /* On the acceptor's loop. */
 /* Opens all of these listeners or none. The controller listener accepts connections at once; the others wait
@@ -97,7 +97,7 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits);
 int64_t net_budget_used(const struct net_shared *s);
 struct net_memory {
     int64_t max;         /* the budget for clients' requests */
-    int64_t request_max; /* what one of them may take */
+    int64_t request_max; /* the limit for a single request */
     /* Times of loop_now(); 0: never. */
     int64_t waited_at;   /* a request last had to wait for memory */
     int64_t exceeded_at; /* a request was last refused as too large */

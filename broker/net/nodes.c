@@ -5,7 +5,7 @@
  * 2. The connection moves to the cluster's loop for good at its first request for Raft, the metadata log, a registration, a
  *    heartbeat, the ISR or the like. Earlier requests are answered first. The cluster's loop then reads that request again.
  * 3. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
- *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these places between addresses. */
+ *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these slots between addresses. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -73,7 +73,7 @@ static bool trial_passes(const struct request *r)
 struct conn_move {
     struct conn *conn;
     struct timer leave;
-    struct bytes unread; /* the request that moves it, and what has arrived behind that */
+    struct bytes unread; /* the request that caused the move, and the bytes received after it */
 };
 
 static void move_free(struct conn_move *m)
@@ -95,7 +95,7 @@ static void move_arrive(struct msg *msg)
     move_free(m);
 }
 
-/* A stop closes the listeners first, on this loop. So no connection is between two loops when they stop. */
+/* A shutdown closes the listeners first, on this loop. So no connection is between two loops when the loops stop. */
 static void move_leave(struct timer *timer)
 {
     struct conn_move *m = container_of(timer, struct conn_move, leave);

@@ -1,4 +1,4 @@
-/* The life of a request: it is created for a frame, its handler ends it, and it is freed when its answer has
+/* The lifecycle of a request: it is created for a frame, its handler ends it, and it is freed when its answer has
  * been sent.
  *
  * An answer is sent in parts. Some are encoded bytes. The parts between them aren't copied into the encoded
@@ -168,7 +168,7 @@ static void throttle_set(struct request *r)
         memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
 }
 
-/* Cuts the encoded bytes where other parts belong. */
+/* Splits the encoded bytes at the positions where records or pages are inserted. */
 static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
 {
     int pages = q->answer ? long_pages(q->answer) : 0, most = 2 * cuts->n + 1 + pages, n = 0, range = 0;
@@ -220,7 +220,7 @@ static enum err encode(struct net_request *q, size_t elements)
 
 /* ---- Functions for handlers ---- */
 
-/* Takes the request out of its connection, and lets the requests after it go on. */
+/* Removes the request from its connection, and lets the later requests continue. */
 static void request_leave(struct net_request *q)
 {
     struct conn *c = q->r.conn;

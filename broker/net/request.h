@@ -2,7 +2,7 @@
  *
  *   conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
  *        ▲                                                                       │ at once, or after
- *        └───────────── request_reply() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
+ *        └─────────── request_reply() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
  *
  * Loop:   a request belongs to the NET loop of its connection. Its handler and all request_*() functions run
  *         there. A handler that needs another loop posts a message that lies in the request's arena. That
@@ -31,7 +31,7 @@ struct request {
     struct net_loop *net; /* its loop and what belongs to it (node.h) */
     struct conn *conn;    /* NULL once the connection has closed */
     const struct handler *handler;
-    /* Where the request arrived. Metadata answers with addresses of that listener. */
+    /* The listener on which the request arrived. A Metadata response has the addresses of that listener. */
     const struct config_listener *listener;
     const struct principal *principal;
     const struct addr *peer;
@@ -43,10 +43,10 @@ struct request {
     struct arena arena;
     const void *in; /* the decoded request; NULL: ApiVersions in an unknown version */
     void *out;      /* the response, filled with defaults */
-    /* For the reply's ThrottleTimeMs. After the reply, the connection isn't read for so long (KIP-219). */
+    /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
-    void (*gone)(struct request *r);
-    void (*hurry)(struct request *r); /* the node stops: answer now instead of waiting */
+    void (*gone)(struct request *r); /* called if the connection closes while the handler waits */
+    void (*hurry)(struct request *r); /* called at shutdown: respond now instead of waiting */
     void *state;                      /* for the handler */
 
     VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
@@ -56,9 +56,9 @@ struct request {
     bool ended;
     bool silent;          /* ended by request_skip() */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
-    int64_t shown_from;   /* images agree with the response from this offset on; 0: all do */
+    int64_t shown_from;   /* the metadata offset from which images show this change; 0: all do */
     bool not_controller;  /* the answer is NOT_CONTROLLER */
-    bool abandoned;       /* this node stops: the client gets no answer, so that it asks another broker */
+    bool abandoned;       /* this node is stopping: close the connection, so that the client tries another broker */
 };
 
 /* One row for each API that is served (api/handlers.def); ApiVersions announces exactly these. */
@@ -72,7 +72,7 @@ enum served_on {
 /* How the controller treats a request. */
 enum handler_trait {
     FORWARDED = 1, /* any broker forwards a client's request to the active controller, in an Envelope */
-    /* decided also while the metadata disk is full, because it frees room or a broker must be heard */
+    /* handled even while the metadata disk is full, because it frees space or keeps a broker alive */
     ON_FULL_DISK = 2
 };
 enum { OWN_API_FIRST = 0x7000 }; /* from here on: APIs that Kafka lacks */
@@ -99,19 +99,19 @@ struct frame_release {
     struct request *request;
 };
 void request_release_frame(struct request *r, struct frame_release *m, bool at_once);
-/* For a handler that can choose whether to wait for an event. False: its user holds too much memory; answer at once. */
+/* For a handler that can choose whether to wait for an event. False: its user holds too much memory, so respond at once. */
 bool request_may_wait(struct request *r);
-/* For a handler that goes on later and must not be overtaken: the connection's next requests aren't read until
- * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's quota of time. */
+/* For a handler that continues later and must not be overtaken: the connection's next requests aren't read until
+ * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
 uint64_t request_user_hash(const struct request *r); /* of its principal and its IP address */
 void request_skip(struct request *r);                /* no answer: acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
-/* Runs a request from an Envelope. It has no connection; its whole answer, header and body, goes to `done`,
- * lent for the call. `outer` and what `asks` points to must last until then. `done` doesn't run after an
- * error: E_INVALID_REQUEST (not served there), E_UNSUPPORTED_VERSION, or a decoding error. */
+/* Runs a request from an Envelope. It has no connection. `done` gets its whole response, header and body, which is valid only during
+ * that call. `outer` and the fields of `origin` must stay valid until then. `done` doesn't run after an error: E_INVALID_REQUEST (the
+ * API isn't served there), E_UNSUPPORTED_VERSION, or a decoding error. */
 struct request_origin {
     int32_t time_left_ms;
     const struct principal *principal;
@@ -120,9 +120,9 @@ struct request_origin {
 };
 typedef void (*request_embedded_done)(struct request *outer, const struct request *inner, enum err err,
                                       struct slice answer);
-enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *asks,
+enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,
                               request_embedded_done done);
-bool request_is_embedded(const struct request *r); /* it came from a client by way of another broker */
+bool request_is_embedded(const struct request *r); /* true if another broker forwarded it for a client */
 
 /* A request of this broker to itself. It has no connection and no listener, is allowed everything, and uses the cluster's memory.
  * Run it by loop_call(here, net->loop, &call, request_run_local, done). */

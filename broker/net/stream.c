@@ -4,9 +4,9 @@
  *       └── failed: an alert leaves, then the socket closes with E_TLS ──────────┘
  *
  * 1. At most one send on the socket is in progress. Meanwhile, tls_out() collects further bytes for the peer.
- * 2. If the owner has no room for received bytes (`stalled`), nothing is read until it calls stream_more().
+ * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls stream_more().
  * 3. `done` of a send runs when the socket has taken its last encrypted byte.
- * 4. The owner hears nothing after ops->closed(), which waits for a file that is being read. */
+ * 4. ops->closed() is the owner's last callback. It is delayed while a file is being read. */
 #include "broker/net/stream.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -15,7 +15,7 @@ enum {
     RECORD = 16 * 1024,          /* the most that one TLS record holds */
     RECORD_ROOM = RECORD + 1024, /* with the record's header and authentication tag */
     READ_ROOM = 64 * 1024,
-    UNASKED_MAX = 4096, /* bytes that TLS itself may have for a peer who reads nothing */
+    UNASKED_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */
 };
 
 struct tls_link {
@@ -31,7 +31,7 @@ struct tls_link {
     bool heard;   /* the peer has sent something; a port probe doesn't */
     bool failed;
     bool ended;      /* nothing more is sent */
-    bool stalled;    /* the owner had no room */
+    bool stalled;    /* the owner had no buffer */
     bool reading;    /* link_read() runs */
     enum err why;    /* of the failure */
     uint8_t *unread; /* received while it was stalled */
@@ -47,7 +47,7 @@ struct tls_link {
     struct part wire_part;
     struct out wire;
     bool writing;
-    struct msg warm; /* to the reader and back */
+    struct msg warm; /* asks the reader loop to load a file range into the page cache */
     bool warming;
     bool closed; /* the socket has closed, and a file is still being read */
     enum err closed_why;
@@ -63,7 +63,7 @@ static struct tls_link *link_of(struct sock *s)
 static void link_flush(struct tls_link *l);
 static void link_closed(struct tls_link *l);
 
-/* The TLS alert that tells the peer the reason is still sent. */
+/* Marks the link as failed. The TLS alert with the reason is still sent to the peer. */
 static void link_fail(struct tls_link *l, enum err why)
 {
     if (l->failed)
@@ -195,7 +195,7 @@ static void wire_sent(struct out *wire, enum err err)
     }
 }
 
-/* Encrypts what waits, and sends it unless a send is in progress. */
+/* Encrypts the queued data, and sends it unless a send is in progress. */
 static void link_flush(struct tls_link *l)
 {
     struct bytes *out = tls_out(l->tls), empty = l->sending;
@@ -219,7 +219,7 @@ static void link_flush(struct tls_link *l)
         sock_send(&l->stream->sock, &l->wire);
     }
     if (last)
-        sock_close(&l->stream->sock); /* behind what was sent */
+        sock_close(&l->stream->sock); /* after the queued bytes */
 }
 
 /* ---- Receiving ---- */
@@ -238,7 +238,7 @@ static void handshake(struct tls_link *l)
     l->ops->open(&l->stream->sock);
 }
 
-/* Hands decrypted bytes to the owner while it has room. */
+/* Hands decrypted bytes to the owner while it has buffer space. */
 static void deliver(struct tls_link *l)
 {
     struct sock *s = &l->stream->sock;
@@ -272,7 +272,7 @@ static void link_read(struct tls_link *l, struct slice in)
     if (l->open)
         deliver(l);
     l->reading = false;
-    /* the peer asks for new keys again and again, and doesn't read */
+    /* the peer keeps sending KeyUpdate requests and doesn't read the responses */
     if (l->writing && tls_out(l->tls)->len > UNASKED_MAX) {
         link_fail(l, E_MALFORMED);
         l->ended = true;
@@ -302,7 +302,7 @@ static struct slice link_room(struct sock *s)
     return slice_of(l->buffers->in, want);
 }
 
-/* Keeps bytes that the owner has no room for, until stream_more(). */
+/* Bytes that don't fit into the owner's buffer are kept until stream_more(). */
 static void link_came(struct sock *s, size_t len)
 {
     struct tls_link *l = link_of(s);
@@ -461,7 +461,7 @@ void stream_send(struct stream *s, struct out *out)
         out->next = NULL;
         *l->tail = out;
         l->tail = &out->next;
-        if (!l->reading) /* else link_read() flushes, with what else is answered */
+        if (!l->reading) /* otherwise link_read() flushes all responses together */
             link_flush(l);
     }
 }

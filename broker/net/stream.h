@@ -6,7 +6,7 @@
  *
  * Loop:   a NET loop.
  * Memory: a quiet TLS connection holds only its TLS state. While it sends, it holds STREAM_SEALED_MAX encrypted bytes.
- *         While its owner has no room, it holds the bytes of one read.
+ *         While its owner has no free buffer, it holds the bytes of one read.
  * Order:  with TLS, ops->open() comes after the handshake. If that fails, ops->closed() comes with E_TLS.
  * Files:  if a piece isn't in the page cache, `reader`, a DISK loop, reads it first, because a NET loop never waits. */
 #pragma once

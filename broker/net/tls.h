@@ -4,7 +4,7 @@
  *                        connections of any loop share it. For new certificates, a new context is made.
  *   struct tls           one connection, of one loop
  *
- * Memory: tls_receive() lends its bytes until tls_receive_end(). OpenSSL itself allocates with
+ * Memory: tls_receive() borrows its bytes until tls_receive_end(). OpenSSL itself allocates with
  *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress. A
  *         handshake takes about 50 KB; a hostile client can make it twice as much.
  * Errors: `why` and tls_why() are sentences for a log line. */
@@ -35,7 +35,7 @@ void tls_free(struct tls *t);
 enum tls_result {
     TLS_DONE,
     TLS_MORE,   /* more bytes from the peer are needed */
-    TLS_ENDED,  /* the peer has closed the connection in order */
+    TLS_ENDED,  /* the peer has closed the connection cleanly */
     TLS_FAILED, /* close the connection after sending `out`, which may hold an alert with the reason */
 };
 
@@ -50,6 +50,6 @@ void tls_end(struct tls *t);          /* adds the end of the connection to `out`
 struct bytes *tls_out(struct tls *t); /* for the peer; the caller empties it */
 const char *tls_why(const struct tls *t);
 
-/* The subject of the peer's certificate as Java's X500Principal.getName() writes it: "CN=client,O=Example". False: the
- * peer has shown none. */
+/* The subject of the peer's certificate as Java's X500Principal.getName() writes it: "CN=client,O=Example". False: the peer sent no
+ * certificate. */
 bool tls_peer_name(const struct tls *t, struct bytes *to);

@@ -7,7 +7,7 @@
  * 1. Before AUTH_READY, a client may send ApiVersions, SaslHandshake and, after that, tokens. Anything else closes the
  *    connection.
  * 2. After SaslHandshake version 0, the client sends tokens without a request header (`bare`).
- * 3. If a client asks for an unknown mechanism, the answer lists the enabled ones, and the client may ask again.
+ * 3. If a client requests an unknown mechanism, the answer lists the enabled ones, and the client may try again.
  * 4. A session may have an end (connections.max.reauth.ms, or a token that expires). Before that, the client must
  *    authenticate again on the same connection, with the same mechanism and as the same user. Once the session has
  *    ended, the server accepts only that.
@@ -46,12 +46,12 @@ enum err authentication_handshake(struct authentication *a, const struct sasl_ru
 
 size_t authentication_bytes(const struct authentication *a); /* the memory of the exchange in progress */
 
-/* GSSAPI: gssapi_start() must take each token before authentication_token(). NULL: the mechanism needs no such thing. */
+/* For GSSAPI, returns the state whose gssapi_start() must process each token before authentication_token(). NULL for other mechanisms. */
 struct gssapi *authentication_gssapi(const struct authentication *a);
 
 struct auth_answer {
-    struct slice token;  /* lent until authentication_settle() */
-    struct slice user;   /* after an error: whom the client claimed to be, lent too; empty: unknown */
+    struct slice token;  /* valid until authentication_settle() */
+    struct slice user;   /* after an error: the name that the client claimed; empty: unknown */
     const char *why;     /* after an error: for the client */
     const char *detail;  /* after an error: for the log */
     int64_t lifetime_ms; /* of the session; 0: without an end */

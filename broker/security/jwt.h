@@ -21,7 +21,7 @@ struct jwt_keys;
 struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json);
 void jwt_keys_drop(struct jwt_keys *k); /* NULL is fine */
 bool jwt_keys_missed(
-    const struct jwt_keys *k); /* a token came that none of them has signed: there may be newer keys */
+    const struct jwt_keys *k); /* true if none of them verified some token, so there may be newer keys */
 
 /* True: the keys come from an http: or https: URL, and jwt_check() is given the newest ones. */
 bool jwt_keys_are_fetched(const char *url);

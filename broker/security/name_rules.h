@@ -11,7 +11,7 @@
  *
  *     RULE:[2:$1@$0](.*@EXAMPLE.COM)s/@[A-Z.]+//L, DEFAULT
  *
- * A rule is for principals with so many parts before the realm. It makes a name of the realm ($0) and the parts ($1, $2). If the
+ * A rule applies to principals with that number of parts (here 2). It builds a name from the realm ($0) and the parts. If the
  * expression in parentheses matches all of that name, the rule applies, and s/// replaces in it once or, with g, everywhere.
  * DEFAULT takes the first part if the realm is that of this machine.
  *

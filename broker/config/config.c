@@ -1,5 +1,4 @@
-/* Finds the value in force of each setting: the dynamic one, else the file's, else the default. Gives access to
- * the values. */
+/* Resolves the value in force of each setting (the dynamic one, else the file's, else the default), and has the accessors. */
 #include "base/check.h"
 #include "broker/config/rows.h"
 #include "log/log.h"
@@ -41,7 +40,7 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
         c->text[layer][id] = value.p ? text : NULL;
         return;
     }
-    if (name.len > 0 && memchr(name.p, 0, name.len)) /* as a C string it would be another setting */
+    if (name.len > 0 && memchr(name.p, 0, name.len)) /* a name with a NUL could pass for another setting */
         return;
     *vector_add(&c->arena, &c->unknown) =
         (struct config_unknown){.name = arena_str(&c->arena, name), .value = text, .layer = layer};

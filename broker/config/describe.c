@@ -29,8 +29,8 @@ static void add_synonym(struct config_described *d, const char *name, const char
         (struct config_synonym){.name = name, .value = d->sensitive ? NULL : value, .source = source};
 }
 
-/* The synonyms of a broker setting, layer by layer, and within a layer by name. As in Kafka, those before the
- * first mention of `id` itself are omitted: log.retention.hours alone doesn't show behind log.retention.ms. */
+/* Adds the synonyms of a broker setting, layer by layer, and within a layer by name. As in Kafka, entries before the first one for `id`
+ * itself are omitted. So if only log.retention.hours is set, log.retention.ms has no synonyms. */
 static void add_broker_synonyms(const struct config *c, enum config_id id, struct config_described *d,
                                 bool cluster_only)
 {

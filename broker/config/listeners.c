@@ -123,7 +123,7 @@ static bool advertise(struct config *c, const char *text, char *why, size_t room
 
 #define OWN_PREFIX "listener.name."
 
-/* The setting in LISTENER.SETTING or LISTENER.MECHANISM.SETTING, if it is one for security. */
+/* Extracts SETTING from LISTENER.SETTING or LISTENER.MECHANISM.SETTING. Null if it isn't a security setting. */
 static struct slice security_name(struct slice name)
 {
     static const char *const begins[] = {".ssl.", ".sasl.", ".connections.max.reauth.ms"};
@@ -299,7 +299,7 @@ static bool read_voters(struct config *c, char *why, size_t room)
             !config_host_port(rest, &host, &v->port))
             return invalid(why, room, "controller.quorum.voters: %s must be id@host:port", texts.v[i]);
         if (texts.n > 1 && (host.len == 0 || v->port == 0))
-            return invalid(why, room, "controller.quorum.voters: %s is no valid address", texts.v[i]);
+            return invalid(why, room, "controller.quorum.voters: %s isn't a valid address", texts.v[i]);
         v->id = (int32_t)n;
         v->host = arena_str(&c->arena, host);
         for (int j = 0; j < i; j++)
@@ -345,7 +345,7 @@ static bool read_peers(struct config *c, char *why, size_t room)
         protocol = protocol_of(c, c->controllers.listener, &c->arena);
         c->controllers.protocol = protocol ? protocol : "PLAINTEXT";
     }
-    /* SCRAM passwords are in the metadata, and controllers need each other before they have any. */
+    /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any metadata. */
     if (c->n_voters > 1 && config_controls(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
         strncmp(c->controllers.mechanism, "SCRAM", 5) == 0)
         return invalid(why, room,
@@ -382,11 +382,11 @@ bool config_listeners_resolve(struct config *c, char *why, size_t room)
     if (n_advertised == 0 && config_serves(c))
         return invalid(
             why, room,
-            "listeners: there is none for clients; all are in controller.listener.names or not advertised");
+            "listeners: no listener is for clients; all are in controller.listener.names or not advertised");
     return read_peers(c, why, room);
 }
 
-/* Controllers may be voters, brokers may not. */
+/* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must not. */
 static bool votes_agree(const struct config *c, char *why, size_t room)
 {
     long long self = (long long)config_int(c, C_node_id);
@@ -448,7 +448,7 @@ static bool quorum_agrees(const struct config *c, char *why, size_t room)
 static bool times_agree(const struct config *c, char *why, size_t room)
 {
     if (c->value[T_retention_ms].i == 0)
-        return invalid(why, room, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for ever");
+        return invalid(why, room, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
     if (c->value[T_segment_ms].i < 1)
         return invalid(why, room, "log.roll.ms must be at least 1");
     if (c->value[T_segment_jitter_ms].i < 0)
@@ -503,7 +503,7 @@ bool config_agrees(const struct config *c, char *why, size_t room)
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)
-        return invalid(why, room, "inter.broker.listener.name: %s is no listener that is advertised",
+        return invalid(why, room, "inter.broker.listener.name: %s isn't an advertised listener",
                        between);
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
         return invalid(why, room, "queued.max.request.bytes must be at least socket.request.max.bytes");

@@ -35,7 +35,7 @@ static bool starts_with(const char *s, const char *prefix)
     return strncmp(s, prefix, strlen(prefix)) == 0;
 }
 
-/* Checks a setting that has no row because a part of its name is free. */
+/* Checks a setting that has no row in config.def: a listener's own setting, a config provider, or an unknown name. */
 static void meet_unknown(struct loading *l, const char *where, const char *name, const char *value)
 {
     size_t len = strlen(name);

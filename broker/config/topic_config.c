@@ -56,7 +56,7 @@ int64_t group_setting(const struct config *config, const struct image *image, st
     return setting_int(config, image, CONFIG_GROUP, group, id, heap);
 }
 
-/* Searches for the text, which is much faster than to split a long list for each partition of a topic. */
+/* Searches the list as text, which is much faster than splitting a long list for each partition of a topic. */
 static bool list_has(struct slice list, struct slice item)
 {
     const uint8_t *end = list.p + list.len, *at = list.p;

@@ -72,7 +72,7 @@ static bool is_voter(struct slice s)
            config_host_port(rest, &host, &port) && host.len > 0;
 }
 
-/* A request may have many subscriptions, and each expression is compiled. */
+/* Limits on `match`, because a request may have many subscriptions and each regular expression is compiled. */
 enum { MATCHES_MAX = 32, MATCH_BYTES_MAX = 512 };
 
 static bool is_match(struct slice s, struct heap *heap)
@@ -145,7 +145,7 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
     return NULL;
 }
 
-/* The last colon counts, because IPv6 addresses contain some. */
+/* Splits at the last colon, because IPv6 addresses contain colons. */
 static bool is_host_count(struct slice s)
 {
     size_t at = s.len;
@@ -168,7 +168,7 @@ static bool are_principals(struct slice rest)
     return true;
 }
 
-/* Settings that are lists in Kafka's code, though their type is STRING: name:what,name:what */
+/* Checks a STRING setting. Some are really lists in Kafka's code: name:value,name:value. */
 static const char *string_fault(const struct config_row *row, struct slice s, struct heap *heap)
 {
     struct slice rest = s, one, name;

@@ -21,7 +21,7 @@ void net_counts_drop(struct net_counts *c)
     vector_drop(c->heap, &c->errors);
 }
 
-/* Kafka's keys first, then ours from 0x7000 on. */
+/* Kafka's API keys come first, then weir's own, which begin at 0x7000. */
 static uint8_t *api_slot(struct net_counts *c, int16_t key)
 {
     int at = key < 0x7000 ? key : 128 + key - 0x7000;
@@ -65,7 +65,8 @@ void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_
         error_row(c, key, error)->n++;
 }
 
-/* Looks at two older rows whenever a row is added. So the rows of deleted topics don't add up, and no call takes long. */
+/* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't pile up, and no call takes
+ * long. */
 static void forget_deleted(struct net_counts *c, const struct image *image)
 {
     for (int i = 0; i < 2; i++) {

@@ -16,13 +16,13 @@ enum {
     FRESH_MS = 250,  /* a request within this time after a collection gets the same numbers */
 };
 
-/* The numbers of one loop. */
+/* One loop's share of the metrics. That loop fills it in and sends it back. */
 struct share {
     struct msg msg;
     struct list link;     /* in collection.shares */
     struct collector *of; /* constant */
     struct collection
-        *collection; /* used by the monitor's loop only; NULL: it has ended without this share */
+        *collection; /* only for the monitor's loop; NULL: the collection has timed out */
     void (*returned)(struct share *s);
     struct loop *loop;
     struct net_loop *net;
@@ -33,30 +33,30 @@ struct share {
     uint32_t at; /* where the next step continues */
     struct arena arena;
 
-    /* of the control loop */
+    /* filled in by the control loop */
     struct net_loop **nets;
     int n_nets;
     struct disk_loops *disks;
     struct loop *reader;
     struct quorum_view quorum;
 
-    /* of a NET loop */
+    /* filled in by a NET loop */
     struct net_counts counts; /* without the topics */
     int64_t connections;
     VECTOR(struct topic_reads) reads;
 
-    /* of a DISK loop */
+    /* filled in by a DISK loop */
     VECTOR(struct partition_numbers) partitions;
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes;
     bool offline[DIRS_MAX];
 
-    /* of the consumer groups: their lag is collected from the DISK loops and from other brokers */
+    /* The lag of the consumer groups, collected from the DISK loops and from other brokers. */
     struct group_lag lag;
     struct published *held;
 
-    /* of the reader */
+    /* filled in by the reader loop */
     struct process_reading process;
     struct dir_numbers dirs[DIRS_MAX];
     int n_dirs;
@@ -67,12 +67,12 @@ struct collector {
     struct loop *loop;
     struct net_loop *net;
     _Atomic bool quorum_lost;
-    struct image_slot *slot;    /* NULL: DISK loops and the reader aren't asked */
-    struct collection *current; /* under way */
-    struct collection *newest;  /* held */
+    struct image_slot *slot;    /* NULL: the DISK loops and the reader are skipped */
+    struct collection *current; /* the collection in progress */
+    struct collection *newest;  /* the last finished one, with a reference */
     int shares_out;
-    bool finds_lag; /* one search at a time: while a DISK loop hangs, their copies of offsets would pile up */
-    struct msg again; /* answers waiting requests with `newest`, and ends a stop */
+    bool finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a DISK loop hangs */
+    struct msg again; /* serves waiting requests with `newest`, and completes a stop */
     bool posted;
     struct list served; /* struct collect_wait.link */
     bool stopping;
@@ -558,7 +558,7 @@ static void waiters_serve(struct collection *c, struct list *waiting)
     }
 }
 
-/* Ends the collection when all loops have answered, or after COLLECT_MS. */
+/* Ends the collection when all loops have returned their shares, or after COLLECT_MS. */
 static void collection_end(struct collection *c)
 {
     struct collector *of = c->of;
@@ -646,7 +646,7 @@ static void groups_ask(struct collection *c)
     group_lag_start(&s->lag);
 }
 
-/* The control loop has answered which loops exist: asks each of them. */
+/* The control loop has reported which loops exist. Requests a share from each of them. */
 static void loops_known(struct share *control)
 {
     struct collection *c = control->collection;
@@ -747,7 +747,7 @@ void collector_stop(struct collector *c, struct msg *call)
 {
     c->stopping = true;
     c->stopped = call;
-    again_post(c); /* not inline: the last request may have been answered by a collection that is ending */
+    again_post(c); /* not inline: the caller may be a callback of a collection that is ending */
 }
 
 void collector_drop(struct collector *c)

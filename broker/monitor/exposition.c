@@ -45,7 +45,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
     return counts[scope];
 }
 
-/* Series `i` of a metric; in metrics.def each value uses what its scope has. */
+/* The value of series `i` of a metric. The expressions in metrics.def use the variables below. */
 static double series_value(const struct exposition *e, enum metric_id id, int i)
 {
     const enum metric_scope scope = metrics[id].scope;

@@ -8,7 +8,7 @@
 enum {
     LATEST = -1,
     PIECE_OFFSETS = 1000,
-    PIECE_COST = 10,  /* a piece takes about as long as so many offsets */
+    PIECE_COST = 10,  /* a piece takes about as long as this many offsets */
     STEP_COST = 20000 /* in offsets */
 };
 
@@ -24,7 +24,7 @@ struct piece {
 };
 
 /* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its DISK loop, which adds pieces, and the
- * monitor's loop, which notes their partitions. */
+ * monitor's loop, which notes the partitions whose end offsets are needed. */
 struct offsets_copy {
     struct msg msg;
     struct group_lag *lag;
@@ -40,7 +40,7 @@ struct offsets_copy {
 
 enum { END_UNWANTED = 0, END_WANTED, END_KNOWN };
 
-/* Where the partitions of a topic end. */
+/* The end offsets of a topic's partitions. */
 struct topic_ends {
     const struct image_topic *topic;
     uint8_t *state;
@@ -136,7 +136,7 @@ static void sum_begin(struct group_lag *l)
     loop_post(l->net->loop, &l->step, sum_step);
 }
 
-/* ---- the second step: where the partitions end ---- */
+/* ---- the second step: end offsets ---- */
 
 /* The request for one leader. Its arrays are NULL while their elements are counted. */
 struct ends_request {
@@ -279,7 +279,7 @@ static void copy_note(struct msg *msg)
         ends_ask(l);
 }
 
-/* false: the copy has as many series as it may. */
+/* False: the copy has reached its limit of series. */
 static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
 {
     const bool same_group = c->last && slice_eq(c->last->group, from->group);

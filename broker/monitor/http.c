@@ -21,7 +21,7 @@ struct conn {
     struct timer deadline;
     enum state state;
     bool closed;  /* the socket has ended */
-    bool chunked; /* the client knows HTTP/1.1 */
+    bool chunked; /* the client speaks HTTP/1.1 */
     bool last;    /* the piece under way is the last one */
     struct http_body *body;
     struct http_body static_body;
@@ -71,7 +71,7 @@ static void body_end(struct conn *c)
         body->end(body);
 }
 
-/* When neither the socket nor the handler needs it any more. */
+/* Frees the connection once neither the socket nor the handler needs it. */
 static void conn_free(struct conn *c)
 {
     struct http *h = c->http;
@@ -100,7 +100,7 @@ static void piece_send(struct conn *c)
     sock_send(&c->sock, &c->out);
 }
 
-/* Adds the next piece of the body, as a chunk of HTTP/1.1 where the client knows that. */
+/* Adds the next piece of the body, with chunked encoding if the client supports it. */
 static void piece_add(struct conn *c)
 {
     size_t head = c->piece.len, len;
@@ -175,7 +175,7 @@ void http_answer(struct http_request *r, int status, const char *type, struct ht
         return;
     }
     c->state = SENDING;
-    /* The page loads nothing from elsewhere, and names from the cluster can't become scripts. */
+    /* The security headers keep the page from loading foreign content, and from running names in the cluster as scripts. */
     bytes_printf(
         &c->piece,
         "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nConnection: close\r\nCache-Control: no-store\r\n"
@@ -308,7 +308,7 @@ static struct conn *oldest_in(struct http *h, enum state state)
     return NULL;
 }
 
-/* Makes room for a new connection, so that neither idle clients nor slow readers keep out health checks. */
+/* Closes one connection in favor of a new one, so that neither idle clients nor slow readers block health checks. */
 static void surplus_cut(struct http *h, struct conn *newest)
 {
     struct conn *c = oldest_in(h, READING), *slow = oldest_in(h, SENDING);

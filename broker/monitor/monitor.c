@@ -19,8 +19,8 @@
 #define TEXT_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
 enum {
-    NODE_STATUS_MS = 2000, /* how long another node may take */
-    HEALTH_MS = 500        /* after a change of the metadata, until its partitions are counted again */
+    NODE_STATUS_MS = 2000, /* the timeout for another node's status */
+    HEALTH_MS = 500        /* the delay between a metadata change and the recount of partitions */
 };
 
 struct monitor {
@@ -37,7 +37,7 @@ struct monitor {
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
-    struct collector *pulse;     /* for /health/live: whether the loops answer */
+    struct collector *pulse;     /* for /health/live: checks that the loops respond */
     enum err listen_err;
     void (*failed)(void *arg, enum err err);
     void *failed_arg;
@@ -45,7 +45,7 @@ struct monitor {
     struct msg *stopped;
 };
 
-/* Answers 503 if many requests wait already, so that connections are left for health checks. */
+/* Responds with 503 if many requests wait already, so that connections are left for health checks. */
 static bool refuse_if_busy(struct monitor *m, struct http_request *r)
 {
     if (!http_is_busy(m->http))
@@ -120,7 +120,7 @@ static void live_collected(struct collect_wait *w, struct collection *c)
     collection_release(c);
     if (late)
         http_answer_static(a->request, 503, TEXT_PLAIN,
-                           SLICE("A thread of this node hasn't answered for 3 s. Restart the process.\n"));
+                           SLICE("A thread of this node hasn't responded for 3 s. Restart the process.\n"));
     else
         http_answer_static(a->request, 200, TEXT_PLAIN, SLICE("This node works.\n"));
     heap_free(a->monitor->node->heap, a);
@@ -153,7 +153,7 @@ static const char *unready(const struct monitor *m)
         break;
     }
     if (config_serves(m->node->config) && self && self->reg.fenced)
-        return "This broker is fenced: the active controller doesn't hear from it.\n";
+        return "This broker is fenced: the active controller gets no heartbeats from it.\n";
     return NULL;
 }
 
@@ -297,7 +297,7 @@ static void status_collected(struct collect_wait *w, struct collection *c)
     const struct image_controller *k;
 
     g->collection = c;
-    if (!image) { /* it starts: there is nobody to ask yet */
+    if (!image) { /* this node is starting and knows no other nodes yet */
         struct json j = {.out = &g->text};
         json_open(&j, NULL, '{');
         status_of_cluster(&j, &c->numbers, &g->monitor->health);
@@ -334,7 +334,7 @@ static void status_json_get(struct monitor *m, struct http_request *r)
     collect(m->collector, &g->wait);
 }
 
-/* ---- NodeStatus: another node's page asks ---- */
+/* ---- NodeStatus: serves the status page of another node ---- */
 
 struct status_call {
     struct msg msg;
@@ -526,8 +526,7 @@ static void monitor_adopted(struct image_slot *slot, const struct published *old
         timer_set(m->loop, &m->recount, loop_now(m->loop) + (int64_t)HEALTH_MS * NS_PER_MS);
 }
 
-/* The slot counts as that of a DISK loop, so that answers to
- * clients don't wait until the monitor has adopted an image. */
+/* The slot counts as that of a DISK loop, so that responses to clients don't wait until the monitor has adopted an image. */
 void monitor_adopt(struct monitor *m)
 {
     control_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, monitor_adopted);

@@ -184,7 +184,7 @@ function drawBrokers(s) {
     const n = s.nodes.find(x => x.id === b.id), voter = s.quorum.voters.find(v => v.id === b.id);
     const cpu = n && !n.error ? speed(n, 'cpu', x => x.cpu) : null;
     const row = (name, value) => el('div', {}, el('dt', {}, name), el('dd', {}, value));
-    const state = b.fenced ? ['bad', 'down'] : b.leaving ? ['warn', 'shutting down'] : !n || n.error ? ['warn', 'no answer']
+    const state = b.fenced ? ['bad', 'down'] : b.leaving ? ['warn', 'shutting down'] : !n || n.error ? ['warn', 'no response']
       : s.quorum.leader === b.id ? ['', 'active controller'] : ['good', 'up'];
     return el('div', {className: 'card broker'},
       el('h3', {}, `${b.only ? 'Controller' : 'Broker'} ${b.id}`, el('span', {title: b.host ?? ''}, b.host ? `${b.host}:${b.port}` : '', b.rack ? `, rack ${b.rack}` : ''),

@@ -72,7 +72,7 @@ static void topic_write(struct json *j, const struct image_topic *t, int offline
     json_close(j, '}');
 }
 
-/* Writes topics with a problem first, because a long list is cut. */
+/* Writes topics with a problem first, because a long list is truncated. */
 static void topics_write(struct json *j, const struct image *image)
 {
     int n = 0;
@@ -206,7 +206,7 @@ static void traffic_write(struct json *j, const struct numbers *n)
     heap_free(heap, v);
 }
 
-/* A group's topics follow each other. */
+/* Relies on the rows of each group being adjacent. */
 static void groups_write(struct json *j, const struct numbers *n)
 {
     json_open(j, "groups", '[');

@@ -1,7 +1,7 @@
 #include "broker/security/authentication.h"
 #include "base/check.h"
 
-enum { AGAIN_MS = 1000 }; /* a client may authenticate again once in this time, as in Kafka */
+enum { AGAIN_MS = 1000 }; /* a client may re-authenticate at most once in this time, as in Kafka */
 
 struct auth_exchange {
     struct arena arena;

@@ -1,12 +1,12 @@
 #include "broker/security/gssapi.h"
 #include "base/check.h"
 
-enum { NO_LAYER = 1, CHOICE_BYTES = 4 }; /* a set of layers, and the largest message that they allow */
+enum { NO_LAYER = 1, CHOICE_BYTES = 4 }; /* the layer message: a bit mask of layers, and their largest message size */
 
 enum stage {
-    KNOW,   /* Kerberos exchanges tokens until both sides know each other */
-    OFFER,  /* then the server names the security layers that it supports, */
-    CHOOSE, /* and the client chooses one */
+    KNOW,   /* Kerberos exchanges tokens until both sides are authenticated */
+    OFFER,  /* the server offers the security layers that it supports */
+    CHOOSE, /* the client chooses one */
     END
 };
 
@@ -68,7 +68,8 @@ static enum err refuse(struct gssapi *g, const char *why)
     return E_SASL_AUTHENTICATION_FAILED;
 }
 
-/* The server's offer, and the client's choice. The client may also name a user, whom Kafka ignores: the principal counts. */
+/* Sends the server's offer or the client's choice: no security layer. A client may add a user name, which Kafka ignores in favor of the
+ * principal. */
 static enum err layer_send(struct gssapi *g)
 {
     static const uint8_t none[CHOICE_BYTES] = {NO_LAYER};
@@ -99,7 +100,7 @@ static enum err server_step(struct gssapi *g)
         if (err || !ready)
             return err;
         g->stage = OFFER;
-        if (g->out.len) /* the client answers with an empty token */
+        if (g->out.len) /* the client responds with an empty token */
             return E_OK;
     }
     if (g->stage == OFFER) {

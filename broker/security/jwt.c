@@ -50,8 +50,8 @@ static bool is_too_deep(struct slice text)
     return depth > JWT_DEPTH_MAX;
 }
 
-/* NULL: the text isn't valid JSON, is too deep, or has a name twice in one object or a NUL in a string. Others might read such a text
- * differently. Integers are read as reals, so that a large one in a claim that we don't use is no error. */
+/* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which other parsers might read
+ * differently. Integers are read as reals, so that a large one in an unused claim is no error. */
 static json_t *parse(struct slice text)
 {
     if (text.len == 0 || is_too_deep(text))
@@ -292,7 +292,7 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     *why = "the token's header is too long";
     if (header.len > JWT_HEADER_MAX)
         return false;
-    *why = "this node hasn't received the keys yet that verify tokens: try again";
+    *why = "this node hasn't yet received the keys that verify tokens: try again";
     if (!keys)
         return false;
     *why = "the token isn't signed by a key that this listener trusts";

@@ -154,7 +154,7 @@ struct kerberos_rules {
     struct kerberos_rule v[RULES_MAX];
 };
 
-/* Takes what is before `end`, and `end` itself. False: it isn't there. */
+/* Consumes the text up to and including `end`. False: there is no `end`. */
 static bool part_take(char **at, char end, struct slice *out)
 {
     char *to = strchr(*at, end);

@@ -10,7 +10,7 @@ enum { ACCOUNTS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000
 #define AMOUNT_MAX  (((uint64_t)1 << AMOUNT_BITS) - 1)
 #define WINDOW_MASK (((uint64_t)1 << (64 - AMOUNT_BITS)) - 1)
 
-/* `samples[n % windows]` is of window n, or older. */
+/* samples[n % windows] holds the usage of window n, or of an older window. */
 struct account {
     _Atomic uint64_t key; /* 0: free */
     _Atomic uint64_t samples[];

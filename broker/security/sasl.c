@@ -59,7 +59,7 @@ static const char *token_setting(const void *arg, const char *name)
     return sasl_setting(arg, SASL_OAUTHBEARER, name);
 }
 
-/* Reads the login module of a mechanism. *text is the setting's value; NULL: it isn't set. */
+/* Reads the login module of a mechanism. *given is false if sasl.jaas.config isn't set. */
 static enum err module_read(const struct security_settings *settings, enum sasl_mechanism m, struct arena *a,
                             struct jaas *out, bool *given, char *why, size_t room)
 {
@@ -80,7 +80,7 @@ static enum err module_read(const struct security_settings *settings, enum sasl_
     return E_INVALID_CONFIG;
 }
 
-/* The name of the servers' principals is in sasl.kerberos.service.name or in the login module. */
+/* The service name, the first part of the servers' principals, is in sasl.kerberos.service.name or in the login module. */
 static enum err service_read(const struct security_settings *settings, const struct jaas *module,
                              const char **out, char *why, size_t room)
 {
@@ -105,7 +105,7 @@ static const char kerberos_form[] =
     "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
     "keyTab=\"/path/to/keytab\" principal=\"NAME@REALM\";";
 
-/* Both sides use the same login module: with it a broker also logs in to others. */
+/* Servers and clients use the same login module, because a broker also logs in to other brokers with it. */
 static enum err kerberos_read(const struct security_settings *settings, struct arena *a,
                               struct kerberos_login *out, const char **service, char *why, size_t room)
 {
@@ -168,7 +168,7 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
                              &r->tokens);
     if (m == SASL_GSSAPI)
         return kerberos_enable(r, settings, why, room);
-    if (m != SASL_PLAIN) /* its users are in the metadata */
+    if (m != SASL_PLAIN) /* SCRAM's users are in the metadata */
         return E_OK;
     err = module_read(settings, m, &r->arena, &module, &given, why, room);
     r->plain = module;
@@ -405,7 +405,7 @@ static enum err kerberos_result(struct sasl_server *s, struct sasl_answer *out)
     bytes_drop(&user);
     if (out->done)
         return E_OK;
-    out->detail = arena_printf(s->arena, "no rule of sasl.kerberos.principal.to.local.rules is for %.*s",
+    out->detail = arena_printf(s->arena, "no rule of sasl.kerberos.principal.to.local.rules matches %.*s",
                                (int)result.principal.len, (char *)result.principal.p);
     return E_SASL_AUTHENTICATION_FAILED;
 }

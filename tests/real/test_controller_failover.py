@@ -54,7 +54,7 @@ class LibrdkafkaCreator(TopicCreator):
 
 def knows_a_leader(controller):
     """According to the last line in its log that says who leads."""
-    lines = re.findall(r"(leads|nobody is known to lead) the metadata", controller.output())
+    lines = re.findall(r"(leads|no leader of) the metadata", controller.output())
     return lines[-1:] == ["leads"]
 
 

@@ -111,7 +111,7 @@ def test_broker_fetches_what_it_lacks(tmp_path):
     shutil.rmtree(broker.data / METADATA_LOG)
     until("the controller has a snapshot", lambda: snapshots(controller))
     assert topic_names(broker.start()) == topics
-    assert "took over the snapshot" in broker.output()
+    assert "installed the snapshot" in broker.output()
     cluster.stop()
 
 
@@ -130,7 +130,7 @@ def test_broker_that_was_down_for_long_fetches_a_snapshot(tmp_path):
         return all(first_number(segments(controller)[0]) > end_of_its_copy for controller in cluster.controllers)
     until("the controllers delete the start of their logs", create_until_the_logs_are_cut)
     assert topic_names(broker.start()) == set(topics)
-    assert "took over the snapshot" in broker.output()
+    assert "installed the snapshot" in broker.output()
     create_topics(broker, "after")
     wait_for_topics(cluster.brokers, ["after"])
     cluster.stop()

@@ -16,7 +16,7 @@ from real.sweep import APIS, HUGE, Sweep, targets
 from real.sweep_world import GROUP, TOPIC, World, acl, new_cluster
 
 MEMORY = 512 << 20
-ISR_CHANGE = re.compile(r"partition (\S+): asks for an ISR of (\d+) replicas instead of (\d+)")
+ISR_CHANGE = re.compile(r"partition (\S+): requesting an ISR of (\d+) replicas instead of (\d+)")
 
 
 def limit_memory(node):

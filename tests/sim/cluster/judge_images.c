@@ -282,7 +282,7 @@ void cbook_line(void *book, int node, struct slice line)
     at += 2;
     if (sscanf(at, "image of offset %lld, hash %llx", &offset, &hash) == 2)
         image_said(b, node, offset, hash);
-    else if (sscanf(at, "this node leads the metadata in epoch %d; the next record is %lld", &epoch, &next) ==
+    else if (sscanf(at, "this node leads the metadata in epoch %d; the next offset is %lld", &epoch, &next) ==
              2)
         leads_said(b, node, epoch, next);
     else if (sscanf(at, "node %d leads the metadata in epoch %d", &leader, &epoch) == 2) {
@@ -290,10 +290,10 @@ void cbook_line(void *book, int node, struct slice line)
         b->seen.follows++;
     }
     b->seen.snapshots += strncmp(at, "metadata: wrote the snapshot", 28) == 0;
-    b->seen.installs += strncmp(at, "metadata: took over the snapshot", 32) == 0;
-    b->seen.copies += node > b->voters && strncmp(at, "metadata: took over the snapshot", 32) == 0;
-    b->seen.truncations += strstr(at, "what followed had never committed") != NULL;
-    b->seen.dead += strstr(at, "its connections have ended and its port refuses") != NULL;
+    b->seen.installs += strncmp(at, "metadata: installed the snapshot", 32) == 0;
+    b->seen.copies += node > b->voters && strncmp(at, "metadata: installed the snapshot", 32) == 0;
+    b->seen.truncations += strstr(at, "the later records were never committed") != NULL;
+    b->seen.dead += strstr(at, "its connections have closed and its port refuses") != NULL;
 }
 
 bool cbook_agree(const struct cbook *b)

@@ -533,10 +533,10 @@ static void hear(void *arg, int node, struct slice line)
     char text[256];
 
     snprintf(text, sizeof(text), "%.*s", (int)(line.len < 250 ? line.len : 250), (const char *)line.p);
-    tally_add(TALLY_replicas_truncations, strstr(text, "truncates to offset") != NULL);
+    tally_add(TALLY_replicas_truncations, strstr(text, "truncating to offset") != NULL);
     tally_add(TALLY_replicas_directory_moves, strstr(text, "moved to the log directory") != NULL);
     tally_add(TALLY_replicas_deletions, strstr(text, "is deleted") != NULL);
-    tally_add(TALLY_replicas_isr_changes, strstr(text, "asks for an ISR") != NULL);
+    tally_add(TALLY_replicas_isr_changes, strstr(text, "requesting an ISR") != NULL);
 }
 
 void scenario_replicas(struct sim *s)

@@ -51,7 +51,7 @@ TEST(config, listeners_and_voters_must_match_roles)
         {"controller", "CONTROLLER://:9093", "bootstrap.servers=a:1,b:1", NULL},
         {"controller", "CONTROLLER://:9093", "voters=", "must contain a parseable set of controllers"},
         {"broker,controller", "PLAINTEXT://:9092,CONTROLLER://:9093", "voters=1@a:1", NULL},
-        {"broker,controller", "CONTROLLER://:9093", "voters=1@a:1", "there is none for clients"},
+        {"broker,controller", "CONTROLLER://:9093", "voters=1@a:1", "no listener is for clients"},
     };
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -405,7 +405,7 @@ TEST(config, conflicting_settings_are_refused)
         {"listeners=FOO://:9092,CONTROLLER://:9093", "names no protocol for FOO"},
         {"listener.security.protocol.map=PLAINTEXT:TLS,CONTROLLER:PLAINTEXT", "must be PLAINTEXT, SSL"},
         {"listeners=PLAINTEXT:9092,CONTROLLER://:9093", "name://host:port"},
-        {"listeners=CONTROLLER://:9093", "there is none for clients"},
+        {"listeners=CONTROLLER://:9093", "no listener is for clients"},
         {"listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://:9093", "0.0.0.0"},
         {"advertised.listeners=PLAINTEXT://0.0.0.0:9092", "0.0.0.0"},
         {"advertised.listeners=FOO://a:1", "isn't in listeners"},
@@ -418,7 +418,7 @@ TEST(config, conflicting_settings_are_refused)
         {"max.connections.per.ip.overrides=127.0.0.1:5,foo", "host:count"},
         {"log.cleaner.dedupe.buffer.size=1", "1 MiB"},
         {"controller.quorum.voters=7@a:1", "is missing"},
-        {"controller.quorum.voters=1@a:1,2@b:0", "2@b:0 is no valid address"},
+        {"controller.quorum.voters=1@a:1,2@b:0", "2@b:0 isn't a valid address"},
         {"controller.quorum.voters=1@:1,2@b:1", "1@:1"},
         {"controller.quorum.voters=1@a:1,2@b:1,1@c:1", "node 1 is listed twice"},
         {"controller.quorum.voters=1@a:1,2@a:1,3@a:1,4@a:1,5@a:1,6@a:1,7@a:1,8@a:1", "at most 7"},

@@ -57,7 +57,7 @@ static int by_layer_and_name(const void *a, const void *b)
 
 /* If a layer names a setting twice, the last value counts, in the first one's place. The entries are sorted,
  * because a request may have a hundred thousand. */
-static void settle_unknown(struct config *c)
+static void unknown_deduplicate(struct config *c)
 {
     struct config_unknown **sorted = heap_alloc(c->heap, ((size_t)c->unknown.n + 1) * sizeof(*sorted));
     int n = 0;
@@ -119,7 +119,7 @@ static void resolve_other(struct config *c, enum config_id id)
 
 void config_resolve(struct config *c)
 {
-    settle_unknown(c);
+    unknown_deduplicate(c);
     for (int i = 0; i < c->unknown.n; i++)
         c->unknown.v[i].shown =
             config_own_security(SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value), &c->arena);
@@ -306,7 +306,7 @@ bool config_is_cordoned(const struct config *c, int dir)
     return list_has(cordoned, "*") || list_has(cordoned, config_log_dirs(c).v[dir]);
 }
 
-bool config_cordons(const struct config *c, struct slice value, char *why, size_t room)
+bool config_cordons(const struct config *c, struct slice value, char *why, size_t why_size)
 {
     struct config_list dirs = config_log_dirs(c);
 
@@ -317,7 +317,7 @@ bool config_cordons(const struct config *c, struct slice value, char *why, size_
         for (int i = 0; i < dirs.n && !found; i++)
             found = slice_eq(one, SLICE(dirs.v[i]));
         if (!found) {
-            snprintf(why, room, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
+            snprintf(why, why_size, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
                      (int)one.len, (const char *)one.p);
             return false;
         }

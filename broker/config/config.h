@@ -118,7 +118,7 @@ const char *config_voters_text(const struct config *c, struct arena *a); /* the 
 struct config_list config_log_dirs(const struct config *c);              /* log.dirs, else log.dir */
 /* Checks a value of cordoned.log.dirs: it may name only directories
  * of log.dirs. If it returns false, `why` says the reason. */
-bool config_cordons(const struct config *c, struct slice value, char *why, size_t room);
+bool config_cordons(const struct config *c, struct slice value, char *why, size_t why_size);
 bool config_is_cordoned(const struct config *c, int dir); /* cordoned.log.dirs is * or has log.dirs[dir] */
 const char *config_metadata_dir(const struct config *c);  /* metadata.log.dir, else the first log dir */
 /* Reads metrics.listener. *host is allocated from `a`; ""
@@ -167,11 +167,11 @@ void config_log(const struct config *c, const struct config_entry *own, int n, s
  * E_INVALID_CONFIG   a topic, group or subscription entry is invalid or unknown
  * E_INVALID_REQUEST  the resource's name or a broker entry is invalid (as in Kafka) */
 enum err config_check(const struct config *c, enum config_resource type, struct slice resource,
-                      struct slice name, struct slice value, char *why, size_t room);
+                      struct slice name, struct slice value, char *why, size_t why_size);
 /* Checks only the rules between entries, for all entries of a resource. */
 enum err config_check_all(const struct config *c, enum config_resource type, struct slice resource,
                           const struct slice *names, const struct slice *values, int n, char *why,
-                          size_t room);
+                          size_t why_size);
 bool config_is_list(enum config_resource resource, struct slice name); /* APPEND and SUBTRACT need it */
 /* NULL: the default is null, or there is no such setting */
 const char *config_default(enum config_resource resource, struct slice name);
@@ -184,7 +184,7 @@ bool config_is_security(struct slice name);
 
 /* Parses a setting of a client, such as a tool, and returns it as text. TLS and SASL settings follow the rules of the broker's settings
  * with the same names; others are only trimmed. NULL: the value is invalid, and `why` has the reason. */
-const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t room);
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t why_size);
 
 /* A setting as DescribeConfigs shows it. */
 struct config_synonym {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 static bool from_file(const struct config_world *w, struct slice what, struct arena *a, struct slice *out,
-                      char *why, size_t room)
+                      char *why, size_t why_size)
 {
     size_t at = what.len;
     const char *key, *fault, *value = NULL;
@@ -16,7 +16,7 @@ static bool from_file(const struct config_world *w, struct slice what, struct ar
     while (at > 0 && what.p[at - 1] != ':')
         at--;
     if (at < 2) {
-        snprintf(why, room, "${file:…} needs a path and a key");
+        snprintf(why, why_size, "${file:…} needs a path and a key");
         return false;
     }
     key = arena_str(a, slice_of(what.p + at, what.len - at));
@@ -24,23 +24,23 @@ static bool from_file(const struct config_world *w, struct slice what, struct ar
     bytes_init(&text, a->heap);
     err = w->read(w->arg, path, &text);
     if (err)
-        snprintf(why, room, "%s: %s", path, err_text(err));
+        snprintf(why, why_size, "%s: %s", path, err_text(err));
     else if ((fault = properties_parse(a, bytes_slice(&text), &file)))
-        snprintf(why, room, "%s", fault);
+        snprintf(why, why_size, "%s", fault);
     else if (!(value = properties_get(&file, key)))
-        snprintf(why, room, "%s has no key %s", path, key);
+        snprintf(why, why_size, "%s has no key %s", path, key);
     bytes_drop(&text);
     *out = value ? SLICE(value) : SLICE_NULL;
     return value != NULL;
 }
 
 static bool from_env(const struct config_world *w, struct slice name, struct arena *a, struct slice *out,
-                     char *why, size_t room)
+                     char *why, size_t why_size)
 {
     const char *text = arena_str(a, name), *value = w->env(w->arg, text);
 
     if (!value) {
-        snprintf(why, room, "the environment has no %s", text);
+        snprintf(why, why_size, "the environment has no %s", text);
         return false;
     }
     *out = SLICE(value);
@@ -48,7 +48,7 @@ static bool from_env(const struct config_world *w, struct slice name, struct are
 }
 
 bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
-                   char *why, size_t room)
+                   char *why, size_t why_size)
 {
     struct bytes all;
     bool ok = true;
@@ -68,8 +68,8 @@ bool config_expand(const struct config_world *w, struct slice in, struct arena *
         }
         rest.len = (size_t)(end - rest.p);
         i += rest.len + 1;
-        ok = env ? from_env(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, room)
-                 : from_file(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, room);
+        ok = env ? from_env(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, why_size)
+                 : from_file(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, why_size);
         bytes_add(&all, value.p, value.len);
     }
     *out = ok ? arena_copy(a, bytes_slice(&all)) : SLICE_NULL;

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <strings.h>
 
-static bool invalid(char *why, size_t room, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static bool invalid(char *why, size_t room, const char *fmt, ...)
+static bool invalid(char *why, size_t why_size, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+static bool invalid(char *why, size_t why_size, const char *fmt, ...)
 {
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(why, room, fmt, ap);
+    vsnprintf(why, why_size, fmt, ap);
     va_end(ap);
     return false;
 }
@@ -63,7 +63,7 @@ static bool is_protocol(const char *name)
            strcmp(name, "SASL_PLAINTEXT") == 0 || strcmp(name, "SASL_SSL") == 0;
 }
 
-static bool read_listeners(struct config *c, char *why, size_t room)
+static bool read_listeners(struct config *c, char *why, size_t why_size)
 {
     struct config_list texts = config_list(c, C_listeners);
     struct arena *a = &c->arena;
@@ -74,40 +74,40 @@ static bool read_listeners(struct config *c, char *why, size_t room)
     for (int i = 0; i < texts.n; i++) {
         struct config_listener *l = &c->listeners[i];
         if (!config_endpoint(SLICE(texts.v[i]), &ep))
-            return invalid(why, room, "listeners: %s must be name://host:port", texts.v[i]);
+            return invalid(why, why_size, "listeners: %s must be name://host:port", texts.v[i]);
         *l = (struct config_listener){
             .name = upper(a, ep.name), .host = arena_str(a, ep.host), .port = ep.port, .advertised_host = ""};
         l->controller = is_controllers(c, l->name);
         l->protocol = protocol_of(c, l->name, a);
         if (!l->protocol)
-            return invalid(why, room, "listeners: listener.security.protocol.map names no protocol for %s",
+            return invalid(why, why_size, "listeners: listener.security.protocol.map names no protocol for %s",
                            l->name);
         if (!is_protocol(l->protocol))
-            return invalid(why, room,
+            return invalid(why, why_size,
                            "listeners: %s uses %s; it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
                            l->name, l->protocol);
         for (int j = 0; j < i; j++) {
             if (strcmp(c->listeners[j].name, l->name) == 0)
-                return invalid(why, room, "listeners: the name %s is used twice", l->name);
+                return invalid(why, why_size, "listeners: the name %s is used twice", l->name);
             if (same_place(&c->listeners[j], l))
-                return invalid(why, room, "listeners: the port %u is used twice", l->port);
+                return invalid(why, why_size, "listeners: the port %u is used twice", l->port);
         }
         c->n_listeners++;
     }
     return true;
 }
 
-static bool advertise(struct config *c, const char *text, char *why, size_t room)
+static bool advertise(struct config *c, const char *text, char *why, size_t why_size)
 {
     struct config_endpoint ep;
     const char *name;
 
     if (!config_endpoint(SLICE(text), &ep))
-        return invalid(why, room, "advertised.listeners: %s must be name://host:port", text);
+        return invalid(why, why_size, "advertised.listeners: %s must be name://host:port", text);
     name = upper(&c->arena, ep.name);
     if (slice_is(ep.host, "0.0.0.0"))
         return invalid(
-            why, room,
+            why, why_size,
             "advertised.listeners: clients can't connect to 0.0.0.0; use an address that they can reach");
     for (int i = 0; i < c->n_listeners; i++) {
         struct config_listener *l = &c->listeners[i];
@@ -118,7 +118,7 @@ static bool advertise(struct config *c, const char *text, char *why, size_t room
         l->advertised_port = ep.port;
         return true;
     }
-    return invalid(why, room, "advertised.listeners: %s isn't in listeners", name);
+    return invalid(why, why_size, "advertised.listeners: %s isn't in listeners", name);
 }
 
 #define OWN_PREFIX "listener.name."
@@ -194,38 +194,38 @@ bool config_is_security(struct slice name)
     return false;
 }
 
-static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why, size_t room)
+static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why, size_t why_size)
 {
     enum config_id id = config_find(CONFIG_BROKER, setting);
     struct config_value v;
 
     if (id == CONFIG_COUNT)
-        return invalid(why, room, "there is no setting %.*s", (int)setting.len, setting.p);
-    if (!config_parse(config_row(id), value, a, &v, why, room))
+        return invalid(why, why_size, "there is no setting %.*s", (int)setting.len, setting.p);
+    if (!config_parse(config_row(id), value, a, &v, why, why_size))
         return false;
     if (config_row(id)->later && !config_is_preset(config_row(id), &v, a))
-        return invalid(why, room, "this needs %s, which isn't supported yet", config_row(id)->later);
+        return invalid(why, why_size, "this needs %s, which isn't supported yet", config_row(id)->later);
     return true;
 }
 
 bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
-                      size_t room)
+                      size_t why_size)
 {
     size_t prefix = strlen(OWN_PREFIX);
     int64_t n;
 
     if (what == OWN_SECURITY)
         return security_check(security_name(slice_of(name.p + prefix, name.len - prefix)), value, a, why,
-                              room);
+                              why_size);
 
     if (what == OWN_THREADS)
-        return invalid(why, room, "the same threads serve every listener; set num.network.threads itself");
+        return invalid(why, why_size, "the same threads serve every listener; set num.network.threads itself");
     if (what == OWN_OTHER)
-        return invalid(why, room,
+        return invalid(why, why_size,
                        "only max.connections, max.connection.creation.rate, ssl.* and sasl.* can be set for "
                        "a single listener");
     if (!slice_int(slice_trim(value), 0, INT32_MAX, &n))
-        return invalid(why, room, "it must be a number from 0 to 2147483647");
+        return invalid(why, why_size, "it must be a number from 0 to 2147483647");
     return true;
 }
 
@@ -251,7 +251,7 @@ static bool is_of_controllers(const struct config *c, struct slice who)
 
 /* Reads the settings of single listeners. Dynamic ones replace those of the file. False: there is no such
  * listener. */
-static bool read_own(struct config *c, char *why, size_t room)
+static bool read_own(struct config *c, char *why, size_t why_size)
 {
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
@@ -268,7 +268,7 @@ static bool read_own(struct config *c, char *why, size_t room)
             while (at < c->n_listeners && !is_listener(who, c->listeners[at].name))
                 at++;
             if (at == c->n_listeners && layer == LAYER_FILE && !is_of_controllers(c, who))
-                return invalid(why, room, "%s: there is no such listener", u->name);
+                return invalid(why, why_size, "%s: there is no such listener", u->name);
             if (at == c->n_listeners || what == OWN_SECURITY ||
                 !slice_int(slice_trim(SLICE(u->value)), 0, INT32_MAX, &n))
                 continue;
@@ -281,12 +281,12 @@ static bool read_own(struct config *c, char *why, size_t room)
 }
 
 /* Parses controller.quorum.voters. Each element has been checked to be id@host:port. */
-static bool read_voters(struct config *c, char *why, size_t room)
+static bool read_voters(struct config *c, char *why, size_t why_size)
 {
     struct config_list texts = config_list(c, C_controller_quorum_voters);
 
     if (texts.n > CONFIG_VOTERS_MAX)
-        return invalid(why, room, "controller.quorum.voters: there can be at most %d voters",
+        return invalid(why, why_size, "controller.quorum.voters: there can be at most %d voters",
                        CONFIG_VOTERS_MAX);
     c->voters = arena_alloc(&c->arena, (size_t)texts.n * sizeof(*c->voters));
     c->n_voters = 0;
@@ -297,14 +297,14 @@ static bool read_voters(struct config *c, char *why, size_t room)
 
         if (!slice_cut(&rest, '@', &id) || !slice_int(id, 0, INT32_MAX, &n) ||
             !config_host_port(rest, &host, &v->port))
-            return invalid(why, room, "controller.quorum.voters: %s must be id@host:port", texts.v[i]);
+            return invalid(why, why_size, "controller.quorum.voters: %s must be id@host:port", texts.v[i]);
         if (texts.n > 1 && (host.len == 0 || v->port == 0))
-            return invalid(why, room, "controller.quorum.voters: %s isn't a valid address", texts.v[i]);
+            return invalid(why, why_size, "controller.quorum.voters: %s isn't a valid address", texts.v[i]);
         v->id = (int32_t)n;
         v->host = arena_str(&c->arena, host);
         for (int j = 0; j < i; j++)
             if (c->voters[j].id == v->id)
-                return invalid(why, room, "controller.quorum.voters: node %d is listed twice", v->id);
+                return invalid(why, why_size, "controller.quorum.voters: node %d is listed twice", v->id);
         c->n_voters++;
     }
     return true;
@@ -312,7 +312,7 @@ static bool read_voters(struct config *c, char *why, size_t room)
 
 /* Brokers connect to each other on the listener inter.broker.listener.name, else on the one whose name is the
  * value of security.inter.broker.protocol, else on the first one. */
-static bool read_peers(struct config *c, char *why, size_t room)
+static bool read_peers(struct config *c, char *why, size_t why_size)
 {
     const char *name = config_str(c, C_inter_broker_listener_name);
     const char *protocol = config_str(c, C_security_inter_broker_protocol);
@@ -326,7 +326,7 @@ static bool read_peers(struct config *c, char *why, size_t room)
                                            .mechanism = config_str(c, C_sasl_mechanism_controller_protocol)};
     if (name && by_protocol)
         return invalid(
-            why, room,
+            why, why_size,
             "only one of inter.broker.listener.name and security.inter.broker.protocol can be set");
     for (int i = 0; i < c->n_listeners && !c->brokers.listener; i++)
         if (strcmp(c->listeners[i].name, protocol) == 0 && c->listeners[i].advertised)
@@ -338,7 +338,7 @@ static bool read_peers(struct config *c, char *why, size_t room)
         if (c->brokers.listener && strcmp(c->listeners[i].name, c->brokers.listener) == 0)
             c->brokers.protocol = c->listeners[i].protocol;
     if (!c->brokers.listener && config_serves(c))
-        return invalid(why, room, "security.inter.broker.protocol: no advertised listener has the name %s",
+        return invalid(why, why_size, "security.inter.broker.protocol: no advertised listener has the name %s",
                        protocol);
     if (controllers.n > 0) {
         c->controllers.listener = upper(&c->arena, SLICE(controllers.v[0]));
@@ -348,7 +348,7 @@ static bool read_peers(struct config *c, char *why, size_t room)
     /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any metadata. */
     if (c->n_voters > 1 && config_controls(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
         strncmp(c->controllers.mechanism, "SCRAM", 5) == 0)
-        return invalid(why, room,
+        return invalid(why, why_size,
                        "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
                        "controllers can't "
                        "read before they have logged in to each other; use PLAIN between them",
@@ -356,21 +356,21 @@ static bool read_peers(struct config *c, char *why, size_t room)
     return true;
 }
 
-bool config_listeners_resolve(struct config *c, char *why, size_t room)
+bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
 {
     struct config_list advertised = config_list(c, C_advertised_listeners);
     int n_advertised = 0;
 
-    if (!read_listeners(c, why, room) || !read_own(c, why, room) || !read_voters(c, why, room))
+    if (!read_listeners(c, why, why_size) || !read_own(c, why, why_size) || !read_voters(c, why, why_size))
         return false;
     for (int i = 0; i < advertised.n; i++)
-        if (!advertise(c, advertised.v[i], why, room))
+        if (!advertise(c, advertised.v[i], why, why_size))
             return false;
     for (int i = 0; i < c->n_listeners; i++) {
         struct config_listener *l = &c->listeners[i];
         if (config_is_null(c, C_advertised_listeners) && !l->controller) {
             if (strcmp(l->host, "0.0.0.0") == 0)
-                return invalid(why, room,
+                return invalid(why, why_size,
                                "listeners: clients can't connect to 0.0.0.0; set advertised.listeners for %s",
                                l->name);
             l->advertised = true;
@@ -381,13 +381,13 @@ bool config_listeners_resolve(struct config *c, char *why, size_t room)
     }
     if (n_advertised == 0 && config_serves(c))
         return invalid(
-            why, room,
+            why, why_size,
             "listeners: no listener is for clients; all are in controller.listener.names or not advertised");
-    return read_peers(c, why, room);
+    return read_peers(c, why, why_size);
 }
 
 /* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must not. */
-static bool votes_agree(const struct config *c, char *why, size_t room)
+static bool votes_agree(const struct config *c, char *why, size_t why_size)
 {
     long long self = (long long)config_int(c, C_node_id);
     bool votes = false;
@@ -396,15 +396,15 @@ static bool votes_agree(const struct config *c, char *why, size_t room)
         votes |= c->voters[i].id == self;
     if (c->n_voters == 0 || votes == config_controls(c))
         return true;
-    return votes ? invalid(why, room,
+    return votes ? invalid(why, why_size,
                            "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
                            "controller",
                            self)
-                 : invalid(why, room, "controller.quorum.voters: this node (%lld) is missing", self);
+                 : invalid(why, why_size, "controller.quorum.voters: this node (%lld) is missing", self);
 }
 
 /* Each role needs its listeners. */
-static bool roles_agree(const struct config *c, char *why, size_t room)
+static bool roles_agree(const struct config *c, char *why, size_t why_size)
 {
     bool serves = config_serves(c), controls = config_controls(c);
     int of_controllers = 0;
@@ -412,47 +412,47 @@ static bool roles_agree(const struct config *c, char *why, size_t room)
     for (int i = 0; i < c->n_listeners; i++)
         of_controllers += c->listeners[i].controller;
     if (controls && of_controllers == 0)
-        return invalid(why, room, "controller.listener.names must name one of listeners");
+        return invalid(why, why_size, "controller.listener.names must name one of listeners");
     if (!controls && of_controllers > 0)
         return invalid(
-            why, room,
+            why, why_size,
             "controller.listener.names: it names one of listeners, but process.roles lacks controller");
     if (!serves && of_controllers < c->n_listeners)
-        return invalid(why, room,
+        return invalid(why, why_size,
                        "listeners: if process.roles is controller, all must be in controller.listener.names");
     return true;
 }
 
-static bool quorum_agrees(const struct config *c, char *why, size_t room)
+static bool quorum_agrees(const struct config *c, char *why, size_t why_size)
 {
     struct config_list voters = config_list(c, C_controller_quorum_voters);
     struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
 
     if (config_is_null(c, C_process_roles) || config_is_null(c, C_node_id))
-        return invalid(why, room, "process.roles and node.id must be given");
+        return invalid(why, why_size, "process.roles and node.id must be given");
     if (config_int(c, C_broker_id) != -1 && config_int(c, C_broker_id) != config_int(c, C_node_id))
-        return invalid(why, room, "broker.id and node.id must be the same");
+        return invalid(why, why_size, "broker.id and node.id must be the same");
     if (config_is_null(c, C_controller_listener_names))
-        return invalid(why, room, "controller.listener.names must be given");
-    if (!roles_agree(c, why, room))
+        return invalid(why, why_size, "controller.listener.names must be given");
+    if (!roles_agree(c, why, why_size))
         return false;
     if (voters.n == 0 && servers.n == 0)
         return invalid(
-            why, room,
+            why, why_size,
             "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of "
             "bootstrap controllers or controller.quorum.voters must contain a parseable set of "
             "controllers.");
-    return votes_agree(c, why, room);
+    return votes_agree(c, why, why_size);
 }
 
-static bool times_agree(const struct config *c, char *why, size_t room)
+static bool times_agree(const struct config *c, char *why, size_t why_size)
 {
     if (c->value[T_retention_ms].i == 0)
-        return invalid(why, room, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
+        return invalid(why, why_size, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
     if (c->value[T_segment_ms].i < 1)
-        return invalid(why, room, "log.roll.ms must be at least 1");
+        return invalid(why, why_size, "log.roll.ms must be at least 1");
     if (c->value[T_segment_jitter_ms].i < 0)
-        return invalid(why, room, "log.roll.jitter.ms must be at least 0");
+        return invalid(why, why_size, "log.roll.jitter.ms must be at least 0");
     return true;
 }
 
@@ -471,7 +471,7 @@ static const char *token_setting(const struct config *c, const char *listener, c
 }
 
 /* The same keys may sign tokens for other services, so a listener must check the issuer and the audience. */
-static bool tokens_agree(const struct config *c, const struct config_listener *l, char *why, size_t room)
+static bool tokens_agree(const struct config *c, const struct config_listener *l, char *why, size_t why_size)
 {
     static const char *const claims[] = {"issuer", "audience"};
     const char *mechanisms = config_of_listener(c, l->name, "sasl.enabled.mechanisms");
@@ -481,7 +481,7 @@ static bool tokens_agree(const struct config *c, const struct config_listener *l
     for (int i = 0; i < 2; i++)
         if (!*token_setting(c, l->name, "expected", claims[i]) &&
             strcmp(token_setting(c, l->name, "allow.unverified", claims[i]), "true") != 0)
-            return invalid(why, room,
+            return invalid(why, why_size,
                            "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
                            "another service "
                            "could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
@@ -489,30 +489,30 @@ static bool tokens_agree(const struct config *c, const struct config_listener *l
     return true;
 }
 
-bool config_agrees(const struct config *c, char *why, size_t room)
+bool config_agrees(const struct config *c, char *why, size_t why_size)
 {
     int64_t threads = config_int(c, C_log_cleaner_threads), bytes = config_int(c, C_queued_max_request_bytes);
     const char *between = config_str(c, C_inter_broker_listener_name);
     bool found = !between || !config_serves(c);
 
-    if (!quorum_agrees(c, why, room) || !times_agree(c, why, room))
+    if (!quorum_agrees(c, why, why_size) || !times_agree(c, why, why_size))
         return false;
     for (int i = 0; i < c->n_listeners; i++)
-        if (!tokens_agree(c, &c->listeners[i], why, room))
+        if (!tokens_agree(c, &c->listeners[i], why, why_size))
             return false;
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)
-        return invalid(why, room, "inter.broker.listener.name: %s isn't an advertised listener",
+        return invalid(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
                        between);
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
-        return invalid(why, room, "queued.max.request.bytes must be at least socket.request.max.bytes");
+        return invalid(why, why_size, "queued.max.request.bytes must be at least socket.request.max.bytes");
     if (config_int(c, C_max_connections_per_ip) == 0 && !*config_str(c, C_max_connections_per_ip_overrides))
-        return invalid(why, room,
+        return invalid(why, why_size,
                        "max.connections.per.ip can be 0 only where max.connections.per.ip.overrides is set");
     if (config_int(c, C_log_cleaner_dedupe_buffer_size) / (threads > 0 ? threads : 1) < 1024 * 1024)
         return invalid(
-            why, room,
+            why, why_size,
             "log.cleaner.dedupe.buffer.size must be at least 1 MiB for each of log.cleaner.threads");
     return true;
 }

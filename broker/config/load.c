@@ -36,7 +36,7 @@ static bool starts_with(const char *s, const char *prefix)
 }
 
 /* Checks a setting that has no row in config.def: a listener's own setting, a config provider, or an unknown name. */
-static void meet_unknown(struct loading *l, const char *where, const char *name, const char *value)
+static void unknown_check(struct loading *l, const char *where, const char *name, const char *value)
 {
     size_t len = strlen(name);
 
@@ -56,7 +56,7 @@ static void meet_unknown(struct loading *l, const char *where, const char *name,
         warn_unknown(l, where, name);
 }
 
-static void meet(struct loading *l, const struct property *p)
+static void property_add(struct loading *l, const struct property *p)
 {
     struct slice name = SLICE(p->name), value = SLICE(p->value);
     struct arena *a = &l->c->arena;
@@ -72,7 +72,7 @@ static void meet(struct loading *l, const struct property *p)
     }
     config_put(l->c, LAYER_FILE, name, expanded);
     if (id == CONFIG_COUNT)
-        meet_unknown(l, where, text, arena_str(a, expanded));
+        unknown_check(l, where, text, arena_str(a, expanded));
     else
         l->where[id] = where;
 }
@@ -90,7 +90,7 @@ static enum err read_file(struct loading *l)
     err = w->read(w->arg, l->path, &text);
     wrong = err ? err_text(err) : properties_parse(&l->c->arena, bytes_slice(&text), &file);
     for (int i = 0; i < file.n; i++)
-        meet(l, &file.v[i]);
+        property_add(l, &file.v[i]);
     if (wrong)
         bytes_printf(l->why, "%s: %s\n", l->path, wrong);
     l->faults += wrong && !err;
@@ -108,7 +108,7 @@ static void read_sets(struct loading *l, const char *const *sets, int n)
             bytes_printf(l->why, "--set %s: it must be name=value\n", sets[i]);
             l->faults++;
         } else {
-            meet(l, &p);
+            property_add(l, &p);
         }
     }
 }

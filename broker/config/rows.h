@@ -69,14 +69,14 @@ const char *config_nearest(struct slice name);
 
 /* Parses a value, with memory from the arena. False: it is invalid, and `why` has the reason as a clause for a longer message. */
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
-                  char *why, size_t room);
+                  char *why, size_t why_size);
 /* true for the default and for values that are built in */
 bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* config_parse() and then config_print(). NULL: the value is invalid, and `why` has the reason. */
 const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
-                             size_t room);
+                             size_t why_size);
 
 /* True for settings that Kafka can change while a broker runs. Here only the file can change them, for the
  * next start. */
@@ -92,7 +92,7 @@ enum config_own config_own(struct slice name, struct slice *listener);
 const char *config_own_security(struct slice name, struct slice value, struct arena *a);
 /* Checks the value of a listener's own setting. False: `why` has the reason. */
 bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
-                      size_t room);
+                      size_t why_size);
 
 /* config_new() makes an empty config. When config_put() has added all texts, config_resolve() computes the
  * values. */
@@ -102,8 +102,8 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
 
 /* Checks that need more than one row: listeners and rules between settings. Fills c->listeners. False: `why`
  * has the reason. */
-bool config_listeners_resolve(struct config *c, char *why, size_t room);
-bool config_agrees(const struct config *c, char *why, size_t room);
+bool config_listeners_resolve(struct config *c, char *why, size_t why_size);
+bool config_agrees(const struct config *c, char *why, size_t why_size);
 
 /* The parts of NAME://host:port. They point into the parsed text. */
 struct config_endpoint {
@@ -115,8 +115,8 @@ bool config_endpoint(struct slice text, struct config_endpoint *out);
 bool config_host_port(struct slice text, struct slice *host, uint16_t *port);
 
 /* Checks only the resource's name. Callers with an image look up topics. */
-enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t room);
+enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t why_size);
 
 /* Replaces ${env:NAME} and ${file:path:key}. False: `why` has the reason. */
 bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
-                   char *why, size_t room);
+                   char *why, size_t why_size);

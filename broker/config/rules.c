@@ -5,20 +5,20 @@
 #include "metadata/controller.h"
 
 static enum err rules_check(const void *arg, enum config_resource type, struct slice resource,
-                            struct slice name, struct slice value, char *why, size_t room)
+                            struct slice name, struct slice value, char *why, size_t why_size)
 {
     if (type == CONFIG_BROKER)
-        return config_check_resource(type, resource, why, room);
-    return config_check(arg, type, resource, name, value, why, room);
+        return config_check_resource(type, resource, why, why_size);
+    return config_check(arg, type, resource, name, value, why, why_size);
 }
 
 static enum err rules_check_all(const void *arg, enum config_resource type, struct slice resource,
                                 const struct slice *names, const struct slice *values, int n, char *why,
-                                size_t room)
+                                size_t why_size)
 {
     if (type == CONFIG_BROKER)
-        return config_check_resource(type, resource, why, room);
-    return config_check_all(arg, type, resource, names, values, n, why, room);
+        return config_check_resource(type, resource, why, why_size);
+    return config_check_all(arg, type, resource, names, values, n, why, why_size);
 }
 
 static bool rules_is_list(const void *arg, enum config_resource type, struct slice name)

@@ -202,7 +202,7 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
                        const char **fault)
 {
     struct slice rest = s, one;
-    int room = 1;
+    int capacity = 1;
     const char **v;
 
     *out = (struct config_list){0};
@@ -211,12 +211,12 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
         return !(row->rules & FILLED);
     }
     for (size_t i = 0; i < s.len; i++)
-        room += s.p[i] == ',';
-    if ((row->rules & UNIQUE) && room > UNIQUE_MAX) {
+        capacity += s.p[i] == ',';
+    if ((row->rules & UNIQUE) && capacity > UNIQUE_MAX) {
         *fault = "it has too many elements";
         return false;
     }
-    v = arena_alloc(a, (size_t)room * sizeof(*v));
+    v = arena_alloc(a, (size_t)capacity * sizeof(*v));
     while (slice_cut(&rest, ',', &one)) {
         bool twice = false;
         one = slice_trim(one);
@@ -224,7 +224,7 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
             *fault = "its elements must not be empty";
             return false;
         }
-        if ((*fault = element_fault(row, one, room, a->heap)))
+        if ((*fault = element_fault(row, one, capacity, a->heap)))
             return false;
         for (int i = 0; i < out->n && (row->rules & UNIQUE); i++)
             twice |= slice_is(one, v[i]);
@@ -236,7 +236,7 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
 }
 
 static bool parse_number(const struct config_row *row, struct slice s, struct arena *a,
-                         struct config_value *out, char *why, size_t room)
+                         struct config_value *out, char *why, size_t why_size)
 {
     static const struct {
         const char *name;
@@ -253,12 +253,12 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
         d = out->d = strtod(text, &end);
         end += *end && strchr("dDfF", *end) ? 1 : 0; /* the suffix of a Java literal */
         if (end == text || *end || isnan(d)) {
-            snprintf(why, room, "it must be a number");
+            snprintf(why, why_size, "it must be a number");
             return false;
         }
     } else {
         if (!slice_int(s, kinds[row->type].min, kinds[row->type].max, &out->i)) {
-            snprintf(why, room, "it must be %s", kinds[row->type].name);
+            snprintf(why, why_size, "it must be %s", kinds[row->type].name);
             return false;
         }
         d = (double)out->i;
@@ -266,16 +266,16 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
     if (d >= row->min && d <= row->max && (!(row->rules & GZIP_LEVEL) || d == -1 || (d >= 1 && d <= 9)))
         return true;
     if (row->rules & GZIP_LEVEL)
-        snprintf(why, room, "it must be between 1 and 9, or -1");
+        snprintf(why, why_size, "it must be between 1 and 9, or -1");
     else if (row->max >= (double)INT64_MAX)
-        snprintf(why, room, "it must be at least %.0f", row->min);
+        snprintf(why, why_size, "it must be at least %.0f", row->min);
     else
-        snprintf(why, room, "it must be between %.0f and %g", row->min, row->max);
+        snprintf(why, why_size, "it must be between %.0f and %g", row->min, row->max);
     return false;
 }
 
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
-                  char *why, size_t room)
+                  char *why, size_t why_size)
 {
     struct slice s = slice_trim(text);
     const char *fault = NULL;
@@ -291,7 +291,7 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
     case CONFIG_SHORT:
     case CONFIG_LONG:
     case CONFIG_DOUBLE:
-        return parse_number(row, s, a, out, why, room);
+        return parse_number(row, s, a, out, why, why_size);
     case CONFIG_LIST:
         if (parse_list(row, s, a, &out->list, &fault))
             fault = NULL;
@@ -304,7 +304,7 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
         break;
     }
     if (fault)
-        snprintf(why, room, "%s%s%s", fault, row->words ? " " : "", row->words ? row->words : "");
+        snprintf(why, why_size, "%s%s%s", fault, row->words ? " " : "", row->words ? row->words : "");
     return !fault;
 }
 
@@ -386,14 +386,14 @@ const char *config_print(const struct config_row *row, const struct config_value
 }
 
 const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
-                             size_t room)
+                             size_t why_size)
 {
     struct config_value v;
 
-    return config_parse(row, text, a, &v, why, room) ? config_print(row, &v, a) : NULL;
+    return config_parse(row, text, a, &v, why, why_size) ? config_print(row, &v, a) : NULL;
 }
 
-const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t room)
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t why_size)
 {
     static const struct config_row protocol = {.type = CONFIG_STRING,
                                                .words = "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"};
@@ -403,9 +403,9 @@ const char *config_client_value(const char *name, const char *text, struct arena
     if (strcmp(name, "security.protocol") == 0) {
         for (char *c = value; *c; c++)
             *c = (char)toupper((unsigned char)*c);
-        return config_normalize(&protocol, SLICE(value), a, why, room);
+        return config_normalize(&protocol, SLICE(value), a, why, why_size);
     }
     if (id != CONFIG_COUNT && config_is_security(SLICE(name)))
-        return config_normalize(config_row(id), SLICE(value), a, why, room);
+        return config_normalize(config_row(id), SLICE(value), a, why, why_size);
     return value;
 }

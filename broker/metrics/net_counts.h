@@ -18,7 +18,7 @@ struct api_counts {
     uint64_t buckets[LATENCY_BUCKETS];
 };
 
-/* Answers whose first error code is `code`. If there are more than ERROR_ROWS_MAX kinds, the last row also counts the rest. */
+/* Responses whose first error code is `code`. If there are more than ERROR_ROWS_MAX kinds, the last row also counts the rest. */
 struct error_counts {
     int16_t key;
     int16_t code;

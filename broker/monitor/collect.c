@@ -635,7 +635,7 @@ static void groups_known(struct group_lag *lag)
     share_back(&s->msg);
 }
 
-static void groups_ask(struct collection *c)
+static void group_lag_request(struct collection *c)
 {
     struct share *s = share_new(c, c->of->loop, "groups", -1);
 
@@ -665,7 +665,7 @@ static void loops_known(struct share *control)
         share_request(s, disk_fill);
     }
     if (control->disks && c->held && !c->of->finds_lag)
-        groups_ask(c);
+        group_lag_request(c);
     if (control->reader)
         share_request(share_new(c, control->reader, "reader", -1), reader_fill);
 }

@@ -7,7 +7,7 @@
  * Loop:   the monitor's loop; the shares are filled in on the other loops.
  * Memory: each loop writes into a share of its own. If a loop hasn't responded after COLLECT_MS, the collection ends
  *         without it, and its share is freed when it comes back. So the monitor never reads memory that a loop may
- *         still write. Requests that come at about the same time get the same collection.
+ *         still write. Requests that arrive at about the same time get the same collection.
  * Always: a step of a share takes a loop less than a millisecond, whatever the number of partitions. */
 #pragma once
 #include "broker/monitor/numbers.h"

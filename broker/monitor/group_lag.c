@@ -54,7 +54,7 @@ static bool is_partition(const struct topic_ends *t, int32_t partition)
     return t && (uint32_t)partition < t->topic->partitions.count;
 }
 
-static void ends_learn(struct group_lag *l, const struct ListOffsetsResponse *out)
+static void ends_store(struct group_lag *l, const struct ListOffsetsResponse *out)
 {
     for (int32_t i = 0; i < out->topics.n; i++) {
         const struct image_topic *topic = image_topic_by_name(l->image, out->topics.v[i].name);
@@ -190,7 +190,7 @@ static void ends_done(struct node_call *call)
     struct group_lag *l = container_of(call, struct ends_request, call)->lag;
 
     if (!call->err)
-        ends_learn(l, call->out);
+        ends_store(l, call->out);
     if (--l->n_calls == 0)
         sum_begin(l);
 }
@@ -209,7 +209,7 @@ static void ends_send(struct group_lag *l, struct ends_request *r, int32_t leade
     channel_send(l->channel, &r->call);
 }
 
-static void ends_ask(struct group_lag *l)
+static void ends_request_all(struct group_lag *l)
 {
     struct arena *a = &l->scratch;
     struct image_brokers brokers = image_brokers_all(l->image);
@@ -276,7 +276,7 @@ static void copy_note(struct msg *msg)
     if (!c->complete)
         loop_post(c->disk->loop, &c->msg, copy_step);
     else if (--l->copying == 0)
-        ends_ask(l);
+        ends_request_all(l);
 }
 
 /* False: the copy has reached its limit of series. */
@@ -308,10 +308,10 @@ static void copy_step(struct msg *msg)
     struct coordinator *led;
     const struct groups *gs =
         coordinator_find(c->disk, &group_coordinator, c->partition, &led) ? NULL : led->core;
-    struct partition_offset room[PIECE_OFFSETS];
+    struct partition_offset buffer[PIECE_OFFSETS];
 
     for (int cost = 0; cost < STEP_COST && !c->complete;) {
-        struct walked_offsets got = {.v = room, .capacity = PIECE_OFFSETS};
+        struct walked_offsets got = {.v = buffer, .capacity = PIECE_OFFSETS};
 
         c->complete = !gs || !groups_walk_offsets(gs, &c->walk, &got);
         if (got.n > 0 && got.group.len <= GROUP_LAG_ID_MAX && !piece_add(c, &got))
@@ -347,5 +347,5 @@ void group_lag_start(struct group_lag *l)
         loop_post(l->copies[i].disk->loop, &l->copies[i].msg, copy_step);
     }
     if (l->n_copies == 0)
-        ends_ask(l);
+        ends_request_all(l);
 }

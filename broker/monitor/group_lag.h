@@ -1,7 +1,7 @@
 /* Finds the lag of the consumer groups that this broker coordinates:
  *
  *   1. The DISK loops copy the committed offsets, a few thousand in each step.
- *   2. ListOffsets asks the leaders, which may be any brokers, where those partitions end.
+ *   2. ListOffsets requests get the end offsets of those partitions from their leaders, which may be any brokers.
  *   3. The differences are added up for each group and topic.
  *
  * Loop:   the monitor's loop.

@@ -8,8 +8,8 @@ enum { CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
 
 enum state {
     READING,   /* the request */
-    THINKING,  /* the handler has it */
-    SENDING,   /* the answer */
+    HANDLING,  /* the handler has it */
+    SENDING,   /* the response */
     FINISHING, /* all of it is sent or the client has gone */
 };
 
@@ -51,7 +51,7 @@ static void deadline_in(struct conn *c, int64_t ms)
     timer_set(c->http->loop, &c->deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
 }
 
-static void conn_cut(struct conn *c)
+static void conn_abort(struct conn *c)
 {
     sock_close(&c->sock);
     sock_close(&c->sock);
@@ -59,7 +59,7 @@ static void conn_cut(struct conn *c)
 
 static void conn_expired(struct timer *timer)
 {
-    conn_cut(container_of(timer, struct conn, deadline));
+    conn_abort(container_of(timer, struct conn, deadline));
 }
 
 static void body_end(struct conn *c)
@@ -76,7 +76,7 @@ static void conn_free(struct conn *c)
 {
     struct http *h = c->http;
 
-    if (!c->closed || c->state == THINKING)
+    if (!c->closed || c->state == HANDLING)
         return;
     body_end(c);
     timer_stop(&c->deadline);
@@ -88,7 +88,7 @@ static void conn_free(struct conn *c)
         loop_return(h->stopped);
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void piece_sent(struct out *out, enum err err);
 
@@ -167,7 +167,7 @@ void http_answer(struct http_request *r, int status, const char *type, struct ht
 {
     struct conn *c = container_of(r, struct conn, request);
 
-    ASSERT(c->state == THINKING);
+    ASSERT(c->state == HANDLING);
     c->body = body;
     if (c->closed) {
         c->state = FINISHING;
@@ -243,10 +243,10 @@ static void request_read(struct conn *c)
     size_t n;
 
     if (!end && c->len == sizeof(c->in))
-        conn_cut(c);
+        conn_abort(c);
     if (!end)
         return;
-    c->state = THINKING;
+    c->state = HANDLING;
     timer_stop(&c->deadline);
     line = memchr(c->in, '\r', c->len);
     path = memchr(c->in, ' ', (size_t)(line - c->in));
@@ -273,14 +273,14 @@ static void conn_open(struct sock *s)
     (void)s;
 }
 
-static struct slice conn_room(struct sock *s)
+static struct slice conn_get_buffer(struct sock *s)
 {
     struct conn *c = container_of(s, struct conn, sock);
 
     return c->state == READING ? slice_of(c->in + c->len, sizeof(c->in) - c->len) : SLICE_NULL;
 }
 
-static void conn_came(struct sock *s, size_t len)
+static void conn_received(struct sock *s, size_t len)
 {
     struct conn *c = container_of(s, struct conn, sock);
 
@@ -298,7 +298,7 @@ static void conn_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops conn_ops = {
-    .open = conn_open, .get_buffer = conn_room, .received = conn_came, .closed = conn_closed};
+    .open = conn_open, .get_buffer = conn_get_buffer, .received = conn_received, .closed = conn_closed};
 
 static struct conn *oldest_in(struct http *h, enum state state)
 {
@@ -309,7 +309,7 @@ static struct conn *oldest_in(struct http *h, enum state state)
 }
 
 /* Closes one connection in favor of a new one, so that neither idle clients nor slow readers block health checks. */
-static void surplus_cut(struct http *h, struct conn *newest)
+static void surplus_close(struct http *h, struct conn *newest)
 {
     struct conn *c = oldest_in(h, READING), *slow = oldest_in(h, SENDING);
 
@@ -318,7 +318,7 @@ static void surplus_cut(struct http *h, struct conn *newest)
     if (!c)
         return;
     c->state = FINISHING;
-    conn_cut(c);
+    conn_abort(c);
 }
 
 static void conn_arrived(struct listener *l, int ticket, const struct addr *peer)
@@ -336,7 +336,7 @@ static void conn_arrived(struct listener *l, int ticket, const struct addr *peer
     sock_adopt(h->loop, &c->sock, &conn_ops, ticket);
     deadline_in(c, HTTP_REQUEST_MS);
     if (h->n_conns > HTTP_CONNS_MAX)
-        surplus_cut(h, c);
+        surplus_close(h, c);
 }
 
 /* ---- the server ---- */
@@ -361,11 +361,11 @@ enum err http_listen(struct http *h, struct addr *at)
 
 bool http_is_busy(const struct http *h)
 {
-    int thinking = 0;
+    int handling = 0;
 
     list_each (it, &h->conns)
-        thinking += container_of(it, struct conn, link)->state == THINKING;
-    return thinking > HTTP_CONNS_MAX * 3 / 4;
+        handling += container_of(it, struct conn, link)->state == HANDLING;
+    return handling > HTTP_CONNS_MAX * 3 / 4;
 }
 
 void http_stop(struct http *h, struct msg *call)
@@ -374,7 +374,7 @@ void http_stop(struct http *h, struct msg *call)
         listener_close(&h->listener);
     h->listens = false;
     list_each_safe (it, &h->conns)
-        conn_cut(container_of(it, struct conn, link));
+        conn_abort(container_of(it, struct conn, link));
     h->stopped = call;
     if (h->n_conns == 0)
         loop_return(call);

@@ -1,10 +1,10 @@
 /* A small HTTP server for the status page, metrics and health checks: GET only, one request per connection.
  * Loop:   one NET loop.
- * Memory: HTTP_CONNS_MAX connections, each with a request of HTTP_REQUEST_MAX bytes and a piece of an answer. One more
- *         closes the oldest one whose request isn't complete, else the oldest one whose answer is being sent, else itself.
- *         Answers are made piece by piece while they are sent, so a long answer never is in memory as a whole.
+ * Memory: HTTP_CONNS_MAX connections, each with a request of HTTP_REQUEST_MAX bytes and a piece of a response. One more
+ *         closes the oldest one whose request isn't complete, else the oldest one whose response is being sent, else itself.
+ *         Responses are made piece by piece while they are sent, so a long response never is in memory as a whole.
  * Always: a connection is closed if its request is longer, if the request isn't complete after HTTP_REQUEST_MS, or if the
- *         client reads nothing of the answer for HTTP_SEND_MS. */
+ *         client reads nothing of the response for HTTP_SEND_MS. */
 #pragma once
 #include "base/io.h"
 
@@ -16,7 +16,7 @@ enum {
     HTTP_SEND_MS = 20000
 };
 
-/* An answer's body. `more` appends the next piece, about HTTP_PIECE bytes, and returns false after the last one. `end` runs once, even if
+/* A response's body. `more` appends the next piece, about HTTP_PIECE bytes, and returns false after the last one. `end` runs once, even if
  * the client disconnects, and may free `body`. `end` may be NULL. */
 struct http_body {
     bool (*more)(struct http_body *body, struct bytes *to);

@@ -56,7 +56,7 @@ static bool refuse_if_busy(struct monitor *m, struct http_request *r)
 
 /* ---- /metrics ---- */
 
-struct metrics_answer {
+struct metrics_response {
     struct collect_wait wait;
     struct monitor *monitor;
     struct http_request *request;
@@ -67,12 +67,12 @@ struct metrics_answer {
 
 static bool metrics_more(struct http_body *body, struct bytes *to)
 {
-    return exposition_more(&container_of(body, struct metrics_answer, body)->exposition, to, HTTP_PIECE);
+    return exposition_more(&container_of(body, struct metrics_response, body)->exposition, to, HTTP_PIECE);
 }
 
 static void metrics_end(struct http_body *body)
 {
-    struct metrics_answer *a = container_of(body, struct metrics_answer, body);
+    struct metrics_response *a = container_of(body, struct metrics_response, body);
 
     collection_release(a->collection);
     heap_free(a->monitor->node->heap, a);
@@ -80,7 +80,7 @@ static void metrics_end(struct http_body *body)
 
 static void metrics_collected(struct collect_wait *w, struct collection *c)
 {
-    struct metrics_answer *a = container_of(w, struct metrics_answer, wait);
+    struct metrics_response *a = container_of(w, struct metrics_response, wait);
 
     a->collection = c;
     a->exposition = exposition_of(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
@@ -90,7 +90,7 @@ static void metrics_collected(struct collect_wait *w, struct collection *c)
 
 static void metrics_get(struct monitor *m, struct http_request *r)
 {
-    struct metrics_answer *a;
+    struct metrics_response *a;
 
     if (refuse_if_busy(m, r))
         return;
@@ -103,7 +103,7 @@ static void metrics_get(struct monitor *m, struct http_request *r)
 
 /* ---- /health ---- */
 
-struct live_answer {
+struct live_response {
     struct collect_wait wait;
     struct monitor *monitor;
     struct http_request *request;
@@ -112,7 +112,7 @@ struct live_answer {
 /* DISK loops aren't checked: a restart doesn't help against a slow disk. */
 static void live_collected(struct collect_wait *w, struct collection *c)
 {
-    struct live_answer *a = container_of(w, struct live_answer, wait);
+    struct live_response *a = container_of(w, struct live_response, wait);
     bool late = false;
 
     for (int i = 0; i < c->numbers.n_loops; i++)
@@ -128,7 +128,7 @@ static void live_collected(struct collect_wait *w, struct collection *c)
 
 static void live_get(struct monitor *m, struct http_request *r)
 {
-    struct live_answer *a = heap_alloc(m->node->heap, sizeof(*a));
+    struct live_response *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->monitor = m;
     a->request = r;
@@ -343,7 +343,7 @@ struct status_call {
     struct bytes text;
 };
 
-static void status_reply(struct msg *msg)
+static void status_respond(struct msg *msg)
 {
     struct status_call *c = container_of(msg, struct status_call, msg);
     struct request *r = c->request;
@@ -385,7 +385,7 @@ void monitor_respond_status(struct monitor *m, struct request *r)
 
     c->request = r;
     bytes_init(&c->text, r->arena.heap);
-    loop_call(r->net->loop, m->loop, &c->msg, call_run, status_reply);
+    loop_call(r->net->loop, m->loop, &c->msg, call_run, status_respond);
 }
 
 /* ---- the page itself ---- */
@@ -410,7 +410,7 @@ static void script_get(struct monitor *m, struct http_request *r)
 
 /* ---- dispatch ---- */
 
-/* A web page can make its own host name resolve to this node (DNS rebinding), and the browser then lets it read the answers. Such a
+/* A web page can make its own host name resolve to this node (DNS rebinding), and the browser then lets it read the responses. Such a
  * request has that name in its Host header. So each route says which clients it serves if the Host header has an unknown name. */
 enum other_names {
     NOBODY,
@@ -455,7 +455,7 @@ static bool may_get(const struct monitor *m, const struct route *route, const st
            (route->other_names == PROGRAMS && !r->from_browser && !ip_is_loopback(m->at.ip));
 }
 
-static void request_came(void *arg, struct http_request *r)
+static void request_received(void *arg, struct http_request *r)
 {
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         if (!slice_eq(r->path, SLICE(routes[i].path)))
@@ -508,7 +508,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     m->net.names = (struct host_lookups){.io = node->io, .net = m->loop};
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
-    m->http = http_new(node->io, m->loop, request_came, m);
+    m->http = http_new(node->io, m->loop, request_received, m);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
     loop_call(control, m->loop, &m->open, monitor_open, monitor_opened);

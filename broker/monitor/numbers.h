@@ -98,7 +98,7 @@ struct numbers {
     int64_t wall_ms;
     struct process_numbers process;
     size_t heap_bytes;
-    size_t request_bytes; /* of requests and long answers in progress */
+    size_t request_bytes; /* of requests and long responses in progress */
     int64_t collected_ns; /* how long it took to collect all this */
 
     struct loop_numbers loops[LOOPS_MAX];

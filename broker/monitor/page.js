@@ -286,16 +286,16 @@ function draw(s) {
 let lost = 0;
 async function update() {
   try {
-    const answer = await fetch('/status.json', {signal: AbortSignal.timeout(10000)});
-    if (!answer.ok) throw new Error(answer.statusText);
-    draw(await answer.json());
+    const response = await fetch('/status.json', {signal: AbortSignal.timeout(10000)});
+    if (!response.ok) throw new Error(response.statusText);
+    draw(await response.json());
     lost = 0;
     $('pulse').className = '';
     $('pulse').textContent = 'live';
   } catch (e) {
     lost ||= Date.now();
     $('pulse').className = 'lost';
-    $('pulse').textContent = `no answer for ${span(Date.now() - lost)}`;
+    $('pulse').textContent = `no response for ${span(Date.now() - lost)}`;
   }
   setTimeout(update, document.hidden ? 5 * EVERY_MS : EVERY_MS);
 }

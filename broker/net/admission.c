@@ -57,7 +57,7 @@ static struct account *account_of_conn(struct conn *c)
         return account_of_guests(&c->net->shared->budgets);
     if (!c->account)
         c->account = account_of_user(c->net, c->authentication.name, &c->peer);
-    if ((c->says_broker || c->net_listener->early) && !account_is_cluster(c->net, c->account) &&
+    if ((c->has_broker_client_id || c->net_listener->early) && !account_is_cluster(c->net, c->account) &&
         has_cluster_action(c))
         c->account = account_of_node(&c->net->shared->budgets);
     return c->account;
@@ -67,7 +67,7 @@ void admission_identify(struct conn *c, struct slice client_id)
 {
     struct slice prefix = SLICE("broker-"); /* Kafka's brokers use "broker-" and their id */
 
-    c->says_broker = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
+    c->has_broker_client_id = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
                      client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';
 }
 
@@ -142,11 +142,11 @@ void request_close(struct net_request *q)
     (void)share_count(share_of(q), -request_held(q));
 }
 
-size_t request_room(const struct net_request *q)
+size_t request_growth_left(const struct net_request *q)
 {
-    int64_t room = q->growth_max - atomic_load(&q->grown);
+    int64_t left = q->growth_max - atomic_load(&q->grown);
 
-    return (size_t)(room > GROWTH_FREE ? room : GROWTH_FREE);
+    return (size_t)(left > GROWTH_FREE ? left : GROWTH_FREE);
 }
 
 void request_count_waiting(struct net_request *q)

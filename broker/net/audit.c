@@ -163,8 +163,8 @@ static void fields_put(struct details *d, const struct proto_type *type, const v
 /* label: NULL for an element of an array. */
 static void value_put(struct details *d, const struct proto_field *f, const char *label, const void *at)
 {
-    char room[CLIENT_NAME_MAX];
-    const char *text = value_text(d, f, at, room);
+    char buffer[CLIENT_NAME_MAX];
+    const char *text = value_text(d, f, at, buffer);
 
     if (text)
         put(d, label, text);

@@ -1,4 +1,4 @@
-/* Handles clients that haven't authenticated yet ("guests"): their requests, their tokens and their limits.
+/* Handles clients that haven't authenticated yet: their requests, their tokens and their limits.
  *
  * 1. A client must complete its authentication within AUTHENTICATE_NS after it has connected.
  * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. Further bytes aren't read until it has
@@ -7,14 +7,14 @@
  * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and the state of their logins.
  *    guests.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
  *    clients can't keep nodes out.
- * 4. The answer to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
+ * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
 
 enum {
     GUEST_PLACES = 2000,
-    TLS_PLACES = 4, /* a guest with TLS takes this many, because its handshake needs memory (tls.h) */
+    TLS_PLACES = 4, /* a connection with TLS takes this many, because its handshake needs memory (tls.h) */
     GUEST_BYTES_MAX = 8 << 20,
     /* Tokens stay queued for the GSSAPI thread even after their connections close, so they need a limit of their own. */
     STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
@@ -36,13 +36,13 @@ void logins_drop(struct net *net)
 
 void guest_leaves(struct conn *c)
 {
-    timer_stop(&c->patience);
+    timer_stop(&c->login_timer);
     guest_remove(&c->guest);
 }
 
-static void patience_over(struct timer *timer)
+static void login_timer_fired(struct timer *timer)
 {
-    struct conn *c = container_of(timer, struct conn, patience);
+    struct conn *c = container_of(timer, struct conn, login_timer);
     struct request *r = c->refused;
 
     if (!r) {
@@ -57,12 +57,12 @@ static void patience_over(struct timer *timer)
 
 void guest_arrives(struct conn *c)
 {
-    c->patience.fire = patience_over;
-    list_init(&c->patience.link);
+    c->login_timer.fire = login_timer_fired;
+    list_init(&c->login_timer.link);
     authentication_begin(&c->authentication, c->security && c->security->sasl);
     if (!c->security)
         return;
-    timer_set(c->net->loop, &c->patience, loop_now(c->net->loop) + AUTHENTICATE_NS);
+    timer_set(c->net->loop, &c->login_timer, loop_now(c->net->loop) + AUTHENTICATE_NS);
     guest_add(&c->net->guests, &c->guest, c, c->security->tls ? TLS_PLACES : 1);
 }
 
@@ -146,7 +146,7 @@ bool identity_of_certificate(struct conn *c)
 }
 
 /* Copies the principal and the address into the request, because a request may outlive its connection. */
-void identity_lend(const struct conn *c, struct net_request *q)
+void identity_copy(const struct conn *c, struct net_request *q)
 {
     q->peer = c->peer;
     q->r.peer = &q->peer;
@@ -228,25 +228,25 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_answe
                      : out->why  ? out->why
                                  : "the credentials are invalid");
     if (err == E_SASL_AUTHENTICATION_FAILED)
-        timer_set(c->net->loop, &c->patience, now + c->security->refusal_delay_ns);
+        timer_set(c->net->loop, &c->login_timer, now + c->security->refusal_delay_ns);
     else if (a->state == AUTH_READY)
         guest_leaves(c);
     guest_count(c);
     return err;
 }
 
-static void refused_gone(struct request *r)
+static void refused_closed(struct request *r)
 {
     request_reply(r); /* its connection has closed, so nothing is sent */
 }
 
-static void token_answer(void *arg)
+static void token_respond(void *arg)
 {
     struct request *r = arg;
     const struct SaslAuthenticateRequest *in = r->in;
     struct SaslAuthenticateResponse *out = r->out;
-    struct auth_answer answer = {.token = SLICE("")};
-    enum err err = r->conn ? token_take(r->conn, in->auth_bytes, &answer) : E_ILLEGAL_SASL_STATE;
+    struct auth_answer response = {.token = SLICE("")};
+    enum err err = r->conn ? token_take(r->conn, in->auth_bytes, &response) : E_ILLEGAL_SASL_STATE;
 
     if (err == E_BUSY) {
         request_abort(r);
@@ -257,15 +257,15 @@ static void token_answer(void *arg)
         out->error_message = SLICE("SaslAuthenticate request received after successful authentication");
     else if (err)
         out->error_message =
-            answer.why ? SLICE(answer.why)
+            response.why ? SLICE(response.why)
                        : SLICE(arena_printf(&r->arena,
                                             "Authentication failed during authentication due to invalid "
                                             "credentials with SASL mechanism %s",
                                             sasl_name(r->conn->authentication.mechanism)));
-    out->auth_bytes = arena_copy(&r->arena, answer.token);
-    out->session_lifetime_ms = answer.lifetime_ms;
+    out->auth_bytes = arena_copy(&r->arena, response.token);
+    out->session_lifetime_ms = response.lifetime_ms;
     if (err == E_SASL_AUTHENTICATION_FAILED) {
-        r->gone = refused_gone;
+        r->gone = refused_closed;
         r->conn->refused = r;
         return;
     }
@@ -274,14 +274,14 @@ static void token_answer(void *arg)
     request_reply(r);
 }
 
-/* After SaslHandshake version 0, tokens and their answers have only a length in front and no request header. They count
+/* After SaslHandshake version 0, tokens and their responses have only a length in front and no request header. They count
  * as SaslAuthenticate. */
-static void bare_token_answer(void *arg)
+static void bare_token_respond(void *arg)
 {
     struct net_request *q = container_of((struct request *)arg, struct net_request, r);
     struct conn *c = q->r.conn;
-    struct auth_answer answer;
-    enum err err = c ? token_take(c, q->r.frame, &answer) : E_CANCELED;
+    struct auth_answer response;
+    enum err err = c ? token_take(c, q->r.frame, &response) : E_CANCELED;
     uint8_t len[4];
 
     if (err == E_BUSY) {
@@ -292,14 +292,14 @@ static void bare_token_answer(void *arg)
         request_skip(&q->r);
         return;
     }
-    put_be32(len, (uint32_t)answer.token.len);
-    bytes_add(&q->reply, len, sizeof(len));
-    bytes_add(&q->reply, answer.token.p, answer.token.len);
+    put_be32(len, (uint32_t)response.token.len);
+    bytes_add(&q->encoded, len, sizeof(len));
+    bytes_add(&q->encoded, response.token.p, response.token.len);
     authentication_settle(&c->authentication, c->net->heap);
-    q->inline_parts[0] = (struct part){.mem = bytes_slice(&q->reply), .len = q->reply.len};
+    q->inline_parts[0] = (struct part){.mem = bytes_slice(&q->encoded), .len = q->encoded.len};
     q->parts = q->inline_parts;
     q->n_parts = 1;
-    q->reply_bytes = q->reply.len;
+    q->response_bytes = q->encoded.len;
     request_encoded(q, E_OK);
 }
 
@@ -308,7 +308,7 @@ static void step_done(void *arg)
     struct net_request *q = container_of((struct request *)arg, struct net_request, r);
 
     q->net->login_bytes -= STEP_BYTES + q->r.frame.len;
-    (q->r.in ? token_answer : bare_token_answer)(arg);
+    (q->r.in ? token_respond : bare_token_respond)(arg);
 }
 
 /* Responds when the mechanism has a result for the token. The connection isn't read until then (conn.c). */

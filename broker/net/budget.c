@@ -13,7 +13,7 @@ void budgets_init(struct budgets *b, int64_t max, uint64_t seed)
     for (int i = 0; i < ACCOUNTS; i++) {
         struct budget *of = i < CLIENT_ACCOUNTS ? &b->clients : i < ACCOUNTS - 1 ? &b->cluster : &b->guests;
 
-        b->accounts[i].requests.budget = b->accounts[i].answers.budget = of;
+        b->accounts[i].requests.budget = b->accounts[i].responses.budget = of;
     }
 }
 

@@ -12,7 +12,7 @@
  * So a single user starts requests up to a third of the budget, and two users up to a quarter each. Many busy users leave little
  * free. One request takes at most a third of the budget.
  *
- * A user's long answers have a separate share. An answer may wait for memory while its request holds some, so with one share it could
+ * A user's long responses have a separate share. A response may wait for memory while its request holds some, so with one share it could
  * wait for its own request. */
 #pragma once
 #include "base/io.h"
@@ -32,7 +32,7 @@ struct share {
 };
 
 struct account {
-    struct share requests, answers;
+    struct share requests, responses;
 };
 
 struct budgets {

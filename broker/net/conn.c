@@ -1,13 +1,13 @@
-/* One connection: reads frames, dispatches them, and sends the answers in order.
+/* One connection: reads frames, dispatches them, and sends the responses in order.
  *
  * Each read goes where the next bytes belong: into the frame in progress, else into the loop's scratch buffer,
- * which is parsed at once (conn_eat). Bytes that can't be parsed yet are copied to the stash. A connection with a
+ * which is parsed at once (conn_parse). Bytes that can't be parsed yet are copied to the stash. A connection with a
  * stash isn't read. For an unauthenticated client, the four bytes of a frame's length are read on their own.
  *
  * Invariants, checked by conn_check():
  * 1. A frame is read only after its length has arrived and admission.c has admitted it.
  * 2. A connection waits for memory only between a frame's length and its body.
- * 3. Answers are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
+ * 3. Responses are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
 #include "base/call.h"
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
@@ -119,7 +119,7 @@ static void frame_done(struct conn *c)
     c->got = 0;
     list_remove(&q->turn);
     q->r.listener = c->net_listener->config;
-    identity_lend(c, q);
+    identity_copy(c, q);
     q->r.came = loop_now(c->net->loop);
     c->n_requests++;
     guest_set_begun(&c->guest);
@@ -148,7 +148,7 @@ static size_t fill(uint8_t *to, size_t want, struct slice in)
 }
 
 /* Parses as many bytes as the connection's limits allow, and returns their number. */
-static size_t conn_eat(struct conn *c, struct slice in)
+static size_t conn_parse(struct conn *c, struct slice in)
 {
     size_t at = 0;
 
@@ -205,7 +205,7 @@ void conn_resume(struct conn *c)
     if (c->stash) {
         struct slice in = slice_of(c->stash + c->stash_at, c->stash_len - c->stash_at);
 
-        c->stash_at += conn_eat(c, in);
+        c->stash_at += conn_parse(c, in);
         if (c->stash_at < c->stash_len && c->state == CONN_OPEN)
             return;
         stash_drop(c);
@@ -214,16 +214,16 @@ void conn_resume(struct conn *c)
         stream_more(&c->stream);
 }
 
-static struct slice conn_room(struct sock *s)
+static struct slice conn_get_buffer(struct sock *s)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
 
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
     if (c->reading) {
-        size_t len = c->reading->r.frame.len, room = c->reading->buf.capacity; /* smaller only before the login */
+        size_t len = c->reading->r.frame.len, capacity = c->reading->buf.capacity; /* smaller only before the login */
 
-        return slice_of(c->reading->r.frame.p + c->read, (len < room ? len : room) - c->read);
+        return slice_of(c->reading->r.frame.p + c->read, (len < capacity ? len : capacity) - c->read);
     }
     if (!may_take(c))
         return SLICE_NULL;
@@ -232,17 +232,17 @@ static struct slice conn_room(struct sock *s)
     return slice_of(c->net->scratch, sizeof(c->net->scratch));
 }
 
-static void conn_came(struct sock *s, size_t len)
+static void conn_received(struct sock *s, size_t len)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
-    struct slice room = conn_room(s); /* unchanged since the socket got it */
-    struct slice in = slice_of(room.p, len);
+    struct slice buffer = conn_get_buffer(s); /* unchanged since the socket got it */
+    struct slice in = slice_of(buffer.p, len);
 
-    ASSERT(len > 0 && len <= room.len);
+    ASSERT(len > 0 && len <= buffer.len);
     touch(c);
     c->net->counts.received_bytes += len;
-    size_t ate = conn_eat(c, in);
-    stash(c, slice_of(in.p + ate, in.len - ate));
+    size_t parsed = conn_parse(c, in);
+    stash(c, slice_of(in.p + parsed, in.len - parsed));
 }
 
 static void throttle_ended(struct timer *timer)
@@ -273,9 +273,9 @@ static void conn_sent(struct out *out, enum err err)
 
         list_remove(&q->r.link);
         list_remove(&q->turn);
-        c->unsent -= q->reply_bytes;
+        c->unsent -= q->response_bytes;
         c->n_requests--;
-        net->counts.sent_bytes += q->reply_bytes;
+        net->counts.sent_bytes += q->response_bytes;
         net_counts_request(&net->counts, q->r.handler->key, q->error, loop_now(net->loop) - q->r.came);
         request_free(q);
     }
@@ -288,7 +288,7 @@ static void conn_sent(struct out *out, enum err err)
     conn_resume(c);
 }
 
-/* The parts of all answers in in_send, in order. The parts of a single answer are used as they are. */
+/* The parts of all responses in in_send, in order. The parts of a single response are used as they are. */
 static void gather(struct conn *c, struct net_request *first, int n_parts)
 {
     struct part *v = first->parts;
@@ -384,7 +384,7 @@ static void conn_open(struct sock *s)
         conn_close(c);
 }
 
-/* Running requests go on without a connection. Finished answers are dropped. */
+/* Running requests go on without a connection. Finished responses are dropped. */
 static void orphan_all(struct conn *c)
 {
     while (!list_empty(&c->requests)) {
@@ -453,7 +453,7 @@ static void conn_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops conn_ops = {
-    .open = conn_open, .get_buffer = conn_room, .received = conn_came, .closed = conn_closed};
+    .open = conn_open, .get_buffer = conn_get_buffer, .received = conn_received, .closed = conn_closed};
 
 void conn_adopt(struct msg *msg)
 {
@@ -532,7 +532,7 @@ static void slow_fire(struct timer *timer)
     list_each (it, &net->transfers) {
         struct net_request *q = container_of(it, struct net_request, turn);
         bool wanted = share_is_wanted(&q->account->requests, now) ||
-                      (q->r.ended && share_is_wanted(&q->account->answers, now));
+                      (q->r.ended && share_is_wanted(&q->account->responses, now));
         int64_t bytes = transferred(q) - q->transferred;
         bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps us from reading its frame */
 
@@ -562,7 +562,7 @@ void net_check_stopped(struct net *net)
     timer_stop(&net->grace);
     timer_stop(&net->slow);
     timer_stop(&net->retry);
-    timer_stop(&net->answer_queue.retry);
+    timer_stop(&net->response_queue.retry);
     client_log_flush(&net->log);
     loop_return(net->stopped);
     net->stopped = NULL;
@@ -676,7 +676,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->waiting);
     list_init(&net->retry.link);
     net->retry.fire = admission_retry;
-    answer_queue_init(&net->answer_queue, net);
+    response_queue_init(&net->response_queue, net);
     return net;
 }
 

@@ -18,7 +18,7 @@ enum err request_prepare(struct net_request *q, struct proto_request *head)
     return !err && allowance_exceeded(&q->allowance) ? E_NOMEM : err;
 }
 
-/* Takes the request out of its connection without an answer. */
+/* Takes the request out of its connection without a response. */
 static void drop(struct net_request *q)
 {
     list_remove(&q->r.link);
@@ -40,7 +40,7 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
 
 /* Responds with INVALID_REQUEST to a request with too many elements, so that the client doesn't keep retrying it. False: the response
  * has no error code for the whole request. */
-static bool too_many_reply(struct request *r)
+static bool respond_too_many_elements(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "errorCode");
     int16_t code = err_wire(E_INVALID_REQUEST);
@@ -84,13 +84,13 @@ bool dispatch(struct net_request *q)
     if (err || head.version < r->handler->version_min || head.version > r->handler->version_max) {
         if (head.key != API_ApiVersions)
             return refuse(q, E_UNSUPPORTED_VERSION, head.key, head.version);
-        r->version = 0; /* every client can read version 0; without `in` the answer lists the versions */
+        r->version = 0; /* every client can read version 0; without `in` the response lists the versions */
         r->out = proto_new(r->handler->out, &r->arena, 1);
         r->handler->run(r);
         return true;
     }
     err = request_prepare(q, &head);
-    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial && too_many_reply(r))
+    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial && respond_too_many_elements(r))
         return true;
     if (err)
         return refuse(q, err, head.key, head.version);

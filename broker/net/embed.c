@@ -33,30 +33,30 @@ static enum err response_encode(struct net_request *q, struct bytes *to, struct 
 /* ---- inside an Envelope ---- */
 
 static const struct handler *handler_inside(const struct proto_request *head,
-                                            const struct request_origin *asks)
+                                            const struct request_origin *origin)
 {
-    const struct handler *h = asks->serves(head->key);
+    const struct handler *h = origin->serves(head->key);
 
     return h && head->version >= h->version_min && head->version <= h->version_max ? h : NULL;
 }
 
-enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *asks,
+enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,
                               request_embedded_done done)
 {
     struct net_request *outer_request = container_of(outer, struct net_request, r), *q;
     struct proto_request head = {.key = -1, .version = -1};
     enum err err = proto_request_header(frame, &head);
-    const struct handler *handler = err ? NULL : handler_inside(&head, asks);
+    const struct handler *handler = err ? NULL : handler_inside(&head, origin);
 
     if (!handler) /* the API is known, so the version must be wrong */
-        return err ? err : asks->serves(head.key) ? E_UNSUPPORTED_VERSION : E_INVALID_REQUEST;
+        return err ? err : origin->serves(head.key) ? E_UNSUPPORTED_VERSION : E_INVALID_REQUEST;
     q = request_of_frame(outer_request->net, frame, &head, handler);
     q->outer_request = outer;
     q->inside_done = done;
     q->r.listener = outer->listener;
-    q->r.principal = asks->principal;
-    q->r.peer = asks->peer;
-    q->r.time_left_ms = asks->time_left_ms;
+    q->r.principal = origin->principal;
+    q->r.peer = origin->peer;
+    q->r.time_left_ms = origin->time_left_ms;
     q->r.came = outer->came;
     request_open_embedded(q, outer_request);
     err = request_prepare(q, &head);
@@ -76,11 +76,11 @@ bool request_is_embedded(const struct request *r)
 void request_embedded_reply(struct net_request *q)
 {
     struct request *r = &q->r;
-    struct proto_cuts limit = {.max = request_room(q)};
-    enum err err = response_encode(q, &q->reply, &limit);
+    struct proto_cuts limit = {.max = request_growth_left(q)};
+    enum err err = response_encode(q, &q->encoded, &limit);
 
     q->inside_done(q->outer_request, r, err,
-                   err ? SLICE_NULL : slice_of(q->reply.p + 4, q->reply.len - 4)); /* without the length */
+                   err ? SLICE_NULL : slice_of(q->encoded.p + 4, q->encoded.len - 4)); /* without the length */
     request_free(q);
 }
 
@@ -120,7 +120,7 @@ void request_run_local(struct msg *call)
 
 void request_respond_local(struct net_request *q)
 {
-    struct proto_cuts limit = {.max = request_room(q)};
+    struct proto_cuts limit = {.max = request_growth_left(q)};
 
     q->local->err = response_encode(q, &q->local->response, &limit);
     net_counts_request(&q->net->counts, q->r.handler->key, limit.error, loop_now(q->net->loop) - q->r.came);

@@ -6,7 +6,7 @@ struct group_key {
     bool begun;
 };
 
-/* The guests of one address that have begun to log in, or those that haven't. */
+/* The pending connections of one address that have begun to log in, or those that haven't. */
 struct guest_group {
     struct group_key key;
     struct guests *all;
@@ -71,7 +71,7 @@ void guest_remove(struct guest *g)
     }
 }
 
-/* The oldest guest of the group with the most places. */
+/* The oldest connection of the group that uses the most slots. */
 static struct guest *oldest_of_most(const struct guests *all)
 {
     struct guest_group *most = NULL;
@@ -83,7 +83,7 @@ static struct guest *oldest_of_most(const struct guests *all)
     return container_of(most->guests.next, struct guest, link);
 }
 
-/* The largest guest of the group with the most bytes. */
+/* The largest connection of the group with the most bytes. */
 static struct guest *largest_of_most(const struct guests *all)
 {
     struct guest_group *most = NULL;

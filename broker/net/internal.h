@@ -16,14 +16,14 @@
 
 enum {
     CONN_REQUESTS_MAX = 64,      /* requests in progress on one connection */
-    CONN_UNSENT_MAX = 64 * 1024, /* bytes of encoded answers after which a connection isn't read any more */
+    CONN_UNSENT_MAX = 64 * 1024, /* bytes of encoded responses after which a connection isn't read any more */
     SCRATCH_BYTES = 16 * 1024,   /* a first read; the rest of a larger body is read into its frame */
     POOL_MAX = 256,              /* requests that a loop keeps for reuse */
     POOL_BYTES_MAX = 4096,       /* the largest frame and response buffers that they keep */
     KEPT_MAX = 32,               /* larger frame buffers that a loop keeps while it has connections */
     KEPT_BYTES_MAX = 12 << 20,   /* the total size of those buffers */
     LONG_KEPT_BYTES = 4 << 20,   /* the largest long response that is cached for identical requests */
-    MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and answers that wait for memory */
+    MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and responses that wait for memory */
     SLOW_CHECK_NS = NS_PER_S,  /* how often slow connections are looked for */
     SLOW_BYTES = 128 * 1024,   /* while others wait for memory, a transfer must move this much per SLOW_NS */
     SLOW_NS = 2 * NS_PER_S,    /* a slower connection is closed after this time */
@@ -55,27 +55,27 @@ void request_close(struct net_request *q);      /* returns all its memory */
 /* Counts memory that the request already uses outside its arenas. A negative number releases it. */
 void request_charge(struct net_request *q, int64_t bytes);
 void request_count_waiting(struct net_request *q); /* counts all its memory against its connection's limit */
-size_t request_room(const struct net_request *q);  /* how many more bytes it may allocate */
+size_t request_growth_left(const struct net_request *q);  /* how many more bytes it may allocate */
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request);
 
-/* ---- Long answers (long_answer.c) ---- */
+/* ---- Long responses (long_answer.c) ---- */
 
-struct answer_queue {
+struct response_queue {
     struct net *net;
     struct list small;        /* net_request.turn: responses that fit one page so far */
-    struct list waiting;      /* answers that need more pages */
+    struct list waiting;      /* responses that need more pages */
     struct list large;        /* responses that may allocate more pages */
-    struct long_answer *kept; /* the newest answer that others may share */
-    struct timer retry;       /* runs while answers are waiting */
+    struct long_answer *kept; /* the newest response that others may share */
+    struct timer retry;       /* runs while responses are waiting */
     struct msg msg;
     bool posted, running;
 };
 
-void answer_queue_init(struct answer_queue *l, struct net *net);
+void response_queue_init(struct response_queue *l, struct net *net);
 void long_next(struct conn *c);    /* call when nothing is being sent: queues the next long response */
-void long_forget(struct net *net); /* frees the answer that is kept for others */
-void long_unuse(struct long_answer *a);
-bool request_reply_listed(struct request *r); /* true: r->out has many elements, so it is answered in steps */
+void long_forget(struct net *net); /* frees the cached response */
+void long_response_unref(struct long_answer *a);
+bool request_reply_listed(struct request *r); /* true: r->out has many elements, so it is encoded in steps */
 int long_pages(const struct long_answer *a);
 size_t long_part(const struct long_answer *a, int i, struct part *out);
 
@@ -91,7 +91,7 @@ struct net {
     struct timer retry;           /* runs while there are any */
     bool account_waits[ACCOUNTS]; /* true if a waiting connection belongs to that account */
     struct list conns;            /* the longest idle first */
-    struct list transfers;        /* net_request.turn: frames being read and answers being sent */
+    struct list transfers;        /* net_request.turn: frames being read and responses being sent */
     int n_conns;
     int n_admitted; /* counted by the acceptor */
     int n_requests; /* including those whose connection has closed */
@@ -100,7 +100,7 @@ struct net {
     struct timer grace;
     struct timer slow; /* runs while there are transfers */
     struct client_log log;
-    struct answer_queue answer_queue;
+    struct response_queue response_queue;
     struct list pool;
     int n_pool;
     struct bytes kept[KEPT_MAX];
@@ -123,21 +123,21 @@ struct net_request {
     struct net *net;
     struct bytes buf;     /* holds the frame; kept for reuse while it is small */
     struct arena decoded; /* holds r.in */
-    struct bytes reply; /* the encoded answer without records and pages, which are sent from where they are */
+    struct bytes encoded; /* the encoded response without records and pages, which are sent from where they are */
     struct part inline_parts[PARTS_INLINE];
     struct part *parts;
     int n_parts;
-    size_t reply_bytes;                                       /* including records and pages */
-    void (*begin)(struct request *r, struct long_plan *plan); /* starts a long answer */
+    size_t response_bytes;                                       /* including records and pages */
+    void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
     struct long_plan plan;
-    struct list turn;    /* in net.transfers, or in the loop's answer_queue */
+    struct list turn;    /* in net.transfers, or in the loop's response_queue */
     int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;
-    struct long_answer *answer; /* the pages of its long answer */
+    struct long_answer *response; /* the pages of its long response */
     struct published *held;     /* keeps the image and settings alive while the long response is built */
-    int16_t error;              /* the first error code in its answer; 0: none */
+    int16_t error;              /* the first error code in its response; 0: none */
     struct account *account;    /* the account that its memory is charged to */
-    int64_t charged;            /* bytes of its frame, its encoded answer and its initial buffers */
+    int64_t charged;            /* bytes of its frame, its encoded response and its initial buffers */
     _Atomic int64_t grown;      /* bytes that its arenas have allocated since it started, on any loop */
     int64_t growth_max;
     struct allowance allowance; /* of those arenas */
@@ -158,10 +158,10 @@ struct conn {
     struct stream stream;
     struct listener_security *security; /* NULL: plain text without SASL */
     struct authentication authentication;
-    struct timer patience;    /* closes the connection after a late or failed authentication */
+    struct timer login_timer;    /* closes the connection after a late or failed authentication */
     struct guest guest;       /* until it has authenticated */
     size_t guest_frame_bytes; /* the memory of its largest frame until then */
-    struct request *refused;  /* the failed SaslAuthenticate, whose answer is delayed */
+    struct request *refused;  /* the failed SaslAuthenticate, whose response is delayed */
     struct net *net;
     struct net_listener *net_listener;
     struct addr peer;
@@ -173,9 +173,9 @@ struct conn {
     struct conn_move *move; /* set while it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
     bool has_started; /* it has started a request */
-    bool says_broker; /* its client id is that of a broker */
+    bool has_broker_client_id; /* its client id is that of a broker */
     bool paused;      /* request_pause_connection() */
-    bool corked;      /* several frames are being parsed; their answers are sent together */
+    bool corked;      /* several frames are being parsed; their responses are sent together */
     bool sending;
     uint8_t got; /* bytes of head that have arrived */
     uint8_t head[4];
@@ -185,7 +185,7 @@ struct conn {
     struct account *account; /* NULL: not known yet */
     int64_t held;         /* bytes of its requests' frames, and all memory of waiting or finished requests */
     struct list requests; /* in order of arrival */
-    struct list in_send;  /* requests whose answers the socket is sending */
+    struct list in_send;  /* requests whose responses the socket is sending */
     struct net_request *reading;
     size_t read;    /* bytes of the current frame that have arrived */
     uint8_t *stash; /* bytes that arrived before they could be parsed */
@@ -208,7 +208,7 @@ void conn_enter_loop(struct conn *c, struct slice unread); /* next, on the new l
 
 void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
 void conn_close(struct conn *c);                             /* closes at once and drops pending responses */
-void conn_flush(struct conn *c);          /* sends the answers that are ready and next in order */
+void conn_flush(struct conn *c);          /* sends the responses that are ready and next in order */
 void conn_resume(struct conn *c);         /* resumes reading, if that is allowed */
 bool conn_is_guest(const struct conn *c); /* it hasn't authenticated yet */
 void conn_throttle(struct conn *c, int32_t ms);
@@ -226,7 +226,7 @@ bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
 bool identity_of_certificate(struct conn *c);
-void identity_lend(const struct conn *c, struct net_request *q); /* copies the principal and address into q */
+void identity_copy(const struct conn *c, struct net_request *q); /* copies the principal and address into q */
 
 /* ---- Connections of other nodes (nodes.c) ---- */
 
@@ -253,11 +253,11 @@ void request_drop(struct net_request *q); /* frees it without keeping it for reu
 void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_prepare(struct net_request *q, struct proto_request *head);
-void request_embedded_reply(struct net_request *q); /* the answer to a request that came in an Envelope */
+void request_embedded_reply(struct net_request *q); /* the response to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
-/* Encodes the response around the array in q->answer. Call request_encoded() afterwards. */
+/* Encodes the response around the array in q->response. Call request_encoded() afterwards. */
 enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes);
 void request_encoded(struct net_request *q, enum err err);
 

@@ -1,6 +1,6 @@
 /* Implements key_fetch.h:
  *
- *   idle ──timer──► looking up the host ──► connecting to an address ──► reading the answer ──► idle
+ *   idle ──timer──► looking up the host ──► connecting to an address ──► reading the response ──► idle
  *                                                  ▲                             │
  *                                                  └── another address ◄─failed──┘
  *
@@ -61,7 +61,7 @@ static const char *module_option(const void *arg, const char *name)
 }
 
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,
-                        size_t room, struct token_keys **out)
+                        size_t why_size, struct token_keys **out)
 {
     const char *refresh =
         sasl_setting(settings, SASL_OAUTHBEARER, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
@@ -87,7 +87,7 @@ enum err token_keys_new(struct io *io, const struct security_settings *settings,
                               reason, sizeof(reason), &k->tls);
     arena_drop(&a);
     if (err) {
-        (void)snprintf(why, room, "sasl.oauthbearer.jwks.endpoint.url: %s", reason);
+        (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url: %s", reason);
         token_keys_unref(k);
     } else {
         *out = k;
@@ -206,14 +206,14 @@ static void server_open(struct sock *s)
     stream_send(&f->stream, &f->out);
 }
 
-static struct slice server_room(struct sock *s)
+static struct slice server_get_buffer(struct sock *s)
 {
     struct key_fetch *f = fetch_of(s);
 
     return http_response_buffer(&f->response);
 }
 
-static void server_came(struct sock *s, size_t len)
+static void server_received(struct sock *s, size_t len)
 {
     struct key_fetch *f = fetch_of(s);
 
@@ -242,7 +242,7 @@ static void server_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops server_ops = {
-    .open = server_open, .get_buffer = server_room, .received = server_came, .closed = server_closed};
+    .open = server_open, .get_buffer = server_get_buffer, .received = server_received, .closed = server_closed};
 
 /* Connects to the next address, unless the response is complete. */
 static void address_next(struct key_fetch *f)

@@ -5,7 +5,7 @@
  *
  * When:   at the start; every sasl.oauthbearer.jwks.endpoint.refresh.ms; and within 10 seconds after a client has sent a token
  *         that none of the keys verifies, because new keys may have been published.
- * Memory: an answer has at most 256 KiB. Between two fetches, only the keys stay in memory.
+ * Memory: a response has at most 256 KiB. Between two fetches, only the keys stay in memory.
  * Errors: if a fetch fails, the old keys stay in use. Until the first keys arrive, every token is refused. */
 #pragma once
 #include "broker/net/http.h"
@@ -20,7 +20,7 @@ struct key_fetch;
  * ssl.truststore.location and similar options, to verify an https: server. Otherwise the authorities that the operating system
  * trusts are used. E_INVALID_CONFIG, or the error of a file. */
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,
-                        size_t room, struct token_keys **out);
+                        size_t why_size, struct token_keys **out);
 struct token_keys *token_keys_ref(struct token_keys *k); /* NULL is fine */
 void token_keys_unref(struct token_keys *k);             /* NULL is fine */
 /* Returns true if both are fetched in the same way, from the same URL. */

@@ -90,13 +90,13 @@ static void refused_open(struct sock *sock)
     (void)sock;
 }
 
-static struct slice refused_room(struct sock *sock)
+static struct slice refused_get_buffer(struct sock *sock)
 {
     (void)sock;
     return SLICE_NULL;
 }
 
-static void refused_came(struct sock *sock, size_t len)
+static void refused_received(struct sock *sock, size_t len)
 {
     (void)sock;
     ASSERT(len == 0);
@@ -111,7 +111,7 @@ static void refused_closed(struct sock *sock, enum err why)
 }
 
 static const struct sock_ops refused_ops = {
-    .open = refused_open, .get_buffer = refused_room, .received = refused_came, .closed = refused_closed};
+    .open = refused_open, .get_buffer = refused_get_buffer, .received = refused_received, .closed = refused_closed};
 
 static void refuse(struct conn *c, const char *why)
 {

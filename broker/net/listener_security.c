@@ -45,7 +45,7 @@ static const char *path_of(const char *url)
 }
 
 /* Without this, a missing keytab would only show when the first client logs in. */
-static enum err kerberos_try(struct io *io, const struct sasl_rules *rules, char *why, size_t room)
+static enum err kerberos_try(struct io *io, const struct sasl_rules *rules, char *why, size_t why_size)
 {
     struct bytes reason;
     enum err err;
@@ -53,13 +53,13 @@ static enum err kerberos_try(struct io *io, const struct sasl_rules *rules, char
     bytes_init(&reason, io_heap(io));
     err = kerberos_check(io, sasl_kerberos(rules), &reason);
     if (err)
-        (void)snprintf(why, room, "GSSAPI: %.*s", (int)reason.len, (char *)reason.p);
+        (void)snprintf(why, why_size, "GSSAPI: %.*s", (int)reason.len, (char *)reason.p);
     bytes_drop(&reason);
     return err ? E_INVALID_CONFIG : E_OK;
 }
 
 static enum err sasl_read(struct io *io, struct listener_security *s,
-                          const struct security_settings *settings, char *why, size_t room)
+                          const struct security_settings *settings, char *why, size_t why_size)
 {
     const char *url = sasl_setting(settings, SASL_OAUTHBEARER, "sasl.oauthbearer.jwks.endpoint.url");
     uint8_t secret[SASL_SECRET];
@@ -69,21 +69,21 @@ static enum err sasl_read(struct io *io, struct listener_security *s,
     io_random(io, secret, sizeof(secret));
     bytes_init(&keys, s->heap);
     if (url && !path_of(url)) {
-        err = token_keys_new(io, settings, url, why, room, &s->keys);
+        err = token_keys_new(io, settings, url, why, why_size, &s->keys);
     } else if (url) {
         err = config_read_file(io, path_of(url), &keys);
-        (void)snprintf(why, room, "sasl.oauthbearer.jwks.endpoint.url: %s", err_text(err));
+        (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url: %s", err_text(err));
     }
     if (!err)
-        err = sasl_rules_new(s->heap, settings, secret, bytes_slice(&keys), why, room, &s->sasl);
+        err = sasl_rules_new(s->heap, settings, secret, bytes_slice(&keys), why, why_size, &s->sasl);
     if (!err && sasl_is_enabled(s->sasl, SASL_GSSAPI))
-        err = kerberos_try(io, s->sasl, why, room);
+        err = kerberos_try(io, s->sasl, why, why_size);
     bytes_drop(&keys);
     return err;
 }
 
 enum err listener_security_new(struct io *io, const struct config *c, const struct config_listener *l,
-                               char *why, size_t room, struct listener_security **out)
+                               char *why, size_t why_size, struct listener_security **out)
 {
     const struct listener_settings own = {.config = c, .listener = l->name};
     const struct security_settings settings = listener_settings(&own);
@@ -99,12 +99,12 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
     s->refusal_delay_ns = number(&settings, "connection.failed.authentication.delay.ms") * NS_PER_MS;
     s->token_max = (int32_t)number(&settings, "sasl.server.max.receive.size");
     sessions_read(s, &settings);
-    err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why, room,
+    err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why, why_size,
                          &s->names);
     if (!err && strstr(l->protocol, "SSL"))
-        err = tls_context_new(io, &settings, true, why, room, &s->tls);
+        err = tls_context_new(io, &settings, true, why, why_size, &s->tls);
     if (!err && strstr(l->protocol, "SASL"))
-        err = sasl_read(io, s, &settings, why, room);
+        err = sasl_read(io, s, &settings, why, why_size);
     if (err)
         listener_security_unref(s);
     else

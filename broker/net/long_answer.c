@@ -1,14 +1,14 @@
-/* Builds long answers in pages. `small`, `waiting` and `large` are the lists of a loop's answer_queue.
+/* Builds long responses in pages. `small`, `waiting` and `large` are the lists of a loop's response_queue.
  *
- *   answer ─► small ─ first page ─┬─► sent
+ *   response ─► small ─ first page ─┬─► sent
  *                                 └─► waiting ─ fits in its user's share? ─► large ─ all other pages ─► sent
  *
  * Invariants:
- * 1. An answer is in answer_queue only while its request is the first of its connection and nothing is being sent there.
- * 2. A long answer in progress holds the published image until it is complete.
- * 3. Each account has at most one answer in `large`, and no two there are identical. They take turns.
- * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for answers, until no
- *    request uses them. The answer that is kept for equal requests (`kept`) isn't counted while it is unused. */
+ * 1. A response is in response_queue only while its request is the first of its connection and nothing is being sent there.
+ * 2. A long response in progress holds the published image until it is complete.
+ * 3. Each account has at most one response in `large`, and no two there are identical. They take turns.
+ * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for responses, until no
+ *    request uses them. The response that is kept for equal requests (`kept`) isn't counted while it is unused. */
 #include "broker/net/long_answer.h"
 #include "broker/net/internal.h"
 #include "broker/node/publisher.h"
@@ -21,7 +21,7 @@ enum {
     STEP_UNITS = 500, /* the units of work in one callback, once for small responses and once for a large one */
     UNIT_BYTES = 32,  /* each piece costs one unit, plus one for this many bytes */
     BEGIN_UNITS = 20,
-    LISTED_MIN = 64, /* answers with fewer elements are encoded at once */
+    LISTED_MIN = 64, /* responses with fewer elements are encoded at once */
 };
 
 struct long_answer {
@@ -126,9 +126,9 @@ size_t long_bytes(const struct long_answer *a)
     return a->len;
 }
 
-/* ---- one answer ---- */
+/* ---- one response ---- */
 
-static struct long_answer *answer_new(struct net *net, const struct request *r, const struct long_plan *plan)
+static struct long_answer *response_new(struct net *net, const struct request *r, const struct long_plan *plan)
 {
     struct long_answer *a = heap_alloc(net->heap, sizeof(*a));
 
@@ -150,7 +150,7 @@ static struct long_answer *answer_new(struct net *net, const struct request *r, 
     return a;
 }
 
-static void answer_free(struct long_answer *a)
+static void response_free(struct long_answer *a)
 {
     for (int i = 0; i < a->n_pages; i++)
         bytes_drop(&a->pages[i]);
@@ -181,7 +181,7 @@ static bool charge(struct long_answer *a)
     return share_count(a->share, more);
 }
 
-void long_unuse(struct long_answer *a)
+void long_response_unref(struct long_answer *a)
 {
     ASSERT(a->users > 0);
     if (--a->users > 0)
@@ -191,19 +191,19 @@ void long_unuse(struct long_answer *a)
     a->share = NULL;
     a->charged = 0;
     if (!a->kept)
-        answer_free(a);
+        response_free(a);
 }
 
 void long_forget(struct net *net)
 {
-    struct long_answer *a = net->answer_queue.kept;
+    struct long_answer *a = net->response_queue.kept;
 
-    net->answer_queue.kept = NULL;
+    net->response_queue.kept = NULL;
     if (!a)
         return;
     a->kept = false;
     if (a->users == 0)
-        answer_free(a);
+        response_free(a);
 }
 
 static void keep(struct net *net, struct long_answer *a)
@@ -212,7 +212,7 @@ static void keep(struct net *net, struct long_answer *a)
         return;
     long_forget(net);
     a->kept = true;
-    net->answer_queue.kept = a;
+    net->response_queue.kept = a;
 }
 
 int long_pages(const struct long_answer *a)
@@ -232,7 +232,7 @@ size_t long_part(const struct long_answer *a, int i, struct part *out)
 
 static void queue_msg(struct msg *msg);
 
-static void queue_post(struct answer_queue *l)
+static void queue_post(struct response_queue *l)
 {
     if (l->posted)
         return;
@@ -248,7 +248,7 @@ static void image_release(struct net_request *q)
 }
 
 /* The connection has closed. */
-static void answer_abandoned(struct request *r)
+static void response_abandoned(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
@@ -257,9 +257,9 @@ static void answer_abandoned(struct request *r)
     request_skip(r);
 }
 
-static void answered(struct net_request *q)
+static void response_complete(struct net_request *q)
 {
-    struct long_answer *a = q->answer;
+    struct long_answer *a = q->response;
     enum err err = a->err ? a->err : request_encode_long(q, a->n, a->len); /* uses the image once more */
 
     list_remove(&q->turn);
@@ -268,34 +268,34 @@ static void answered(struct net_request *q)
 }
 
 /* Uses the cached response if it is identical. True: the request is finished. */
-static bool reuse_kept(struct answer_queue *l, struct net_request *q)
+static bool reuse_kept(struct response_queue *l, struct net_request *q)
 {
-    if (!l->kept || !is_same(l->kept, q->answer))
+    if (!l->kept || !is_same(l->kept, q->response))
         return false;
-    long_unuse(q->answer);
-    q->answer = l->kept;
-    if (q->answer->users++ == 0) {
-        q->answer->share = &q->account->answers;
-        (void)charge(q->answer);
+    long_response_unref(q->response);
+    q->response = l->kept;
+    if (q->response->users++ == 0) {
+        q->response->share = &q->account->responses;
+        (void)charge(q->response);
     }
-    answered(q);
+    response_complete(q);
     return true;
 }
 
-static void begin(struct answer_queue *l, struct net_request *q)
+static void begin(struct response_queue *l, struct net_request *q)
 {
     struct image_slot *slot = &l->net->owner->slot;
 
     q->begin(&q->r, &q->plan);
     q->held = slot->now ? slot_hold(slot) : NULL;
-    q->answer = answer_new(l->net, &q->r, &q->plan);
-    q->answer->max = request_room(q);
+    q->response = response_new(l->net, &q->r, &q->plan);
+    q->response->max = request_growth_left(q);
 }
 
-/* True: the answer is complete. */
+/* True: the response is complete. */
 static bool build(struct net_request *q, int *units)
 {
-    struct long_answer *a = q->answer;
+    struct long_answer *a = q->response;
     bool more = true;
 
     while (more && *units > 0) {
@@ -311,38 +311,38 @@ static bool build(struct net_request *q, int *units)
     return !more || a->err;
 }
 
-static void finish(struct answer_queue *l, struct net_request *q)
+static void finish(struct response_queue *l, struct net_request *q)
 {
-    ASSERT(q->answer->err || !q->answer->open);
-    keep(l->net, q->answer);
-    answered(q);
+    ASSERT(q->response->err || !q->response->open);
+    keep(l->net, q->response);
+    response_complete(q);
 }
 
-/* Moves a waiting answer to `large` if it may grow now. */
-static void large_try(struct answer_queue *l, struct net_request *q)
+/* Moves a waiting response to `large` if it may grow now. */
+static void large_try(struct response_queue *l, struct net_request *q)
 {
     list_each (it, &l->large) {
         const struct net_request *other = container_of(it, struct net_request, turn);
 
-        if (other->account == q->account || is_same(other->answer, q->answer))
+        if (other->account == q->account || is_same(other->response, q->response))
             return;
     }
-    if (!share_start(&q->account->answers, 0, loop_now(l->net->loop))) {
+    if (!share_start(&q->account->responses, 0, loop_now(l->net->loop))) {
         atomic_store(&l->net->shared->waited_at, loop_now(l->net->loop));
         return;
     }
-    q->answer->share = &q->account->answers;
+    q->response->share = &q->account->responses;
     list_remove(&q->turn);
     list_add(&l->large, &q->turn);
 }
 
-static void waiting_try(struct answer_queue *l)
+static void waiting_try(struct response_queue *l)
 {
     list_each_safe (it, &l->waiting)
         large_try(l, container_of(it, struct net_request, turn));
 }
 
-static void small_run(struct answer_queue *l)
+static void small_run(struct response_queue *l)
 {
     struct net_request *q;
     int units = STEP_UNITS;
@@ -350,20 +350,20 @@ static void small_run(struct answer_queue *l)
     while (units > 0 && (q = list_first(&l->small, struct net_request, turn))) {
         bool complete;
 
-        if (!q->answer) {
+        if (!q->response) {
             units -= BEGIN_UNITS;
             begin(l, q);
             if (reuse_kept(l, q))
                 continue;
         }
         complete = build(q, &units);
-        if (complete || q->answer->n_pages > 1)
-            allowance_count(&q->allowance, q->answer->len);
+        if (complete || q->response->n_pages > 1)
+            allowance_count(&q->allowance, q->response->len);
         if (allowance_exceeded(&q->allowance))
-            q->answer->err = E_NOMEM;
-        if (complete || q->answer->err) {
+            q->response->err = E_NOMEM;
+        if (complete || q->response->err) {
             finish(l, q);
-        } else if (q->answer->n_pages > 1) {
+        } else if (q->response->n_pages > 1) {
             list_remove(&q->turn);
             list_add(&l->waiting, &q->turn);
             large_try(l, q);
@@ -371,7 +371,7 @@ static void small_run(struct answer_queue *l)
     }
 }
 
-static void large_run(struct answer_queue *l)
+static void large_run(struct response_queue *l)
 {
     struct net_request *q = list_first(&l->large, struct net_request, turn);
     int units = STEP_UNITS;
@@ -388,7 +388,7 @@ static void large_run(struct answer_queue *l)
     waiting_try(l);
 }
 
-static void queue_run(struct answer_queue *l)
+static void queue_run(struct response_queue *l)
 {
     l->running = true;
     small_run(l);
@@ -402,7 +402,7 @@ static void queue_run(struct answer_queue *l)
 
 static void queue_retry(struct timer *timer)
 {
-    struct answer_queue *l = container_of(timer, struct answer_queue, retry);
+    struct response_queue *l = container_of(timer, struct response_queue, retry);
 
     waiting_try(l);
     queue_run(l);
@@ -410,7 +410,7 @@ static void queue_retry(struct timer *timer)
 
 static void queue_msg(struct msg *msg)
 {
-    struct answer_queue *l = container_of(msg, struct answer_queue, msg);
+    struct response_queue *l = container_of(msg, struct response_queue, msg);
 
     l->posted = false;
     queue_run(l);
@@ -418,14 +418,14 @@ static void queue_msg(struct msg *msg)
 
 void long_next(struct conn *c)
 {
-    struct answer_queue *l = &c->net->answer_queue;
+    struct response_queue *l = &c->net->response_queue;
     struct net_request *q = list_first(&c->requests, struct net_request, r.link);
 
     if (!q || !q->begin || !list_empty(&q->turn))
         return;
     list_add(&l->small, &q->turn);
     if (!l->running && l->small.next == &q->turn)
-        queue_run(l); /* a short answer is sent at once */
+        queue_run(l); /* a short response is sent at once */
     else
         queue_post(l);
 }
@@ -441,11 +441,11 @@ void request_reply_long(struct request *r, void (*begin_fn)(struct request *r, s
     }
     request_count_waiting(q);
     q->begin = begin_fn;
-    r->gone = answer_abandoned;
+    r->gone = response_abandoned;
     conn_flush(r->conn);
 }
 
-/* ---- answers whose elements exist already ---- */
+/* ---- responses whose elements exist already ---- */
 
 struct listed {
     const struct proto_type *type;
@@ -500,7 +500,7 @@ bool request_reply_listed(struct request *r)
     return true;
 }
 
-void answer_queue_init(struct answer_queue *l, struct net *net)
+void response_queue_init(struct response_queue *l, struct net *net)
 {
     l->net = net;
     list_init(&l->small);

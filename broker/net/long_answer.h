@@ -2,14 +2,14 @@
  * loop can serve others in between. Requests for the same data can share the result.
  *
  *   handler ─ request_reply_long() ─► queue ─► begin() ─► step() … step() ─► encode the rest of the response ─► sent
- *                                                └── or use the kept answer to an equal request ──┘
+ *                                                └── or use the cached response of an equal request ┘
  *
  * Loop:   the request's. One callback runs steps for about half a millisecond.
- * Memory: the encoded array lies in pages. They count in the limit of the request. From the second page on, an
- *         answer waits for free memory in its user's share (budget.h). While others wait for that memory, a client that doesn't read
- *         its answer loses its connection. The image and settings that begin() saw stay valid until the last step.
- *         A loop keeps the newest shared answer, up to LONG_KEPT_BYTES and while its image is the newest; that isn't counted.
- * Order:  as for all answers. A long answer is built only when its request is the first of its connection.
+ * Memory: the encoded array lies in pages. They count in the limit of the request. From the second page on, a
+ *         response waits for free memory in its user's share (budget.h). While others wait for that memory, a client that doesn't read
+ *         its response loses its connection. The image and settings that begin() saw stay valid until the last step.
+ *         A loop keeps the newest shared response, up to LONG_KEPT_BYTES and while its image is the newest; that isn't counted.
+ * Order:  as for all responses. A long response is built only when its request is the first of its connection.
  * Lists:  request_reply() does the same when a handler has put many elements into r->out.
  * Ends:   step() isn't called after the connection has closed, so its state must lie in the request's arena. */
 #pragma once

@@ -3,19 +3,19 @@
  *   acceptor                     loop i
  *   listener ──conn──► spread ──msg──► conn: head → admit  → frame → dispatch → handler
  *      ▲                                 │                                        │
- *      └────────────── closed ◄──────────┴──── one send ◄──── reply, in order ◄───┘
+ *      └────────────── closed ◄──────────┴──── one send ◄─ response, in order ◄───┘
  *
  * Loop:   the acceptor is a NET loop (node.h). It owns the listeners, counts connections, and serves the
  *         controller listener until a connection turns out to be a node's (nodes.c). Each NET loop has
  *         its own `struct net`. The loops share the budgets by atomics and exchange everything else by
  *         message.
  * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. All memory of a
- *         request counts in its user's share of a budget, from before its frame is read until its answer has been sent
+ *         request counts in its user's share of a budget, from before its frame is read until its response has been sent
  *         (budget.h, admission.c). While others wait for memory, a connection is closed if it transfers its frame or response too slowly,
  *         or if it holds much memory behind a request that waits.
  * Always: requests between nodes never wait for memory that clients hold. A connection has at
- *         most CONN_REQUESTS_MAX requests in progress and CONN_UNSENT_MAX bytes of unsent answers plus one
- *         answer; then it isn't read. */
+ *         most CONN_REQUESTS_MAX requests in progress and CONN_UNSENT_MAX bytes of unsent responses plus one
+ *         response; then it isn't read. */
 #pragma once
 #include "broker/net/request.h"
 #include "broker/node/node.h"

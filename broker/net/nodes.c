@@ -3,7 +3,7 @@
  * 1. A connection to the controller listener begins on the acceptor's loop. Its TLS handshake and its login happen there,
  *    and that loop serves administrators' requests and Envelopes.
  * 2. The connection moves to the cluster's loop for good at its first request for Raft, the metadata log, a registration, a
- *    heartbeat, the ISR or the like. Earlier requests are answered first. The cluster's loop then reads that request again.
+ *    heartbeat, the ISR or the like. Earlier requests get their responses first. The cluster's loop then reads that request again.
  * 3. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
  *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these slots between addresses. */
 #include "broker/net/internal.h"
@@ -12,7 +12,7 @@
 
 enum { MOVE_RETRY_NS = NS_PER_MS };
 
-static bool keeps_cluster_together(const struct request *r)
+static bool is_node_request(const struct request *r)
 {
     const struct FetchRequest *fetch = r->in;
 
@@ -36,7 +36,7 @@ static bool keeps_cluster_together(const struct request *r)
     }
 }
 
-static bool has_right(const struct request *r)
+static bool has_cluster_action(const struct request *r)
 {
     return may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
 }
@@ -57,10 +57,10 @@ static bool trial_passes(const struct request *r)
 
     if (key == API_ApiVersions || key == API_SaslHandshake || key == API_SaslAuthenticate)
         return true;
-    if (!c->net_listener->early && !keeps_cluster_together(r) && key != API_OffsetForLeaderEpoch &&
+    if (!c->net_listener->early && !is_node_request(r) && key != API_OffsetForLeaderEpoch &&
         key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4))
         return false;
-    if (!has_right(r))
+    if (!has_cluster_action(r))
         return false;
     guest_remove(&c->trial);
     c->on_trial = false;
@@ -135,7 +135,7 @@ enum request_route request_route(struct request *r)
         TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has reached its connection limit");
         return ROUTE_REFUSED;
     }
-    if (!cluster || r->net == cluster || !keeps_cluster_together(r) || !has_right(r))
+    if (!cluster || r->net == cluster || !is_node_request(r) || !has_cluster_action(r))
         return ROUTE_HERE;
     move_begin(c, r->frame);
     return ROUTE_MOVES;

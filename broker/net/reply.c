@@ -1,8 +1,8 @@
-/* The lifecycle of a request: it is created for a frame, its handler ends it, and it is freed when its answer has
+/* The lifecycle of a request: it is created for a frame, its handler ends it, and it is freed when its response has
  * been sent.
  *
- * An answer is sent in parts. Some are encoded bytes. The parts between them aren't copied into the encoded
- * bytes: records, which may still be in files, and the pages of a long answer. */
+ * A response is sent in parts. Some are encoded bytes. The parts between them aren't copied into the encoded
+ * bytes: records, which may still be in files, and the pages of a long response. */
 #include "base/call.h"
 #include "broker/net/internal.h"
 #include "proto/field.h"
@@ -74,7 +74,7 @@ struct net_request *request_new(struct net *net, size_t frame_bytes)
         q->net = net;
         q->r.net = net->owner;
         bytes_init(&q->buf, net->heap);
-        bytes_init(&q->reply, net->heap);
+        bytes_init(&q->encoded, net->heap);
         arena_init(&q->decoded, net->heap, SIZE_MAX);
         arena_init(&q->r.arena, net->heap, SIZE_MAX);
     } else {
@@ -94,7 +94,7 @@ static void request_clear(struct net_request *q)
 {
     struct net_request old = *q;
 
-    *q = (struct net_request){.net = old.net, .buf = old.buf, .reply = old.reply, .decoded = old.decoded};
+    *q = (struct net_request){.net = old.net, .buf = old.buf, .encoded = old.encoded, .decoded = old.decoded};
     q->r.net = old.r.net;
     q->r.arena = old.r.arena;
     list_init(&q->r.link);
@@ -126,7 +126,7 @@ void request_drop(struct net_request *q)
     arena_drop(&q->decoded);
     arena_drop(&q->r.arena);
     bytes_drop(&q->buf);
-    bytes_drop(&q->reply);
+    bytes_drop(&q->encoded);
     heap_free(q->net->heap, q);
 }
 
@@ -137,8 +137,8 @@ void request_free(struct net_request *q)
     for (int i = 0; i < q->r.ranges.n; i++)
         if (q->r.ranges.v[i].file)
             file_unref(q->r.ranges.v[i].file);
-    if (q->answer)
-        long_unuse(q->answer);
+    if (q->response)
+        long_response_unref(q->response);
     if (q->local)
         loop_return(&q->local->call);
     request_close(q);
@@ -147,7 +147,7 @@ void request_free(struct net_request *q)
     arena_trim(&q->r.arena);
     frame_keep(q);
     buffer_trim(&q->buf);
-    buffer_trim(&q->reply);
+    buffer_trim(&q->encoded);
     if (net->n_pool < POOL_MAX) {
         request_clear(q);
         list_add_first(&net->pool, &q->r.link);
@@ -171,7 +171,7 @@ static void throttle_set(struct request *r)
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
 static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
 {
-    int pages = q->answer ? long_pages(q->answer) : 0, most = 2 * cuts->n + 1 + pages, n = 0, range = 0;
+    int pages = q->response ? long_pages(q->response) : 0, most = 2 * cuts->n + 1 + pages, n = 0, range = 0;
     size_t at = 0;
 
     q->parts =
@@ -181,38 +181,38 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
 
         if (cut->at > at)
             q->parts[n++] =
-                (struct part){.mem = slice_of(q->reply.p + at, cut->at - at), .len = cut->at - at};
+                (struct part){.mem = slice_of(q->encoded.p + at, cut->at - at), .len = cut->at - at};
         at = cut->at;
         if (cut->records.p != PROTO_ELSEWHERE) {
             q->parts[n++] = (struct part){.mem = cut->records, .len = cut->records.len};
-        } else if (q->answer) {
+        } else if (q->response) {
             for (int p = 0; p < pages; p++)
-                (void)long_part(q->answer, p, &q->parts[n++]);
+                (void)long_part(q->response, p, &q->parts[n++]);
         } else {
             ASSERT(range < q->r.ranges.n && q->r.ranges.v[range].len == cut->records.len);
             q->parts[n++] = q->r.ranges.v[range++];
         }
     }
     ASSERT(range == q->r.ranges.n);
-    if (q->reply.len > at)
+    if (q->encoded.len > at)
         q->parts[n++] =
-            (struct part){.mem = slice_of(q->reply.p + at, q->reply.len - at), .len = q->reply.len - at};
+            (struct part){.mem = slice_of(q->encoded.p + at, q->encoded.len - at), .len = q->encoded.len - at};
     q->n_parts = n;
-    q->reply_bytes = q->reply.len + cuts->len;
+    q->response_bytes = q->encoded.len + cuts->len;
 }
 
 static enum err encode(struct net_request *q, size_t elements)
 {
     struct request *r = &q->r;
-    struct proto_cuts cuts = {.arena = &r->arena, .elements = elements, .max = request_room(q)};
+    struct proto_cuts cuts = {.arena = &r->arena, .elements = elements, .max = request_growth_left(q)};
     enum err err;
 
     if (r->throttle_ms)
         throttle_set(r);
-    err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->reply,
+    err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->encoded,
                                &cuts);
     q->error = cuts.error;
-    request_charge(q, (int64_t)q->reply.len);
+    request_charge(q, (int64_t)q->encoded.len);
     if (!err)
         parts_set(q, &cuts);
     return err;
@@ -261,7 +261,7 @@ void request_encoded(struct net_request *q, enum err err)
         return;
     }
     request_count_waiting(q);
-    r->conn->unsent += q->reply_bytes;
+    r->conn->unsent += q->response_bytes;
     if (r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);

@@ -1,4 +1,4 @@
-/* One request, from its frame to its answer.
+/* One request, from its frame to its response.
  *
  *   conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
  *        ▲                                                                       │ at once, or after
@@ -11,9 +11,9 @@
  * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a shard's. A handler
  *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
  *         and the controller write no records for it, and request_reply() closes its connection.
- * Order:  answers leave a connection in the order of its requests. Each request is ended by exactly one
+ * Order:  responses leave a connection in the order of its requests. Each request is ended by exactly one
  *         request_reply(), request_skip() or request_abort().
- * Ends:   when a connection closes, its requests live on until their handlers end them; their answers are
+ * Ends:   when a connection closes, its requests live on until their handlers end them; their responses are
  *         dropped. A handler that waits for an event sets `gone`, which is called once if the connection
  *         closes.
  * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
@@ -52,12 +52,12 @@ struct request {
     VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
 
     struct list link; /* in the connection's list */
-    struct out sent;  /* the answer that is being sent */
+    struct out sent;  /* the response that is being sent */
     bool ended;
     bool silent;          /* ended by request_skip() */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
     int64_t shown_from;   /* the metadata offset from which images show this change; 0: all do */
-    bool not_controller;  /* the answer is NOT_CONTROLLER */
+    bool not_controller;  /* the response is NOT_CONTROLLER */
     bool abandoned;       /* this node is stopping: close the connection, so that the client tries another broker */
 };
 
@@ -106,7 +106,7 @@ bool request_may_wait(struct request *r);
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
 uint64_t request_user_hash(const struct request *r); /* of its principal and its IP address */
-void request_skip(struct request *r);                /* no answer: acks=0 */
+void request_skip(struct request *r);                /* no response: acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
 /* Runs a request from an Envelope. It has no connection. `done` gets its whole response, header and body, which is valid only during
@@ -119,7 +119,7 @@ struct request_origin {
     const struct handler *(*serves)(int16_t api_key); /* NULL: not served */
 };
 typedef void (*request_embedded_done)(struct request *outer, const struct request *inner, enum err err,
-                                      struct slice answer);
+                                      struct slice response);
 enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,
                               request_embedded_done done);
 bool request_is_embedded(const struct request *r); /* true if another broker forwarded it for a client */

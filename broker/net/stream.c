@@ -13,9 +13,9 @@
 
 enum {
     RECORD = 16 * 1024,          /* the most that one TLS record holds */
-    RECORD_ROOM = RECORD + 1024, /* with the record's header and authentication tag */
-    READ_ROOM = 64 * 1024,
-    UNASKED_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */
+    RECORD_BUFFER_BYTES = RECORD + 1024, /* with the record's header and authentication tag */
+    READ_BUFFER_BYTES = 64 * 1024,
+    CONTROL_BYTES_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */
 };
 
 struct tls_link {
@@ -100,9 +100,9 @@ static void file_warm_run(struct msg *msg)
 }
 
 /* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
-static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, size_t room)
+static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, size_t capacity)
 {
-    size_t left = part_len(p) - l->off, n = left < room ? left : room;
+    size_t left = part_len(p) - l->off, n = left < capacity ? left : capacity;
     enum err err;
 
     if (!p->file) {
@@ -244,16 +244,16 @@ static void deliver(struct tls_link *l)
     struct sock *s = &l->stream->sock;
 
     while (!l->closing && !l->failed) {
-        struct slice room = l->ops->get_buffer(s);
+        struct slice buffer = l->ops->get_buffer(s);
         enum tls_result r;
         size_t n;
 
         if (l->closing)
             return;
-        l->stalled = room.len == 0;
+        l->stalled = buffer.len == 0;
         if (l->stalled)
             return;
-        r = tls_read(l->tls, room, &n);
+        r = tls_read(l->tls, buffer, &n);
         if (r == TLS_MORE)
             return;
         if (r == TLS_DONE)
@@ -273,7 +273,7 @@ static void link_read(struct tls_link *l, struct slice in)
         deliver(l);
     l->reading = false;
     /* the peer keeps sending KeyUpdate requests and doesn't read the responses */
-    if (l->writing && tls_out(l->tls)->len > UNASKED_MAX) {
+    if (l->writing && tls_out(l->tls)->len > CONTROL_BYTES_MAX) {
         link_fail(l, E_MALFORMED);
         l->ended = true;
         sock_close(&l->stream->sock);
@@ -282,28 +282,28 @@ static void link_read(struct tls_link *l, struct slice in)
     link_flush(l);
 }
 
-static struct slice link_room(struct sock *s)
+static struct slice link_get_buffer(struct sock *s)
 {
     struct tls_link *l = link_of(s);
-    size_t want = RECORD_ROOM;
+    size_t want = RECORD_BUFFER_BYTES;
 
     if (l->closing || l->failed || l->unread || l->stalled)
         return SLICE_NULL;
     if (l->open) {
-        struct slice room = l->ops->get_buffer(s);
+        struct slice buffer = l->ops->get_buffer(s);
 
-        l->stalled = room.len == 0;
+        l->stalled = buffer.len == 0;
         if (l->stalled || l->closing)
             return SLICE_NULL;
-        want = room.len >= RECORD ? READ_ROOM : RECORD_ROOM;
+        want = buffer.len >= RECORD ? READ_BUFFER_BYTES : RECORD_BUFFER_BYTES;
     }
     if (!l->buffers->in)
-        l->buffers->in = heap_resize(l->buffers->heap, NULL, READ_ROOM);
+        l->buffers->in = heap_resize(l->buffers->heap, NULL, READ_BUFFER_BYTES);
     return slice_of(l->buffers->in, want);
 }
 
 /* Bytes that don't fit into the owner's buffer are kept until stream_more(). */
-static void link_came(struct sock *s, size_t len)
+static void link_received(struct sock *s, size_t len)
 {
     struct tls_link *l = link_of(s);
     struct slice in = slice_of(l->buffers->in, len);
@@ -389,7 +389,7 @@ static void link_ended(struct sock *s, enum err why)
 }
 
 static const struct sock_ops link_ops = {
-    .open = link_open, .get_buffer = link_room, .received = link_came, .closed = link_ended};
+    .open = link_open, .get_buffer = link_get_buffer, .received = link_received, .closed = link_ended};
 
 static void link_new(struct stream *s, const struct sock_ops *ops, const struct stream_tls *how)
 {

@@ -77,7 +77,7 @@ struct loading {
     const struct security_settings *settings;
     SSL_CTX *ctx;
     char *why;
-    size_t room;
+    size_t why_size;
 };
 
 static const char *setting(const struct loading *l, const char *name)
@@ -89,7 +89,7 @@ static const char *setting(const struct loading *l, const char *name)
 
 static enum err invalid(const struct loading *l, const char *name, const char *reason)
 {
-    (void)snprintf(l->why, l->room, "%s: %s", name, reason);
+    (void)snprintf(l->why, l->why_size, "%s: %s", name, reason);
     return E_INVALID_CONFIG;
 }
 
@@ -100,7 +100,7 @@ static enum err file_load(const struct loading *l, const char *name, struct byte
     enum err err = config_read_file(l->io, path, to);
 
     if (err)
-        (void)snprintf(l->why, l->room, "%s: %s can't be read: %s", name, path, err_text(err));
+        (void)snprintf(l->why, l->why_size, "%s: %s can't be read: %s", name, path, err_text(err));
     return err;
 }
 
@@ -286,10 +286,10 @@ static void options_set(SSL_CTX *ctx)
 }
 
 enum err tls_context_new(struct io *io, const struct security_settings *settings, bool server, char *why,
-                         size_t room, struct tls_context **out)
+                         size_t why_size, struct tls_context **out)
 {
     struct tls_context *c = heap_alloc(io_heap(io), sizeof(*c));
-    struct loading l = {.io = io, .settings = settings, .why = why, .room = room};
+    struct loading l = {.io = io, .settings = settings, .why = why, .why_size = why_size};
     const char *check = security_setting(settings, "ssl.endpoint.identification.algorithm");
     enum err err;
 

@@ -19,11 +19,11 @@ struct tls_context;
  * of a key store is found from its content, whatever ssl.keystore.type says.
  * E_INVALID_CONFIG, or the error of a file. */
 enum err tls_context_new(struct io *io, const struct security_settings *settings, bool server, char *why,
-                         size_t room, struct tls_context **out);
+                         size_t why_size, struct tls_context **out);
 /* Converts a key store or trust store to PEM text, for client libraries that read only PEM. key: NULL for a trust
  * store. If it returns false, `why` has the reason. */
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
-                      struct bytes *certificates, struct bytes *key, char *why, size_t room);
+                      struct bytes *certificates, struct bytes *key, char *why, size_t why_size);
 struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
 void tls_context_unref(struct tls_context *c);              /* any thread; NULL is fine */
 

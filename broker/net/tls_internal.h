@@ -11,11 +11,11 @@ struct tls_keys {
 
 /* Reads a key store in PEM or PKCS#12. If it returns false, `why` has the reason. */
 bool tls_keys_parse(struct slice store, const char *store_password, const char *key_password,
-                    struct tls_keys *out, char *why, size_t room);
+                    struct tls_keys *out, char *why, size_t why_size);
 void tls_keys_drop(struct tls_keys *k);
 /* Adds the certificates of a trust store to `to`. */
-bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t room);
+bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t why_size);
 /* Writes the text of OpenSSL's newest error to `why`, and clears its list of errors. */
-void tls_error_take(char *why, size_t room);
+void tls_error_take(char *why, size_t why_size);
 
 void tls_name_print(X509_NAME *name, struct bytes *to);

@@ -5,12 +5,12 @@
 #include <openssl/pkcs12.h>
 #include <stdio.h>
 
-void tls_error_take(char *why, size_t room)
+void tls_error_take(char *why, size_t why_size)
 {
     unsigned long code = ERR_peek_last_error();
     const char *text = code ? ERR_reason_error_string(code) : NULL;
 
-    (void)snprintf(why, room, "%s", text ? text : "it isn't valid");
+    (void)snprintf(why, why_size, "%s", text ? text : "it isn't valid");
     ERR_clear_error();
 }
 
@@ -30,10 +30,10 @@ static bool is_java_store(struct slice s)
     return begins(s, "\xfe\xed\xfe\xed", 4) || begins(s, "\xce\xce\xce\xce", 4);
 }
 
-static bool java_store(char *why, size_t room)
+static bool java_store(char *why, size_t why_size)
 {
     (void)snprintf(
-        why, room,
+        why, why_size,
         "it is a JKS file, which only Java reads; convert it: keytool -importkeystore -srckeystore "
         "OLD.jks -destkeystore NEW.p12 -deststoretype PKCS12");
     return false;
@@ -41,12 +41,12 @@ static bool java_store(char *why, size_t room)
 
 /* OpenSSL calls this for the password of an encrypted key.
  * Without this function it would ask on the terminal. */
-static int password_give(char *to, int room, int writing, void *password)
+static int password_give(char *to, int size, int writing, void *password)
 {
     size_t len = password ? strlen(password) : 0;
 
     (void)writing;
-    if (len == 0 || len > (size_t)room)
+    if (len == 0 || len > (size_t)size)
         return 0;
     memcpy(to, password, len);
     return (int)len;
@@ -68,20 +68,20 @@ static bool pem_certificates(struct slice store, STACK_OF(X509) * to)
     return n > 0;
 }
 
-static bool pem_parse(struct slice store, const char *password, struct tls_keys *out, char *why, size_t room)
+static bool pem_parse(struct slice store, const char *password, struct tls_keys *out, char *why, size_t why_size)
 {
     BIO *in = BIO_new_mem_buf(store.p, (int)store.len);
 
     out->key = PEM_read_bio_PrivateKey(in, NULL, password_give, (void *)password);
     BIO_free(in);
     if (!out->key) {
-        tls_error_take(why, room);
+        tls_error_take(why, why_size);
         return false;
     }
     out->chain = sk_X509_new_null();
     if (!pem_certificates(store, out->chain)) {
         ERR_clear_error();
-        (void)snprintf(why, room, "it holds no certificate");
+        (void)snprintf(why, why_size, "it holds no certificate");
         return false;
     }
     out->certificate = sk_X509_shift(out->chain);
@@ -89,7 +89,7 @@ static bool pem_parse(struct slice store, const char *password, struct tls_keys 
 }
 
 static bool pkcs12_parse(struct slice store, const char *password, EVP_PKEY **key, X509 **certificate,
-                         STACK_OF(X509) * *others, char *why, size_t room)
+                         STACK_OF(X509) * *others, char *why, size_t why_size)
 {
     const unsigned char *at = store.p;
     PKCS12 *p = d2i_PKCS12(NULL, &at, (long)store.len);
@@ -97,31 +97,31 @@ static bool pkcs12_parse(struct slice store, const char *password, EVP_PKEY **ke
 
     if (!p) {
         ERR_clear_error();
-        (void)snprintf(why, room, "it is neither PEM nor PKCS#12");
+        (void)snprintf(why, why_size, "it is neither PEM nor PKCS#12");
         return false;
     }
     if (!PKCS12_verify_mac(p, password ? password : "", -1) && !PKCS12_verify_mac(p, NULL, 0))
-        (void)snprintf(why, room, "its password is wrong");
+        (void)snprintf(why, why_size, "its password is wrong");
     else if (!(ok = PKCS12_parse(p, password ? password : "", key, certificate, others)))
-        tls_error_take(why, room);
+        tls_error_take(why, why_size);
     ERR_clear_error();
     PKCS12_free(p);
     return ok;
 }
 
 bool tls_keys_parse(struct slice store, const char *store_password, const char *key_password,
-                    struct tls_keys *out, char *why, size_t room)
+                    struct tls_keys *out, char *why, size_t why_size)
 {
     bool ok;
 
     *out = (struct tls_keys){0};
     if (store.len > INT32_MAX || is_java_store(store))
-        return java_store(why, room);
+        return java_store(why, why_size);
     ok = is_pem(store)
-             ? pem_parse(store, key_password, out, why, room)
-             : pkcs12_parse(store, store_password, &out->key, &out->certificate, &out->chain, why, room);
+             ? pem_parse(store, key_password, out, why, why_size)
+             : pkcs12_parse(store, store_password, &out->key, &out->certificate, &out->chain, why, why_size);
     if (ok && (!out->key || !out->certificate)) {
-        (void)snprintf(why, room, "it holds no private key with a certificate");
+        (void)snprintf(why, why_size, "it holds no private key with a certificate");
         ok = false;
     }
     if (!ok)
@@ -137,7 +137,7 @@ void tls_keys_drop(struct tls_keys *k)
     *k = (struct tls_keys){0};
 }
 
-bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t room)
+bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t why_size)
 {
     STACK_OF(X509) *others = NULL;
     EVP_PKEY *key = NULL;
@@ -145,10 +145,10 @@ bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * 
     int before = sk_X509_num(to);
 
     if (store.len > INT32_MAX || is_java_store(store))
-        return java_store(why, room);
+        return java_store(why, why_size);
     if (is_pem(store)) {
         (void)pem_certificates(store, to);
-    } else if (!pkcs12_parse(store, password, &key, &own, &others, why, room)) {
+    } else if (!pkcs12_parse(store, password, &key, &own, &others, why, why_size)) {
         return false;
     }
     while (others && sk_X509_num(others) > 0)
@@ -159,7 +159,7 @@ bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * 
     EVP_PKEY_free(key);
     ERR_clear_error();
     if (sk_X509_num(to) == before)
-        (void)snprintf(why, room, "it holds no certificate");
+        (void)snprintf(why, why_size, "it holds no certificate");
     return sk_X509_num(to) > before;
 }
 
@@ -182,13 +182,13 @@ static void certificates_print(const STACK_OF(X509) * v, struct bytes *to)
 }
 
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
-                      struct bytes *certificates, struct bytes *key, char *why, size_t room)
+                      struct bytes *certificates, struct bytes *key, char *why, size_t why_size)
 {
     STACK_OF(X509) *v = sk_X509_new_null();
     struct tls_keys k = {0};
     BIO *out;
-    bool ok = key ? tls_keys_parse(store, store_password, key_password, &k, why, room)
-                  : tls_trust_parse(store, store_password, v, why, room);
+    bool ok = key ? tls_keys_parse(store, store_password, key_password, &k, why, why_size)
+                  : tls_trust_parse(store, store_password, v, why, why_size);
 
     if (ok && key) {
         sk_X509_push(v, k.certificate);

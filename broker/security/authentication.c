@@ -104,31 +104,31 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
 enum err authentication_token(struct authentication *a, struct slice token, const struct sasl_world *w,
                               struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_answer *out)
 {
-    struct sasl_answer answer;
+    struct sasl_answer response;
     enum err err;
 
     *out = (struct auth_answer){.token = SLICE("")};
     if (a->state != AUTH_TOKENS)
         return E_ILLEGAL_SASL_STATE;
-    err = sasl_server_step(&a->exchange->server, token, w, &answer);
-    if (!err && answer.done && a->again && !slice_eq(a->name, answer.user)) {
+    err = sasl_server_step(&a->exchange->server, token, w, &response);
+    if (!err && response.done && a->again && !slice_eq(a->name, response.user)) {
         err = E_SASL_AUTHENTICATION_FAILED;
-        answer.why = "Cannot change principals during re-authentication";
+        response.why = "Cannot change principals during re-authentication";
     }
-    if (!err && answer.done && w->refusal && (answer.why = w->refusal(w->arg, answer.user))) {
+    if (!err && response.done && w->refusal && (response.why = w->refusal(w->arg, response.user))) {
         err = E_SASL_AUTHENTICATION_FAILED;
-        answer.token = SLICE("");
+        response.token = SLICE("");
     }
-    out->token = answer.token;
+    out->token = response.token;
     if (err) {
-        out->user = answer.user.len ? answer.user : a->exchange->server.user;
+        out->user = response.user.len ? response.user : a->exchange->server.user;
         a->state = AUTH_FAILED;
-        out->why = answer.why;
-        out->detail = answer.detail;
-    } else if (answer.done) {
-        if (answer.expires_ms && (!max_ms || answer.expires_ms - w->now_ms < max_ms))
-            max_ms = answer.expires_ms > w->now_ms ? answer.expires_ms - w->now_ms : 1;
-        session_begin(a, h, answer.user, max_ms, now_ns, out);
+        out->why = response.why;
+        out->detail = response.detail;
+    } else if (response.done) {
+        if (response.expires_ms && (!max_ms || response.expires_ms - w->now_ms < max_ms))
+            max_ms = response.expires_ms > w->now_ms ? response.expires_ms - w->now_ms : 1;
+        session_begin(a, h, response.user, max_ms, now_ns, out);
     }
     return err;
 }

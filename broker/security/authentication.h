@@ -7,7 +7,7 @@
  * 1. Before AUTH_READY, a client may send ApiVersions, SaslHandshake and, after that, tokens. Anything else closes the
  *    connection.
  * 2. After SaslHandshake version 0, the client sends tokens without a request header (`bare`).
- * 3. If a client requests an unknown mechanism, the answer lists the enabled ones, and the client may try again.
+ * 3. If a client requests an unknown mechanism, the response lists the enabled ones, and the client may try again.
  * 4. A session may have an end (connections.max.reauth.ms, or a token that expires). Before that, the client must
  *    authenticate again on the same connection, with the same mechanism and as the same user. Once the session has
  *    ended, the server accepts only that.
@@ -57,8 +57,8 @@ struct auth_answer {
     int64_t lifetime_ms; /* of the session; 0: without an end */
 };
 /* max_ms: connections.max.reauth.ms; 0: none. E_SASL_AUTHENTICATION_FAILED, E_ILLEGAL_SASL_STATE, or
- * E_BUSY: close the connection without an answer, so that the client tries again. */
+ * E_BUSY: close the connection without a response, so that the client tries again. */
 enum err authentication_token(struct authentication *a, struct slice token, const struct sasl_world *w,
                               struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_answer *out);
-/* Frees a completed exchange. Call it when the answer has been encoded. */
+/* Frees a completed exchange. Call it when the response has been encoded. */
 void authentication_settle(struct authentication *a, struct heap *h);

@@ -43,13 +43,13 @@ static const char *word_read(struct reader *r)
     return word;
 }
 
-static bool invalid(const char *what, char *why, size_t room)
+static bool invalid(const char *what, char *why, size_t why_size)
 {
-    (void)snprintf(why, room, "%s; it must be: CLASS required name=\"value\" ... ;", what);
+    (void)snprintf(why, why_size, "%s; it must be: CLASS required name=\"value\" ... ;", what);
     return false;
 }
 
-bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, size_t room)
+bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, size_t why_size)
 {
     struct reader r = {.at = text, .arena = a};
     const char *control;
@@ -60,12 +60,12 @@ bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, 
     *out = (struct jaas){.module = word_read(&r)};
     control = word_read(&r);
     if (!out->module || !control)
-        return invalid("the class or the word \"required\" is missing", why, room);
+        return invalid("the class or the word \"required\" is missing", why, why_size);
     if (strcmp(control, "required") != 0 && strcmp(control, "requisite") != 0 &&
         strcmp(control, "sufficient") != 0 && strcmp(control, "optional") != 0)
-        return invalid("the word \"required\" must follow the class", why, room);
+        return invalid("the word \"required\" must follow the class", why, why_size);
     if (space > OPTIONS_MAX)
-        return invalid("it has too many options", why, room);
+        return invalid("it has too many options", why, why_size);
     out->options = arena_alloc(a, (size_t)space * sizeof(*out->options));
     for (space_skip(&r); *r.at != ';'; space_skip(&r)) {
         struct jaas_option *o = &out->options[out->n];
@@ -74,16 +74,16 @@ bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, 
         space_skip(&r);
         if (!o->name || *r.at != '=')
             return invalid(*r.at ? "an option has no value" : "the semicolon at the end is missing", why,
-                           room);
+                           why_size);
         r.at++;
         o->value = word_read(&r);
         if (!o->value)
-            return invalid("an option has no value", why, room);
+            return invalid("an option has no value", why, why_size);
         out->n++;
     }
     r.at++;
     space_skip(&r);
-    return !*r.at || invalid("something follows the semicolon", why, room);
+    return !*r.at || invalid("something follows the semicolon", why, why_size);
 }
 
 const char *jaas_option(const struct jaas *j, const char *name)

@@ -152,7 +152,7 @@ static bool is_true(const struct security_settings *s, const char *name)
 }
 
 enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_settings *settings, char *why,
-                       size_t room, struct jwt_rules **out)
+                       size_t why_size, struct jwt_rules **out)
 {
     struct jwt_rules *r = heap_alloc(h, sizeof(*r));
     const char *skew = security_setting(settings, "sasl.oauthbearer.clock.skew.seconds");
@@ -170,7 +170,7 @@ enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_
     *out = r;
     if (r->keys || jwt_keys_are_fetched(url))
         return E_OK;
-    (void)snprintf(why, room, "sasl.oauthbearer.jwks.endpoint.url%s",
+    (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url%s",
                    url ? ": the file has no key that can verify signatures"
                        : " must be set: OAUTHBEARER needs the keys that verify tokens");
     jwt_rules_drop(r);

@@ -29,7 +29,7 @@ bool jwt_keys_are_fetched(const char *url);
 /* keys: a JSON Web Key Set, unless they are fetched. Settings: sasl.oauthbearer.*. E_INVALID_CONFIG: no key in it can be
  * used. */
 enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_settings *settings, char *why,
-                       size_t room, struct jwt_rules **out);
+                       size_t why_size, struct jwt_rules **out);
 void jwt_rules_drop(struct jwt_rules *r);
 
 struct jwt {

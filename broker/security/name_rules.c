@@ -41,7 +41,7 @@ static bool rule_read(struct heap *h, struct name_rule *r, char **at)
     return true;
 }
 
-enum err name_rules_new(struct heap *h, const char *text, char *why, size_t room, struct name_rules **out)
+enum err name_rules_new(struct heap *h, const char *text, char *why, size_t why_size, struct name_rules **out)
 {
     struct name_rules *r = heap_alloc(h, sizeof(*r));
     char *at;
@@ -62,7 +62,7 @@ enum err name_rules_new(struct heap *h, const char *text, char *why, size_t room
     if (ok && !*at)
         return E_OK;
     (void)snprintf(
-        why, room,
+        why, why_size,
         "ssl.principal.mapping.rules: a rule must be DEFAULT or RULE:PATTERN/REPLACEMENT/ with L or U, "
         "not \"%.100s\"",
         at);
@@ -207,7 +207,7 @@ static bool kerberos_rule_read(struct heap *h, struct kerberos_rule *r, char *at
     return !*at;
 }
 
-enum err kerberos_rules_new(struct heap *h, const char *text, char *why, size_t room,
+enum err kerberos_rules_new(struct heap *h, const char *text, char *why, size_t why_size,
                             struct kerberos_rules **out)
 {
     struct kerberos_rules *r = heap_alloc(h, sizeof(*r));
@@ -228,7 +228,7 @@ enum err kerberos_rules_new(struct heap *h, const char *text, char *why, size_t 
     *out = r;
     if (ok)
         return E_OK;
-    (void)snprintf(why, room,
+    (void)snprintf(why, why_size,
                    "sasl.kerberos.principal.to.local.rules: a rule must be DEFAULT or "
                    "RULE:[N:FORMAT](EXPRESSION)s/FROM/TO/g with L or U, not \"%.100s\"",
                    one);

@@ -61,7 +61,7 @@ static const char *token_setting(const void *arg, const char *name)
 
 /* Reads the login module of a mechanism. *given is false if sasl.jaas.config isn't set. */
 static enum err module_read(const struct security_settings *settings, enum sasl_mechanism m, struct arena *a,
-                            struct jaas *out, bool *given, char *why, size_t room)
+                            struct jaas *out, bool *given, char *why, size_t why_size)
 {
     char reason[200];
     const char *text = sasl_setting(settings, m, "sasl.jaas.config");
@@ -70,19 +70,19 @@ static enum err module_read(const struct security_settings *settings, enum sasl_
     if (!text)
         return E_OK;
     if (!jaas_parse(text, a, out, reason, sizeof(reason))) {
-        (void)snprintf(why, room, "sasl.jaas.config for %s: %s", mechanisms[m].name, reason);
+        (void)snprintf(why, why_size, "sasl.jaas.config for %s: %s", mechanisms[m].name, reason);
         return E_INVALID_CONFIG;
     }
     if (jaas_is(out, mechanisms[m].module))
         return E_OK;
-    (void)snprintf(why, room, "sasl.jaas.config for %s names %s, not %s", mechanisms[m].name, out->module,
+    (void)snprintf(why, why_size, "sasl.jaas.config for %s names %s, not %s", mechanisms[m].name, out->module,
                    mechanisms[m].module);
     return E_INVALID_CONFIG;
 }
 
 /* The service name, the first part of the servers' principals, is in sasl.kerberos.service.name or in the login module. */
 static enum err service_read(const struct security_settings *settings, const struct jaas *module,
-                             const char **out, char *why, size_t room)
+                             const char **out, char *why, size_t why_size)
 {
     const char *set = sasl_setting(settings, SASL_GSSAPI, "sasl.kerberos.service.name"),
                *option = jaas_option(module, "serviceName");
@@ -91,11 +91,11 @@ static enum err service_read(const struct security_settings *settings, const str
     if (*out && (!option || strcmp(option, *out) == 0))
         return E_OK;
     if (*out)
-        (void)snprintf(why, room,
+        (void)snprintf(why, why_size,
                        "sasl.kerberos.service.name is %s, but serviceName in sasl.jaas.config is %s", set,
                        option);
     else
-        (void)snprintf(why, room,
+        (void)snprintf(why, why_size,
                        "GSSAPI needs sasl.kerberos.service.name, the first part of the brokers' principals: "
                        "kafka for kafka/HOST@REALM");
     return E_INVALID_CONFIG;
@@ -107,17 +107,17 @@ static const char kerberos_form[] =
 
 /* Servers and clients use the same login module, because a broker also logs in to other brokers with it. */
 static enum err kerberos_read(const struct security_settings *settings, struct arena *a,
-                              struct kerberos_login *out, const char **service, char *why, size_t room)
+                              struct kerberos_login *out, const char **service, char *why, size_t why_size)
 {
     struct jaas module;
     const char *use_tickets;
     bool given;
-    enum err err = module_read(settings, SASL_GSSAPI, a, &module, &given, why, room);
+    enum err err = module_read(settings, SASL_GSSAPI, a, &module, &given, why, why_size);
 
     if (err)
         return err;
     if (!given) {
-        (void)snprintf(why, room, "GSSAPI needs its login: sasl.jaas.config=%s", kerberos_form);
+        (void)snprintf(why, why_size, "GSSAPI needs its login: sasl.jaas.config=%s", kerberos_form);
         return E_INVALID_CONFIG;
     }
     use_tickets = jaas_option(&module, "useTicketCache");
@@ -127,30 +127,30 @@ static enum err kerberos_read(const struct security_settings *settings, struct a
                                    .tickets = jaas_option(&module, "ticketCache")};
     if (out->keytab && strncmp(out->keytab, "file:", 5) == 0)
         out->keytab += 5;
-    return service_read(settings, &module, service, why, room);
+    return service_read(settings, &module, service, why, why_size);
 }
 
 static enum err kerberos_enable(struct sasl_rules *r, const struct security_settings *settings, char *why,
-                                size_t room)
+                                size_t why_size)
 {
     const char *service;
-    enum err err = kerberos_read(settings, &r->arena, &r->kerberos, &service, why, room);
+    enum err err = kerberos_read(settings, &r->arena, &r->kerberos, &service, why, why_size);
 
     if (err)
         return err;
     if (!r->kerberos.principal) {
-        (void)snprintf(why, room, "sasl.jaas.config for GSSAPI names no principal; it must be: %s",
+        (void)snprintf(why, why_size, "sasl.jaas.config for GSSAPI names no principal; it must be: %s",
                        kerberos_form);
         return E_INVALID_CONFIG;
     }
     return kerberos_rules_new(r->arena.heap,
                               sasl_setting(settings, SASL_GSSAPI, "sasl.kerberos.principal.to.local.rules"),
-                              why, room, &r->principals);
+                              why, why_size, &r->principals);
 }
 
 static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
                                  const struct security_settings *settings, struct slice key_set, char *why,
-                                 size_t room)
+                                 size_t why_size)
 {
     enum sasl_mechanism m;
     struct jaas module;
@@ -158,31 +158,31 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
     enum err err;
 
     if (!sasl_find(name, &m)) {
-        (void)snprintf(why, room, "sasl.enabled.mechanisms: %.*s isn't supported", (int)name.len, name.p);
+        (void)snprintf(why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported", (int)name.len, name.p);
         return E_INVALID_CONFIG;
     }
     r->enabled[m] = true;
     if (m == SASL_OAUTHBEARER)
         return jwt_rules_new(r->arena.heap, key_set,
-                             &(struct security_settings){.get = token_setting, .arg = settings}, why, room,
+                             &(struct security_settings){.get = token_setting, .arg = settings}, why, why_size,
                              &r->tokens);
     if (m == SASL_GSSAPI)
-        return kerberos_enable(r, settings, why, room);
+        return kerberos_enable(r, settings, why, why_size);
     if (m != SASL_PLAIN) /* SCRAM's users are in the metadata */
         return E_OK;
-    err = module_read(settings, m, &r->arena, &module, &given, why, room);
+    err = module_read(settings, m, &r->arena, &module, &given, why, why_size);
     r->plain = module;
     if (err || given)
         return err;
     (void)snprintf(
-        why, room,
+        why, why_size,
         "PLAIN needs its users: listener.name.NAME.plain.sasl.jaas.config="
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=\"PASSWORD\";");
     return E_INVALID_CONFIG;
 }
 
 enum err sasl_rules_new(struct heap *h, const struct security_settings *settings, const uint8_t *secret,
-                        struct slice key_set, char *why, size_t room, struct sasl_rules **out)
+                        struct slice key_set, char *why, size_t why_size, struct sasl_rules **out)
 {
     struct sasl_rules *r = heap_alloc(h, sizeof(*r));
     const char *at = security_setting(settings, "sasl.enabled.mechanisms");
@@ -194,7 +194,7 @@ enum err sasl_rules_new(struct heap *h, const struct security_settings *settings
         size_t len = strcspn(at, ", ");
 
         if (len)
-            err = mechanism_enable(r, slice_of(at, len), settings, key_set, why, room);
+            err = mechanism_enable(r, slice_of(at, len), settings, key_set, why, why_size);
         at += len;
     }
     if (err) {
@@ -229,7 +229,7 @@ const struct kerberos_login *sasl_kerberos(const struct sasl_rules *r)
 }
 
 enum err sasl_login_read(const struct security_settings *settings, const char *mechanism, struct slice token,
-                         struct arena *a, char *why, size_t room, struct sasl_login *out)
+                         struct arena *a, char *why, size_t why_size, struct sasl_login *out)
 {
     struct jaas module;
     bool given;
@@ -237,33 +237,33 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
 
     *out = (struct sasl_login){0};
     if (!sasl_find(SLICE(mechanism), &out->mechanism)) {
-        (void)snprintf(why, room, "sasl.mechanism: %s isn't supported", mechanism);
+        (void)snprintf(why, why_size, "sasl.mechanism: %s isn't supported", mechanism);
         return E_INVALID_CONFIG;
     }
     if (out->mechanism == SASL_OAUTHBEARER) {
         out->token = token.len ? arena_str(a, token) : NULL;
         if (out->token)
             return E_OK;
-        (void)snprintf(why, room,
+        (void)snprintf(why, why_size,
                        "sasl.oauthbearer.token.endpoint.url must name a file with a token, as file:/path");
         return E_INVALID_CONFIG;
     }
     if (out->mechanism == SASL_GSSAPI) {
-        err = kerberos_read(settings, a, &out->kerberos, &out->service, why, room);
+        err = kerberos_read(settings, a, &out->kerberos, &out->service, why, why_size);
         if (err || out->kerberos.has_tickets || (out->kerberos.keytab && out->kerberos.principal))
             return err;
-        (void)snprintf(why, room, "sasl.jaas.config for GSSAPI must be: %s Or with useTicketCache=true",
+        (void)snprintf(why, why_size, "sasl.jaas.config for GSSAPI must be: %s Or with useTicketCache=true",
                        kerberos_form);
         return E_INVALID_CONFIG;
     }
-    err = module_read(settings, out->mechanism, a, &module, &given, why, room);
+    err = module_read(settings, out->mechanism, a, &module, &given, why, why_size);
     if (err)
         return err;
     out->user = given ? jaas_option(&module, "username") : NULL;
     out->password = given ? jaas_option(&module, "password") : NULL;
     if (out->user && out->password)
         return E_OK;
-    (void)snprintf(why, room,
+    (void)snprintf(why, why_size,
                    "sasl.jaas.config must name a user: ...%s required username=\"NAME\" password=\"...\";",
                    mechanisms[out->mechanism].module);
     return E_INVALID_CONFIG;
@@ -459,7 +459,7 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
         if (step == 0)
             *out = SLICE(arena_printf(c->arena, "n,,\1auth=Bearer %s\1\1", c->login->token));
         else if (!*done)
-            *out = SLICE("\1"); /* the token was refused; the server's next answer has the reason */
+            *out = SLICE("\1"); /* the token was refused; the server's next response has the reason */
         return E_OK;
     }
     if (step == 0) {

@@ -36,7 +36,7 @@ enum { SASL_SECRET = 32 };
  * bytes. key_set: the JSON Web Key Set that verifies OAUTHBEARER tokens; null: there is none, or it is fetched from a
  * URL. E_INVALID_CONFIG. */
 enum err sasl_rules_new(struct heap *h, const struct security_settings *settings, const uint8_t *secret,
-                        struct slice key_set, char *why, size_t room, struct sasl_rules **out);
+                        struct slice key_set, char *why, size_t why_size, struct sasl_rules **out);
 /* A setting for one mechanism: "<mechanism>.<name>", else <name>. NULL: not set. */
 const char *sasl_setting(const struct security_settings *settings, enum sasl_mechanism m, const char *name);
 void sasl_rules_drop(struct sasl_rules *r);
@@ -93,7 +93,7 @@ struct sasl_login {
 
 /* Reads a client's login from sasl.jaas.config. token: for OAUTHBEARER; null: none. Memory: from the arena. */
 enum err sasl_login_read(const struct security_settings *settings, const char *mechanism, struct slice token,
-                         struct arena *a, char *why, size_t room, struct sasl_login *out);
+                         struct arena *a, char *why, size_t why_size, struct sasl_login *out);
 
 struct sasl_client {
     const struct sasl_login *login;

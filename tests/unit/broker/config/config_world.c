@@ -70,7 +70,7 @@ struct config *small_load(struct small_world *w, const char *text)
     return small_load_bare(w, text, sets, n);
 }
 
-bool small_said(const struct bytes *b, const char *part)
+bool text_contains(const struct bytes *b, const char *part)
 {
     return b->len && memmem(b->p, b->len, part, strlen(part)) != NULL;
 }

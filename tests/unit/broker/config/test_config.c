@@ -93,7 +93,7 @@ static clock_t load_unknown_settings(int n)
     struct config *with;
     struct arena a;
     clock_t from;
-    int told, seen = 0;
+    int n_described, seen = 0;
 
     arena_init(&a, c->heap, SIZE_MAX);
     for (int i = 0; i < n; i++)
@@ -101,8 +101,8 @@ static clock_t load_unknown_settings(int n)
     from = clock();
     with = config_with(c, NULL, 0, v, n);
     from = clock() - from;
-    d = config_describe(with, CONFIG_BROKER, false, NULL, 0, &a, &told);
-    for (int i = 0; i < told; i++)
+    d = config_describe(with, CONFIG_BROKER, false, NULL, 0, &a, &n_described);
+    for (int i = 0; i < n_described; i++)
         if (strncmp(d[i].name, "my.", 3) == 0)
             seen++;
     CHECK_EQ(seen, n - 1); /* the duplicate appears once, with its last value */

@@ -38,7 +38,7 @@ TEST(config, rows_match_kafka)
 TEST(config, listeners_and_voters_must_match_roles)
 {
     static const struct {
-        const char *roles, *listeners, *voters, *said; /* NULL: nothing is wrong */
+        const char *roles, *listeners, *voters, *error; /* NULL: nothing is wrong */
     } rows[] = {
         {"broker", "PLAINTEXT://:9092", "voters=7@a:1", NULL},
         {"broker", "PLAINTEXT://:9092", "bootstrap.servers=a:1,b:1", NULL},
@@ -63,8 +63,8 @@ TEST(config, listeners_and_voters_must_match_roles)
         snprintf(listeners, sizeof(listeners), "listeners=%s", rows[i].listeners);
         snprintf(voters, sizeof(voters), "controller.quorum.%s", rows[i].voters);
         small_world_init(&w);
-        if (!small_load_bare(&w, NULL, sets, 5) != (rows[i].said != NULL) ||
-            (rows[i].said && !small_said(&w.why, rows[i].said)))
+        if (!small_load_bare(&w, NULL, sets, 5) != (rows[i].error != NULL) ||
+            (rows[i].error && !text_contains(&w.why, rows[i].error)))
             test_fail(__FILE__, __LINE__, "row %zu: %.*s", i, (int)w.why.len, (char *)w.why.p);
         heap_drop(w.heap);
     }
@@ -120,13 +120,13 @@ TEST(config, bad_values_are_reported_with_their_line)
 
     small_world_init(&w);
     CHECK(!small_load(&w, "# one\nnum.io.threads=many\nlog.dirs=/a\nlog.cleanup.policy=compact,melt\n"));
-    CHECK(small_said(&w.why, "server.properties:2: num.io.threads=many: it must be a whole number"));
-    CHECK(small_said(&w.why, "server.properties:4: log.cleanup.policy=compact,melt: it must be one of"));
+    CHECK(text_contains(&w.why, "server.properties:2: num.io.threads=many: it must be a whole number"));
+    CHECK(text_contains(&w.why, "server.properties:4: log.cleanup.policy=compact,melt: it must be one of"));
     CHECK(!small_load(&w, "num.partitions=0\n"));
-    CHECK(small_said(&w.why, "it must be at least 1"));
+    CHECK(text_contains(&w.why, "it must be at least 1"));
     CHECK(!small_load(&w, "num.io.threads=1001\nnum.network.threads=100000\n"));
-    CHECK(small_said(&w.why, "num.io.threads=1001: it must be between 1 and 1000") &&
-          small_said(&w.why, "num.network.threads=100000: it must be between 1 and 1000"));
+    CHECK(text_contains(&w.why, "num.io.threads=1001: it must be between 1 and 1000") &&
+          text_contains(&w.why, "num.network.threads=100000: it must be between 1 and 1000"));
     heap_drop(w.heap);
 }
 
@@ -137,9 +137,9 @@ TEST(config, unknown_names_warn_with_the_nearest)
 
     small_world_init(&w);
     CHECK(small_load(&w, "\nnum.io.thread=4\nsomething.else.entirely.yes=1\n"));
-    CHECK(small_said(&w.warned,
+    CHECK(text_contains(&w.warned,
                      "server.properties:2: there is no setting num.io.thread; did you mean num.io.threads?"));
-    CHECK(small_said(&w.warned, "there is no setting something.else.entirely.yes\n"));
+    CHECK(text_contains(&w.warned, "there is no setting something.else.entirely.yes\n"));
     heap_drop(w.heap);
 }
 
@@ -150,8 +150,8 @@ TEST(config, settings_without_effect_warn)
 
     small_world_init(&w);
     CHECK(small_load(&w, "queued.max.requests=500\nbackground.threads=20\n"));
-    CHECK(small_said(&w.warned, "server.properties:2: background.threads=20 has no effect: disk threads do"));
-    CHECK(!small_said(&w.warned, "queued.max.requests"));
+    CHECK(text_contains(&w.warned, "server.properties:2: background.threads=20 has no effect: disk threads do"));
+    CHECK(!text_contains(&w.warned, "queued.max.requests"));
     heap_drop(w.heap);
 }
 
@@ -174,11 +174,11 @@ TEST(config, listeners_have_limits_of_their_own)
     CHECK_EQ(config_listeners(with, &n)[0].connections_max, 4);
     config_drop(with);
     CHECK(!small_load(&w, "listener.name.plaintext.max.connections=-1\n"));
-    CHECK(small_said(&w.why, "it must be a number from 0"));
+    CHECK(text_contains(&w.why, "it must be a number from 0"));
     CHECK(!small_load(&w, "listener.name.other.max.connections=1\n"));
-    CHECK(small_said(&w.why, "listener.name.other.max.connections: there is no such listener"));
+    CHECK(text_contains(&w.why, "listener.name.other.max.connections: there is no such listener"));
     CHECK(!small_load(&w, "listener.name.plaintext.num.network.threads=1\n"));
-    CHECK(small_said(&w.why, "the same threads serve every listener"));
+    CHECK(text_contains(&w.why, "the same threads serve every listener"));
     heap_drop(w.heap);
 }
 
@@ -197,7 +197,7 @@ TEST(config, a_listener_named_ssl_has_settings_of_its_own)
 #define TOKENS        SASL_LISTENER "sasl.enabled.mechanisms=OAUTHBEARER\n"
 
 static const struct {
-    const char *file, *said; /* NULL: nothing is wrong */
+    const char *file, *error; /* NULL: nothing is wrong */
 } securities[] = {
     {TOKENS, "needs sasl.oauthbearer.expected.issuer"},
     {TOKENS "listener.name.sasl_ssl.sasl.oauthbearer.expected.issuer=me\n",
@@ -219,13 +219,13 @@ static const struct {
 };
 
 /* The node refuses to start with an invalid security setting, or with OAUTHBEARER but no expected issuer and audience. */
-TEST_EACH(config, doubtful_security_stops_the_start, securities)
+TEST_EACH(config, invalid_security_stops_the_start, securities)
 {
     struct small_world w;
 
     small_world_init(&w);
-    CHECK_EQ(small_load(&w, row->file) != NULL, row->said == NULL);
-    CHECK(!row->said || small_said(&w.why, row->said));
+    CHECK_EQ(small_load(&w, row->file) != NULL, row->error == NULL);
+    CHECK(!row->error || text_contains(&w.why, row->error));
     heap_drop(w.heap);
 }
 
@@ -315,7 +315,7 @@ TEST(config, errors_hide_passwords)
 
     small_world_init(&w);
     CHECK(!small_load(&w, "sasl.oauthbearer.client.credentials.client.secret=geheim\n"));
-    CHECK(small_said(&w.why, "[hidden]") && !small_said(&w.why, "geheim"));
+    CHECK(text_contains(&w.why, "[hidden]") && !text_contains(&w.why, "geheim"));
     heap_drop(w.heap);
 }
 
@@ -336,7 +336,7 @@ TEST(config, properties_syntax)
     CHECK(!config_bool(c, C_delete_topic_enable));
     CHECK_STR(config_list(c, C_log_dir).v[0], "=x");
     CHECK(!small_load(&w, "a=1\nbroker.rack=\\u00x1\n"));
-    CHECK(small_said(&w.why, "line 2"));
+    CHECK(text_contains(&w.why, "line 2"));
     heap_drop(w.heap);
 }
 
@@ -365,9 +365,9 @@ TEST(config, values_from_environment_and_files)
     CHECK_STR(config_str(c, C_broker_rack), "a-r1-$b");
     CHECK_EQ(config_int(c, C_num_partitions), 12);
     CHECK(!small_load(&w, "broker.rack=${env:NOPE}\n"));
-    CHECK(small_said(&w.why, "the environment has no NOPE"));
+    CHECK(text_contains(&w.why, "the environment has no NOPE"));
     CHECK(!small_load(&w, "broker.rack=${file:/run/secret:y}\n"));
-    CHECK(small_said(&w.why, "/run/secret has no key y"));
+    CHECK(text_contains(&w.why, "/run/secret has no key y"));
     CHECK(!small_load(&w, "broker.rack=${file:/none:y}\n"));
     heap_drop(w.heap);
 }
@@ -388,7 +388,7 @@ TEST(config, set_overrides_the_file)
     CHECK(c);
     CHECK_EQ(config_int(c, C_num_partitions), 9);
     CHECK(!small_load_bare(&w, NULL, sets, 2));
-    CHECK(small_said(&w.why, "--set broken"));
+    CHECK(text_contains(&w.why, "--set broken"));
     heap_drop(w.heap);
 }
 
@@ -396,7 +396,7 @@ TEST(config, set_overrides_the_file)
 TEST(config, conflicting_settings_are_refused)
 {
     static const struct {
-        const char *text, *said;
+        const char *text, *error;
     } bad[] = {
         {"listeners=PLAINTEXT://:9092", "controller.listener.names"},
         {"listeners=PLAINTEXT://:9092,CONTROLLER://:9092", "the port 9092 is used twice"},
@@ -438,7 +438,7 @@ TEST(config, conflicting_settings_are_refused)
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         if (small_load(&w, bad[i].text))
             test_fail(__FILE__, __LINE__, "loaded: %s", bad[i].text);
-        if (!small_said(&w.why, bad[i].said))
+        if (!text_contains(&w.why, bad[i].error))
             test_fail(__FILE__, __LINE__, "%s: %.*s", bad[i].text, (int)w.why.len, (char *)w.why.p);
     }
     CHECK(small_load(&w, "listeners=plaintext://[::1]:9092,CONTROLLER://:9093"));

@@ -18,7 +18,7 @@ struct getter {
     struct part part;
     struct out out;
     struct bytes got;
-    uint8_t room[4096];
+    uint8_t buffer[4096];
     bool reads_nothing;
     bool closed;
 };
@@ -39,18 +39,18 @@ static void on_open(struct sock *s)
         sock_send(s, &g->out);
 }
 
-static struct slice on_room(struct sock *s)
+static struct slice on_get_buffer(struct sock *s)
 {
     struct getter *g = container_of(s, struct getter, sock);
 
-    return g->reads_nothing ? SLICE_NULL : slice_of(g->room, sizeof(g->room));
+    return g->reads_nothing ? SLICE_NULL : slice_of(g->buffer, sizeof(g->buffer));
 }
 
-static void on_came(struct sock *s, size_t len)
+static void on_received(struct sock *s, size_t len)
 {
     struct getter *g = container_of(s, struct getter, sock);
 
-    bytes_add(&g->got, g->room, len);
+    bytes_add(&g->got, g->buffer, len);
 }
 
 static void on_closed(struct sock *s, enum err why)
@@ -60,7 +60,7 @@ static void on_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops getter_ops = {
-    .open = on_open, .get_buffer = on_room, .received = on_came, .closed = on_closed};
+    .open = on_open, .get_buffer = on_get_buffer, .received = on_received, .closed = on_closed};
 
 static void dial(struct loop *loop, void *arg)
 {
@@ -108,13 +108,13 @@ static struct getter *get(struct node_world *w, const char *text)
     return g;
 }
 
-static void check_answer(struct node_world *w, const char *text, const char *status, const char *part)
+static void check_response(struct node_world *w, const char *text, const char *status, const char *part)
 {
     struct getter *g = get(w, text);
-    const char *answer = (const char *)g->got.p;
+    const char *response = (const char *)g->got.p;
 
-    if (strncmp(answer, status, strlen(status)) != 0 || !strstr(answer, part))
-        test_fail(__FILE__, __LINE__, "%.30s was answered: %.300s", text, answer);
+    if (strncmp(response, status, strlen(status)) != 0 || !strstr(response, part))
+        test_fail(__FILE__, __LINE__, "%.30s got the response: %.300s", text, response);
     get_end(g);
 }
 
@@ -166,17 +166,17 @@ TEST(monitor, refuses_web_pages_under_other_names)
 {
     struct node_world *w = node_world_new(2, 1, sets, 3);
 
-    check_answer(w, GET_AS("/status.json", "evil.example:9404", ""), "HTTP/1.1 403 ", "host name");
-    check_answer(w, GET_AS("/status.json", "localhost.evil.example", ""), "HTTP/1.1 403 ", "");
-    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 403 ", "");
-    check_answer(w, GET_AS("/metrics", "evil.example", "User-Agent: Prometheus\r\nAccept-Language:\r\n"),
+    check_response(w, GET_AS("/status.json", "evil.example:9404", ""), "HTTP/1.1 403 ", "host name");
+    check_response(w, GET_AS("/status.json", "localhost.evil.example", ""), "HTTP/1.1 403 ", "");
+    check_response(w, GET_AS("/metrics", "evil.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 403 ", "");
+    check_response(w, GET_AS("/metrics", "evil.example", "User-Agent: Prometheus\r\nAccept-Language:\r\n"),
                  "HTTP/1.1 403 ", "");
-    check_answer(w, GET_AS("/metrics", "any.example", "User-Agent: Prometheus/3.0\r\n"), "HTTP/1.1 200 ",
+    check_response(w, GET_AS("/metrics", "any.example", "User-Agent: Prometheus/3.0\r\n"), "HTTP/1.1 200 ",
                  "weir_");
-    check_answer(w, GET_AS("/health/ready", "any.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
+    check_response(w, GET_AS("/health/ready", "any.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
                  "");
-    check_answer(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
-    check_answer(w, GET_AS("/", "192.0.2.1:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+    check_response(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+    check_response(w, GET_AS("/", "192.0.2.1:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
 }
 
@@ -186,13 +186,13 @@ TEST(monitor, responds_to_each_path)
     static char too_long[HTTP_REQUEST_MAX + 100];
     struct node_world *w = node_world_new(2, 1, sets, 3);
 
-    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "works");
-    check_answer(w, GET("/health/ready?x=1"), "HTTP/1.1 200 ", "ready");
-    check_answer(w, GET("/none"), "HTTP/1.1 404 ", "/metrics");
-    check_answer(w, "POST / HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ", "Allow: GET");
-    check_answer(w, "\r\n\r\n", "HTTP/1.1 400 ", "");
+    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "works");
+    check_response(w, GET("/health/ready?x=1"), "HTTP/1.1 200 ", "ready");
+    check_response(w, GET("/none"), "HTTP/1.1 404 ", "/metrics");
+    check_response(w, "POST / HTTP/1.1\r\n\r\n", "HTTP/1.1 405 ", "Allow: GET");
+    check_response(w, "\r\n\r\n", "HTTP/1.1 400 ", "");
     memset(too_long, 'x', sizeof(too_long) - 1);
-    check_answer(w, too_long, "", "");
+    check_response(w, too_long, "", "");
     node_world_drop(w);
 }
 
@@ -209,7 +209,7 @@ TEST(monitor, closes_silent_and_surplus_connections)
     node_run(w, 100);
     for (int i = 0; i <= HTTP_CONNS_MAX; i++)
         CHECK_EQ(v[i]->closed, i == 0);
-    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
     node_run(w, HTTP_REQUEST_MS);
     for (int i = 0; i <= HTTP_CONNS_MAX; i++) {
         CHECK(v[i]->closed);
@@ -232,7 +232,7 @@ TEST(monitor, closes_a_slow_reader_for_a_new_connection)
         node_run(w, 20);
     }
     node_run(w, 1000);
-    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
     for (int i = 0; i < HTTP_CONNS_MAX; i++)
         free(v[i]);
@@ -248,7 +248,7 @@ TEST(monitor, keeps_connections_for_health_checks)
     for (int i = 0; i < HTTP_CONNS_MAX; i++)
         v[i] = get_begin(w, i % 2 ? GET("/metrics") : GET("/status.json"));
     node_run(w, 100);
-    check_answer(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
     for (int i = 0; i < HTTP_CONNS_MAX; i++) {
         (void)get_wait(v[i], WAIT_MS);
         get_end(v[i]);

@@ -114,7 +114,7 @@ TEST(admission, the_budget_bounds_requests_and_starves_nobody)
 }
 
 /* A user whose requests wait for memory delays no other user, not even one with the same address. */
-TEST(admission, one_user_does_not_hold_up_another)
+TEST(admission, one_user_does_not_delay_another)
 {
     enum { CONNS = 10 };
     struct net_world *w = world(44);
@@ -311,7 +311,7 @@ TEST(admission, too_many_elements_are_an_invalid_request)
 
 static const uint8_t long_text[30000];
 
-static void reply_copies(struct request *r)
+static void respond_copies(struct request *r)
 {
     struct MetadataResponse *out = r->out;
 
@@ -321,7 +321,7 @@ static void reply_copies(struct request *r)
     request_reply(r);
 }
 
-static void reply_repeats(struct request *r, int n)
+static void respond_repeats(struct request *r, int n)
 {
     struct MetadataResponse *out = r->out;
 
@@ -331,18 +331,18 @@ static void reply_repeats(struct request *r, int n)
     request_reply(r);
 }
 
-static void reply_repeats_at_once(struct request *r)
+static void respond_repeats_at_once(struct request *r)
 {
-    reply_repeats(r, 50);
+    respond_repeats(r, 50);
 }
 
-static void reply_repeats_in_steps(struct request *r)
+static void respond_repeats_in_steps(struct request *r)
 {
-    reply_repeats(r, 500);
+    respond_repeats(r, 500);
 }
 
-static void (*const greedy_handlers[])(struct request *r) = {reply_copies, reply_repeats_at_once,
-                                                             reply_repeats_in_steps};
+static void (*const greedy_handlers[])(struct request *r) = {respond_copies, respond_repeats_at_once,
+                                                             respond_repeats_in_steps};
 
 /* If a handler allocates more memory than its request may use, that request fails and others are unaffected. */
 TEST_EACH(admission, a_request_that_grows_too_much_fails_alone, greedy_handlers)
@@ -419,21 +419,21 @@ TEST(admission, stalled_frames_release_memory_for_others)
 TEST(admission, queued_responses_release_memory_for_others)
 {
     struct net_world *w = world(51);
-    struct raw *hoards, *good;
+    struct raw *hoarder, *good;
 
     nw_start(w);
-    send_frame(hoards = raw_dial(w, 2), 1);
-    send_topics(hoards, "test", 3, FRAME);
+    send_frame(hoarder = raw_dial(w, 2), 1);
+    send_topics(hoarder, "test", 3, FRAME);
     nw_run(w, 20);
     nw_reply(w, 1);
     nw_run(w, 10000);
-    CHECK(!hoards->closed);
+    CHECK(!hoarder->closed);
     send_topics(good = raw_dial(w, 2), "test", 3, FRAME + 1000);
     nw_run(w, 20);
     CHECK_EQ(w->n_held, 2);
     nw_run(w, 2100);
     CHECK_EQ(w->n_held, 3);
-    raw_free(hoards);
+    raw_free(hoarder);
     raw_free(good);
     nw_drop(w);
 }

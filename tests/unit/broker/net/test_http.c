@@ -36,11 +36,11 @@ TEST_EACH(http, urls_are_parsed, urls)
 
 #define OK "HTTP/1.1 200 OK\r\n"
 
-static const struct answer {
+static const struct response {
     const char *text;
     const char *body; /* NULL: it is refused */
     bool until_end;   /* it is complete only when the server closes the connection */
-} answers[] = {
+} responses[] = {
     {OK "Content-Length: 5\r\n\r\nhello", "hello", false},
     {OK "content-length:0\r\n\r\n", "", false},
     {OK "\r\nhello", "hello", true},
@@ -57,7 +57,7 @@ static const struct answer {
 };
 
 /* An HTTP response that arrives byte by byte is complete at its last byte, and not before. */
-TEST_EACH(http, answers_are_read_in_pieces, answers)
+TEST_EACH(http, responses_are_read_in_pieces, responses)
 {
     struct heap *h = heap_new(true);
     enum http_state state = HTTP_MORE;

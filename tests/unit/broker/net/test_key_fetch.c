@@ -8,18 +8,18 @@ enum { KEY_SERVER = 2, PORT = 80 };
     "\"y\":\"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU\"}]}"
 
 struct key_server {
-    const char *answer; /* NULL: the server never responds */
+    const char *response; /* NULL: the server never responds */
     bool endless;       /* the server repeats the response forever */
     struct io *io;
     struct listener listener;
     struct sock sock;
     struct part part;
     struct out out;
-    uint8_t room[1000];
-    int asked;
+    uint8_t buffer[1000];
+    int n_requests;
 };
 
-static void answered(struct out *out, enum err err)
+static void response_sent(struct out *out, enum err err)
 {
     struct key_server *k = container_of(out, struct key_server, out);
 
@@ -32,23 +32,23 @@ static void opened(struct sock *s)
     (void)s;
 }
 
-static struct slice room(struct sock *s)
+static struct slice get_buffer(struct sock *s)
 {
     struct key_server *k = container_of(s, struct key_server, sock);
 
-    return slice_of(k->room, sizeof(k->room));
+    return slice_of(k->buffer, sizeof(k->buffer));
 }
 
-static void came(struct sock *s, size_t len)
+static void received(struct sock *s, size_t len)
 {
     struct key_server *k = container_of(s, struct key_server, sock);
 
-    CHECK(memmem(k->room, len, "Host: node2:80\r\n", 16) != NULL);
-    k->asked++;
-    if (!k->answer)
+    CHECK(memmem(k->buffer, len, "Host: node2:80\r\n", 16) != NULL);
+    k->n_requests++;
+    if (!k->response)
         return;
-    k->part = (struct part){.mem = SLICE(k->answer), .len = strlen(k->answer)};
-    k->out = (struct out){.v = &k->part, .n = 1, .done = answered};
+    k->part = (struct part){.mem = SLICE(k->response), .len = strlen(k->response)};
+    k->out = (struct out){.v = &k->part, .n = 1, .done = response_sent};
     sock_send(s, &k->out);
 }
 
@@ -61,7 +61,7 @@ static void closed(struct sock *s, enum err why)
 static void arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     static const struct sock_ops ops = {
-        .open = opened, .get_buffer = room, .received = came, .closed = closed};
+        .open = opened, .get_buffer = get_buffer, .received = received, .closed = closed};
     struct key_server *k = container_of(l, struct key_server, listener);
 
     (void)peer;
@@ -79,7 +79,7 @@ static void serve(struct loop *loop, void *arg)
 }
 
 static const struct served {
-    const char *answer;
+    const char *response;
     bool endless, works;
 } served[] = {
     {"HTTP/1.1 200 OK\r\nContent-Length: 137\r\n\r\n" KEYS, false, true},
@@ -93,7 +93,7 @@ static const struct served {
  * node's shutdown nor makes it use unlimited memory. */
 TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
 {
-    struct key_server k = {.answer = row->answer, .endless = row->endless};
+    struct key_server k = {.response = row->response, .endless = row->endless};
     struct net_world *w = nw_make(1);
     const struct listener_security *s;
 
@@ -107,7 +107,7 @@ TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
     s = w->shared->net_listeners[0].security;
     CHECK(!token_keys_newest(s->keys));
     nw_run(w, 800);
-    CHECK(k.asked > 0);
+    CHECK(k.n_requests > 0);
     CHECK_EQ(token_keys_newest(s->keys) != NULL, row->works);
     CHECK(heap_used(io_heap(w->io)) < w->heap_before + (1 << 20));
     nw_drop(w);
@@ -137,7 +137,7 @@ static void settings_change(struct loop *loop, void *arg)
 /* If the keys' URL changes, the listener fetches new keys at once. If its settings are reloaded with the same URL, it keeps its keys. */
 TEST(key_fetch, a_changed_url_takes_effect)
 {
-    struct key_server k = {.answer = served[0].answer};
+    struct key_server k = {.response = served[0].response};
     struct net_world *w = nw_make(1);
     const struct token_keys *first, *second;
 
@@ -147,13 +147,13 @@ TEST(key_fetch, a_changed_url_takes_effect)
     nw_start(w);
     nw_run(w, 800);
     first = w->shared->net_listeners[0].security->keys;
-    CHECK(token_keys_newest(first) && k.asked == 1);
+    CHECK(token_keys_newest(first) && k.n_requests == 1);
     CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
     CHECK(w->shared->net_listeners[0].security->keys == first);
     w->properties = SETTINGS "second\n";
     CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
     nw_run(w, 800);
     second = w->shared->net_listeners[0].security->keys;
-    CHECK(token_keys_newest(second) && k.asked == 2);
+    CHECK(token_keys_newest(second) && k.n_requests == 2);
     nw_drop(w);
 }

@@ -9,11 +9,11 @@ enum { TOPIC_BYTES = 500 };
 static int n_steps, n_begun;
 static bool is_shared, is_nested;
 
-static bool tell_one(struct long_answer *to, struct request *r, void *state)
+static bool add_one_element(struct long_answer *to, struct request *r, void *state)
 {
     static const char name[TOPIC_BYTES] = "topic";
     const struct MetadataRequest *in = r->in;
-    struct MetadataResponse_MetadataResponseTopic told;
+    struct MetadataResponse_MetadataResponseTopic topic;
     int *left = state;
 
     if (*left == 0) {
@@ -22,19 +22,19 @@ static bool tell_one(struct long_answer *to, struct request *r, void *state)
         return false;
     }
     n_steps++;
-    proto_defaults(&MetadataResponse_MetadataResponseTopic_type, &told);
-    told.name = slice_of(name, sizeof(name));
+    proto_defaults(&MetadataResponse_MetadataResponseTopic_type, &topic);
+    topic.name = slice_of(name, sizeof(name));
     if (is_nested && (size_t)*left == in->topics.v[0].name.len) {
-        told.partitions.v = (void *)PROTO_ELSEWHERE;
-        told.partitions.n = *left - 1;
-        long_open(to, &MetadataResponse_MetadataResponseTopic_type, &told);
+        topic.partitions.v = (void *)PROTO_ELSEWHERE;
+        topic.partitions.n = *left - 1;
+        long_open(to, &MetadataResponse_MetadataResponseTopic_type, &topic);
     } else if (is_nested) {
         struct MetadataResponse_MetadataResponsePartition p;
         proto_defaults(&MetadataResponse_MetadataResponsePartition_type, &p);
         p.partition_index = *left;
         long_add(to, &MetadataResponse_MetadataResponsePartition_type, &p);
     } else {
-        long_add(to, &MetadataResponse_MetadataResponseTopic_type, &told);
+        long_add(to, &MetadataResponse_MetadataResponseTopic_type, &topic);
     }
     --*left;
     return true;
@@ -50,13 +50,13 @@ static void begin(struct request *r, struct long_plan *plan)
     *left = (int)in->topics.v[0].name.len;
     out->controller_id = 77;
     *plan = (struct long_plan){.array = &out->topics,
-                               .step = tell_one,
+                               .step = add_one_element,
                                .state = left,
                                .shared = is_shared,
                                .flags = (uint32_t)*left};
 }
 
-static void answer_at_length(struct request *r)
+static void respond_long(struct request *r)
 {
     request_reply_long(r, begin);
 }
@@ -67,13 +67,13 @@ static struct net_world *world(uint64_t seed, int64_t budget)
 
     n_steps = n_begun = 0;
     is_shared = is_nested = false;
-    w->run = answer_at_length;
+    w->run = respond_long;
     w->limits.queued_bytes_max = budget;
     nw_start(w);
     return w;
 }
 
-static void ask(struct raw *r, int32_t correlation, size_t topics)
+static void send_request(struct raw *r, int32_t correlation, size_t topics)
 {
     struct bytes b;
 
@@ -84,7 +84,7 @@ static void ask(struct raw *r, int32_t correlation, size_t topics)
 }
 
 /* Checks that the i-th response has that many topics. */
-static void check_answer(const struct raw *r, int i, int topics)
+static void check_response(const struct raw *r, int i, int topics)
 {
     const struct proto_api *api = proto_api(API_Metadata);
     struct MetadataResponse m;
@@ -106,10 +106,10 @@ TEST(long_answer, is_one_message)
     for (int i = 0; i < 8; i++) {
         int n = 1 << (2 * i);
         is_nested = i % 2 == 1;
-        ask(r, i, (size_t)n);
+        send_request(r, i, (size_t)n);
         nw_run(w, 2000);
         CHECK_EQ(raw_answers(r), i + 1);
-        check_answer(r, i, is_nested ? 1 : n);
+        check_response(r, i, is_nested ? 1 : n);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
     raw_free(r);
@@ -122,7 +122,7 @@ static bool is_begun(void *arg)
     return n_steps > 0;
 }
 
-static bool is_answered(void *arg)
+static bool has_response(void *arg)
 {
     return raw_answers(arg) > 0;
 }
@@ -147,13 +147,13 @@ TEST(long_answer, does_not_block_other_requests)
     proto_defaults(&ApiVersionsRequest_type, &m);
     w->versions = note_steps;
     frame_add(&b, API_ApiVersions, 0, 1, &m);
-    ask(long_one, 1, 20000);
+    send_request(long_one, 1, 20000);
     CHECK(sim_run(w->sim, is_begun, NULL, INT64_C(1000000000)));
     CHECK(n_steps < 1000);
     raw_send(short_one, b.p, b.len);
     nw_run(w, 10000);
     CHECK(steps_at_versions > 0 && steps_at_versions < 20000);
-    check_answer(long_one, 0, 20000);
+    check_response(long_one, 0, 20000);
     bytes_drop(&b);
     raw_free(long_one);
     raw_free(skip);
@@ -168,12 +168,12 @@ TEST(long_answer, does_not_delay_short_ones)
     struct raw *long_one = raw_dial(w, 2), *short_one = raw_dial(w, 4);
     int steps;
 
-    ask(long_one, 1, 30000);
+    send_request(long_one, 1, 30000);
     CHECK(sim_run(w->sim, is_begun, NULL, INT64_C(1000000000)));
-    ask(short_one, 1, 3);
-    CHECK(sim_run(w->sim, is_answered, short_one, INT64_C(1000000000)));
+    send_request(short_one, 1, 3);
+    CHECK(sim_run(w->sim, has_response, short_one, INT64_C(1000000000)));
     steps = n_steps;
-    CHECK(sim_run(w->sim, is_answered, long_one, INT64_C(60000000000)));
+    CHECK(sim_run(w->sim, has_response, long_one, INT64_C(60000000000)));
     CHECK(steps < n_steps);
     raw_free(long_one);
     raw_free(short_one);
@@ -187,24 +187,24 @@ TEST(long_answer, keeps_the_order_of_requests)
     struct raw *r = raw_dial(w, 2);
 
     for (int i = 0; i < 20; i++)
-        ask(r, i, i % 3 == 0 ? 700 : 1);
+        send_request(r, i, i % 3 == 0 ? 700 : 1);
     nw_run(w, 5000);
     CHECK_EQ(raw_answers(r), 20);
     for (int i = 0; i < 20; i++) {
         CHECK_EQ(raw_correlation(r, i), i);
-        check_answer(r, i, i % 3 == 0 ? 700 : 1);
+        check_response(r, i, i % 3 == 0 ? 700 : 1);
     }
     raw_free(r);
     nw_drop(w);
 }
 
-static void answer_large_or_at_length(struct request *r)
+static void respond_large_or_long(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
 
     if (in->topics.v[0].name.len > 1) {
-        answer_at_length(r);
+        respond_long(r);
         return;
     }
     out->cluster_id = slice_of(arena_alloc(&r->arena, CONN_UNSENT_MAX / 3), CONN_UNSENT_MAX / 3);
@@ -217,9 +217,9 @@ TEST(long_answer, is_not_blocked_by_later_large_ones)
     struct net_world *w = world(8, 8 << 20);
     struct raw *r = raw_dial(w, 2);
 
-    w->run = answer_large_or_at_length;
+    w->run = respond_large_or_long;
     for (int i = 0; i < 20; i++)
-        ask(r, i, i % 5 == 0 ? 700 : 1);
+        send_request(r, i, i % 5 == 0 ? 700 : 1);
     nw_run(w, 5000);
     CHECK_EQ(raw_answers(r), 20);
     raw_free(r);
@@ -235,52 +235,52 @@ TEST(long_answer, may_be_read_slowly)
 
     n_steps = n_begun = 0;
     is_shared = is_nested = false;
-    w->run = answer_at_length;
+    w->run = respond_long;
     w->limits.idle_ns = INT64_C(2000000000);
     nw_start(w);
-    struct raw *slow = raw_dial(w, 2), *deaf = raw_dial(w, 3);
+    struct raw *slow = raw_dial(w, 2), *stalled = raw_dial(w, 3);
 
     narrow = sim_link_plain(w->sim);
     narrow.bytes_per_s = 200000;
     sim_link(w->sim, NW_NODE, 2, &narrow);
-    deaf->deaf = true;
-    ask(slow, 1, 4000);
-    ask(deaf, 1, 4000);
+    stalled->deaf = true;
+    send_request(slow, 1, 4000);
+    send_request(stalled, 1, 4000);
     nw_run(w, 6000);
     CHECK(!slow->closed && raw_answers(slow) == 0);
     CHECK_EQ(net_connections(w->loops[0].net), 1);
     nw_run(w, 6000);
-    check_answer(slow, 0, 4000);
+    check_response(slow, 0, 4000);
     raw_free(slow);
-    raw_free(deaf);
+    raw_free(stalled);
     nw_drop(w);
 }
 
 /* Clients that send the same request share one response: it is encoded once and held in memory once. */
 TEST(long_answer, is_shared_by_identical_requests)
 {
-    enum { ASKERS = 12, TOPICS = 2000 };
+    enum { CLIENTS = 12, TOPICS = 2000 };
     struct net_world *w = world(4, 64 << 20);
-    struct raw *r[ASKERS];
+    struct raw *r[CLIENTS];
 
     is_shared = true;
-    for (int i = 0; i < ASKERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         r[i] = raw_dial(w, 2 + i % 4);
         r[i]->deaf = true;
-        ask(r[i], i, TOPICS);
+        send_request(r[i], i, TOPICS);
     }
     nw_run(w, 3000);
-    CHECK_EQ(n_begun, ASKERS);
+    CHECK_EQ(n_begun, CLIENTS);
     CHECK(n_steps < 2 * TOPICS); /* only the first page is encoded for each client */
     CHECK(net_budget_used(w->shared) > TOPICS * TOPIC_BYTES);
     CHECK(net_budget_used(w->shared) < 2 * NW_LOOPS * TOPICS * TOPIC_BYTES);
-    for (int i = 0; i < ASKERS; i++)
+    for (int i = 0; i < CLIENTS; i++)
         raw_hear(r[i]);
     nw_run(w, 5000);
-    for (int i = 0; i < ASKERS; i++)
-        check_answer(r[i], 0, TOPICS);
+    for (int i = 0; i < CLIENTS; i++)
+        check_response(r[i], 0, TOPICS);
     CHECK_EQ(net_budget_used(w->shared), 0);
-    for (int i = 0; i < ASKERS; i++)
+    for (int i = 0; i < CLIENTS; i++)
         raw_free(r[i]);
     nw_drop(w);
 }
@@ -288,21 +288,21 @@ TEST(long_answer, is_shared_by_identical_requests)
 /* Long responses never use more memory than the budget, and each client gets its response. */
 TEST(long_answer, budget_bounds_it_and_starves_nobody)
 {
-    enum { ASKERS = 16, TOPICS = 1000, MAX = 6 << 20 };
+    enum { CLIENTS = 16, TOPICS = 1000, MAX = 6 << 20 };
     struct net_world *w = world(5, MAX);
-    struct raw *r[ASKERS];
+    struct raw *r[CLIENTS];
 
-    for (int i = 0; i < ASKERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         r[i] = raw_dial(w, 2 + i % 4);
-        ask(r[i], i, TOPICS);
+        send_request(r[i], i, TOPICS);
     }
     for (int i = 0; i < 400; i++) {
         nw_run(w, 5);
         CHECK(net_budget_used(w->shared) <= MAX);
     }
     nw_run(w, 10000);
-    for (int i = 0; i < ASKERS; i++) {
-        check_answer(r[i], 0, TOPICS);
+    for (int i = 0; i < CLIENTS; i++) {
+        check_response(r[i], 0, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
@@ -312,17 +312,17 @@ TEST(long_answer, budget_bounds_it_and_starves_nobody)
 /* Every client gets its response, even if the first pages of all responses take much of the memory budget. */
 TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
 {
-    enum { ASKERS = 48, TOPICS = 600 };
+    enum { CLIENTS = 48, TOPICS = 600 };
     struct net_world *w = world(12, 8 << 20);
-    struct raw *r[ASKERS];
+    struct raw *r[CLIENTS];
 
-    for (int i = 0; i < ASKERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         r[i] = raw_dial(w, 2 + i % 6);
-        ask(r[i], i, TOPICS);
+        send_request(r[i], i, TOPICS);
     }
     nw_run(w, 20000);
-    for (int i = 0; i < ASKERS; i++) {
-        check_answer(r[i], 0, TOPICS);
+    for (int i = 0; i < CLIENTS; i++) {
+        check_response(r[i], 0, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
@@ -330,7 +330,7 @@ TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
 }
 
 /* Sends a large request whose response has that many topics. */
-static void ask_largely(struct raw *r, size_t topics)
+static void send_large_request(struct raw *r, size_t topics)
 {
     enum { NAMES = 10000 };
     struct MetadataRequest m;
@@ -351,22 +351,22 @@ static void ask_largely(struct raw *r, size_t topics)
 }
 
 /* Large requests with long responses may wait for each other's memory, but they don't deadlock. */
-TEST(long_answer, large_requests_with_long_answers_all_end)
+TEST(long_answer, large_requests_with_long_responses_all_end)
 {
-    enum { ASKERS = 6, TOPICS = 2000 };
+    enum { CLIENTS = 6, TOPICS = 2000 };
     struct net_world *w = world(13, 16 << 20);
-    struct raw *r[ASKERS];
+    struct raw *r[CLIENTS];
 
-    for (int i = 0; i < ASKERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         r[i] = raw_dial(w, 2 + i);
         if (i % 2)
-            ask(r[i], 0, TOPICS); /* the answer to the large request comes after this one */
-        ask_largely(r[i], TOPICS);
+            send_request(r[i], 0, TOPICS); /* the response to the large request comes after this one */
+        send_large_request(r[i], TOPICS);
     }
     nw_run(w, 20000);
-    for (int i = 0; i < ASKERS; i++) {
+    for (int i = 0; i < CLIENTS; i++) {
         for (int k = 0; k <= i % 2; k++)
-            check_answer(r[i], k, TOPICS);
+            check_response(r[i], k, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
@@ -376,55 +376,55 @@ TEST(long_answer, large_requests_with_long_answers_all_end)
 /* A client that doesn't read its long response is disconnected only when other clients wait for the memory. */
 TEST(long_answer, stalled_readers_are_closed_when_memory_is_needed)
 {
-    enum { DEAF = 12, TOPICS = 2000, MAX = 8 << 20 };
+    enum { STALLED = 12, TOPICS = 2000, MAX = 8 << 20 };
     struct net_world *w = world(6, MAX);
-    struct raw *deaf[DEAF], *good;
+    struct raw *stalled[STALLED], *good;
 
-    for (int i = 0; i < DEAF; i++) {
-        deaf[i] = raw_dial(w, 2 + i % 3);
-        deaf[i]->deaf = true;
-        ask(deaf[i], i, TOPICS);
+    for (int i = 0; i < STALLED; i++) {
+        stalled[i] = raw_dial(w, 2 + i % 3);
+        stalled[i]->deaf = true;
+        send_request(stalled[i], i, TOPICS);
         nw_run(w, 1000);
-        CHECK(i > 0 || !deaf[i]->closed);
+        CHECK(i > 0 || !stalled[i]->closed);
     }
     good = raw_dial(w, 2);
-    ask(good, 1, TOPICS);
+    send_request(good, 1, TOPICS);
     nw_run(w, 200000);
     CHECK_EQ(raw_answers(good), 1);
-    check_answer(good, 0, TOPICS);
-    for (int i = 0; i < DEAF; i++)
-        raw_free(deaf[i]);
+    check_response(good, 0, TOPICS);
+    for (int i = 0; i < STALLED; i++)
+        raw_free(stalled[i]);
     raw_free(good);
     nw_drop(w);
 }
 
-static bool is_answered_in(struct raw *r, int64_t ms)
+static bool has_response_within(struct raw *r, int64_t ms)
 {
-    return sim_run(r->w->sim, is_answered, r, ms * 1000000);
+    return sim_run(r->w->sim, has_response, r, ms * 1000000);
 }
 
 /* While some clients don't read their huge responses, another client gets a long response within seconds, and a short one at once. */
 TEST(long_answer, stalled_readers_do_not_block_others)
 {
-    enum { DEAF = 4, TOPICS = 32000 };
+    enum { STALLED = 4, TOPICS = 32000 };
     struct net_world *w = world(10, 96 << 20);
-    struct raw *deaf[DEAF], *waits, *is_short;
+    struct raw *stalled[STALLED], *waits, *is_short;
 
-    for (int i = 0; i < DEAF; i++) {
-        deaf[i] = raw_dial(w, 2 + i % 3);
-        deaf[i]->deaf = true;
-        ask(deaf[i], i, TOPICS);
+    for (int i = 0; i < STALLED; i++) {
+        stalled[i] = raw_dial(w, 2 + i % 3);
+        stalled[i]->deaf = true;
+        send_request(stalled[i], i, TOPICS);
     }
     waits = raw_dial(w, 5);
     is_short = raw_dial(w, 6);
     nw_run(w, 1000);
-    ask(waits, 1, 2000);
-    ask(is_short, 1, 20);
-    CHECK(is_answered_in(is_short, 100));
-    CHECK(is_answered_in(waits, 4000));
-    check_answer(waits, 0, 2000);
-    for (int i = 0; i < DEAF; i++)
-        raw_free(deaf[i]);
+    send_request(waits, 1, 2000);
+    send_request(is_short, 1, 20);
+    CHECK(has_response_within(is_short, 100));
+    CHECK(has_response_within(waits, 4000));
+    check_response(waits, 0, 2000);
+    for (int i = 0; i < STALLED; i++)
+        raw_free(stalled[i]);
     raw_free(waits);
     raw_free(is_short);
     nw_drop(w);
@@ -441,7 +441,7 @@ TEST(long_answer, ends_with_its_connection)
         for (int i = 0; i < 6; i++) {
             r[i] = raw_dial(w, 2 + i % 3);
             for (int k = 0; k < 3; k++)
-                ask(r[i], k, 3000);
+                send_request(r[i], k, 3000);
         }
         nw_run(w, delay);
         for (int i = 1; i < 6; i++)
@@ -455,7 +455,7 @@ TEST(long_answer, ends_with_its_connection)
     }
 }
 
-static void reply_many(struct request *r)
+static void respond_many(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
@@ -474,13 +474,13 @@ TEST(long_answer, encodes_a_prebuilt_response)
     struct net_world *w = world(7, 8 << 20);
     struct raw *r = raw_dial(w, 2);
 
-    w->run = reply_many;
+    w->run = respond_many;
     for (int i = 0; i < 3; i++)
-        ask(r, i, i == 1 ? 30000 : 3);
+        send_request(r, i, i == 1 ? 30000 : 3);
     nw_run(w, 5000);
     CHECK_EQ(raw_answers(r), 3);
     for (int i = 0; i < 3; i++)
-        check_answer(r, i, i == 1 ? 30000 : 3);
+        check_response(r, i, i == 1 ? 30000 : 3);
     raw_free(r);
     nw_drop(w);
 }

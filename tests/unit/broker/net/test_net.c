@@ -74,7 +74,7 @@ TEST(net, spare_bytes_at_the_end_of_a_request_are_ignored)
 }
 
 /* Responses are sent in the order of their requests, whatever order they become ready in. */
-TEST(net, answers_keep_the_order_of_requests)
+TEST(net, responses_keep_the_order_of_requests)
 {
     struct net_world *w = nw_new(2);
     struct raw *r = raw_dial(w, 2);
@@ -148,7 +148,7 @@ TEST(net, abort_closes_the_connection)
     nw_abort(w, 1);
     nw_run(w, 10);
     CHECK(r->closed);
-    CHECK_EQ(w->n_gone, 1);
+    CHECK_EQ(w->n_closed, 1);
     raw_free(r);
     nw_drop(w);
 }
@@ -165,7 +165,7 @@ TEST(net, waiting_handlers_are_notified_of_a_close)
     CHECK(net_budget_used(w->shared) > 7 * 1000);
     raw_free(r);
     nw_run(w, 10);
-    CHECK_EQ(w->n_gone, 7);
+    CHECK_EQ(w->n_closed, 7);
     CHECK_EQ(net_budget_used(w->shared), 0);
     nw_drop(w);
 }
@@ -192,7 +192,7 @@ TEST(net, requests_in_flight_are_bounded)
     nw_drop(w);
 }
 
-static void reply_large(struct request *r)
+static void respond_large(struct request *r)
 {
     struct MetadataResponse *m = r->out;
 
@@ -207,7 +207,7 @@ TEST(net, slow_readers_are_not_read)
     struct net_world *w = nw_new(7);
     struct raw *r = raw_dial(w, 2);
 
-    w->run = reply_large;
+    w->run = respond_large;
     r->deaf = true;
     send_frames(r, 200, 3);
     nw_run(w, 2000);
@@ -254,7 +254,7 @@ TEST_EACH(net, hostile_bytes_close_the_connection, hostile)
     nw_drop(w);
 }
 
-static void reply_now(struct request *r)
+static void respond_now(struct request *r)
 {
     request_reply(r);
 }
@@ -265,7 +265,7 @@ TEST(net, random_bytes_never_crash)
     struct net_world *w = nw_new(12);
     struct test_random rnd;
 
-    w->run = reply_now;
+    w->run = respond_now;
     test_random_init(&rnd, 12);
     for (int round = 0; round < 60; round++) {
         struct raw *r = raw_dial(w, 2 + round % 4);
@@ -289,14 +289,14 @@ TEST(net, random_bytes_never_crash)
 
 /* If a client sends an unsupported version of ApiVersions, the response has version 0 and lists only the supported versions of
  * ApiVersions. */
-TEST(net, unsupported_api_versions_is_answered_in_version_0)
+TEST(net, unsupported_api_versions_gets_version_0)
 {
     struct net_world *w = nw_new(13);
     struct raw *r = raw_dial(w, 2);
-    static const uint8_t ask[] = {0, 0, 0, 11, 0, 18, 0, 77, 0, 0, 0, 9, 0xff, 0xff, 0};
+    static const uint8_t request[] = {0, 0, 0, 11, 0, 18, 0, 77, 0, 0, 0, 9, 0xff, 0xff, 0};
     static const uint8_t want[] = {0, 0, 0, 9, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4};
 
-    raw_send(r, ask, sizeof(ask));
+    raw_send(r, request, sizeof(request));
     nw_run(w, 10);
     CHECK_EQ(raw_answers(r), 1);
     CHECK(slice_eq(raw_answer(r, 0), slice_of(want, sizeof(want))));
@@ -325,7 +325,7 @@ TEST(net, idle_connections_are_closed)
     }
     nw_run(w, 10);
     CHECK(quiet->closed && waits->closed && !speaks->closed);
-    CHECK_EQ(w->n_gone, 1);
+    CHECK_EQ(w->n_closed, 1);
     CHECK_EQ(raw_answers(speaks), 6);
     nw_run(w, 2100);
     CHECK(speaks->closed);
@@ -354,13 +354,13 @@ TEST(net, an_idle_connection_is_small)
 
 /* A shutdown delivers the responses that are ready. Handlers that still wait after the grace period are notified that their connection
  * has closed. */
-TEST(net, stop_delivers_due_answers)
+TEST(net, stop_delivers_ready_responses)
 {
     struct net_world *w = nw_new(16);
     struct raw *r = raw_dial(w, 2), *waits = raw_dial(w, 3);
 
     r->deaf = true;
-    w->run = reply_large;
+    w->run = respond_large;
     send_frames(r, 2, 3);
     nw_run(w, 10);
     w->run = nw_hold;
@@ -370,7 +370,7 @@ TEST(net, stop_delivers_due_answers)
     nw_stop(w);
     CHECK_EQ(raw_answers(r), 2);
     CHECK(r->closed && waits->closed);
-    CHECK_EQ(w->n_gone, 1);
+    CHECK_EQ(w->n_closed, 1);
     raw_free(r);
     raw_free(waits);
     nw_drop(w);
@@ -460,7 +460,7 @@ TEST(net, survives_a_bad_network)
 
         sim_drop(w->sim);
         w->sim = sim_new_with(&o);
-        w->run = reply_now;
+        w->run = respond_now;
         nw_start(w);
         struct raw *r[4];
 

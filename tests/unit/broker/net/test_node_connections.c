@@ -161,34 +161,34 @@ TEST(nodes, a_forwarded_change_is_audited_once_on_each_node)
     trio_drop(&w);
 }
 
-struct latecomer {
+struct late_client {
     struct trio *w;
     struct wire wire;
     struct wire_ask ask;
     bool done;
 };
 
-static void latecomer_done(struct wire_ask *a)
+static void late_client_done(struct wire_ask *a)
 {
-    container_of(a, struct latecomer, ask)->done = true;
+    container_of(a, struct late_client, ask)->done = true;
 }
 
-static void latecomer_ask(struct wire *wire)
+static void late_client_send(struct wire *wire)
 {
-    struct latecomer *l = container_of(wire, struct latecomer, wire);
+    struct late_client *l = container_of(wire, struct late_client, wire);
 
     CHECK(wire_ask(wire, &l->ask, -1, wire_in(&l->ask, API_Metadata)));
 }
 
-static void latecomer_dial(struct loop *loop, void *arg)
+static void late_client_dial(struct loop *loop, void *arg)
 {
-    struct latecomer *l = arg;
+    struct late_client *l = arg;
     struct addr to = sim_addr(1, WHOLE_PORT);
 
     wire_init(&l->wire, l->w->client, loop);
     wire_ask_init(&l->ask, l->w->client);
-    l->wire.opened = latecomer_ask;
-    l->ask.done = latecomer_done;
+    l->wire.opened = late_client_send;
+    l->ask.done = late_client_done;
     wire_dial(&l->wire, &to);
 }
 
@@ -197,7 +197,7 @@ TEST(nodes, followers_get_past_max_connections)
 {
     static const char *const sets[] = {"max.connections=1"};
     struct trio w;
-    struct latecomer l = {.w = &w};
+    struct late_client l = {.w = &w};
     struct uuid topic;
 
     trio_init_with(&w, 5, sets, 1);
@@ -206,7 +206,7 @@ TEST(nodes, followers_get_past_max_connections)
     trio_run(&w, 1000);
     for (int i = 1; i < N; i++)
         CHECK(trio_replica_size(&w, i, 0) > 0);
-    CHECK(sim_call(w.sim, w.client, LOOP_NET, latecomer_dial, &l));
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, late_client_dial, &l));
     CHECK(sim_run(w.sim, trio_is_answered, &l.done, 1000 * NS_PER_MS));
     CHECK(l.ask.err != E_OK);
     wire_ask_drop(&l.ask);

@@ -26,7 +26,7 @@ struct secure {
     char why[300];
 };
 
-static void answer_topics(struct request *r)
+static void respond_with_topics(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
@@ -73,7 +73,7 @@ static struct secure *secure_new(uint64_t seed, const char *protocol, int64_t se
     s->w = nw_make(seed);
     s->w->test = s;
     s->w->properties = s->listener;
-    s->w->run = answer_topics;
+    s->w->run = respond_with_topics;
     s->n_topics = s->n_calls = 1;
     return s;
 }
@@ -171,7 +171,7 @@ TEST(tls, a_certificate_names_the_principal)
 }
 
 /* Requests and responses of any size arrive complete and in order, however the network splits them. */
-TEST(tls, large_requests_and_answers_arrive_whole)
+TEST(tls, large_requests_and_responses_arrive_whole)
 {
     struct secure *s = secure_new(2, "SSL", DAY_S, "10.0.0.1");
 
@@ -305,7 +305,7 @@ static void token_add(struct bytes *to, const char *token, size_t len)
 static const struct {
     const char *token;
     size_t len;
-    int answers;
+    int responses;
 } bare_tokens[] = {{"\0alice\0secret", 13, 3}, {"\0alice\0wrong", 12, 1}, {"", 0, 1}};
 
 /* After SaslHandshake version 0, a client sends its tokens without Kafka's request header. A wrong token closes the connection. */
@@ -326,9 +326,9 @@ TEST_EACH(tls, old_clients_send_bare_tokens, bare_tokens)
     frame_metadata(&b, 2, 3);
     raw_send(r, b.p, b.len);
     nw_run(s->w, 1000);
-    CHECK_EQ(raw_answers(r), row->answers);
-    CHECK_EQ(r->closed, row->answers == 1);
-    CHECK(strcmp(s->name, row->answers == 1 ? "" : "alice") == 0);
+    CHECK_EQ(raw_answers(r), row->responses);
+    CHECK_EQ(r->closed, row->responses == 1);
+    CHECK(strcmp(s->name, row->responses == 1 ? "" : "alice") == 0);
     bytes_drop(&b);
     raw_free(r);
     secure_drop(s);
@@ -461,7 +461,7 @@ TEST(tls, a_client_ends_during_a_kerberos_login)
 }
 
 /* Bytes that a client sends after a wrong password are dropped and use no request memory. */
-TEST(tls, bytes_behind_a_failed_login_are_dropped)
+TEST(tls, bytes_after_a_failed_login_are_dropped)
 {
     struct secure *s = secure_new(8, "SASL_PLAINTEXT", DAY_S, "10.0.0.1");
     struct SaslHandshakeRequest in = {.mechanism = SLICE("PLAIN")};
@@ -507,7 +507,7 @@ TEST(tls, an_announced_long_hello_is_refused)
 
 /* ---- A client that misbehaves inside TLS ---- */
 
-struct rude {
+struct tls_client {
     struct raw *raw;
     SSL_CTX *ctx;
     SSL *ssl;
@@ -515,7 +515,7 @@ struct rude {
 };
 
 /* Carries bytes between OpenSSL and the connection. */
-static void rude_carry(struct rude *c)
+static void tls_client_pump(struct tls_client *c)
 {
     char *out;
     long len;
@@ -529,30 +529,30 @@ static void rude_carry(struct rude *c)
     (void)BIO_reset(SSL_get_wbio(c->ssl));
 }
 
-static struct rude rude_dial(struct secure *s)
+static struct tls_client tls_client_dial(struct secure *s)
 {
-    struct rude c = {.raw = raw_dial(s->w, 2), .ctx = SSL_CTX_new(TLS_method())};
+    struct tls_client c = {.raw = raw_dial(s->w, 2), .ctx = SSL_CTX_new(TLS_method())};
 
     c.ssl = SSL_new(c.ctx);
     SSL_set_bio(c.ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     SSL_set_connect_state(c.ssl);
     for (int i = 0; i < 5; i++) {
         nw_run(s->w, 20);
-        rude_carry(&c);
+        tls_client_pump(&c);
     }
     CHECK(SSL_is_init_finished(c.ssl));
     c.raw->deaf = true;
     return c;
 }
 
-static void rude_drop(struct rude *c)
+static void tls_client_drop(struct tls_client *c)
 {
     SSL_free(c->ssl);
     SSL_CTX_free(c->ctx);
     raw_free(c->raw);
 }
 
-static void answer_names(struct request *r, int n)
+static void respond_with_names(struct request *r, int n)
 {
     struct MetadataResponse *out = r->out;
 
@@ -562,31 +562,31 @@ static void answer_names(struct request *r, int n)
     request_reply(r);
 }
 
-static void answer_some(struct request *r)
+static void respond_small(struct request *r)
 {
-    answer_names(r, 5);
+    respond_with_names(r, 5);
 }
 
-static void answer_much(struct request *r)
+static void respond_large(struct request *r)
 {
-    answer_names(r, 50);
+    respond_with_names(r, 50);
 }
 
 /* The broker copes with a client that sends a malformed request and disconnects in the middle of the previous response. */
-TEST(tls, a_client_leaves_during_an_answer)
+TEST(tls, a_client_leaves_during_a_response)
 {
     struct secure *s = secure_new(6, "SSL", DAY_S, "10.0.0.1");
-    struct rude c;
+    struct tls_client c;
     struct bytes b;
 
-    s->w->run = answer_much;
+    s->w->run = respond_large;
     nw_start(s->w);
-    c = rude_dial(s);
+    c = tls_client_dial(s);
     bytes_init(&b, c.raw->heap);
     frame_metadata(&b, 1, 3);
     token_add(&b, "x", 1);
     CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
-    rude_carry(&c);
+    tls_client_pump(&c);
     nw_run(s->w, 100);
     CHECK_EQ(s->w->n_ran, 1);
     CHECK(!c.raw->closed);
@@ -594,7 +594,7 @@ TEST(tls, a_client_leaves_during_an_answer)
     raw_close(c.raw); /* at once */
     nw_run(s->w, 100);
     bytes_drop(&b);
-    rude_drop(&c);
+    tls_client_drop(&c);
     secure_drop(s);
 }
 
@@ -602,12 +602,12 @@ TEST(tls, a_client_leaves_during_an_answer)
 TEST(tls, a_connection_moves_to_another_loop)
 {
     struct secure *s = secure_new(10, "SSL", DAY_S, "10.0.0.1");
-    struct rude c;
+    struct tls_client c;
     struct bytes b;
 
     s->w->for_nodes = true;
     nw_start(s->w);
-    c = rude_dial(s);
+    c = tls_client_dial(s);
     c.raw->deaf = false;
     bytes_init(&b, c.raw->heap);
     frame_heartbeat(&b, 1);
@@ -615,14 +615,14 @@ TEST(tls, a_connection_moves_to_another_loop)
     for (int round = 1; round <= 2; round++) {
         for (int i = 0; i < 3; i++)
             CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
-        rude_carry(&c);
+        tls_client_pump(&c);
         nw_run(s->w, 100);
         CHECK_EQ(s->w->n_heartbeats[1], 6 * round);
     }
-    rude_carry(&c);
+    tls_client_pump(&c);
     CHECK(SSL_read(c.ssl, b.p, 8) == 8 && get_be32(b.p + 4) == 1);
     bytes_drop(&b);
-    rude_drop(&c);
+    tls_client_drop(&c);
     secure_drop(s);
 }
 
@@ -632,18 +632,18 @@ TEST(tls, requests_for_new_keys_cost_no_memory)
 {
     struct secure *s = secure_new(7, "SSL", DAY_S, "10.0.0.1");
     const struct conn *served;
-    struct rude c;
+    struct tls_client c;
     struct bytes b;
 
-    s->w->run = answer_some;
+    s->w->run = respond_small;
     nw_start(s->w);
-    c = rude_dial(s);
+    c = tls_client_dial(s);
     served = container_of(s->w->loops[0].net->conns.next, struct conn, link);
     bytes_init(&b, c.raw->heap);
     frame_metadata(&b, 1, 3);
     while (served->unsent == 0) { /* until the network takes no more */
         CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
-        rude_carry(&c);
+        tls_client_pump(&c);
         nw_run(s->w, 50);
     }
     CHECK(!c.raw->closed);
@@ -651,11 +651,11 @@ TEST(tls, requests_for_new_keys_cost_no_memory)
         CHECK(SSL_key_update(c.ssl, SSL_KEY_UPDATE_REQUESTED));
         (void)SSL_do_handshake(c.ssl);
     }
-    rude_carry(&c);
+    tls_client_pump(&c);
     nw_run(s->w, 500);
     CHECK(c.raw->closed);
     bytes_drop(&b);
-    rude_drop(&c);
+    tls_client_drop(&c);
     secure_drop(s);
 }
 
@@ -707,7 +707,7 @@ TEST(tls, unusual_names_are_written_as_java_does)
 }
 
 /* If a key store has Java's own format (JKS), the error message has the command that converts it. */
-TEST(tls, a_jks_file_says_how_to_convert_it)
+TEST(tls, the_jks_error_explains_the_conversion)
 {
     struct tls_keys k;
     char why[300];

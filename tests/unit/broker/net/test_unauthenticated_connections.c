@@ -22,8 +22,8 @@ static void handshake_send(struct raw *r, const char *mechanism)
     bytes_drop(&b);
 }
 
-/* Returns the error code of the answer. */
-static int16_t token_ask(struct raw *r, struct slice token)
+/* Returns the error code of the response. */
+static int16_t token_send(struct raw *r, struct slice token)
 {
     struct SaslAuthenticateRequest in = {.auth_bytes = token};
     struct bytes b;
@@ -78,7 +78,7 @@ static int flood_open(const struct flood *f)
 static void flood_end(struct flood *f)
 {
     CHECK(!f->user->closed);
-    CHECK_EQ(token_ask(f->user, slice_of("\0alice\0secret", 13)), 0);
+    CHECK_EQ(token_send(f->user, slice_of("\0alice\0secret", 13)), 0);
     raw_free(f->user);
     for (int i = 0; i < f->n; i++)
         raw_free(f->v[i]);
@@ -145,7 +145,7 @@ TEST(guests, scram_state_is_counted_and_limited)
         memset(first, 'a', lengths[i]);
         memcpy(first, "n,,n=x,r=", 9);
         handshake_send(r, "SCRAM-SHA-256");
-        CHECK_EQ(token_ask(r, slice_of(first, lengths[i])), i ? err_wire(E_SASL_AUTHENTICATION_FAILED) : 0);
+        CHECK_EQ(token_send(r, slice_of(first, lengths[i])), i ? err_wire(E_SASL_AUTHENTICATION_FAILED) : 0);
         CHECK(f.w->loops[0].net->guests.bytes > 4 * lengths[0]);
         free(first);
     }

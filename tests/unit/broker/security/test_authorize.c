@@ -315,7 +315,7 @@ PLAIN(of_all_transactions, ListTransactions)
 struct refused {
     int16_t key, version;
     const void *(*in)(struct node_world *w, struct arena *a);
-    const char *told;
+    const char *expected;
 };
 static const void *of_password(struct node_world *w, struct arena *a)
 {
@@ -420,9 +420,9 @@ static void check_refused(struct node_world *w, const struct refused *row)
     bytes_init(&text, w->asks[0].arena.heap);
     proto_json(api->response, version, out, &text);
     bytes_add(&text, ",", 2);
-    if (!strstr((const char *)text.p, row->told))
-        fprintf(stderr, "%s answers %s\n", api->name, (const char *)text.p);
-    CHECK(strstr((const char *)text.p, row->told) != NULL);
+    if (!strstr((const char *)text.p, row->expected))
+        fprintf(stderr, "%s responds with %s\n", api->name, (const char *)text.p);
+    CHECK(strstr((const char *)text.p, row->expected) != NULL);
     bytes_drop(&text);
 }
 

@@ -33,7 +33,7 @@ static void quota_set(struct node_world *w, const char *client, const char *name
 struct load {
     int wire;
     bool fetches;
-    int64_t bytes, answers;
+    int64_t bytes, responses;
 };
 
 static void load_send(struct node_world *w, const struct load *l)
@@ -59,7 +59,7 @@ static void loads_run(struct node_world *w, struct load *v, int n, int64_t secon
                 continue;
             v[i].bytes += v[i].fetches ? (int64_t)node_fetched(w->asks[v[i].wire].out)->records.len
                                        : (int64_t)w->asks[v[i].wire].frame.len - 4;
-            v[i].answers++;
+            v[i].responses++;
             load_send(w, &v[i]);
         }
     }
@@ -93,7 +93,7 @@ TEST(quotas, produce_rate_holds_over_all_loops)
     check_rate(v[0].bytes + v[1].bytes + v[2].bytes);
     load_send(w, &free);
     loads_run(w, &free, 1, 1);
-    CHECK(free.answers >= 150); /* nearly one in each turn */
+    CHECK(free.responses >= 150); /* nearly one in each turn */
     node_world_drop(w);
 }
 
@@ -167,9 +167,9 @@ TEST(quotas, request_time_holds)
     w->wires[1].client_id = "greedy";
     load_send(w, &v[0]);
     loads_run(w, v, 1, WARM_S);
-    v[0].answers = 0;
+    v[0].responses = 0;
     loads_run(w, v, 1, MEASURED_S);
-    CHECK(v[0].answers > expected / 2 * 90 / 100 && v[0].answers < expected / 2 * 110 / 100);
+    CHECK(v[0].responses > expected / 2 * 90 / 100 && v[0].responses < expected / 2 * 110 / 100);
     node_world_drop(w);
 }
 
@@ -202,9 +202,9 @@ TEST(quotas, requests_between_brokers_are_exempt)
     }
     load_send(w, &client);
     loads_run(w, &client, 1, 1);
-    CHECK(client.answers >= 150); /* the account is unused */
+    CHECK(client.responses >= 150); /* the account is unused */
     loads_run(w, &client, 1, 30);
-    CHECK(client.answers < 150 * 30);
+    CHECK(client.responses < 150 * 30);
     for (int i = 0; i < 20; i++) {
         markers_send(w, 2);
         (void)node_wait(w, 2, 100);

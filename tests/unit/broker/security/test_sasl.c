@@ -119,16 +119,16 @@ static enum err login(struct exchange *x, enum sasl_mechanism m, const char *use
     const struct sasl_login as = {.mechanism = m, .user = user, .password = password};
     struct sasl_client client = {.login = &as, .arena = &x->arena};
     uint8_t random[SCRAM_NONCE] = {7};
-    struct auth_answer answer = {.token = SLICE_NULL};
+    struct auth_answer response = {.token = SLICE_NULL};
     struct slice token;
     bool done = false;
     enum err err = authentication_handshake(&x->auth, x->rules, x->heap, SLICE(sasl_name(m)), false, now);
 
     while (!err) {
-        err = sasl_client_step(&client, answer.token, random, &token, &done);
+        err = sasl_client_step(&client, response.token, random, &token, &done);
         if (err || done)
             break;
-        err = authentication_token(&x->auth, token, &world, x->heap, max_ms, now, &answer);
+        err = authentication_token(&x->auth, token, &world, x->heap, max_ms, now, &response);
     }
     if (!err)
         CHECK_EQ(x->auth.state, AUTH_READY);
@@ -171,13 +171,13 @@ TEST(sasl, an_unknown_user_gets_a_salt_too)
     for (int i = 0; i < 2; i++) {
         struct exchange *x = exchange_new();
         struct sasl_world w = world;
-        struct auth_answer answer;
+        struct auth_answer response;
 
         w.arg = x;
         CHECK_OK(authentication_handshake(&x->auth, x->rules, x->heap, SLICE("SCRAM-SHA-256"), false, 1));
-        CHECK_OK(authentication_token(&x->auth, SLICE("n,,n=mallory,r=abc"), &w, x->heap, 0, 1, &answer));
-        CHECK(memmem(answer.token.p, answer.token.len, ",i=4096", 7) != NULL);
-        salt[i] = slice_of(strndup((char *)answer.token.p, answer.token.len), answer.token.len);
+        CHECK_OK(authentication_token(&x->auth, SLICE("n,,n=mallory,r=abc"), &w, x->heap, 0, 1, &response));
+        CHECK(memmem(response.token.p, response.token.len, ",i=4096", 7) != NULL);
+        salt[i] = slice_of(strndup((char *)response.token.p, response.token.len), response.token.len);
         exchange_drop(x);
     }
     CHECK(slice_eq(salt[0], salt[1]));

@@ -11,11 +11,11 @@ struct net_world *nw_of(const struct request *r)
 
 /* ---- The node ---- */
 
-static void held_gone(struct request *r)
+static void held_closed(struct request *r)
 {
     struct net_world *w = nw_of(r);
 
-    w->n_gone++;
+    w->n_closed++;
     for (int i = 0; i < w->n_held; i++)
         if (w->held[i] == r)
             w->held[i] = NULL;
@@ -28,7 +28,7 @@ void nw_hold(struct request *r)
 
     CHECK(w->n_held < NW_HELD_MAX);
     w->held[w->n_held++] = r;
-    r->gone = held_gone;
+    r->gone = held_closed;
 }
 
 static void test_metadata(struct request *r)
@@ -264,18 +264,18 @@ static void raw_opened(struct sock *s)
     container_of(s, struct raw, sock)->open = true;
 }
 
-static struct slice raw_room(struct sock *s)
+static struct slice raw_get_buffer(struct sock *s)
 {
     struct raw *r = container_of(s, struct raw, sock);
 
-    return r->deaf ? SLICE_NULL : slice_of(r->room, sizeof(r->room));
+    return r->deaf ? SLICE_NULL : slice_of(r->buffer, sizeof(r->buffer));
 }
 
-static void raw_came(struct sock *s, size_t len)
+static void raw_received(struct sock *s, size_t len)
 {
     struct raw *r = container_of(s, struct raw, sock);
 
-    bytes_add(&r->got, r->room, len);
+    bytes_add(&r->got, r->buffer, len);
 }
 
 static void raw_closed(struct sock *s, enum err why)
@@ -287,7 +287,7 @@ static void raw_closed(struct sock *s, enum err why)
 }
 
 static const struct sock_ops raw_ops = {
-    .open = raw_opened, .get_buffer = raw_room, .received = raw_came, .closed = raw_closed};
+    .open = raw_opened, .get_buffer = raw_get_buffer, .received = raw_received, .closed = raw_closed};
 
 static void dial_run(struct loop *loop, void *arg)
 {
@@ -353,7 +353,7 @@ void raw_send(struct raw *r, const void *p, size_t len)
     CHECK(sim_call(r->w->sim, r->io, LOOP_NET, send_run, o));
 }
 
-static void hear_run(struct loop *loop, void *arg)
+static void resume_run(struct loop *loop, void *arg)
 {
     struct raw *r = arg;
 
@@ -365,7 +365,7 @@ static void hear_run(struct loop *loop, void *arg)
 
 void raw_hear(struct raw *r)
 {
-    CHECK(sim_call(r->w->sim, r->io, LOOP_NET, hear_run, r));
+    CHECK(sim_call(r->w->sim, r->io, LOOP_NET, resume_run, r));
 }
 
 static void close_run(struct loop *loop, void *arg)
@@ -400,7 +400,7 @@ void nw_run(struct net_world *w, int64_t ms)
     (void)sim_run(w->sim, NULL, NULL, ms * 1000000);
 }
 
-static struct slice answer_at(const struct raw *r, int i, int *n)
+static struct slice response_at(const struct raw *r, int i, int *n)
 {
     size_t at = 0;
 
@@ -420,14 +420,14 @@ int raw_answers(const struct raw *r)
 {
     int n;
 
-    (void)answer_at(r, -1, &n);
+    (void)response_at(r, -1, &n);
     return n;
 }
 
 struct slice raw_answer(const struct raw *r, int i)
 {
     int n;
-    struct slice s = answer_at(r, i, &n);
+    struct slice s = response_at(r, i, &n);
 
     CHECK(s.p != NULL);
     return s;

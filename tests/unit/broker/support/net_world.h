@@ -32,7 +32,7 @@ struct net_world {
     /* Requests that the test's handlers hold until the test finishes them. */
     struct request *held[NW_HELD_MAX];
     int n_held;
-    int n_gone;
+    int n_closed;
     int n_ran;
     void (*run)(struct request *r);      /* the body of the test's Metadata handler */
     void (*versions)(struct request *r); /* replaces the ApiVersions handler, if set */
@@ -61,7 +61,7 @@ struct raw {
     struct io *io;
     struct heap *heap;
     struct bytes got;
-    uint8_t room[4096];
+    uint8_t buffer[4096];
     bool open, closed;
     bool deaf; /* the client doesn't read from its socket */
     enum err why;

@@ -4,7 +4,7 @@
 
 static const int64_t START_MS = 20000;
 
-static void ask_done(struct wire_ask *a)
+static void request_done(struct wire_ask *a)
 {
     struct node_world *w = a->arg;
 
@@ -20,7 +20,7 @@ static void client_begin(struct loop *loop, void *arg)
     for (int i = 0; i < NODE_WIRES; i++) {
         wire_init(&w->wires[i], w->client, loop);
         wire_ask_init(&w->asks[i], w->client);
-        w->asks[i].done = ask_done;
+        w->asks[i].done = request_done;
         w->asks[i].arg = w;
     }
 }
@@ -171,7 +171,7 @@ struct waiting {
     int i;
 };
 
-static bool is_answered(void *arg)
+static bool has_response(void *arg)
 {
     const struct waiting *x = arg;
 
@@ -182,7 +182,7 @@ void *node_wait(struct node_world *w, int i, int64_t ms)
 {
     struct waiting x = {w, i};
 
-    CHECK(sim_run(w->sim, is_answered, &x, ms * 1000000));
+    CHECK(sim_run(w->sim, has_response, &x, ms * 1000000));
     CHECK_OK(w->end);
     return w->asks[i].out;
 }

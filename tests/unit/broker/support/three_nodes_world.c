@@ -5,7 +5,7 @@
 
 enum { OURS = 3, MORE_MAX = 8 }; /* settings */
 
-static void ask_done(struct wire_ask *a)
+static void request_done(struct wire_ask *a)
 {
     ((bool *)a->arg)[0] = true;
 }
@@ -18,7 +18,7 @@ void trio_client_begin(struct loop *loop, void *arg)
         wire_init(&w->wires[i], w->client, loop);
         wire_ask_init(&w->asks[i], w->client);
         w->wires[i].patience = w->asks[i].patience = 60000 * NS_PER_MS;
-        w->asks[i].done = ask_done;
+        w->asks[i].done = request_done;
         w->asks[i].arg = &w->answered[i];
     }
 }
@@ -184,15 +184,15 @@ void trio_drop(struct trio *w)
 
 /* ---- a client at node i ---- */
 
-struct asking {
+struct sending {
     struct trio *w;
     int i;
     const void *in;
 };
 
-static void ask_run(struct loop *loop, void *arg)
+static void send_run(struct loop *loop, void *arg)
 {
-    struct asking *a = arg;
+    struct sending *a = arg;
 
     CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], -1, a->in));
 }
@@ -204,10 +204,10 @@ bool trio_is_answered(void *arg)
 
 void trio_ask_begin(struct trio *w, int i, const void *in)
 {
-    struct asking asking = {w, i, in};
+    struct sending args = {w, i, in};
 
     w->answered[i] = false;
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &asking));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &args));
 }
 
 const void *trio_ask(struct trio *w, int i, const void *in)
@@ -288,13 +288,13 @@ void trio_deleted(struct trio *w, int i, int topic)
     const struct DeleteTopicsResponse *out;
     struct DeleteTopicsRequest *in = wire_in(&w->asks[i], API_DeleteTopics);
     struct arena *a = &w->asks[i].arena;
-    struct asking asking = {w, i, in};
+    struct sending args = {w, i, in};
 
     in->timeout_ms = 30000;
     PROTO_ARRAY_NEW(a, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = SLICE(arena_printf(a, "t%d", topic));
     w->answered[i] = false;
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, &asking));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &args));
     CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * NS_PER_MS));
     CHECK_OK(w->asks[i].err);
     out = w->asks[i].out;

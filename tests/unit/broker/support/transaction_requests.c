@@ -36,9 +36,9 @@ const void *txn_add_request(struct wire_ask *a, struct txn_producer p, const cha
     return in;
 }
 
-int16_t txn_add_error(const void *answer)
+int16_t txn_add_error(const void *response)
 {
-    const struct AddPartitionsToTxnResponse *out = answer;
+    const struct AddPartitionsToTxnResponse *out = response;
 
     CHECK_EQ(out->results_by_topic_v3_and_below.n, 1);
     return out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code;

@@ -14,4 +14,4 @@ const void *txn_coordinator_request(struct wire_ask *a);
 const void *txn_init_request(struct wire_ask *a, int32_t timeout_ms);
 /* Adds partition 0 of the topic to the transaction. */
 const void *txn_add_request(struct wire_ask *a, struct txn_producer p, const char *topic);
-int16_t txn_add_error(const void *answer);
+int16_t txn_add_error(const void *response);

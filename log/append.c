@@ -454,7 +454,7 @@ static void append_account(struct log *log, struct log_append *a, const struct g
             a->max_timestamp = g->views[i].max_timestamp;
     if (log->dir->full) {
         log->dir->full = false;
-        TRACE(log->env->io, log_dir_room, log->dir->path);
+        TRACE(log->env->io, log_dir_has_space, log->dir->path);
     }
 }
 

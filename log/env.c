@@ -82,7 +82,7 @@ enum err log_failed(struct log *log, enum err err, const char *doing)
         if (!dir->full && err == E_FULL)
             TRACE(log->env->io, log_dir_full, dir->path);
         else if (!dir->full)
-            TRACE(log->env->io, log_files_out, dir->path);
+            TRACE(log->env->io, log_too_many_open_files, dir->path);
         dir->full = true;
         dir->full_retry_ms = log->env->now_ms + FULL_RETRY_MS;
         return E_FULL;

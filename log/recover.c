@@ -132,7 +132,7 @@ static enum err scan_damage(struct segment_walk *w, bool *torn)
     if (!from || !log->promised)
         return segment_walk_skip_damage(w);
     path = segment_path(s, SEGMENT_LOG, "");
-    TRACE(log->env->io, log_batch_wrong, path, (long long)w->at, (long long)w->next);
+    TRACE(log->env->io, log_batch_damaged, path, (long long)w->at, (long long)w->next);
     heap_free(log->env->heap, path);
     return E_CORRUPT_MESSAGE;
 }
@@ -172,7 +172,7 @@ static enum err truncate_torn_tail(struct segment *s, int64_t good, int64_t next
 
     if (good == s->size)
         return E_OK;
-    TRACE(s->log->env->io, log_tail_cut, s->log->name, (long long)next, (long long)(s->size - good));
+    TRACE(s->log->env->io, log_tail_truncated, s->log->name, (long long)next, (long long)(s->size - good));
     err = segment_file(s, SEGMENT_LOG, &file);
     if (!err)
         err = file_resize(file, good);

@@ -303,7 +303,7 @@ static void deliver(struct quorum *q)
 static void advance_observer(struct quorum *q)
 {
     if (opening_names_this_node(&q->env.settings, &q->storage.state, &q->core.voters)) {
-        TRACE(q->env.io, quorum_named);
+        TRACE(q->env.io, quorum_became_voter);
         reopen(q, (struct storage_changes){0});
         return;
     }

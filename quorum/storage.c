@@ -27,7 +27,7 @@ static void disk_responded(struct storage *s, struct disk_space space)
     bool changed = space.on_reserve != s->space.on_reserve;
 
     if (s->silence_ns > 0)
-        TRACE(s->env->io, metadata_disk_answers, (long long)((now - s->responded_ns) / NS_PER_MS));
+        TRACE(s->env->io, metadata_disk_responds, (long long)((now - s->responded_ns) / NS_PER_MS));
     s->silence_ns = 0;
     s->responded_ns = now;
     s->space = space;
@@ -73,7 +73,7 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
         return false;
     if (silent >= 2 * s->silence_ns) {
         s->silence_ns = silent;
-        TRACE(s->env->io, metadata_disk_silent, (long long)(silent / NS_PER_MS));
+        TRACE(s->env->io, metadata_disk_stalled, (long long)(silent / NS_PER_MS));
     }
     return true;
 }

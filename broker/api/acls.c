@@ -3,7 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "proto_gen.h"
 
 #define NO_AUTHORIZER SLICE("No Authorizer is configured.")
@@ -46,7 +46,7 @@ static bool same_resource(const struct AccessControlEntryRecord *a, const struct
 }
 
 /* One resource with its ACLs, which follow each other in acl_names. */
-static bool describe_step(struct long_answer *answer, struct request *r, void *state)
+static bool describe_step(struct long_response *answer, struct request *r, void *state)
 {
     struct describing *d = state;
     const struct image_acl *first = d->next, *a = first;
@@ -95,11 +95,11 @@ void describe_acls(struct request *r)
     if (!cluster_allowed(r, OP_DESCRIBE, describe_failed))
         return;
     if (r->net->node->authorizer) {
-        request_reply_long(r, describe_begin);
+        request_respond_long(r, describe_begin);
         return;
     }
     describe_failed(r, E_SECURITY_DISABLED);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* ---- CreateAcls and DeleteAcls: an error is reported for each element of the request ---- */
@@ -125,7 +125,7 @@ void create_acls(struct request *r)
         return;
     }
     create_failed(r, E_SECURITY_DISABLED);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void delete_failed(struct request *r, enum err err)
@@ -149,5 +149,5 @@ void delete_acls(struct request *r)
         return;
     }
     delete_failed(r, E_SECURITY_DISABLED);
-    request_reply(r);
+    request_respond(r);
 }

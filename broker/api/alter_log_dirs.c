@@ -25,7 +25,7 @@ static void done(struct scatter *s)
     {
         container_of(it, struct moved_part, item)->out->error_code = err_wire(it->err);
     }
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 static int dir_find(const struct request *r, struct slice path)

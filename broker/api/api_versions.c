@@ -96,7 +96,7 @@ static void unsupported(struct request *r)
     out->api_keys.v[0] = (struct ApiVersionsResponse_ApiVersion){.api_key = r->handler->key,
                                                                  .min_version = r->handler->version_min,
                                                                  .max_version = r->handler->version_max};
-    request_reply(r);
+    request_respond(r);
 }
 
 void api_versions(struct request *r)
@@ -115,5 +115,5 @@ void api_versions(struct request *r)
         add_apis(r, out);
         add_features(r, out);
     }
-    request_reply(r);
+    request_respond(r);
 }

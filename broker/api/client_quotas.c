@@ -137,7 +137,7 @@ void describe_client_quotas(struct request *r)
         (void)refuse(r, E_CLUSTER_AUTHORIZATION_FAILED, NULL);
     else if (!read_filter(r, &f))
         describe(r, &f);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* ---- AlterClientQuotas ---- */

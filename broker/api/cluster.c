@@ -282,7 +282,7 @@ static void leader_known(struct msg *call)
         out->endpoint_type = ENDPOINT_CONTROLLER;
     add_controllers(r);
     add_operations(r);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void describe_failed(struct request *r, enum err err)
@@ -307,7 +307,7 @@ static void brokers_describe(struct request *r)
     controller = cluster_node(&view, cluster_controller(&view, r));
     out->controller_id = node_alive(controller) ? controller->id : -1; /* only if it is in the list above */
     add_operations(r);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Clients of a broker see the brokers, one of them in the controller's place. On the controller listener they
@@ -321,7 +321,7 @@ void describe_cluster(struct request *r)
         return;
     if (in->endpoint_type != (int8_t)here) {
         endpoint_refuse(r, here, in->endpoint_type);
-        request_reply(r);
+        request_respond(r);
     } else if (here == ENDPOINT_CONTROLLER) {
         control_query(r, leader_known);
     } else {
@@ -334,7 +334,7 @@ bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn
     if (authorize(r, op, RES_CLUSTER, CLUSTER_NAME))
         return true;
     failed(r, E_CLUSTER_AUTHORIZATION_FAILED);
-    request_reply(r);
+    request_respond(r);
     return false;
 }
 

@@ -364,7 +364,7 @@ static void answer(struct altering *x)
     else
         ANSWER(AlterConfigs);
 #undef ANSWER
-    request_reply(x->r);
+    request_respond(x->r);
 }
 
 /* The controller answers in the order of its request. */

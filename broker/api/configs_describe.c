@@ -1,8 +1,8 @@
 /* Answers DescribeConfigs and ListConfigResources from the image and the settings of the NET loop. The answers
- * are made in steps, so that the loop can serve others in between (net/long_answer.h). */
+ * are made in steps, so that the loop can serve others in between (net/long_response.h). */
 #include "base/trace.h"
 #include "broker/api/handlers.h"
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
 #include <proto_gen.h>
@@ -209,7 +209,7 @@ static void describe_one(const struct request *r, struct arena *a, size_t answer
     }
 }
 
-static bool describe_step(struct long_answer *to, struct request *r, void *state)
+static bool describe_step(struct long_response *to, struct request *r, void *state)
 {
     const struct DescribeConfigsRequest *in = r->in;
     int *at = state;
@@ -234,7 +234,7 @@ static void describe_begin(struct request *r, struct long_plan *plan)
 
 void describe_configs(struct request *r)
 {
-    request_reply_long(r, describe_begin);
+    request_respond_long(r, describe_begin);
 }
 
 /* ---- ListConfigResources ---- */
@@ -252,7 +252,7 @@ struct listing {
     struct slice last;
 };
 
-static void list_add_one(struct long_answer *to, enum config_resource type, struct slice name)
+static void list_add_one(struct long_response *to, enum config_resource type, struct slice name)
 {
     const struct ListConfigResourcesResponse_ConfigResource result = {.resource_name = name,
                                                                       .resource_type = (int8_t)type};
@@ -260,7 +260,7 @@ static void list_add_one(struct long_answer *to, enum config_resource type, stru
     long_add(to, &ListConfigResourcesResponse_ConfigResource_type, &result);
 }
 
-static bool list_topic(struct long_answer *to, struct listing *l)
+static bool list_topic(struct long_response *to, struct listing *l)
 {
     const struct image_topic *t = image_topics_next(&l->topics);
 
@@ -269,7 +269,7 @@ static bool list_topic(struct long_answer *to, struct listing *l)
     return t != NULL;
 }
 
-static bool list_broker(struct long_answer *to, struct listing *l, enum config_resource type)
+static bool list_broker(struct long_response *to, struct listing *l, enum config_resource type)
 {
     const struct image_broker *b = image_brokers_next(&l->brokers);
 
@@ -279,7 +279,7 @@ static bool list_broker(struct long_answer *to, struct listing *l, enum config_r
 }
 
 /* The entries of a resource are adjacent. */
-static bool list_configured(struct long_answer *to, struct listing *l, enum config_resource type)
+static bool list_configured(struct long_response *to, struct listing *l, enum config_resource type)
 {
     const struct image_config *c = image_configs_next(&l->configs);
 
@@ -298,7 +298,7 @@ static const enum config_resource listed_type[LIST_END] = {[LIST_TOPICS] = CONFI
                                                            [LIST_METRICS] = CONFIG_CLIENT_METRICS,
                                                            [LIST_GROUPS] = CONFIG_GROUP};
 
-static bool list_one(struct long_answer *to, struct listing *l)
+static bool list_one(struct long_response *to, struct listing *l)
 {
     enum config_resource type = listed_type[l->stage];
 
@@ -319,7 +319,7 @@ static bool type_wanted(const struct request *r, enum config_resource type)
     return in->resource_types.n == 0;
 }
 
-static bool list_step(struct long_answer *to, struct request *r, void *state)
+static bool list_step(struct long_response *to, struct request *r, void *state)
 {
     struct listing *l = state;
 
@@ -370,7 +370,7 @@ void list_config_resources(struct request *r)
     else if (!types_known(r->in))
         out->error_code = err_wire(E_UNSUPPORTED_VERSION);
     if (out->error_code)
-        request_reply(r);
+        request_respond(r);
     else
-        request_reply_long(r, list_begin);
+        request_respond_long(r, list_begin);
 }

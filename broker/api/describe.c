@@ -45,7 +45,7 @@ static void producers_process(struct shard *shard, struct scatter_item *it)
 
 static void producers_done(struct scatter *s)
 {
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 void describe_producers(struct request *r)
@@ -270,7 +270,7 @@ static void log_dirs_done(struct scatter *s)
             ;
         result_fill(r, all + from, to - from, &c->results[all[from].dir]);
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void describe_log_dirs(struct request *r)
@@ -282,7 +282,7 @@ void describe_log_dirs(struct request *r)
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     s->state = c;

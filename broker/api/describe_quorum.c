@@ -194,7 +194,7 @@ static void described(struct control_call *call)
         out->error_code = err_wire(err);
         out->error_message = SLICE(err_text(err));
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void describe_quorum(struct request *r)
@@ -204,7 +204,7 @@ void describe_quorum(struct request *r)
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     d = arena_alloc(&r->arena, sizeof(*d));

@@ -1,9 +1,9 @@
 /* DescribeTopicPartitions: topics sorted by name, with a limited number of partitions in each answer. A
- * cursor says where the next answer starts. The answer is encoded in steps (net/long_answer.h). */
+ * cursor says where the next answer starts. The answer is encoded in steps (net/long_response.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
@@ -65,7 +65,7 @@ static bool cursor_ok(const struct request *r, const struct page *p)
 
 /* ---- the answer ---- */
 
-static void add_partition(struct long_answer *to, struct page *p)
+static void add_partition(struct long_response *to, struct page *p)
 {
     const struct partition_view_rules rules = {.no_listener = E_LISTENER_NOT_FOUND};
     const struct image_partition *ip;
@@ -106,7 +106,7 @@ static void cursor_set(struct request *r, struct slice topic, int32_t partition)
 }
 
 /* A topic without its partitions. Its authorized operations are never sent. */
-static void topic_add(struct long_answer *to, struct slice name, enum err err, int32_t operations)
+static void topic_add(struct long_response *to, struct slice name, enum err err, int32_t operations)
 {
     topic_result result;
 
@@ -120,7 +120,8 @@ static void topic_add(struct long_answer *to, struct slice name, enum err err, i
 }
 
 /* False: the answer ends inside this topic. Its partitions follow in the next steps. */
-static bool add_topic(struct long_answer *to, struct request *r, struct page *p, const struct image_topic *t)
+static bool add_topic(struct long_response *to, struct request *r, struct page *p,
+                      const struct image_topic *t)
 {
     bool at_cursor = p->cursor && slice_eq(p->cursor->topic_name, t->name);
     int32_t first = at_cursor ? p->cursor->partition_index : 0;
@@ -147,7 +148,7 @@ static bool add_topic(struct long_answer *to, struct request *r, struct page *p,
 }
 
 /* Each of these three returns false after its last element. */
-static bool step_all(struct long_answer *to, struct request *r, struct page *p)
+static bool step_all(struct long_response *to, struct request *r, struct page *p)
 {
     const struct image_topic *t = image_topics_next(&p->walk);
 
@@ -161,7 +162,7 @@ static bool step_all(struct long_answer *to, struct request *r, struct page *p)
     return false;
 }
 
-static bool step_named(struct long_answer *to, struct request *r, struct page *p)
+static bool step_named(struct long_response *to, struct request *r, struct page *p)
 {
     struct slice name;
     const struct image_topic *t;
@@ -184,7 +185,7 @@ static bool step_named(struct long_answer *to, struct request *r, struct page *p
 }
 
 /* Topics that the client may not describe come last, whatever the limit is. */
-static bool step_refused(struct long_answer *to, struct request *r, struct page *p)
+static bool step_refused(struct long_response *to, struct request *r, struct page *p)
 {
     if (p->at == p->n_names)
         return false;
@@ -195,7 +196,7 @@ static bool step_refused(struct long_answer *to, struct request *r, struct page 
 }
 
 /* As in Kafka: only the topics, each with that error. */
-static bool step_invalid(struct long_answer *to, struct request *r, struct page *p)
+static bool step_invalid(struct long_response *to, struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
 
@@ -205,7 +206,7 @@ static bool step_invalid(struct long_answer *to, struct request *r, struct page 
     return true;
 }
 
-static bool step(struct long_answer *to, struct request *r, void *state)
+static bool step(struct long_response *to, struct request *r, void *state)
 {
     struct page *p = state;
 
@@ -260,5 +261,5 @@ static void begin(struct request *r, struct long_plan *plan)
 
 void describe_topic_partitions(struct request *r)
 {
-    request_reply_long(r, begin);
+    request_respond_long(r, begin);
 }

@@ -14,7 +14,7 @@ static void refuse(struct request *r, enum err err)
     struct EnvelopeResponse *out = r->out;
 
     out->error_code = err_wire(err);
-    request_reply(r);
+    request_respond(r);
 }
 
 static bool principal_read(struct request *r, struct slice in, struct principal *out)
@@ -48,8 +48,8 @@ static void answered(struct request *r, const struct request *inner, enum err er
         err = E_INVALID_REQUEST;
     out->error_code = err_wire(err);
     out->response_data = err ? SLICE_NULL : answer;
-    out->shown_from = err ? 0 : inner->shown_from;
-    request_reply(r);
+    out->visible_from = err ? 0 : inner->visible_from;
+    request_respond(r);
 }
 
 static const struct handler *forwarded(int16_t key)

@@ -31,7 +31,7 @@ static void answered(struct control_call *call)
 
     if (call->err)
         features_failed(r, call->err);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void upgraded(struct quorum_change *change, enum err err)

@@ -373,7 +373,7 @@ static void fetch_end(struct fetch *f)
     if (f->session)
         fetch_session_close(r->net->sessions, f->session);
     if (r->conn)
-        request_reply(r);
+        request_respond(r);
     else
         request_skip(r);
 }
@@ -652,8 +652,8 @@ static struct fetch *fetch_new(struct request *r)
     list_init(&f->deadline.link);
     f->deadline.fire = fetch_deadline;
     r->state = f;
-    r->gone = fetch_gone;
-    r->hurry = fetch_hurry;
+    r->on_close = fetch_gone;
+    r->on_shutdown = fetch_hurry;
     if (f->by.replica >= 0 && authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
         f->allowed = true;
         request_exempt(r);
@@ -695,9 +695,9 @@ void fetch(struct request *r)
         err = E_UNKNOWN_SERVER_ERROR;
     }
     if (err) {
-        r->gone = NULL;
+        r->on_close = NULL;
         out->error_code = err_wire(err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     if (f->session)

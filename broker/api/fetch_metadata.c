@@ -92,7 +92,7 @@ static void fetch_answered(struct observer_fetch *x)
         read->range = (struct log_range){0};
     }
     log_range_drop(&read->range);
-    request_reply(f->r);
+    request_respond(f->r);
 }
 
 static void fetch_begin(struct metadata_fetch *f)
@@ -127,7 +127,7 @@ void fetch_metadata(struct request *r)
 
     out->error_code = err_wire(err);
     if (err) {
-        request_reply(r);
+        request_respond(r);
         return;
     }
     f->r = r;
@@ -142,7 +142,7 @@ void fetch_metadata(struct request *r)
     f->out->records = slice_of("", 0);
     f->out->error_code = err_wire(partition_check(r, &in->topics.v[0]));
     if (f->out->error_code)
-        request_reply(r);
+        request_respond(r);
     else
         fetch_begin(f);
 }

@@ -82,7 +82,7 @@ static void respond(struct request *r)
             locate_key(r, &view, in->key_type, &out->coordinators.v[i]);
         }
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Returns true if the client may know the coordinator of one of the keys. */

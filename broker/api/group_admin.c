@@ -29,7 +29,7 @@ static void describe_done(struct request *r)
         if (in->include_authorized_operations && !g->error_code)
             g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void describe_groups(struct request *r)
@@ -93,7 +93,7 @@ static void consumers_done(struct request *r)
         if (in->include_authorized_operations && !g->error_code)
             g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void consumer_group_describe(struct request *r)
@@ -133,7 +133,7 @@ static void delete_done(struct request *r)
 
     for (int32_t i = 0; i < out->results.n; i++)
         out->results.v[i] = d[i].out.results.v[0];
-    request_reply(r);
+    request_respond(r);
 }
 
 /* A group that is named twice is deleted once, and has one result. */
@@ -189,7 +189,7 @@ static void list_done(struct request *r)
                 out->groups.v[n++] = part->groups.v[i];
     }
     out->groups.n = out->error_code ? 0 : n;
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */

@@ -12,12 +12,12 @@
 /* Sends the request to the group's coordinator, or refuses it with `err`. */
 static void call_coordinator(struct request *r, struct slice group, enum err err)
 {
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_reply);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_respond);
     int16_t api = r->handler->key;
 
     if (err) {
         coordinator_calls_refuse(calls, r->in, r->out, err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat) { /* it may add a member */

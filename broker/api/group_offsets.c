@@ -142,7 +142,7 @@ void offset_commit(struct request *r)
     const struct OffsetCommitRequest *in = r->in;
     bool allowed = authorize(r, OP_READ, RES_GROUP, in->group_id);
 
-    commit_send(commit_new(r, r->out, request_reply), in, allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
+    commit_send(commit_new(r, r->out, request_respond), in, allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
 }
 
 /* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */
@@ -267,7 +267,7 @@ static void txn_commit_done(struct request *r)
             t->partitions.v[j].error_code = error_for(r, from->topics.v[i].partitions.v[j].error_code);
         }
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Converts the request into an OffsetCommit. */
@@ -330,14 +330,14 @@ static void delete_done(struct request *r)
     if (d->out.error_code) {
         out->error_code = d->out.error_code;
         out->topics.n = 0;
-        request_reply(r);
+        request_respond(r);
         return;
     }
     for (int32_t i = 0; i < d->out.topics.n; i++)
         for (int32_t j = 0; j < d->out.topics.v[i].partitions.n; j++)
             forwarded_result(&d->forwarded, d->out.topics.v[i].partitions.v[j].error_code);
     ASSERT(d->forwarded.results == d->forwarded.n);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void delete_topic(struct request *r, struct offset_delete *d,
@@ -376,7 +376,7 @@ void offset_delete(struct request *r)
 
     if (!allowed || in->group_id.len == 0) {
         out->error_code = err_wire(allowed ? E_INVALID_GROUP_ID : E_GROUP_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     for (int32_t i = 0; i < in->topics.n; i++)
@@ -556,7 +556,7 @@ static void fetch_done(struct request *r)
         fetched_one(r, &out->groups.v[0]);
         out->groups.n = 0;
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void offset_fetch(struct request *r)

@@ -113,7 +113,7 @@ static void respond(struct request *r, enum err err, int64_t id)
     out->error_code = err_wire(err);
     out->producer_id = err ? -1 : id;
     out->producer_epoch = err ? -1 : 0;
-    request_reply(r);
+    request_respond(r);
 }
 
 static void id_taken(struct producer_id_wait *w, enum err err, int64_t id)

@@ -1,5 +1,5 @@
 /* Answers Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
- * encoded in steps, and equal requests for all topics share the encoded list (net/long_answer.h). If a broker
+ * encoded in steps, and equal requests for all topics share the encoded list (net/long_response.h). If a broker
  * has just died, the answer waits for the election of new leaders (node/lost_brokers.h). */
 #include "base/check.h"
 #include "base/map.h"
@@ -7,7 +7,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
@@ -42,7 +42,7 @@ typedef struct MetadataResponse_MetadataResponsePartition partition_result;
 /* ---- topics ---- */
 
 /* The next partition of the current topic, or its end. */
-static void add_partition(struct long_answer *to, struct answer *a)
+static void add_partition(struct long_response *to, struct answer *a)
 {
     const struct image_partition *ip = image_partitions_next(&a->partitions);
     struct partition_view view;
@@ -66,7 +66,7 @@ static void add_partition(struct long_answer *to, struct answer *a)
 }
 
 /* Its partitions come in the next steps. */
-static void add_topic(struct long_answer *to, const struct request *r, struct answer *a,
+static void add_topic(struct long_response *to, const struct request *r, struct answer *a,
                       const struct image_topic *t)
 {
     topic_result result;
@@ -85,7 +85,7 @@ static void add_topic(struct long_answer *to, const struct request *r, struct an
 }
 
 /* A topic with an error: by name, or by id without a name. */
-static void topic_refuse(struct long_answer *to, const struct uuid *id, struct slice name, enum err err)
+static void topic_refuse(struct long_response *to, const struct uuid *id, struct slice name, enum err err)
 {
     topic_result result;
 
@@ -97,7 +97,7 @@ static void topic_refuse(struct long_answer *to, const struct uuid *id, struct s
     long_add(to, &MetadataResponse_MetadataResponseTopic_type, &result);
 }
 
-static void topic_missing(struct long_answer *to, const struct request *r, const struct answer *a,
+static void topic_missing(struct long_response *to, const struct request *r, const struct answer *a,
                           struct slice name, enum err err)
 {
     topic_result result;
@@ -130,7 +130,7 @@ static bool ids_asked(const struct request *r)
     return false;
 }
 
-static bool step_all(struct long_answer *to, struct request *r, void *state)
+static bool step_all(struct long_response *to, struct request *r, void *state)
 {
     struct answer *a = state;
     const struct image_topic *t;
@@ -169,7 +169,7 @@ static void asked_collect(struct request *r, bool ids, struct asked *asked)
     map_drop(&seen);
 }
 
-static void add_by_id(struct long_answer *to, const struct request *r, struct answer *a, struct slice key)
+static void add_by_id(struct long_response *to, const struct request *r, struct answer *a, struct slice key)
 {
     const struct image_topic *t;
     struct uuid id;
@@ -187,8 +187,8 @@ static enum err name_missing(struct slice name)
     return topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION;
 }
 
-static void add_by_name(struct long_answer *to, const struct request *r, struct answer *a, struct slice name,
-                        enum err err)
+static void add_by_name(struct long_response *to, const struct request *r, struct answer *a,
+                        struct slice name, enum err err)
 {
     const struct image_topic *t = image_topic_by_name(a->image, name);
 
@@ -202,7 +202,7 @@ static void add_by_name(struct long_answer *to, const struct request *r, struct 
         topic_missing(to, r, a, name, name_missing(name));
 }
 
-static bool step_asked(struct long_answer *to, struct request *r, void *state)
+static bool step_asked(struct long_response *to, struct request *r, void *state)
 {
     struct answer *a = state;
 
@@ -292,7 +292,7 @@ static void answer_invalid(struct request *r)
         out->topics.v[i].topic_id = in->topics.v[i].topic_id;
     }
     out->error_code = err_wire(E_INVALID_REQUEST);
-    request_reply(r);
+    request_respond(r);
 }
 
 static bool request_valid(const struct request *r, bool ids)
@@ -309,7 +309,7 @@ static bool request_valid(const struct request *r, bool ids)
 
 static void created(struct request *r)
 {
-    request_reply_long(r, begin_asked);
+    request_respond_long(r, begin_asked);
 }
 
 static void names_create(struct request *r, struct asked *asked)
@@ -331,7 +331,7 @@ static void metadata_answer(struct request *r)
     struct asked *asked;
 
     if (all_asked(r)) {
-        request_reply_long(r, begin_all);
+        request_respond_long(r, begin_all);
         return;
     }
     if (!request_valid(r, ids)) {
@@ -344,7 +344,7 @@ static void metadata_answer(struct request *r)
     if (!ids && in->allow_auto_topic_creation && config_bool(r->net->config, C_auto_create_topics_enable))
         names_create(r, asked);
     else
-        request_reply_long(r, begin_asked);
+        request_respond_long(r, begin_asked);
 }
 
 /* ---- a leader has just died ---- */
@@ -361,14 +361,14 @@ static void wait_ended(struct request *r)
     struct election_wait *w = r->state;
 
     timer_stop(&w->timer);
-    r->gone = NULL;
+    r->on_close = NULL;
     r->state = NULL;
 }
 
 static void wait_gone(struct request *r)
 {
     wait_ended(r);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void look_again(struct timer *t)
@@ -398,6 +398,6 @@ void metadata(struct request *r)
     w->timer.fire = look_again;
     list_init(&w->timer.link);
     r->state = w;
-    r->gone = wait_gone;
+    r->on_close = wait_gone;
     timer_set(r->net->loop, &w->timer, now + LOOK_AGAIN_NS);
 }

@@ -44,7 +44,7 @@ void node_identity(struct request *r)
 
     if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     out->node_id = node->id;
@@ -55,5 +55,5 @@ void node_identity(struct request *r)
         out->holder = broker_with_id(r, in);
     if (out->loaded && !out->holder.p && in->voters.len == 0)
         out->holder = controller_with_id(r, in->node_id);
-    request_reply(r);
+    request_respond(r);
 }

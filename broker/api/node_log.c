@@ -16,5 +16,5 @@ void node_log(struct request *r)
         out->lines = io_recent_log(r->net->node->io, &r->arena);
     else
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-    request_reply(r);
+    request_respond(r);
 }

@@ -45,5 +45,5 @@ void node_status(struct request *r)
         monitor_respond_status(r->net->node->monitor, r);
         return;
     }
-    request_reply(r);
+    request_respond(r);
 }

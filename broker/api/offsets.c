@@ -56,7 +56,8 @@ static bool special_known(int64_t timestamp, int16_t version)
 
 static bool is_too_late(const struct list_shard *l, struct loop *loop)
 {
-    return atomic_load(&l->gone) || loop_now(loop) - l->shard->scatter->request->came > SEARCH_MS * NS_PER_MS;
+    return atomic_load(&l->gone) ||
+           loop_now(loop) - l->shard->scatter->request->received_at > SEARCH_MS * NS_PER_MS;
 }
 
 static enum err list_search(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
@@ -191,7 +192,7 @@ static void list_gone(struct request *r)
 static void list_done(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct list_part, item)->out->error_code = err_wire(it->err);
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 /* As in Kafka, a partition that is named twice gets one response, with an error. Returns the number of parts, and leaves `seen` empty. */
@@ -262,7 +263,7 @@ void list_offsets(struct request *r)
         l->job.user = user;
     }
     r->state = s;
-    r->gone = list_gone;
+    r->on_close = list_gone;
     request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
@@ -298,7 +299,7 @@ static void epoch_process(struct shard *shard, struct scatter_item *it)
 static void epoch_done(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct epoch_part, item)->out->error_code = err_wire(it->err);
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 static void epoch_topic(struct request *r, struct scatter *s,
@@ -401,7 +402,7 @@ static void delete_done(struct scatter *s)
         if (it->err)
             part->out->low_watermark = -1;
     }
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 static void delete_topic(struct request *r, struct scatter *s,

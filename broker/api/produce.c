@@ -479,7 +479,7 @@ static void produce_done(struct scatter *sc)
     if (s->not_led && r->version >= 10)
         leaders_add(r, s);
     if (s->acks != 0)
-        request_reply(r);
+        request_respond(r);
     else if (s->failed)
         request_abort(r);
     else

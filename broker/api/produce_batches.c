@@ -116,7 +116,7 @@ static void prepared_on_unpacker(struct msg *call)
     struct unpack_job *job = container_of(call, struct unpack_job, call);
     struct produce_batches *b = container_of(job, struct produce_batches, job);
 
-    b->request->gone = NULL;
+    b->request->on_close = NULL;
     b->done(b);
     request_resume_connection(b->request, job->took_ns);
 }
@@ -158,7 +158,7 @@ void produce_batches_check(struct produce_batches *b)
         return;
     }
     r->state = b;
-    r->gone = connection_gone;
+    r->on_close = connection_gone;
     request_pause_connection(r);
     b->job = (struct unpack_job){.user = request_user_hash(r)};
     unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, prepared_on_unpacker);

@@ -221,7 +221,7 @@ void raft_hello(struct request *r)
         out->error_code = err_wire(err);
         out->error_message = SLICE(why);
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 /* ---- messages ---- */
@@ -238,7 +238,7 @@ static void in_taken(struct msg *msg)
     struct raft_in *in = container_of(msg, struct raft_in, msg);
 
     if (in->reads)
-        request_reply(in->r);
+        request_respond(in->r);
     else
         request_abort(in->r);
 }
@@ -262,7 +262,7 @@ void raft_message(struct request *r)
     if (!binding || binding->old || !allowed(r) ||
         !uuid_eq(binding->directory_id, binding->peer->directory_id)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     binding->heard_ns = loop_now(binding->peer->transport->net);
@@ -309,7 +309,7 @@ static void snapshot_done(struct msg *call)
         p->unaligned_records = request_range(r, &part);
     else
         log_range_drop(&q->range);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Checks the request: E_OK if it names one partition and that is the metadata log. */
@@ -337,7 +337,7 @@ void fetch_snapshot(struct request *r)
 
     out->error_code = err_wire(err);
     if (err) {
-        request_reply(r);
+        request_respond(r);
         return;
     }
     asked = &in->topics.v[0].partitions.v[0];
@@ -349,7 +349,7 @@ void fetch_snapshot(struct request *r)
     if (asked->partition != 0 || !slice_eq(in->topics.v[0].name, SLICE(METADATA_TOPIC))) {
         p->error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
         p->unaligned_records = slice_of("", 0);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     s = arena_alloc(&r->arena, sizeof(*s));

@@ -63,7 +63,7 @@ static void answered(struct control_call *call)
 
     if (call->err)
         answer(v, &r->arena, call->err == E_NOT_CONTROLLER ? E_NOT_LEADER_OR_FOLLOWER : call->err);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* On the control loop: ends with the result, or with E_NOT_CONTROLLER to ask another node. */
@@ -279,7 +279,7 @@ static void ask(struct request *r, struct slice cluster_id, int32_t timeout_ms, 
     v->error_message = error_message;
     if (err) {
         answer(v, &r->arena, err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     v->call = control_call_of(r, decide, r->in, answered, r);
@@ -306,7 +306,7 @@ static bool goes_elsewhere(struct request *r, int32_t voter)
     if (voter != r->net->node->id || r->listener->controller || !another_broker_is_alive(r))
         return false;
     r->abandoned = true;
-    request_reply(r);
+    request_respond(r);
     return true;
 }
 
@@ -382,7 +382,7 @@ static void update_with_quorum_view(struct msg *call)
         out->current_leader.host = host;
         out->current_leader.port = port;
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void update_raft_voter(struct request *r)
@@ -393,7 +393,7 @@ void update_raft_voter(struct request *r)
 
     if (err) {
         out->error_code = err_wire(err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     control_query(r, update_with_quorum_view);

@@ -61,7 +61,7 @@ void describe_user_scram_credentials(struct request *r)
         return;
     if (in->users.n <= 0) {
         all_describe(r, out);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     request_map_init(r, &seen);
@@ -83,7 +83,7 @@ void describe_user_scram_credentials(struct request *r)
         u->credential_infos.n = 0;
     }
     map_drop(&seen);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void alter_failed(struct request *r, enum err err)

@@ -115,7 +115,7 @@ static void create_done(struct control_call *call)
     out->topics.v = all;
     out->topics.n = n + c->n_refused;
     r->throttle_ms = out->throttle_time_ms;
-    request_reply(r);
+    request_respond(r);
 }
 
 void create_topics(struct request *r)
@@ -210,7 +210,7 @@ static void delete_done(struct control_call *call)
     out->responses.v = all;
     out->responses.n = n + c->n_refused;
     r->throttle_ms = out->throttle_time_ms;
-    request_reply(r);
+    request_respond(r);
 }
 
 void delete_topics(struct request *r)
@@ -277,7 +277,7 @@ static void grow_done(struct control_call *call)
     out->results.v = all;
     out->results.n = n + c->n_refused;
     r->throttle_ms = out->throttle_time_ms;
-    request_reply(r);
+    request_respond(r);
 }
 
 void create_partitions(struct request *r)

@@ -119,7 +119,7 @@ static void marker_process(struct shard *shard, struct scatter_item *it)
 static void markers_done(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct marker_part, item)->out->error_code = err_wire(it->err);
-    request_reply(s->request);
+    request_respond(s->request);
 }
 
 static void topic_add(struct scatter *s, enum err refused, const marker_in *marker,

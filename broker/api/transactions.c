@@ -28,7 +28,7 @@ static void producer_id_taken(struct producer_id_wait *w, enum err err, int64_t 
 
     if (err) {
         transaction_refuse(&c->call->request, err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     c->call->request.new_producer_id = id;
@@ -45,7 +45,7 @@ static void producer_changed(struct request *r)
         producer_id_take(r->net->producer_ids, &c->wait);
         return;
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request again. */
@@ -125,7 +125,7 @@ static void add_partitions_done(struct request *r)
         out->results_by_topic_v3_and_below.v = result->topic_results.v;
         out->results_by_topic_v3_and_below.n = result->topic_results.n;
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Versions below 4 come from clients, for one transaction. Later versions come from brokers, for several. */
@@ -140,7 +140,7 @@ void add_partitions_to_txn(struct request *r)
     if (r->version >= 4) {
         if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
             out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-            request_reply(r);
+            request_respond(r);
             return;
         }
         PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
@@ -176,7 +176,7 @@ static void add_offsets_done(struct request *r)
     const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result = r->state;
 
     out->error_code = result->topic_results.v[0].results_by_partition.v[0].partition_error_code;
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Adds the partition of __consumer_offsets in which the group's offsets are stored. */
@@ -196,7 +196,7 @@ void add_offsets_to_txn(struct request *r)
         err = E_GROUP_AUTHORIZATION_FAILED;
     if (err) {
         out->error_code = err_wire(err);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
@@ -227,7 +227,7 @@ void end_txn(struct request *r)
 
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)) {
         out->error_code = err_wire(E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-        request_reply(r);
+        request_respond(r);
         return;
     }
     producer_change(r, in->transactional_id);
@@ -258,7 +258,7 @@ static void describe_done(struct request *r)
                 t->topics.v[visible++] = t->topics.v[j];
         t->topics.n = visible;
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 void describe_transactions(struct request *r)
@@ -316,7 +316,7 @@ static void list_filter_step(struct msg *msg)
     out->transaction_states.n = out->error_code ? 0 : f->kept;
     regex_matcher_drop(f->matcher);
     regex_drop(f->regex);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void list_filter_start(struct request *r)

@@ -178,13 +178,14 @@ const char *config_default(enum config_resource resource, struct slice name);
 /* unknown settings of brokers are sensitive, too */
 bool config_is_sensitive(enum config_resource resource, struct slice name);
 /* The value for logs, reports and dumps: "(hidden)" if the setting is sensitive, or if its name suggests a secret. */
-struct slice config_value_shown(enum config_resource resource, struct slice name, struct slice value);
+struct slice config_value_for_log(enum config_resource resource, struct slice name, struct slice value);
 /* True for a broker's settings of listeners, TLS, SASL and principal names. A listener's connection limits aren't included. */
 bool config_is_security(struct slice name);
 
 /* Parses a setting of a client, such as a tool, and returns it as text. TLS and SASL settings follow the rules of the broker's settings
  * with the same names; others are only trimmed. NULL: the value is invalid, and `why` has the reason. */
-const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t why_size);
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why,
+                                size_t why_size);
 
 /* A setting as DescribeConfigs shows it. */
 struct config_synonym {

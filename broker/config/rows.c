@@ -171,7 +171,7 @@ bool config_is_sensitive(enum config_resource resource, struct slice name)
     return id == CONFIG_COUNT ? resource == CONFIG_BROKER : rows[id].type == CONFIG_PASSWORD;
 }
 
-struct slice config_value_shown(enum config_resource resource, struct slice name, struct slice value)
+struct slice config_value_for_log(enum config_resource resource, struct slice name, struct slice value)
 {
     static const char *const words[] = {"password", "secret",     "jaas",
                                         "private",  "credential", "keystore.key"};

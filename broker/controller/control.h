@@ -61,7 +61,7 @@ struct control_call {
     void (*here)(struct control_call *c);
     bool (*wants)(const struct control_call *c); /* is `here` needed? NULL: always */
     bool held;                                   /* waits for room on the metadata disk */
-    int64_t shown_from;                          /* as in struct request, whichever node decided it */
+    int64_t visible_from;                        /* as in struct request, whichever node decided it */
     /* For a change that isn't in images: true once this node shows it. NULL: images show the change. */
     bool (*shows)(const struct control_call *c);
     enum err err; /* E_REQUEST_TIMED_OUT: it may still happen; E_NOT_CONTROLLER; E_UNSUPPORTED_VERSION */

@@ -15,7 +15,7 @@ static void call_back(struct msg *msg)
     if (c->request && c->err == E_NOT_CONTROLLER)
         c->request->not_controller = true;
     if (c->request)
-        c->request->shown_from = c->shown_from;
+        c->request->visible_from = c->visible_from;
     c->done(c); /* may free c */
 }
 
@@ -116,7 +116,7 @@ static void call_decided(struct ctl_request *r, enum err err)
 
     timer_stop(&call->timer);
     call->err = err;
-    call->shown_from = err ? 0 : visible_from(call);
+    call->visible_from = err ? 0 : visible_from(call);
     if (!err)
         controller_tasks_after_decision(c->tasks, call);
     if (err == E_NOT_CONTROLLER) {
@@ -251,7 +251,7 @@ static void request_decided(struct control_call *c)
 
     if (c->err)
         container_of(c, struct decided, call)->failed(r, c->err);
-    request_reply(r);
+    request_respond(r);
 }
 
 void control_request_in(struct request *r, ctl_decide_fn decide, const void *in,

@@ -147,7 +147,7 @@ static void on_reserve(void *arg, bool on_reserve)
     if (on_reserve)
         TRACE(c->node->io, metadata_on_reserve);
     else
-        TRACE(c->node->io, metadata_has_room);
+        TRACE(c->node->io, metadata_off_reserve);
     if (!on_reserve)
         control_release_held(c, E_OK);
 }

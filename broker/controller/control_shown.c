@@ -23,7 +23,7 @@ enum { SHOWN_WAIT_MS = 1000 };
 static bool is_shown(const struct control *c, const struct control_call *call)
 {
     int64_t newest = ctl_image(c->ctl)->offset;
-    int64_t from = c->leads && call->shown_from > newest ? newest : call->shown_from;
+    int64_t from = c->leads && call->visible_from > newest ? newest : call->visible_from;
 
     return publisher_adopted_offset(c->publisher) >= from && (!call->shows || call->shows(call));
 }
@@ -35,7 +35,7 @@ static void on_image_timeout(struct timer *timer)
 
     list_remove(&call->ctl.link);
     if (!c->answered_before_image)
-        TRACE(c->node->io, answer_before_image, (long long)call->shown_from,
+        TRACE(c->node->io, response_before_image, (long long)call->visible_from,
               (long long)publisher_adopted_offset(c->publisher));
     c->answered_before_image = true;
     control_return_call(call);

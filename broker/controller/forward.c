@@ -82,7 +82,7 @@ static enum err envelope_read(struct controller_call *forwarded)
     if (client_decode(api, call->version, out->response_data, forwarded->response_more, call->arena,
                       call->out))
         return E_UNKNOWN_SERVER_ERROR;
-    call->shown_from = out->shown_from;
+    call->visible_from = out->visible_from;
     return E_OK;
 }
 

@@ -411,7 +411,7 @@ static void load_end(struct coordinator *c, enum err err)
         TRACE(io, coordinator_loaded, set->kind->topic, c->partition, (long long)c->end,
               (long long)((loop_now(set->disk->loop) - c->began_ns) / NS_PER_MS));
     if (c->skipped > 0)
-        TRACE(io, coordinator_unread, set->kind->topic, c->partition, c->skipped);
+        TRACE(io, coordinator_records_skipped, set->kind->topic, c->partition, c->skipped);
     c->kind->loaded(c->core, now, c->fx);
     coordinator_finish_step(c, now);
 }

@@ -21,8 +21,8 @@ struct share {
     struct msg msg;
     struct list link;     /* in collection.shares */
     struct collector *of; /* constant */
-    struct collection
-        *collection; /* only for the monitor's loop; NULL: the collection has timed out */
+    /* Only for the monitor's loop; NULL: the collection has timed out. */
+    struct collection *collection;
     void (*returned)(struct share *s);
     struct loop *loop;
     struct net_loop *net;
@@ -71,7 +71,8 @@ struct collector {
     struct collection *current; /* the collection in progress */
     struct collection *newest;  /* the last finished one, with a reference */
     int shares_out;
-    bool finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a DISK loop hangs */
+    bool
+        finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a DISK loop hangs */
     struct msg again; /* serves waiting requests with `newest`, and completes a stop */
     bool posted;
     struct list served; /* struct collect_wait.link */

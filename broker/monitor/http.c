@@ -163,7 +163,7 @@ static const char *reason_of(int status)
     }
 }
 
-void http_answer(struct http_request *r, int status, const char *type, struct http_body *body)
+void http_respond(struct http_request *r, int status, const char *type, struct http_body *body)
 {
     struct conn *c = container_of(r, struct conn, request);
 
@@ -195,13 +195,13 @@ static bool static_more(struct http_body *body, struct bytes *to)
     return false;
 }
 
-void http_answer_static(struct http_request *r, int status, const char *type, struct slice text)
+void http_respond_static(struct http_request *r, int status, const char *type, struct slice text)
 {
     struct conn *c = container_of(r, struct conn, request);
 
     c->static_text = text;
     c->static_body = (struct http_body){.more = static_more};
-    http_answer(r, status, type, &c->static_body);
+    http_respond(r, status, type, &c->static_body);
 }
 
 /* ---- the request ---- */
@@ -252,13 +252,13 @@ static void request_read(struct conn *c)
     path = memchr(c->in, ' ', (size_t)(line - c->in));
     version = path ? memchr(path + 1, ' ', (size_t)(line - path - 1)) : NULL;
     if (!version || path[1] != '/') {
-        http_answer_static(&c->request, 400, TEXT_PLAIN, SLICE("This isn't an HTTP request.\n"));
+        http_respond_static(&c->request, 400, TEXT_PLAIN, SLICE("This isn't an HTTP request.\n"));
         return;
     }
     c->chunked = line - version == 9 && memcmp(version, " HTTP/1.1", 9) == 0;
     if (path - c->in != 3 || memcmp(c->in, "GET", 3) != 0) {
-        http_answer_static(&c->request, 405, TEXT_PLAIN,
-                           SLICE("Only GET is supported. Nothing can be changed here.\n"));
+        http_respond_static(&c->request, 405, TEXT_PLAIN,
+                            SLICE("Only GET is supported. Nothing can be changed here.\n"));
         return;
     }
     for (n = 0; path + 1 + n < version && path[1 + n] != '?'; n++)

@@ -30,16 +30,16 @@ struct http_request {
 };
 
 struct http;
-/* Calls http_answer() once for each request, at once or later. */
+/* Calls http_respond() once for each request, at once or later. */
 typedef void (*http_handler)(void *arg, struct http_request *r);
 struct http *http_new(struct io *io, struct loop *loop, http_handler handler, void *arg);
 enum err http_listen(struct http *h, struct addr *at); /* port 0 is filled in */
-/* True if most connections wait for http_answer(). They can't be closed for new ones, so slow requests should be refused now. */
+/* True if most connections wait for http_respond(). They can't be closed for new ones, so slow requests should be refused now. */
 bool http_is_busy(const struct http *h);
 /* type: the media type. */
-void http_answer(struct http_request *r, int status, const char *type, struct http_body *body);
+void http_respond(struct http_request *r, int status, const char *type, struct http_body *body);
 /* The same for bytes that outlive the server. */
-void http_answer_static(struct http_request *r, int status, const char *type, struct slice text);
+void http_respond_static(struct http_request *r, int status, const char *type, struct slice text);
 /* Closes everything. Returns `call` when every connection has ended and every request has its response. */
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);

@@ -50,7 +50,7 @@ static bool refuse_if_busy(struct monitor *m, struct http_request *r)
 {
     if (!http_is_busy(m->http))
         return false;
-    http_answer_static(r, 503, TEXT_PLAIN, SLICE("Too many requests are waiting. Try again.\n"));
+    http_respond_static(r, 503, TEXT_PLAIN, SLICE("Too many requests are waiting. Try again.\n"));
     return true;
 }
 
@@ -85,7 +85,7 @@ static void metrics_collected(struct collect_wait *w, struct collection *c)
     a->collection = c;
     a->exposition = exposition_of(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
     a->body = (struct http_body){.more = metrics_more, .end = metrics_end};
-    http_answer(a->request, 200, TEXT_METRICS, &a->body);
+    http_respond(a->request, 200, TEXT_METRICS, &a->body);
 }
 
 static void metrics_get(struct monitor *m, struct http_request *r)
@@ -119,10 +119,10 @@ static void live_collected(struct collect_wait *w, struct collection *c)
         late |= c->numbers.loops[i].late;
     collection_release(c);
     if (late)
-        http_answer_static(a->request, 503, TEXT_PLAIN,
-                           SLICE("A thread of this node hasn't responded for 3 s. Restart the process.\n"));
+        http_respond_static(a->request, 503, TEXT_PLAIN,
+                            SLICE("A thread of this node hasn't responded for 3 s. Restart the process.\n"));
     else
-        http_answer_static(a->request, 200, TEXT_PLAIN, SLICE("This node works.\n"));
+        http_respond_static(a->request, 200, TEXT_PLAIN, SLICE("This node works.\n"));
     heap_free(a->monitor->node->heap, a);
 }
 
@@ -161,8 +161,8 @@ static void ready_get(struct monitor *m, struct http_request *r)
 {
     const char *why = unready(m);
 
-    http_answer_static(r, why ? 503 : 200, TEXT_PLAIN,
-                       SLICE(why ? why : "This node is ready for clients.\n"));
+    http_respond_static(r, why ? 503 : 200, TEXT_PLAIN,
+                        SLICE(why ? why : "This node is ready for clients.\n"));
 }
 
 /* ---- the status page ---- */
@@ -208,7 +208,7 @@ static void status_send(struct status_get *g)
 {
     collection_release(g->collection);
     g->body = (struct http_body){.more = status_more, .end = status_end};
-    http_answer(g->request, 200, TEXT_JSON, &g->body);
+    http_respond(g->request, 200, TEXT_JSON, &g->body);
 }
 
 static void node_error(struct json *j, int32_t node, const char *why)
@@ -354,7 +354,7 @@ static void status_respond(struct msg *msg)
     else
         out->error_code = err_wire(E_BROKER_NOT_AVAILABLE);
     bytes_drop(&c->text);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void call_collected(struct collect_wait *w, struct collection *collection)
@@ -393,19 +393,19 @@ void monitor_respond_status(struct monitor *m, struct request *r)
 static void page_get(struct monitor *m, struct http_request *r)
 {
     (void)m;
-    http_answer_static(r, 200, "text/html; charset=utf-8", page_html());
+    http_respond_static(r, 200, "text/html; charset=utf-8", page_html());
 }
 
 static void style_get(struct monitor *m, struct http_request *r)
 {
     (void)m;
-    http_answer_static(r, 200, "text/css; charset=utf-8", page_css());
+    http_respond_static(r, 200, "text/css; charset=utf-8", page_css());
 }
 
 static void script_get(struct monitor *m, struct http_request *r)
 {
     (void)m;
-    http_answer_static(r, 200, "text/javascript; charset=utf-8", page_js());
+    http_respond_static(r, 200, "text/javascript; charset=utf-8", page_js());
 }
 
 /* ---- dispatch ---- */
@@ -463,12 +463,13 @@ static void request_received(void *arg, struct http_request *r)
         if (may_get(arg, &routes[i], r))
             routes[i].get(arg, r);
         else
-            http_answer_static(r, 403, TEXT_PLAIN,
-                               SLICE("This node doesn't know that host name. Use its IP address, or the name "
-                                     "in metrics.listener or advertised.listeners.\n"));
+            http_respond_static(
+                r, 403, TEXT_PLAIN,
+                SLICE("This node doesn't know that host name. Use its IP address, or the name "
+                      "in metrics.listener or advertised.listeners.\n"));
         return;
     }
-    http_answer_static(r, 404, TEXT_PLAIN, SLICE("Try /, /metrics, /health/live or /health/ready.\n"));
+    http_respond_static(r, 404, TEXT_PLAIN, SLICE("Try /, /metrics, /health/live or /health/ready.\n"));
 }
 
 /* ---- start and stop ---- */

@@ -53,8 +53,8 @@ static bool has_cluster_action(const struct conn *c)
  * CLUSTER_ACTION alone isn't enough: super users have it, and so has everybody if there are no ACLs. */
 static struct account *account_of_conn(struct conn *c)
 {
-    if (conn_is_guest(c))
-        return account_of_guests(&c->net->shared->budgets);
+    if (conn_is_unauthenticated(c))
+        return account_of_unauthenticated(&c->net->shared->budgets);
     if (!c->account)
         c->account = account_of_user(c->net, c->authentication.name, &c->peer);
     if ((c->has_broker_client_id || c->net_listener->early) && !account_is_cluster(c->net, c->account) &&
@@ -67,8 +67,9 @@ void admission_identify(struct conn *c, struct slice client_id)
 {
     struct slice prefix = SLICE("broker-"); /* Kafka's brokers use "broker-" and their id */
 
-    c->has_broker_client_id = client_id.len > prefix.len && slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
-                     client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';
+    c->has_broker_client_id = client_id.len > prefix.len &&
+                              slice_eq(slice_of(client_id.p, prefix.len), prefix) &&
+                              client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';
 }
 
 /* ---- The memory of a request ---- */
@@ -102,8 +103,8 @@ void request_charge(struct net_request *q, int64_t bytes)
 /* taken: the bytes that share_start() has already reserved for the request. */
 static void request_open(struct net_request *q, struct account *account, int64_t taken)
 {
-    size_t size =
-        sizeof(*q) + q->buf.capacity + q->reply.capacity + arena_size(&q->decoded) + arena_size(&q->r.arena);
+    size_t size = sizeof(*q) + q->buf.capacity + q->encoded.capacity + arena_size(&q->decoded) +
+                  arena_size(&q->r.arena);
 
     q->account = account;
     q->growth_max = budget_request_max(account->requests.budget) - (int64_t)q->r.frame.len;
@@ -174,8 +175,8 @@ void memory_exceeded_log(struct net *net, const struct addr *peer, const char *r
 static void frame_start(struct conn *c, struct account *account, int64_t taken)
 {
     size_t size = get_be32(c->head);
-    struct net_request *q =
-        request_new(c->net, conn_is_guest(c) && size > GUEST_FRAME_FIRST ? GUEST_FRAME_FIRST : size);
+    struct net_request *q = request_new(
+        c->net, conn_is_unauthenticated(c) && size > LOGIN_FRAME_FIRST ? LOGIN_FRAME_FIRST : size);
 
     q->r.frame.len = size;
     q->r.conn = c;

@@ -111,7 +111,7 @@ static const char *string_text(struct details *d, const char *field, struct slic
     if (strcmp(field, "name") == 0)
         d->name = s;
     if (strcmp(field, "value") == 0)
-        s = config_value_shown(d->resource, d->name, s);
+        s = config_value_for_log(d->resource, d->name, s);
     return s.p ? client_name_text(to, s) : "null";
 }
 
@@ -230,7 +230,7 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
 {
     struct net_request *q = container_of(r, struct net_request, r);
     struct io *io = r->net->node->io;
-    uint64_t hash = map_hash((uint64_t)r->came + (op << 8 | type), name);
+    uint64_t hash = map_hash((uint64_t)r->received_at + (op << 8 | type), name);
     char text[CLIENT_NAME_MAX];
 
     if (hash == q->last_logged) /* handlers authorize the topic once per partition */

@@ -4,8 +4,8 @@
  * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. Further bytes aren't read until it has
  *    the response. These frames don't count against the budget for requests. Their memory grows with the
  *    bytes that arrive, so an announced length costs nothing.
- * 3. Each loop has GUEST_PLACES for such connections, and GUEST_BYTES_MAX for their frames and the state of their logins.
- *    guests.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
+ * 3. Each loop has LOGIN_SLOTS for such connections, and LOGIN_BYTES_MAX for their frames and the state of their logins.
+ *    pending_conns.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
  *    clients can't keep nodes out.
  * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
 #include "broker/net/internal.h"
@@ -13,31 +13,31 @@
 #include "proto_gen.h"
 
 enum {
-    GUEST_PLACES = 2000,
-    TLS_PLACES = 4, /* a connection with TLS takes this many, because its handshake needs memory (tls.h) */
-    GUEST_BYTES_MAX = 8 << 20,
+    LOGIN_SLOTS = 2000,
+    TLS_SLOTS = 4, /* a connection with TLS takes this many, because its handshake needs memory (tls.h) */
+    LOGIN_BYTES_MAX = 8 << 20,
     /* Tokens stay queued for the GSSAPI thread even after their connections close, so they need a limit of their own. */
     STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
-    STEPS_BYTES_MAX = GUEST_BYTES_MAX + GUEST_PLACES * STEP_BYTES,
+    STEPS_BYTES_MAX = LOGIN_BYTES_MAX + LOGIN_SLOTS * STEP_BYTES,
 };
 #define AUTHENTICATE_NS (10 * NS_PER_S)
 
 void logins_init(struct net *net)
 {
-    guests_init(&net->guests, net->io, GUEST_PLACES, GUEST_BYTES_MAX);
+    pending_conns_init(&net->unauthenticated, net->io, LOGIN_SLOTS, LOGIN_BYTES_MAX);
     net->logins = (struct host_lookups){.io = net->io, .net = net->loop, .max = LOGIN_THREADS};
 }
 
 void logins_drop(struct net *net)
 {
-    guests_drop(&net->guests);
+    pending_conns_drop(&net->unauthenticated);
     host_lookup_stop(&net->logins);
 }
 
-void guest_leaves(struct conn *c)
+void login_wait_end(struct conn *c)
 {
     timer_stop(&c->login_timer);
-    guest_remove(&c->guest);
+    pending_conn_remove(&c->unauthenticated);
 }
 
 static void login_timer_fired(struct timer *timer)
@@ -50,12 +50,12 @@ static void login_timer_fired(struct timer *timer)
         return;
     }
     c->refused = NULL;
-    r->gone = NULL;
+    r->on_close = NULL;
     c->state = c->state == CONN_OPEN ? CONN_DRAINING : c->state;
-    request_reply(r);
+    request_respond(r);
 }
 
-void guest_arrives(struct conn *c)
+void login_wait_begin(struct conn *c)
 {
     c->login_timer.fire = login_timer_fired;
     list_init(&c->login_timer.link);
@@ -63,10 +63,10 @@ void guest_arrives(struct conn *c)
     if (!c->security)
         return;
     timer_set(c->net->loop, &c->login_timer, loop_now(c->net->loop) + AUTHENTICATE_NS);
-    guest_add(&c->net->guests, &c->guest, c, c->security->tls ? TLS_PLACES : 1);
+    pending_conn_add(&c->net->unauthenticated, &c->unauthenticated, c, c->security->tls ? TLS_SLOTS : 1);
 }
 
-bool guest_frame(struct conn *c, size_t size)
+bool login_frame_is_allowed(struct conn *c, size_t size)
 {
     if (size <= (size_t)c->security->token_max && (c->authentication.bare || size >= FRAME_MIN))
         return true;
@@ -75,12 +75,13 @@ bool guest_frame(struct conn *c, size_t size)
 }
 
 /* Counts the connection's largest frame so far, and the state of its login. */
-static void guest_count(struct conn *c)
+static void login_memory_count(struct conn *c)
 {
-    guest_set_bytes(&c->guest, c->guest_frame_bytes + authentication_bytes(&c->authentication));
+    pending_conn_set_bytes(&c->unauthenticated,
+                           c->login_frame_bytes + authentication_bytes(&c->authentication));
 }
 
-void guest_frame_grow(struct conn *c)
+void login_frame_grow(struct conn *c)
 {
     struct net_request *q = c->reading;
     size_t left = q->r.frame.len - c->read;
@@ -88,9 +89,9 @@ void guest_frame_grow(struct conn *c)
     q->buf.len = c->read;
     (void)bytes_more(&q->buf, left < c->read ? left : c->read);
     q->r.frame.p = q->buf.p;
-    if (q->buf.capacity > c->guest_frame_bytes)
-        c->guest_frame_bytes = q->buf.capacity;
-    guest_count(c);
+    if (q->buf.capacity > c->login_frame_bytes)
+        c->login_frame_bytes = q->buf.capacity;
+    login_memory_count(c);
 }
 
 /* ---- The client's identity ---- */
@@ -123,7 +124,7 @@ bool identity_of_certificate(struct conn *c)
     bool ok = true;
 
     if (c->stream.tls)
-        guest_set_begun(&c->guest);
+        pending_conn_set_begun(&c->unauthenticated);
     if (!c->security || c->security->sasl)
         return true;
     bytes_init(&subject, c->net->heap);
@@ -141,7 +142,7 @@ bool identity_of_certificate(struct conn *c)
         login_failed(c, c->authentication.name, "TLS", why);
     bytes_drop(&subject);
     bytes_drop(&name);
-    guest_leaves(c);
+    login_wait_end(c);
     return ok && !why;
 }
 
@@ -187,7 +188,7 @@ void sasl_handshake(struct request *r)
         if (sasl_is_enabled(rules, (enum sasl_mechanism)i))
             out->mechanisms.v[n++] = SLICE(sasl_name((enum sasl_mechanism)i));
     out->mechanisms.n = n;
-    request_reply(r);
+    request_respond(r);
 }
 
 static void random_fill(void *arg, void *to, size_t len)
@@ -209,7 +210,7 @@ static bool scram_find(void *arg, enum sasl_mechanism m, struct slice user, stru
     return s != NULL;
 }
 
-static enum err token_take(struct conn *c, struct slice token, struct auth_answer *out)
+static enum err token_take(struct conn *c, struct slice token, struct auth_result *out)
 {
     struct authentication *a = &c->authentication;
     const struct sasl_world world = {.random = random_fill,
@@ -230,14 +231,14 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_answe
     if (err == E_SASL_AUTHENTICATION_FAILED)
         timer_set(c->net->loop, &c->login_timer, now + c->security->refusal_delay_ns);
     else if (a->state == AUTH_READY)
-        guest_leaves(c);
-    guest_count(c);
+        login_wait_end(c);
+    login_memory_count(c);
     return err;
 }
 
 static void refused_closed(struct request *r)
 {
-    request_reply(r); /* its connection has closed, so nothing is sent */
+    request_respond(r); /* its connection has closed, so nothing is sent */
 }
 
 static void token_respond(void *arg)
@@ -245,7 +246,7 @@ static void token_respond(void *arg)
     struct request *r = arg;
     const struct SaslAuthenticateRequest *in = r->in;
     struct SaslAuthenticateResponse *out = r->out;
-    struct auth_answer response = {.token = SLICE("")};
+    struct auth_result response = {.token = SLICE("")};
     enum err err = r->conn ? token_take(r->conn, in->auth_bytes, &response) : E_ILLEGAL_SASL_STATE;
 
     if (err == E_BUSY) {
@@ -258,20 +259,20 @@ static void token_respond(void *arg)
     else if (err)
         out->error_message =
             response.why ? SLICE(response.why)
-                       : SLICE(arena_printf(&r->arena,
-                                            "Authentication failed during authentication due to invalid "
-                                            "credentials with SASL mechanism %s",
-                                            sasl_name(r->conn->authentication.mechanism)));
+                         : SLICE(arena_printf(&r->arena,
+                                              "Authentication failed during authentication due to invalid "
+                                              "credentials with SASL mechanism %s",
+                                              sasl_name(r->conn->authentication.mechanism)));
     out->auth_bytes = arena_copy(&r->arena, response.token);
     out->session_lifetime_ms = response.lifetime_ms;
     if (err == E_SASL_AUTHENTICATION_FAILED) {
-        r->gone = refused_closed;
+        r->on_close = refused_closed;
         r->conn->refused = r;
         return;
     }
     if (r->conn)
         authentication_settle(&r->conn->authentication, r->net->node->heap);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* After SaslHandshake version 0, tokens and their responses have only a length in front and no request header. They count
@@ -280,7 +281,7 @@ static void bare_token_respond(void *arg)
 {
     struct net_request *q = container_of((struct request *)arg, struct net_request, r);
     struct conn *c = q->r.conn;
-    struct auth_answer response;
+    struct auth_result response;
     enum err err = c ? token_take(c, q->r.frame, &response) : E_CANCELED;
     uint8_t len[4];
 

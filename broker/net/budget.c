@@ -8,10 +8,12 @@ enum { WANTED_NS = NS_PER_S };
 void budgets_init(struct budgets *b, int64_t max, uint64_t seed)
 {
     b->clients.max = b->cluster.max = max;
-    b->guests.max = INT64_MAX / 8;
+    b->unauthenticated.max = INT64_MAX / 8;
     b->seed = seed;
     for (int i = 0; i < ACCOUNTS; i++) {
-        struct budget *of = i < CLIENT_ACCOUNTS ? &b->clients : i < ACCOUNTS - 1 ? &b->cluster : &b->guests;
+        struct budget *of = i < CLIENT_ACCOUNTS ? &b->clients
+                            : i < ACCOUNTS - 1  ? &b->cluster
+                                                : &b->unauthenticated;
 
         b->accounts[i].requests.budget = b->accounts[i].responses.budget = of;
     }
@@ -37,7 +39,7 @@ struct account *account_of_node(struct budgets *b)
     return &b->accounts[CLIENT_ACCOUNTS + atomic_fetch_add(&b->next, 1) % CLUSTER_ACCOUNTS];
 }
 
-struct account *account_of_guests(struct budgets *b)
+struct account *account_of_unauthenticated(struct budgets *b)
 {
     return &b->accounts[ACCOUNTS - 1];
 }

@@ -37,7 +37,8 @@ struct account {
 
 struct budgets {
     struct budget clients, cluster;
-    struct budget guests; /* without a limit: connections that haven't logged in have limits of their own */
+    /* Without a limit: connections that haven't logged in have limits of their own. */
+    struct budget unauthenticated;
     uint64_t seed;
     _Atomic unsigned next; /* of the cluster's accounts */
     struct account accounts[ACCOUNTS];
@@ -50,7 +51,7 @@ int64_t budget_request_max(const struct budget *b);
 /* `user` is a principal's name or an address. Accounts are found by a hash, so different users may share one. */
 struct account *account_of_client(struct budgets *b, struct slice user);
 struct account *account_of_node(struct budgets *b); /* for one connection of another node */
-struct account *account_of_guests(struct budgets *b);
+struct account *account_of_unauthenticated(struct budgets *b);
 
 /* Reserves memory for a new request or response. False: there isn't enough; the share then counts as waiting for the next second. */
 bool share_start(struct share *s, int64_t bytes, int64_t now);

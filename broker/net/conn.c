@@ -26,9 +26,9 @@ static bool is_throttled(const struct conn *c)
     return !list_empty(&c->throttle.link);
 }
 
-bool conn_is_guest(const struct conn *c)
+bool conn_is_unauthenticated(const struct conn *c)
 {
-    return c->guest.group != NULL;
+    return c->unauthenticated.group != NULL;
 }
 
 static bool may_take(const struct conn *c)
@@ -36,7 +36,7 @@ static bool may_take(const struct conn *c)
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
            c->authentication.state != AUTH_FAILED &&
            !gssapi_is_running(authentication_gssapi(&c->authentication)) && list_empty(&c->wait) &&
-           !c->move && c->n_requests < (conn_is_guest(c) ? 1 : CONN_REQUESTS_MAX) &&
+           !c->move && c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
            c->unsent < CONN_UNSENT_MAX;
 }
 
@@ -90,8 +90,8 @@ static bool frame_begin(struct conn *c)
 {
     size_t size = get_be32(c->head);
 
-    if (conn_is_guest(c)) {
-        if (guest_frame(c, size))
+    if (conn_is_unauthenticated(c)) {
+        if (login_frame_is_allowed(c, size))
             return admission_start(c);
     } else if (size >= FRAME_MIN && size <= (size_t)c->net->shared->limits.request_bytes_max) {
         return admission_start(c);
@@ -120,9 +120,9 @@ static void frame_done(struct conn *c)
     list_remove(&q->turn);
     q->r.listener = c->net_listener->config;
     identity_copy(c, q);
-    q->r.came = loop_now(c->net->loop);
+    q->r.received_at = loop_now(c->net->loop);
     c->n_requests++;
-    guest_set_begun(&c->guest);
+    pending_conn_set_begun(&c->unauthenticated);
     list_add(&c->requests, &q->r.link);
     if (c->authentication.state == AUTH_TOKENS && c->authentication.bare) {
         token_dispatch(q);
@@ -173,7 +173,7 @@ static size_t conn_parse(struct conn *c, struct slice in)
         if (c->read == c->reading->r.frame.len)
             frame_done(c);
         else if (c->read == c->reading->buf.capacity)
-            guest_frame_grow(c);
+            login_frame_grow(c);
     }
     c->corked = false;
     conn_flush(c);
@@ -221,13 +221,14 @@ static struct slice conn_get_buffer(struct sock *s)
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
     if (c->reading) {
-        size_t len = c->reading->r.frame.len, capacity = c->reading->buf.capacity; /* smaller only before the login */
+        size_t len = c->reading->r.frame.len,
+               capacity = c->reading->buf.capacity; /* smaller only before the login */
 
         return slice_of(c->reading->r.frame.p + c->read, (len < capacity ? len : capacity) - c->read);
     }
     if (!may_take(c))
         return SLICE_NULL;
-    if (conn_is_guest(c))
+    if (conn_is_unauthenticated(c))
         return slice_of(c->head + c->got, sizeof(c->head) - c->got);
     return slice_of(c->net->scratch, sizeof(c->net->scratch));
 }
@@ -276,7 +277,7 @@ static void conn_sent(struct out *out, enum err err)
         c->unsent -= q->response_bytes;
         c->n_requests--;
         net->counts.sent_bytes += q->response_bytes;
-        net_counts_request(&net->counts, q->r.handler->key, q->error, loop_now(net->loop) - q->r.came);
+        net_counts_request(&net->counts, q->r.handler->key, q->error, loop_now(net->loop) - q->r.received_at);
         request_free(q);
     }
     if (c->state == CONN_CLOSING)
@@ -394,8 +395,8 @@ static void orphan_all(struct conn *c)
         q->r.conn = NULL;
         if (q->r.ended)
             request_free(q);
-        else if (q->r.gone)
-            q->r.gone(&q->r); /* may end the request */
+        else if (q->r.on_close)
+            q->r.on_close(&q->r); /* may end the request */
     }
 }
 
@@ -443,7 +444,7 @@ static void conn_closed(struct sock *s, enum err why)
         request_free(c->reading);
     }
     stash_drop(c);
-    guest_leaves(c);
+    login_wait_end(c);
     authentication_drop(&c->authentication, net->heap);
     listener_security_unref(c->security);
     nodes_conn_closed(c);
@@ -474,7 +475,7 @@ void conn_adopt(struct msg *msg)
     net->counts.connections++;
     conn_link(c);
     stream_adopt(&c->stream, net->loop, &conn_ops, c->ticket, &tls);
-    guest_arrives(c);
+    login_wait_begin(c);
     trial_begin(c);
     if (net->stopping)
         conn_close(c);
@@ -583,8 +584,8 @@ void net_stop(struct net *net, int64_t grace_ns, struct msg *call)
         list_each (waiting, &c->requests) {
             struct request *r = container_of(waiting, struct request, link);
 
-            if (r->hurry && !r->ended)
-                r->hurry(r); /* responds later, not in this call */
+            if (r->on_shutdown && !r->ended)
+                r->on_shutdown(r); /* responds later, not in this call */
         }
         if (c->n_requests == 0)
             conn_close(c);
@@ -672,7 +673,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->pool);
     net->tls_buffers.heap = s->heap;
     logins_init(net);
-    guests_init(&net->trials, s->io, TRIAL_PLACES, 0);
+    pending_conns_init(&net->trials, s->io, TRIAL_SLOTS, 0);
     list_init(&net->waiting);
     list_init(&net->retry.link);
     net->retry.fire = admission_retry;
@@ -684,7 +685,7 @@ void net_free(struct net *net)
 {
     ASSERT(net->n_conns == 0 && net->n_requests == 0);
     logins_drop(net);
-    guests_drop(&net->trials);
+    pending_conns_drop(&net->trials);
     net_forget_frames(net);
     long_forget(net);
     while (!list_empty(&net->pool)) {

@@ -49,7 +49,7 @@ static bool respond_too_many_elements(struct request *r)
         return false;
     memory_exceeded_log(r->net->net, r->peer, proto_api(r->handler->key)->name);
     memcpy((char *)r->out + f->offset, &code, sizeof(code));
-    request_reply(r);
+    request_respond(r);
     return true;
 }
 
@@ -90,7 +90,8 @@ bool dispatch(struct net_request *q)
         return true;
     }
     err = request_prepare(q, &head);
-    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial && respond_too_many_elements(r))
+    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial &&
+        respond_too_many_elements(r))
         return true;
     if (err)
         return refuse(q, err, head.key, head.version);

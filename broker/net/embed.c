@@ -57,7 +57,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.principal = origin->principal;
     q->r.peer = origin->peer;
     q->r.time_left_ms = origin->time_left_ms;
-    q->r.came = outer->came;
+    q->r.received_at = outer->received_at;
     request_open_embedded(q, outer_request);
     err = request_prepare(q, &head);
     if (err) {
@@ -73,14 +73,15 @@ bool request_is_embedded(const struct request *r)
     return container_of(r, struct net_request, r)->outer_request != NULL;
 }
 
-void request_embedded_reply(struct net_request *q)
+void request_respond_embedded(struct net_request *q)
 {
     struct request *r = &q->r;
     struct proto_cuts limit = {.max = request_growth_left(q)};
     enum err err = response_encode(q, &q->encoded, &limit);
 
     q->inside_done(q->outer_request, r, err,
-                   err ? SLICE_NULL : slice_of(q->encoded.p + 4, q->encoded.len - 4)); /* without the length */
+                   err ? SLICE_NULL
+                       : slice_of(q->encoded.p + 4, q->encoded.len - 4)); /* without the length */
     request_free(q);
 }
 
@@ -107,7 +108,7 @@ void request_run_local(struct msg *call)
     q->local = local; /* request_free() returns the call */
     q->r.principal = &principal_anonymous;
     q->r.peer = &no_address;
-    q->r.came = loop_now(net->loop);
+    q->r.received_at = loop_now(net->loop);
     request_open_local(q);
     local->err = request_prepare(q, &head);
     if (local->err) {
@@ -123,6 +124,7 @@ void request_respond_local(struct net_request *q)
     struct proto_cuts limit = {.max = request_growth_left(q)};
 
     q->local->err = response_encode(q, &q->local->response, &limit);
-    net_counts_request(&q->net->counts, q->r.handler->key, limit.error, loop_now(q->net->loop) - q->r.came);
+    net_counts_request(&q->net->counts, q->r.handler->key, limit.error,
+                       loop_now(q->net->loop) - q->r.received_at);
     request_free(q);
 }

@@ -6,10 +6,10 @@
 #include "broker/metrics/net_counts.h"
 #include "broker/net/budget.h"
 #include "broker/net/client_log.h"
-#include "broker/net/guests.h"
 #include "broker/net/listener_security.h"
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "broker/net/net.h"
+#include "broker/net/pending_conns.h"
 #include "broker/net/stream.h"
 #include "broker/security/authentication.h"
 #include <stdatomic.h>
@@ -24,13 +24,13 @@ enum {
     KEPT_BYTES_MAX = 12 << 20,   /* the total size of those buffers */
     LONG_KEPT_BYTES = 4 << 20,   /* the largest long response that is cached for identical requests */
     MEMORY_RETRY_NS = 2000000,   /* how often a loop retries requests and responses that wait for memory */
-    SLOW_CHECK_NS = NS_PER_S,  /* how often slow connections are looked for */
+    SLOW_CHECK_NS = NS_PER_S,    /* how often slow connections are looked for */
     SLOW_BYTES = 128 * 1024,   /* while others wait for memory, a transfer must move this much per SLOW_NS */
     SLOW_NS = 2 * NS_PER_S,    /* a slower connection is closed after this time */
     BLOCKED_BYTES = 32 * 1024, /* more memory may be queued behind a waiting request only for SLOW_NS */
     LOGIN_THREADS = 1,         /* per loop; a step of a login takes less than a millisecond */
-    GUEST_FRAME_FIRST = 512,   /* the memory for a frame before the login; it doubles whenever it is full */
-    TRIAL_PLACES = 16,         /* on each loop, for connections on trial (nodes.c) */
+    LOGIN_FRAME_FIRST = 512,   /* the memory for a frame before the login; it doubles whenever it is full */
+    TRIAL_SLOTS = 16,          /* on each loop, for connections on trial (nodes.c) */
     FRAME_MIN = 10,            /* bytes of the shortest header: key, version, correlation id, client id */
     PARTS_INLINE = 4,
 };
@@ -55,18 +55,18 @@ void request_close(struct net_request *q);      /* returns all its memory */
 /* Counts memory that the request already uses outside its arenas. A negative number releases it. */
 void request_charge(struct net_request *q, int64_t bytes);
 void request_count_waiting(struct net_request *q); /* counts all its memory against its connection's limit */
-size_t request_growth_left(const struct net_request *q);  /* how many more bytes it may allocate */
+size_t request_growth_left(const struct net_request *q); /* how many more bytes it may allocate */
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request);
 
-/* ---- Long responses (long_answer.c) ---- */
+/* ---- Long responses (long_response.c) ---- */
 
 struct response_queue {
     struct net *net;
-    struct list small;        /* net_request.turn: responses that fit one page so far */
-    struct list waiting;      /* responses that need more pages */
-    struct list large;        /* responses that may allocate more pages */
-    struct long_answer *kept; /* the newest response that others may share */
-    struct timer retry;       /* runs while responses are waiting */
+    struct list small;          /* net_request.turn: responses that fit one page so far */
+    struct list waiting;        /* responses that need more pages */
+    struct list large;          /* responses that may allocate more pages */
+    struct long_response *kept; /* the newest response that others may share */
+    struct timer retry;         /* runs while responses are waiting */
     struct msg msg;
     bool posted, running;
 };
@@ -74,10 +74,11 @@ struct response_queue {
 void response_queue_init(struct response_queue *l, struct net *net);
 void long_next(struct conn *c);    /* call when nothing is being sent: queues the next long response */
 void long_forget(struct net *net); /* frees the cached response */
-void long_response_unref(struct long_answer *a);
-bool request_reply_listed(struct request *r); /* true: r->out has many elements, so it is encoded in steps */
-int long_pages(const struct long_answer *a);
-size_t long_part(const struct long_answer *a, int i, struct part *out);
+void long_response_unref(struct long_response *a);
+bool request_respond_listed(
+    struct request *r); /* true: r->out has many elements, so it is encoded in steps */
+int long_pages(const struct long_response *a);
+size_t long_part(const struct long_response *a, int i, struct part *out);
 
 /* ---- Connections (conn.c) ---- */
 
@@ -110,10 +111,10 @@ struct net {
     bool stopping;
     struct msg *stopped;
     struct stream_buffers tls_buffers;
-    struct guests guests;       /* connections that haven't logged in yet */
-    struct guests trials;       /* connections on trial: nodes.c */
-    struct host_lookups logins; /* threads for steps of GSSAPI */
-    size_t login_bytes;         /* memory of the GSSAPI steps that wait for those threads */
+    struct pending_conns unauthenticated; /* connections that haven't logged in yet */
+    struct pending_conns trials;          /* connections on trial: nodes.c */
+    struct host_lookups logins;           /* threads for steps of GSSAPI */
+    size_t login_bytes;                   /* memory of the GSSAPI steps that wait for those threads */
     uint8_t scratch[SCRATCH_BYTES];
 };
 
@@ -123,22 +124,23 @@ struct net_request {
     struct net *net;
     struct bytes buf;     /* holds the frame; kept for reuse while it is small */
     struct arena decoded; /* holds r.in */
-    struct bytes encoded; /* the encoded response without records and pages, which are sent from where they are */
+    /* The encoded response without records and pages, which are sent from where they are. */
+    struct bytes encoded;
     struct part inline_parts[PARTS_INLINE];
     struct part *parts;
     int n_parts;
-    size_t response_bytes;                                       /* including records and pages */
+    size_t response_bytes;                                    /* including records and pages */
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
     struct long_plan plan;
     struct list turn;    /* in net.transfers, or in the loop's response_queue */
     int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;
-    struct long_answer *response; /* the pages of its long response */
-    struct published *held;     /* keeps the image and settings alive while the long response is built */
-    int16_t error;              /* the first error code in its response; 0: none */
-    struct account *account;    /* the account that its memory is charged to */
-    int64_t charged;            /* bytes of its frame, its encoded response and its initial buffers */
-    _Atomic int64_t grown;      /* bytes that its arenas have allocated since it started, on any loop */
+    struct long_response *response; /* the pages of its long response */
+    struct published *held;         /* keeps the image and settings alive while the long response is built */
+    int16_t error;                  /* the first error code in its response; 0: none */
+    struct account *account;        /* the account that its memory is charged to */
+    int64_t charged;                /* bytes of its frame, its encoded response and its initial buffers */
+    _Atomic int64_t grown;          /* bytes that its arenas have allocated since it started, on any loop */
     int64_t growth_max;
     struct allowance allowance; /* of those arenas */
     int64_t conn_charged;       /* its part of conn.held */
@@ -158,10 +160,10 @@ struct conn {
     struct stream stream;
     struct listener_security *security; /* NULL: plain text without SASL */
     struct authentication authentication;
-    struct timer login_timer;    /* closes the connection after a late or failed authentication */
-    struct guest guest;       /* until it has authenticated */
-    size_t guest_frame_bytes; /* the memory of its largest frame until then */
-    struct request *refused;  /* the failed SaslAuthenticate, whose response is delayed */
+    struct timer login_timer;            /* closes the connection after a late or failed authentication */
+    struct pending_conn unauthenticated; /* until it has authenticated */
+    size_t login_frame_bytes;            /* the memory of its largest frame until then */
+    struct request *refused;             /* the failed SaslAuthenticate, whose response is delayed */
     struct net *net;
     struct net_listener *net_listener;
     struct addr peer;
@@ -169,13 +171,13 @@ struct conn {
     int ticket;
     bool beyond_limits; /* its listener was full, so it doesn't count there */
     bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
-    struct guest trial;
+    struct pending_conn trial;
     struct conn_move *move; /* set while it moves to the cluster's loop; it isn't read meanwhile */
     enum conn_state state;
-    bool has_started; /* it has started a request */
+    bool has_started;          /* it has started a request */
     bool has_broker_client_id; /* its client id is that of a broker */
-    bool paused;      /* request_pause_connection() */
-    bool corked;      /* several frames are being parsed; their responses are sent together */
+    bool paused;               /* request_pause_connection() */
+    bool corked;               /* several frames are being parsed; their responses are sent together */
     bool sending;
     uint8_t got; /* bytes of head that have arrived */
     uint8_t head[4];
@@ -208,9 +210,9 @@ void conn_enter_loop(struct conn *c, struct slice unread); /* next, on the new l
 
 void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
 void conn_close(struct conn *c);                             /* closes at once and drops pending responses */
-void conn_flush(struct conn *c);          /* sends the responses that are ready and next in order */
-void conn_resume(struct conn *c);         /* resumes reading, if that is allowed */
-bool conn_is_guest(const struct conn *c); /* it hasn't authenticated yet */
+void conn_flush(struct conn *c);  /* sends the responses that are ready and next in order */
+void conn_resume(struct conn *c); /* resumes reading, if that is allowed */
+bool conn_is_unauthenticated(const struct conn *c);
 void conn_throttle(struct conn *c, int32_t ms);
 void net_check_stopped(struct net *net);
 
@@ -218,10 +220,11 @@ void net_check_stopped(struct net *net);
 
 void logins_init(struct net *net);
 void logins_drop(struct net *net);
-void guest_arrives(struct conn *c);
-void guest_leaves(struct conn *c);             /* it has authenticated, or closes */
-bool guest_frame(struct conn *c, size_t size); /* checks a frame's size. False: close the connection */
-void guest_frame_grow(struct conn *c); /* the memory of c->reading is full; may close the connection */
+void login_wait_begin(struct conn *c);
+void login_wait_end(struct conn *c); /* it has authenticated, or closes */
+bool login_frame_is_allowed(struct conn *c,
+                            size_t size); /* checks a frame's size. False: close the connection */
+void login_frame_grow(struct conn *c);    /* the memory of c->reading is full; may close the connection */
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
@@ -245,7 +248,7 @@ void nodes_conn_closed(struct conn *c);
 bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
            struct slice name);
 
-/* ---- Requests (dispatch.c, reply.c) ---- */
+/* ---- Requests (dispatch.c, response.c) ---- */
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);
 void request_free(struct net_request *q); /* may keep it for reuse */
@@ -253,7 +256,7 @@ void request_drop(struct net_request *q); /* frees it without keeping it for reu
 void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_prepare(struct net_request *q, struct proto_request *head);
-void request_embedded_reply(struct net_request *q); /* the response to a request that came in an Envelope */
+void request_respond_embedded(struct net_request *q); /* the response to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);

@@ -38,7 +38,7 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
         per_ip_add(h, l, &addrs[i], (int32_t)max);
 out:
     if (err)
-        TRACE(io, net_override, one, err_text(err));
+        TRACE(io, net_override_ignored, one, err_text(err));
     heap_free(h, one);
 }
 

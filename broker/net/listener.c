@@ -110,8 +110,10 @@ static void refused_closed(struct sock *sock, enum err why)
     heap_free(c->net_listener->shared->heap, c);
 }
 
-static const struct sock_ops refused_ops = {
-    .open = refused_open, .get_buffer = refused_get_buffer, .received = refused_received, .closed = refused_closed};
+static const struct sock_ops refused_ops = {.open = refused_open,
+                                            .get_buffer = refused_get_buffer,
+                                            .received = refused_received,
+                                            .closed = refused_closed};
 
 static void refuse(struct conn *c, const char *why)
 {
@@ -137,7 +139,7 @@ static bool admits_on_trial(const struct net_listener *d)
     const struct image *image = s->acceptor->owner->image;
     bool has_nodes = d->early || (d->between_brokers && image && image->brokers.count > 1);
 
-    return has_nodes && atomic_load(&d->n_on_trial) < 2 * TRIAL_PLACES * (d->early ? 1 : s->n_targets);
+    return has_nodes && atomic_load(&d->n_on_trial) < 2 * TRIAL_SLOTS * (d->early ? 1 : s->n_targets);
 }
 
 /* INT64_MAX: it must wait until another connection has closed. */

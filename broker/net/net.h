@@ -35,12 +35,12 @@ enum { NET_LISTENERS_MAX = 16 };
 /* Limits, from the settings named beside them. Those marked * may change while the node runs. */
 struct net_limits {
     int32_t request_bytes_max; /* socket.request.max.bytes */
-    int64_t queued_bytes_max;  /* queued.max.request.bytes; if that is -1, derived from the machine's memory */
-    int64_t idle_ns;           /* connections.max.idle.ms; 0: never */
-    int32_t backlog;           /* socket.listen.backlog.size: connections that may wait */
-    int32_t connections_max;   /* * max.connections */
-    int32_t per_ip_max;        /* * max.connections.per.ip */
-    int32_t creation_rate;     /* * max.connection.creation.rate, per second */
+    int64_t queued_bytes_max; /* queued.max.request.bytes; if that is -1, derived from the machine's memory */
+    int64_t idle_ns;          /* connections.max.idle.ms; 0: never */
+    int32_t backlog;          /* socket.listen.backlog.size: connections that may wait */
+    int32_t connections_max;  /* * max.connections */
+    int32_t per_ip_max;       /* * max.connections.per.ip */
+    int32_t creation_rate;    /* * max.connection.creation.rate, per second */
     struct listener_limit {
         int32_t connections_max;
         int32_t creation_rate;
@@ -74,7 +74,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* after it has stopped */
 
 /* Call it on net's loop. Stops reading requests. Each connection closes when its responses have been sent, or after grace_ns; waiting
- * handlers then get their `gone` callback. `call` is returned when no connection and no request is left. */
+ * handlers then get their `on_close` callback. `call` is returned when no connection and no request is left. */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* metrics/net_counts.h */

@@ -5,7 +5,7 @@
  * 2. The connection moves to the cluster's loop for good at its first request for Raft, the metadata log, a registration, a
  *    heartbeat, the ISR or the like. Earlier requests get their responses first. The cluster's loop then reads that request again.
  * 3. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
- *    in. It stays if its next request is a node's, and is closed otherwise. guests.h shares these slots between addresses. */
+ *    in. It stays if its next request is a node's, and is closed otherwise. pending_conns.h shares these slots between addresses. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -46,7 +46,7 @@ static bool has_cluster_action(const struct request *r)
 void trial_begin(struct conn *c)
 {
     if (c->on_trial)
-        guest_add(&c->net->trials, &c->trial, c, 1);
+        pending_conn_add(&c->net->trials, &c->trial, c, 1);
 }
 
 /* False: the request shows that the connection is a client's. */
@@ -62,7 +62,7 @@ static bool trial_passes(const struct request *r)
         return false;
     if (!has_cluster_action(r))
         return false;
-    guest_remove(&c->trial);
+    pending_conn_remove(&c->trial);
     c->on_trial = false;
     atomic_fetch_sub(&c->net_listener->n_on_trial, 1);
     return true;
@@ -143,7 +143,7 @@ enum request_route request_route(struct request *r)
 
 void nodes_conn_closed(struct conn *c)
 {
-    guest_remove(&c->trial);
+    pending_conn_remove(&c->trial);
     if (c->move)
         move_free(c->move);
 }

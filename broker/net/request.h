@@ -2,7 +2,7 @@
  *
  *   conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
  *        ▲                                                                       │ at once, or after
- *        └─────────── request_reply() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
+ *        └─────────── request_respond() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
  *
  * Loop:   a request belongs to the NET loop of its connection. Its handler and all request_*() functions run
  *         there. A handler that needs another loop posts a message that lies in the request's arena. That
@@ -10,11 +10,11 @@
  * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.
  * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a shard's. A handler
  *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
- *         and the controller write no records for it, and request_reply() closes its connection.
+ *         and the controller write no records for it, and request_respond() closes its connection.
  * Order:  responses leave a connection in the order of its requests. Each request is ended by exactly one
- *         request_reply(), request_skip() or request_abort().
+ *         request_respond(), request_skip() or request_abort().
  * Ends:   when a connection closes, its requests live on until their handlers end them; their responses are
- *         dropped. A handler that waits for an event sets `gone`, which is called once if the connection
+ *         dropped. A handler that waits for an event sets `on_close`, which is called once if the connection
  *         closes.
  * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
 #pragma once
@@ -39,15 +39,15 @@ struct request {
     int32_t correlation;
     struct slice client_id; /* may be null */
     struct slice frame;     /* the whole frame, header included */
-    int64_t came;           /* loop_now() when the last byte arrived */
+    int64_t received_at;    /* loop_now() when the last byte arrived */
     struct arena arena;
     const void *in; /* the decoded request; NULL: ApiVersions in an unknown version */
     void *out;      /* the response, filled with defaults */
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
-    void (*gone)(struct request *r); /* called if the connection closes while the handler waits */
-    void (*hurry)(struct request *r); /* called at shutdown: respond now instead of waiting */
-    void *state;                      /* for the handler */
+    void (*on_close)(struct request *r);    /* called if the connection closes while the handler waits */
+    void (*on_shutdown)(struct request *r); /* called at shutdown: respond now instead of waiting */
+    void *state;                            /* for the handler */
 
     VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
 
@@ -56,9 +56,9 @@ struct request {
     bool ended;
     bool silent;          /* ended by request_skip() */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
-    int64_t shown_from;   /* the metadata offset from which images show this change; 0: all do */
+    int64_t visible_from; /* the metadata offset from which images show this change; 0: all do */
     bool not_controller;  /* the response is NOT_CONTROLLER */
-    bool abandoned;       /* this node is stopping: close the connection, so that the client tries another broker */
+    bool abandoned; /* this node is stopping: close the connection, so that the client tries another broker */
 };
 
 /* One row for each API that is served (api/handlers.def); ApiVersions announces exactly these. */
@@ -91,7 +91,7 @@ struct handler {
 void sasl_handshake(struct request *r);
 void sasl_authenticate(struct request *r);
 
-void request_reply(struct request *r); /* encodes r->out */
+void request_respond(struct request *r); /* encodes r->out */
 /* Frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may call it, but must do
  * so before it posts the message that ends the request. at_once false: it may wait until the request's loop has other work. */
 struct frame_release {

@@ -116,7 +116,7 @@ static void scatter_end(struct scatter *s)
         if (s->shards[i].arena.chunks)
             arena_take(&s->request->arena, &s->shards[i].arena);
     if (has_failed(s))
-        request_reply(s->request);
+        request_respond(s->request);
     else
         s->done(s);
 }

@@ -90,7 +90,7 @@ struct gssapi *authentication_gssapi(const struct authentication *a)
 
 /* The session ends after connections.max.reauth.ms or when the token expires, whichever is earlier. */
 static void session_begin(struct authentication *a, struct heap *h, struct slice name, int64_t max_ms,
-                          int64_t now_ns, struct auth_answer *out)
+                          int64_t now_ns, struct auth_result *out)
 {
     if (!a->name.p)
         a->name = heap_copy(h, name);
@@ -102,12 +102,12 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
 }
 
 enum err authentication_token(struct authentication *a, struct slice token, const struct sasl_world *w,
-                              struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_answer *out)
+                              struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_result *out)
 {
-    struct sasl_answer response;
+    struct sasl_result response;
     enum err err;
 
-    *out = (struct auth_answer){.token = SLICE("")};
+    *out = (struct auth_result){.token = SLICE("")};
     if (a->state != AUTH_TOKENS)
         return E_ILLEGAL_SASL_STATE;
     err = sasl_server_step(&a->exchange->server, token, w, &response);

@@ -164,8 +164,8 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
     r->enabled[m] = true;
     if (m == SASL_OAUTHBEARER)
         return jwt_rules_new(r->arena.heap, key_set,
-                             &(struct security_settings){.get = token_setting, .arg = settings}, why, why_size,
-                             &r->tokens);
+                             &(struct security_settings){.get = token_setting, .arg = settings}, why,
+                             why_size, &r->tokens);
     if (m == SASL_GSSAPI)
         return kerberos_enable(r, settings, why, why_size);
     if (m != SASL_PLAIN) /* SCRAM's users are in the metadata */
@@ -273,7 +273,7 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
 
 static const char plain_refused[] = "Authentication failed: Invalid username or password";
 
-static enum err plain_step(struct sasl_server *s, struct slice token, struct sasl_answer *out)
+static enum err plain_step(struct sasl_server *s, struct slice token, struct sasl_result *out)
 {
     uint8_t *one = token.len ? memchr(token.p, 0, token.len) : NULL;
     uint8_t *two = one ? memchr(one + 1, 0, token.len - (size_t)(one + 1 - token.p)) : NULL;
@@ -321,7 +321,7 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
 }
 
 static enum err scram_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                           struct sasl_answer *out)
+                           struct sasl_result *out)
 {
     struct scram_credential c;
     uint8_t random[SCRAM_NONCE];
@@ -367,7 +367,7 @@ static struct slice bearer(struct slice message)
 }
 
 static enum err token_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                           struct sasl_answer *out)
+                           struct sasl_result *out)
 {
     struct jwt jwt;
 
@@ -387,7 +387,7 @@ static enum err token_step(struct sasl_server *s, struct slice token, const stru
 
 /* ---- GSSAPI ---- */
 
-static enum err kerberos_result(struct sasl_server *s, struct sasl_answer *out)
+static enum err kerberos_result(struct sasl_server *s, struct sasl_result *out)
 {
     struct gssapi_result result;
     struct bytes user;
@@ -411,9 +411,9 @@ static enum err kerberos_result(struct sasl_server *s, struct sasl_answer *out)
 }
 
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                          struct sasl_answer *out)
+                          struct sasl_result *out)
 {
-    *out = (struct sasl_answer){.token = SLICE("")};
+    *out = (struct sasl_result){.token = SLICE("")};
     if (s->mechanism == SASL_GSSAPI)
         return kerberos_result(s, out);
     if (s->mechanism == SASL_OAUTHBEARER)

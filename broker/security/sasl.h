@@ -67,19 +67,19 @@ struct sasl_server {
     bool unknown;          /* there is no such user; the exchange continues, so that the client can't tell */
 };
 
-struct sasl_answer {
+struct sasl_result {
     bool done;          /* the client has authenticated as `user` */
     struct slice token; /* for the client; may be empty */
     struct slice user;
     int64_t expires_ms; /* wall clock: when the client must log in again; 0: never */
     const char *why;    /* after an error: the message for the client; NULL: none */
-    const char
-        *detail; /* after an error: the reason for the log, if the client mustn't know it; NULL: none */
+    /* After an error: the reason for the log, if the client mustn't know it; NULL: none. */
+    const char *detail;
 };
 
 /* E_SASL_AUTHENTICATION_FAILED: refused. E_BUSY: the client should connect again. */
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                          struct sasl_answer *out);
+                          struct sasl_result *out);
 
 /* ---- The client's side ---- */
 

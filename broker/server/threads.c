@@ -131,7 +131,7 @@ void loops_free(struct server *s)
 static void log_thread_change(struct server *s, const char *name, int wanted, int *last, int running)
 {
     if (wanted != *last && wanted != running)
-        TRACE(s->node.io, threads_wait, name, wanted, running);
+        TRACE(s->node.io, threads_change_deferred, name, wanted, running);
     *last = wanted;
 }
 

@@ -394,7 +394,7 @@ static void found_start_over(struct store *st, const struct found_copy *f, struc
         TRACE(st->io, replica_not_moved, log_name(o->log), dir, err_text(err));
     err = path_remove(st->io, path);
     if (err)
-        TRACE(st->io, leftover_stays, dir, f->name, err_text(err));
+        TRACE(st->io, leftover_not_removed, dir, f->name, err_text(err));
     heap_free(st->heap, path);
 }
 

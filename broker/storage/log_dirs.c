@@ -272,7 +272,7 @@ static void elsewhere_take(const struct search *s, const struct elsewhere *e)
     } else if (!directory_move_take_back(st->moves, e->dir, e->name)) {
         enum err err = log_dir_stray(st->io, dir->path, e->name);
 
-        TRACE(st->io, partition_twice, dir->path, e->name, err_text(err));
+        TRACE(st->io, partition_duplicate, dir->path, e->name, err_text(err));
     }
 }
 
@@ -289,7 +289,7 @@ static void checkpoints_open(struct search *s)
         checkpoint_init(&s->rows[i], all->heap, 0);
         err = dir->offline ? E_OK : checkpoint_load(&s->rows[i], all->io, dir->path, name);
         if (err)
-            TRACE(all->io, checkpoint_unread, dir->path, name, err_text(err));
+            TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
         for (int k = 0; k < s->node->disks->n && s->rows[i].rows.count > 0; k++)
             store_rows_are_stale(s->node->disks->v[k]->store);
     }
@@ -320,7 +320,7 @@ static void deleted_remove(struct search *s)
         enum err err = path_remove(s->log_dirs->io, arena_printf(&s->arena, "%s/%s", dir, name));
 
         if (err)
-            TRACE(s->log_dirs->io, leftover_stays, dir, name, err_text(err));
+            TRACE(s->log_dirs->io, leftover_not_removed, dir, name, err_text(err));
     }
 }
 

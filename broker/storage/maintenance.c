@@ -171,7 +171,7 @@ enum err maintenance_retain(struct maintenance *m, struct open_log *o)
 
 static void log_failure(const struct maintenance *m, const struct stored_partition *s, const char *why)
 {
-    TRACE(m->store->io, retain_failed, (int)s->name.len, (const char *)s->name.p, why);
+    TRACE(m->store->io, retention_failed, (int)s->name.len, (const char *)s->name.p, why);
 }
 
 static void retain_more(struct maintenance *m, struct open_log *o)

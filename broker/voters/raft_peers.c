@@ -254,7 +254,7 @@ static void search_done(struct node_call *call)
     if (l->ending)
         return;
     if (out && out->error_code)
-        TRACE(l->node->io, controller_rejects_question, call->to.address, (int)out->error_message.len,
+        TRACE(l->node->io, controller_rejects_request, call->to.address, (int)out->error_message.len,
               out->error_message.len ? (const char *)out->error_message.p : "");
     else if (out && client_parse_address(SLICE(call->to.address), &host, &port))
         known_controllers_learn(l, out, host);

@@ -80,7 +80,7 @@ groups:
           action: "If it is a disk thread, the disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
       - alert: WeirDataDamaged
-        expr: weir_events_total{event=~"log_damaged|log_batch_wrong|log_segment_missing|log_end_missing"} > 0
+        expr: weir_events_total{event=~"log_damaged|log_batch_damaged|log_segment_missing|log_end_missing"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found damaged or missing records since it was started"

@@ -50,7 +50,7 @@ ALERTS = [
     ("WeirDiskFull", "DISK_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
     ("WeirThreadStuck", "THREAD_STUCK", "weir_loop_late == 1", "LIMITm", {"names": NODE, "detail": "{{ $labels.loop }}"}),
     ("WeirDataDamaged", "DATA_DAMAGED",
-     'weir_events_total{event=~"log_damaged|log_batch_wrong|log_segment_missing|log_end_missing"} > 0', None, {"names": NODE}),
+     'weir_events_total{event=~"log_damaged|log_batch_damaged|log_segment_missing|log_end_missing"} > 0', None, {"names": NODE}),
     ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
      "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
      {"names": "{{ $labels.group }}", "detail": VALUE}),

@@ -1,4 +1,4 @@
-# TimeLeftMs and ShownFrom are ours: how long the broker still waits, and the offset from which the metadata agrees with the
+# TimeLeftMs and VisibleFrom are ours: how long the broker still waits, and the offset from which the metadata agrees with the
 # response (0: any).
 api Envelope key=58 versions=0 flexible=0+ listeners=controller
 
@@ -11,4 +11,4 @@ request
 response
     ResponseData  bytes?  0+  default=null
     ErrorCode     int16   0+
-    ShownFrom     int64   0+  tag=0x7000
+    VisibleFrom   int64   0+  tag=0x7000

@@ -363,7 +363,7 @@ struct quorum_view node_view(void)
 
 static void ask_done(struct ctl_request *r, enum err err)
 {
-    struct node_ask *a = container_of(r, struct node_ask, req);
+    struct node_request *a = container_of(r, struct node_request, req);
 
     ASSERT(!err);
     (void)sem_post(&a->done);
@@ -371,11 +371,11 @@ static void ask_done(struct ctl_request *r, enum err err)
 
 static void ask_run(struct msg *msg)
 {
-    ctl_submit(n.ctl, &container_of(msg, struct node_ask, msg)->req);
+    ctl_submit(n.ctl, &container_of(msg, struct node_request, msg)->req);
     turn_post();
 }
 
-void node_submit(struct node_ask *a, ctl_decide_fn decide, const void *in, void *out, int16_t version,
+void node_submit(struct node_request *a, ctl_decide_fn decide, const void *in, void *out, int16_t version,
                  struct arena *arena)
 {
     ASSERT(!a->busy);
@@ -386,7 +386,7 @@ void node_submit(struct node_ask *a, ctl_decide_fn decide, const void *in, void 
     loop_post(n.control, &a->msg, ask_run);
 }
 
-void node_wait(struct node_ask *a)
+void node_wait(struct node_request *a)
 {
     if (!a->busy)
         return;
@@ -396,9 +396,9 @@ void node_wait(struct node_ask *a)
     a->busy = false;
 }
 
-void node_ask(ctl_decide_fn decide, const void *in, void *out, int16_t version, struct arena *a)
+void node_request(ctl_decide_fn decide, const void *in, void *out, int16_t version, struct arena *a)
 {
-    struct node_ask one = {0};
+    struct node_request one = {0};
 
     node_submit(&one, decide, in, out, version, a);
     node_wait(&one);

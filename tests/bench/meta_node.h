@@ -18,17 +18,17 @@ void node_stop(void);
 struct quorum_view node_view(void);
 
 /* One decision; returns when its records have committed and the reply is there. */
-void node_ask(ctl_decide_fn decide, const void *in, void *out, int16_t version, struct arena *a);
+void node_request(ctl_decide_fn decide, const void *in, void *out, int16_t version, struct arena *a);
 /* The same in two halves: several at once. What it points to is lent until node_wait(). */
-struct node_ask {
+struct node_request {
     struct ctl_request req;
     struct msg msg;
     sem_t done;
     bool busy;
 };
-void node_submit(struct node_ask *a, ctl_decide_fn decide, const void *in, void *out, int16_t version,
+void node_submit(struct node_request *a, ctl_decide_fn decide, const void *in, void *out, int16_t version,
                  struct arena *arena);
-void node_wait(struct node_ask *a);
+void node_wait(struct node_request *a);
 void node_settle(void); /* nothing lies in the free list */
 
 const struct image *node_image(void); /* counted */

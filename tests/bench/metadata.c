@@ -78,13 +78,13 @@ static void broker_join(int32_t id)
     req.log_dirs.v = arena_alloc(&a, sizeof(struct uuid));
     req.log_dirs.n = 1;
     memset(&req.log_dirs.v[0], id + 100, sizeof(struct uuid));
-    node_ask(decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4, &a);
+    node_request(decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4, &a);
     ASSERT(!resp.error_code);
     g.epochs[id] = resp.broker_epoch;
     beat.broker_id = id;
     beat.broker_epoch = beat.current_metadata_offset = resp.broker_epoch;
-    node_ask(decide_broker_heartbeat,
-             &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
+    node_request(decide_broker_heartbeat,
+                 &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
     ASSERT(!beaten.error_code && !beaten.is_fenced);
     arena_drop(&a);
 }
@@ -101,14 +101,14 @@ static void broker_unfence(int32_t id)
     beat.broker_id = id;
     beat.broker_epoch = g.epochs[id];
     beat.current_metadata_offset = INT64_MAX;
-    node_ask(decide_broker_heartbeat,
-             &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
+    node_request(decide_broker_heartbeat,
+                 &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
     ASSERT(!beaten.error_code && !beaten.is_fenced);
     arena_drop(&a);
 }
 
 struct creation {
-    struct node_ask ask;
+    struct node_request ask;
     struct arena arena;
     struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
@@ -158,7 +158,7 @@ static void fence(int32_t id)
     bool fenced = false;
 
     arena_init(&a, io_heap(node_io()), SIZE_MAX);
-    node_ask(decide_fence_broker, &f, &fenced, 0, &a);
+    node_request(decide_fence_broker, &f, &fenced, 0, &a);
     ASSERT(fenced);
     arena_drop(&a);
 }
@@ -379,7 +379,7 @@ static void elections(void)
         node_settle();
         node_clear();
         from = now_us();
-        node_ask(decide_balance_leaders, &b, &done, 0, &a);
+        node_request(decide_balance_leaders, &b, &done, 0, &a);
         cost_take(&balancing, from);
         node_settle();
         node_clear();
@@ -387,7 +387,7 @@ static void elections(void)
         proto_defaults(&ElectLeadersResponse_type, &resp);
         req.topic_partitions.n = -1;
         from = now_us();
-        node_ask(decide_elect_leaders, &req, &resp, 2, &a);
+        node_request(decide_elect_leaders, &req, &resp, 2, &a);
         cost_take(&electing, from);
         arena_reset(&a);
     }
@@ -435,7 +435,7 @@ static void build_body(void)
 
     node_start();
     arena_init(&a, io_heap(node_io()), SIZE_MAX);
-    node_ask(decide_bootstrap, &b, NULL, 0, &a);
+    node_request(decide_bootstrap, &b, NULL, 0, &a);
     arena_drop(&a);
     for (int32_t i = 1; i <= BROKERS; i++)
         broker_join(i);

@@ -34,7 +34,7 @@ struct step {
 };
 
 struct ask {
-    struct wire_ask wire_ask;
+    struct wire_request wire_send;
     struct client_state *client;
 };
 
@@ -55,7 +55,7 @@ struct world {
     const struct step *step;
     const struct handler *handler;
     struct wire *wire;
-    struct wire_ask *ask;
+    struct wire_request *ask;
 };
 
 const char *__asan_default_options(void);
@@ -82,7 +82,7 @@ static int handlers_n(void)
 
 /* ---- Clients ---- */
 
-static void print_message(struct wire_ask *a, const struct proto_type *t, const void *msg)
+static void print_message(struct wire_request *a, const struct proto_type *t, const void *msg)
 {
     struct bytes b;
 
@@ -93,7 +93,7 @@ static void print_message(struct wire_ask *a, const struct proto_type *t, const 
     bytes_drop(&b);
 }
 
-static void answered(struct wire_ask *a)
+static void answered(struct wire_request *a)
 {
     struct world *w = a->arg;
 
@@ -101,7 +101,7 @@ static void answered(struct wire_ask *a)
         return;
     if (w->print)
         print_message(a, a->api->response, a->out);
-    learn(&w->known, container_of(a, struct ask, wire_ask)->client, a->api->response, a->out);
+    learn(&w->known, container_of(a, struct ask, wire_send)->client, a->api->response, a->out);
 #ifdef FUZZ_CANARY
     ASSERT(a->api->key != API_SyncGroup || ((struct SyncGroupResponse *)a->out)->assignment.len == 0);
 #endif
@@ -120,9 +120,9 @@ static void clients_init(struct loop *loop, void *arg)
         w->known.clients[i] = (struct client_state){
             .generation = -1, .producer_id = -1, .producer_epoch = -1, .broker_epoch = -1};
     for (int i = 0; i < ASKS; i++) {
-        wire_ask_init(&w->asks[i].wire_ask, w->io);
-        w->asks[i].wire_ask.done = answered;
-        w->asks[i].wire_ask.arg = w;
+        wire_request_init(&w->asks[i].wire_send, w->io);
+        w->asks[i].wire_send.done = answered;
+        w->asks[i].wire_send.arg = w;
     }
 }
 
@@ -151,9 +151,9 @@ static void disconnect(struct loop *loop, void *arg)
 static void *request_new(struct world *w, int16_t key, int client)
 {
     for (int i = 0; i < ASKS; i++)
-        if (!w->asks[i].wire_ask.wire) {
+        if (!w->asks[i].wire_send.wire) {
             w->asks[i].client = &w->known.clients[client];
-            w->ask = &w->asks[i].wire_ask;
+            w->ask = &w->asks[i].wire_send;
             w->ask->silent = false;
             return wire_in(w->ask, key);
         }
@@ -188,7 +188,7 @@ static void send_step(struct loop *loop, void *arg)
     memcpy(&m.random.state, w->step->seed, sizeof(w->step->seed));
     make_struct(&m, api->request, version, in);
     w->ask->silent = h->key == API_Produce && ((struct ProduceRequest *)in)->acks == 0;
-    if (wire_ask(w->wire, w->ask, version, in) && w->print)
+    if (wire_send(w->wire, w->ask, version, in) && w->print)
         print_message(w->ask, api->request, in);
 }
 
@@ -203,7 +203,7 @@ static void send_metadata(struct loop *loop, void *arg)
     PROTO_ARRAY_NEW(&w->ask->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS - 1);
     for (int i = 0; i < in->topics.n; i++)
         in->topics.v[i].name = SLICE(topic_names[i < 2 ? i : i + 1]);
-    (void)wire_ask(w->wire, w->ask, -1, in);
+    (void)wire_send(w->wire, w->ask, -1, in);
 }
 
 static bool is_answered(void *arg)

@@ -76,7 +76,7 @@ static void plain(struct slice in, struct arena *a)
     const struct security_settings settings = {.get = setting};
     struct sasl_server s = {.mechanism = SASL_PLAIN, .arena = a};
     struct sasl_rules *rules;
-    struct sasl_answer out;
+    struct sasl_result out;
     char why[200];
 
     ASSERT(sasl_rules_new(a->heap, &settings, secret, SLICE_NULL, why, sizeof(why), &rules) == E_OK);

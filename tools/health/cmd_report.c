@@ -65,7 +65,7 @@ static void settings_add(struct report *r, const struct client_call *call, const
         const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
             &out->results.v[0].configs.v[i];
         struct slice value =
-            c->is_sensitive ? SLICE("(hidden)") : config_value_shown(CONFIG_BROKER, c->name, c->value);
+            c->is_sensitive ? SLICE("(hidden)") : config_value_for_log(CONFIG_BROKER, c->name, c->value);
 
         bytes_printf(&r->text, "%.*s=%.*s\n", (int)c->name.len, c->name.p, (int)value.len, value.p);
     }

@@ -202,7 +202,7 @@ static const void *without_secrets(const struct record_message *m, struct arena 
     if (m->schema == &ConfigRecord_type) {
         struct ConfigRecord *c = memcpy(arena_alloc(a, sizeof(*c)), m->v, sizeof(*c));
 
-        c->value = config_value_shown((enum config_resource)c->resource_type, c->name, c->value);
+        c->value = config_value_for_log((enum config_resource)c->resource_type, c->name, c->value);
         return c;
     }
     if (m->schema == &UserScramCredentialRecord_type) {

@@ -444,5 +444,5 @@ void meta_changes(const struct image *before, const struct image *after, struct 
 
 struct slice meta_config_value(const struct image_config *c)
 {
-    return config_value_shown((enum config_resource)c->type, c->name, c->value);
+    return config_value_for_log((enum config_resource)c->type, c->name, c->value);
 }

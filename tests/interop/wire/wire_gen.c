@@ -17,7 +17,7 @@ static void without_ours(const struct proto_type *t, void *msg)
     if (t == &EnvelopeRequest_type)
         ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
     if (t == &EnvelopeResponse_type)
-        ((struct EnvelopeResponse *)msg)->shown_from = 0;
+        ((struct EnvelopeResponse *)msg)->visible_from = 0;
     if (t == &TransactionLogValue_type)
         ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
     if (t == &DescribeClusterResponse_type) {

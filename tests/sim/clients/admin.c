@@ -5,7 +5,7 @@
 
 static const int64_t TICK_NS = 150000000;
 
-static void admin_done(struct wire_ask *a);
+static void admin_done(struct wire_request *a);
 
 enum { NAME = 24 };
 enum { TOPIC = 2, BROKER = 4 }; /* what settings belong to */
@@ -19,7 +19,7 @@ static void churn_name(int i, char name[NAME])
 
 static void ask(struct admin *a, int version, const void *in)
 {
-    (void)wire_ask(&a->link.wire, &a->ask, version, in);
+    (void)wire_send(&a->link.wire, &a->ask, version, in);
 }
 
 static void settings_split(struct arena *a, const char *text, struct CreateTopicsRequest_CreatableTopic *t)
@@ -391,7 +391,7 @@ static void records_deleted(struct admin *a, const struct DeleteRecordsResponse 
           (long long)p->low_watermark);
 }
 
-static void admin_done(struct wire_ask *ask)
+static void admin_done(struct wire_request *ask)
 {
     struct admin *a = ask->arg;
 
@@ -431,7 +431,7 @@ static void admin_done(struct wire_ask *ask)
 void admin_start(struct admin *a)
 {
     a->link.ticked = admin_ticked;
-    wire_ask_init(&a->ask, a->link.c->io);
+    wire_request_init(&a->ask, a->link.c->io);
     a->ask.done = admin_done;
     a->ask.arg = a;
     link_dial(&a->link);

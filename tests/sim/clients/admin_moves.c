@@ -32,7 +32,7 @@ static void reassign(struct admin *a)
     p->replicas.v = arena_alloc(m, (size_t)c->replicas * sizeof(int32_t));
     for (int i = 0; i < c->replicas; i++)
         p->replicas.v[i] = 1 + (from + i) % c->brokers;
-    (void)wire_ask(&a->link.wire, &a->ask, -1, in);
+    (void)wire_send(&a->link.wire, &a->ask, -1, in);
 }
 
 /* Moves a replica to another log directory on the broker that this client is connected to. */
@@ -50,7 +50,7 @@ static void move_directory(struct admin *a)
     in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(m, sizeof(int32_t));
     in->dirs.v[0].topics.v[0].partitions.v[0] = partition;
     in->dirs.v[0].topics.v[0].partitions.n = 1;
-    (void)wire_ask(&a->link.wire, &a->ask, -1, in);
+    (void)wire_send(&a->link.wire, &a->ask, -1, in);
 }
 
 static void throttle(struct admin *a)
@@ -68,7 +68,7 @@ static void throttle(struct admin *a)
     PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE(name);
     in->resources.v[0].configs.v[0].value = SLICE(value);
-    (void)wire_ask(&a->link.wire, &a->ask, -1, in);
+    (void)wire_send(&a->link.wire, &a->ask, -1, in);
 }
 
 void admin_move(struct admin *a)

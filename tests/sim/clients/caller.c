@@ -9,7 +9,7 @@ static void go_on(struct caller *c)
     fiber_enter(&c->fibers, c->fiber);
 }
 
-static void answered(struct wire_ask *a)
+static void answered(struct wire_request *a)
 {
     go_on(a->arg);
 }
@@ -56,7 +56,7 @@ static void begin(struct msg *msg)
         c->wires[i].lost = lost;
         c->wires[i].arg = c;
     }
-    wire_ask_init(&c->ask, c->io);
+    wire_request_init(&c->ask, c->io);
     c->ask.done = answered;
     c->ask.arg = c;
     list_init(&c->timer.link);
@@ -114,7 +114,7 @@ void *caller_ask(struct caller *c, int node, int version, const void *in)
         fiber_leave(&c->fibers);
         c->dials = NULL;
     }
-    if (w->open && wire_ask(w, &c->ask, version, in)) {
+    if (w->open && wire_send(w, &c->ask, version, in)) {
         fiber_leave(&c->fibers);
         if (!c->ask.err)
             return c->ask.out;

@@ -25,7 +25,7 @@ struct caller {
     struct wire wires[CALLER_NODES]; /* by node */
     int n;                           /* nodes 1 .. n */
     const struct wire *dials;        /* what run() waits for */
-    struct wire_ask ask;
+    struct wire_request ask;
     struct timer timer;
     struct msg start;
 };

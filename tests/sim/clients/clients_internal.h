@@ -25,7 +25,7 @@ struct link { /* a wire that is dialled again after a while */
 
 struct maker;
 struct batch {
-    struct wire_ask ask;
+    struct wire_request ask;
     struct maker *maker;
     struct batch *next;
     uint32_t number; /* of its first record */
@@ -51,7 +51,7 @@ struct maker {
     bool gives_up;              /* what became of its batches can't be found out any more */
     struct batch *first, *last; /* not answered yet, in order */
     int flight;
-    struct wire_ask ask_id;
+    struct wire_request ask_id;
     bool asking_id;
     int goal;
 };
@@ -66,7 +66,7 @@ struct reader {
     int64_t hw[PARTS_MAX], start[PARTS_MAX]; /* on this connection */
     bool lost_place[PARTS_MAX];
     int32_t session, session_epoch;
-    struct wire_ask ask;
+    struct wire_request ask;
     bool durable[PARTS_MAX];
     int era[PARTS_MAX];
     int64_t promised[PARTS_MAX]; /* when the question was asked */
@@ -91,7 +91,7 @@ enum churn { CHURN_NONE, CHURN_MAYBE, CHURN_SURE, CHURN_LEAVING, CHURN_GONE };
 
 struct admin {
     struct link link;
-    struct wire_ask ask;
+    struct wire_request ask;
     bool busy;
     int at; /* the topic that the question is about */
     int64_t deleted_to;

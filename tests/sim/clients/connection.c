@@ -6,15 +6,15 @@ static const int64_t PATIENCE_NS = 5000000000;
 
 /* ---- asks ---- */
 
-void wire_ask_init(struct wire_ask *a, struct io *io)
+void wire_request_init(struct wire_request *a, struct io *io)
 {
-    *a = (struct wire_ask){0};
+    *a = (struct wire_request){0};
     list_init(&a->link);
     arena_init(&a->arena, io_heap(io), SIZE_MAX);
     bytes_init(&a->frame, io_heap(io));
 }
 
-void *wire_in(struct wire_ask *a, int16_t key)
+void *wire_in(struct wire_request *a, int16_t key)
 {
     ASSERT(!a->wire);
     arena_reset(&a->arena);
@@ -22,7 +22,7 @@ void *wire_in(struct wire_ask *a, int16_t key)
     return proto_new(a->api->request, &a->arena, 1);
 }
 
-void wire_ask_drop(struct wire_ask *a)
+void wire_request_drop(struct wire_request *a)
 {
     ASSERT(!a->wire);
     arena_drop(&a->arena);
@@ -30,7 +30,7 @@ void wire_ask_drop(struct wire_ask *a)
 }
 
 /* Calls `done` when the kernel has the request's bytes and the result is known. */
-static void ask_end(struct wire_ask *a)
+static void ask_end(struct wire_request *a)
 {
     if (a->sending || !a->done_due)
         return;
@@ -39,7 +39,7 @@ static void ask_end(struct wire_ask *a)
     a->done(a); /* last touch */
 }
 
-static void ask_answered(struct wire_ask *a, enum err err)
+static void ask_answered(struct wire_request *a, enum err err)
 {
     list_remove(&a->link);
     a->err = err;
@@ -49,7 +49,7 @@ static void ask_answered(struct wire_ask *a, enum err err)
 
 static void ask_sent(struct out *out, enum err err)
 {
-    struct wire_ask *a = container_of(out, struct wire_ask, sent);
+    struct wire_request *a = container_of(out, struct wire_request, sent);
 
     a->sending = false;
     if (a->silent && !a->done_due)
@@ -60,14 +60,14 @@ static void ask_sent(struct out *out, enum err err)
 
 static void timer_again(struct wire *w)
 {
-    const struct wire_ask *a = list_first(&w->asks, struct wire_ask, link);
+    const struct wire_request *a = list_first(&w->asks, struct wire_request, link);
 
     timer_stop(&w->timer);
     if (a)
         timer_set(w->loop, &w->timer, a->asked + (a->patience ? a->patience : w->patience));
 }
 
-bool wire_ask(struct wire *w, struct wire_ask *a, int version, const void *in)
+bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in)
 {
     if (!w->open || w->closing)
         return false;
@@ -95,12 +95,12 @@ bool wire_ask(struct wire *w, struct wire_ask *a, int version, const void *in)
 /* false: the connection is broken. */
 static bool wire_answer(struct wire *w, struct slice frame)
 {
-    struct wire_ask *a = list_first(&w->asks, struct wire_ask, link);
+    struct wire_request *a = list_first(&w->asks, struct wire_request, link);
     struct slice own;
     int32_t correlation;
 
     while (a && a->silent)
-        a = a->link.next == &w->asks ? NULL : container_of(a->link.next, struct wire_ask, link);
+        a = a->link.next == &w->asks ? NULL : container_of(a->link.next, struct wire_request, link);
     if (proto_response_header(frame, &correlation) != E_OK || !a || a->correlation != correlation)
         return false;
     own = arena_copy(&a->arena, frame);
@@ -157,7 +157,7 @@ static void wire_closed(struct sock *s, enum err why)
     w->open = w->dialled = w->closing = false;
     w->in.len = 0;
     while (!list_empty(&w->asks))
-        ask_answered(list_first(&w->asks, struct wire_ask, link), why ? why : E_EOF);
+        ask_answered(list_first(&w->asks, struct wire_request, link), why ? why : E_EOF);
     if (w->lost)
         w->lost(w, why);
 }

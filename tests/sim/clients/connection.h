@@ -1,6 +1,6 @@
 /* A Kafka connection as a client sees it, for tests: frames by the generated codec, answers in order, nothing retried.
- * Loop:   the wire's own; wire_ask() and all callbacks there.
- * Memory: an ask is embedded in its owner and lent, with its answer, until wire_ask_drop().
+ * Loop:   the wire's own; wire_send() and all callbacks there.
+ * Memory: an ask is embedded in its owner and lent, with its answer, until wire_request_drop().
  * Order:  answers come in the order asked. `done` runs once for each: E_OK with `out`, or why the connection ended. */
 #pragma once
 #include "proto/wire.h"
@@ -9,7 +9,7 @@
 
 struct wire;
 
-struct wire_ask {
+struct wire_request {
     struct list link; /* of the wire's, while it waits */
     struct wire *wire;
     const struct proto_api *api;
@@ -26,7 +26,7 @@ struct wire_ask {
     int64_t patience; /* ns, 0: the wire's */
     struct part part;
     struct out sent;
-    void (*done)(struct wire_ask *a);
+    void (*done)(struct wire_request *a);
     void *arg;
 };
 
@@ -51,9 +51,9 @@ struct wire {
 void wire_init(struct wire *w, struct io *io, struct loop *loop);
 void wire_dial(struct wire *w, const struct addr *to); /* only while it isn't dialled */
 void wire_cut(struct wire *w);                         /* at once */
-void wire_ask_init(struct wire_ask *a, struct io *io);
+void wire_request_init(struct wire_request *a, struct io *io);
 /* A request with defaults in the ask's arena; what the ask held before is gone. */
-void *wire_in(struct wire_ask *a, int16_t key);
+void *wire_in(struct wire_request *a, int16_t key);
 /* false: not open; `done` won't run. version -1: our newest stable. */
-bool wire_ask(struct wire *w, struct wire_ask *a, int version, const void *in);
-void wire_ask_drop(struct wire_ask *a);
+bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in);
+void wire_request_drop(struct wire_request *a);

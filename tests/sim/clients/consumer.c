@@ -8,8 +8,8 @@ enum { FETCH_VERSION = 12, WAIT_MS_MAX = 3000, PART_BYTES = 60000, LATEST = -1, 
 enum { LATEST_VERSION = 5, BY_TIME_VERSION, EARLIEST_VERSION };
 static const int64_t REST_NS = 100000000;
 
-static void fetch_done(struct wire_ask *a);
-static void offsets_done(struct wire_ask *a);
+static void fetch_done(struct wire_request *a);
+static void offsets_done(struct wire_request *a);
 
 /* Remembers what is known when a request is sent, to judge its answer. */
 static void reader_notes(struct reader *r)
@@ -51,7 +51,7 @@ static void fetch_ask(struct reader *r)
         in->topics.n = 0;
     reader_notes(r);
     r->ask.done = fetch_done;
-    (void)wire_ask(&r->link.wire, &r->ask, FETCH_VERSION, in);
+    (void)wire_send(&r->link.wire, &r->ask, FETCH_VERSION, in);
 }
 
 /* About the time of a record that was read, or of one that may come. */
@@ -83,11 +83,11 @@ static void offsets_ask(struct reader *r, int64_t what)
     }
     reader_notes(r);
     r->ask.done = offsets_done;
-    (void)wire_ask(&r->link.wire, &r->ask,
-                   what == LATEST     ? LATEST_VERSION
-                   : what == EARLIEST ? EARLIEST_VERSION
-                                      : BY_TIME_VERSION,
-                   in);
+    (void)wire_send(&r->link.wire, &r->ask,
+                    what == LATEST     ? LATEST_VERSION
+                    : what == EARLIEST ? EARLIEST_VERSION
+                                       : BY_TIME_VERSION,
+                    in);
 }
 
 static void reader_ticked(struct link *l)
@@ -204,7 +204,7 @@ static void offset_judge(struct reader *r, int p,
     }
 }
 
-static void offsets_done(struct wire_ask *a)
+static void offsets_done(struct wire_request *a)
 {
     struct reader *r = a->arg;
     const struct ListOffsetsResponse *out = a->out;
@@ -319,7 +319,7 @@ static void reader_wander(struct reader *r)
     }
 }
 
-static void fetch_done(struct wire_ask *a)
+static void fetch_done(struct wire_request *a)
 {
     struct reader *r = a->arg;
     const struct FetchResponse *out = a->out;
@@ -348,7 +348,7 @@ void reader_start(struct reader *r)
 {
     r->link.ticked = reader_ticked;
     r->link.fresh = reader_fresh;
-    wire_ask_init(&r->ask, r->link.c->io);
+    wire_request_init(&r->ask, r->link.c->io);
     r->ask.arg = r;
     link_dial(&r->link);
 }

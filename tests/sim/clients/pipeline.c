@@ -9,7 +9,7 @@ enum { LONG_BYTES = 64 * 1024, WAIT_MS_MAX = 1000 };
 
 /* ---- sending ---- */
 
-static void ask_done(struct wire_ask *a)
+static void ask_done(struct wire_request *a)
 {
     struct pipeline *p = a->arg;
 
@@ -24,7 +24,7 @@ static void ask_done(struct wire_ask *a)
 static void overdue(struct timer *t)
 {
     struct wire *w = container_of(t, struct wire, timer);
-    const struct wire_ask *a = list_first(&w->asks, struct wire_ask, link);
+    const struct wire_request *a = list_first(&w->asks, struct wire_request, link);
 
     JUDGE(!a, "%s version %d is unanswered after %d s, and its connection open", a->api->name, a->version,
           PIPELINE_BOUND_S);
@@ -38,7 +38,7 @@ void pipeline_init(struct pipeline *p, struct io *io, struct loop *loop)
     p->wire.patience = PIPELINE_BOUND_S * INT64_C(1000000000);
     p->wire.timer.fire = overdue;
     for (int i = 0; i < PIPELINE_MAX; i++) {
-        wire_ask_init(&p->asks[i], io);
+        wire_request_init(&p->asks[i], io);
         p->asks[i].done = ask_done;
         p->asks[i].arg = p;
     }
@@ -47,11 +47,11 @@ void pipeline_init(struct pipeline *p, struct io *io, struct loop *loop)
 void pipeline_end(struct pipeline *p)
 {
     for (int i = 0; i < PIPELINE_MAX; i++)
-        wire_ask_drop(&p->asks[i]);
+        wire_request_drop(&p->asks[i]);
     bytes_drop(&p->wire.in);
 }
 
-struct wire_ask *pipeline_next(struct pipeline *p)
+struct wire_request *pipeline_next(struct pipeline *p)
 {
     for (int i = 0; i < PIPELINE_MAX; i++)
         if (!p->asks[i].wire)
@@ -74,11 +74,11 @@ static void waits_shorten(const struct proto_type *t, void *msg)
     }
 }
 
-bool pipeline_send(struct pipeline *p, struct wire_ask *a, int version, void *in)
+bool pipeline_send(struct pipeline *p, struct wire_request *a, int version, void *in)
 {
     waits_shorten(a->api->request, in);
     a->silent = a->api->key == API_Produce && ((struct ProduceRequest *)in)->acks == 0;
-    if (!wire_ask(&p->wire, a, version, in))
+    if (!wire_send(&p->wire, a, version, in))
         return false;
     p->in_flight++;
     p->sent++;

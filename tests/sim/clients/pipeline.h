@@ -10,7 +10,7 @@ enum { PIPELINE_MAX = 100, PIPELINE_BOUND_S = 60 };
 
 struct pipeline {
     struct wire wire;
-    struct wire_ask asks[PIPELINE_MAX];
+    struct wire_request asks[PIPELINE_MAX];
     int in_flight;
     uint64_t sent, answered, long_answers;
     void (*empty)(struct pipeline *p); /* nothing is in flight any more; may be NULL */
@@ -20,9 +20,9 @@ struct pipeline {
 void pipeline_init(struct pipeline *p, struct io *io, struct loop *loop);
 void pipeline_end(struct pipeline *p);
 /* For the next request; NULL: so many are in flight already. */
-struct wire_ask *pipeline_next(struct pipeline *p);
+struct wire_request *pipeline_next(struct pipeline *p);
 /* Sends it. What the broker may wait for (timeoutMs, maxWaitMs) is made a second at most. False: the connection is closed. */
-bool pipeline_send(struct pipeline *p, struct wire_ask *a, int version, void *in);
+bool pipeline_send(struct pipeline *p, struct wire_request *a, int version, void *in);
 /* Chooses an API that a broker serves its clients, and one of its versions, by any two numbers. */
 const struct proto_api *request_choose(uint64_t api, uint64_t version, int *chosen);
 /* A message of random values, where half of the topics are `topic` and half of the partitions 0. */

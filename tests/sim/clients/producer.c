@@ -7,7 +7,7 @@
 enum { TRIES_MAX = 1000 };
 static const int64_t TICK_NS = 100000000;
 
-static void batch_done(struct wire_ask *a);
+static void batch_done(struct wire_request *a);
 
 static struct batch *batch_new(struct maker *m)
 {
@@ -21,7 +21,7 @@ static struct batch *batch_new(struct maker *m)
         (void)book_number(m->book);
     b->sequence = m->sequence;
     m->sequence += b->n;
-    wire_ask_init(&b->ask, c->io);
+    wire_request_init(&b->ask, c->io);
     b->ask.done = batch_done;
     b->ask.arg = b;
     if (m->last)
@@ -47,7 +47,7 @@ static void batch_forget(struct batch *b)
     if (m->last == b)
         m->last = before;
     m->flight--;
-    wire_ask_drop(&b->ask);
+    wire_request_drop(&b->ask);
     heap_free(io_heap(m->link.c->io), b);
 }
 
@@ -100,14 +100,14 @@ static void batch_send(struct batch *b)
     b->ask.silent = m->acks == 0;
     sim_note(m->link.c->s, "%s-%d: sends %u, %d records, id %lld sequence %d, try %d", m->book->topic,
              m->book->partition, b->number, b->n, (long long)m->id, b->sequence, b->tries);
-    b->out = wire_ask(&m->link.wire, &b->ask, m->link.c->brokers ? 10 : 9, in);
+    b->out = wire_send(&m->link.wire, &b->ask, m->link.c->brokers ? 10 : 9, in);
     if (b->tries == 0)
         b->opens = m->link.wire.opens;
     m->link.c->tally.retried += b->tries++ > 0;
     JUDGE(b->tries < TRIES_MAX || m->link.c->one_of_several, "a batch is refused for ever");
 }
 
-static void id_done(struct wire_ask *ask)
+static void id_done(struct wire_request *ask)
 {
     struct maker *m = ask->arg;
     const struct InitProducerIdResponse *out = ask->out;
@@ -132,7 +132,7 @@ static void id_ask(struct maker *m)
     struct InitProducerIdRequest *in = wire_in(&m->ask_id, API_InitProducerId);
 
     in->transactional_id = SLICE_NULL;
-    m->asking_id = wire_ask(&m->link.wire, &m->ask_id, 4, in);
+    m->asking_id = wire_send(&m->link.wire, &m->ask_id, 4, in);
 }
 
 static void maker_ticked(struct link *l)
@@ -255,7 +255,7 @@ static void batch_refused(struct batch *b, int16_t code)
         batch_forget(b);
 }
 
-static void batch_done(struct wire_ask *a)
+static void batch_done(struct wire_request *a)
 {
     struct batch *b = a->arg;
     struct maker *m = b->maker;
@@ -290,7 +290,7 @@ static void batch_done(struct wire_ask *a)
 void maker_start(struct maker *m)
 {
     m->link.ticked = maker_ticked;
-    wire_ask_init(&m->ask_id, m->link.c->io);
+    wire_request_init(&m->ask_id, m->link.c->io);
     m->ask_id.done = id_done;
     m->ask_id.arg = m;
     link_dial(&m->link);

@@ -22,7 +22,7 @@ void asker_ask(struct asker *a, enum question q, int version, const void *in)
     a->since = cbook_truth(a->c->book)->offset;
     a->c->tally.asked++;
     sim_note(a->c->s, "client %d asks node %d: question %d about %d", a->number, a->broker, q, a->at);
-    (void)wire_ask(&a->wire, &a->ask, version, in);
+    (void)wire_send(&a->wire, &a->ask, version, in);
 }
 
 /* With more than one, replicas that fall out of sync may be eligible. */
@@ -311,7 +311,7 @@ static void ticked(struct timer *t)
         metadata(a);
 }
 
-static void done(struct wire_ask *ask)
+static void done(struct wire_request *ask)
 {
     struct asker *a = ask->arg;
 
@@ -337,7 +337,7 @@ static void start_run(struct msg *msg)
         a->wire.patience = PATIENCE_NS;
         a->wire.lost = lost;
         a->wire.arg = a;
-        wire_ask_init(&a->ask, c->io);
+        wire_request_init(&a->ask, c->io);
         a->ask.done = done;
         a->ask.arg = a;
         a->again.fire = dial;

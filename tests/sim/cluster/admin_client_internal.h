@@ -56,7 +56,7 @@ struct asker {
     int number;
     struct wire wire;
     struct timer again, tick;
-    struct wire_ask ask;
+    struct wire_request ask;
     bool direct;    /* asks controllers, of whom only the active one does what it is asked */
     bool elsewhere; /* it was told that this one isn't */
     int broker;     /* that it is connected to: a node */

@@ -39,7 +39,7 @@ struct member {
     int commits;                  /* since it got its partitions */
     int32_t noted_epoch;
     int noted_who;
-    struct wire_ask ask;
+    struct wire_request ask;
 };
 
 struct members {
@@ -205,7 +205,7 @@ static bool went_well(struct member *m, int16_t code)
 
 static void ask(struct member *m, int version, const void *in)
 {
-    (void)wire_ask(&m->link.wire, &m->ask, version, in);
+    (void)wire_send(&m->link.wire, &m->ask, version, in);
 }
 
 static void find_ask(struct member *m)
@@ -485,7 +485,7 @@ static void fetched(struct member *m, const struct OffsetFetchResponse *r)
             told_offset(m, p, told[p]);
 }
 
-static void answered(struct wire_ask *a)
+static void answered(struct wire_request *a)
 {
     struct member *m = a->arg;
 
@@ -547,7 +547,7 @@ static void start(struct msg *msg)
         link_init(&m->link, ms->c);
         m->link.ticked = ticked;
         m->link.fresh = fresh;
-        wire_ask_init(&m->ask, ms->c->io);
+        wire_request_init(&m->ask, ms->c->io);
         m->ask.done = answered;
         m->ask.arg = m;
         new_id(m);

@@ -36,7 +36,7 @@ static struct slice topic_any(struct sender *c)
 }
 
 /* Creates the topic if it is missing. */
-static void *metadata(struct sender *c, struct wire_ask *a)
+static void *metadata(struct sender *c, struct wire_request *a)
 {
     struct MetadataRequest *in = wire_in(a, API_Metadata);
 
@@ -49,7 +49,7 @@ static void *metadata(struct sender *c, struct wire_ask *a)
     return in;
 }
 
-static void *create_wide(struct wire_ask *a)
+static void *create_wide(struct wire_request *a)
 {
     struct CreateTopicsRequest *in = wire_in(a, API_CreateTopics);
 
@@ -60,7 +60,7 @@ static void *create_wide(struct wire_ask *a)
     return in;
 }
 
-static void *produce(struct sender *c, struct wire_ask *a)
+static void *produce(struct sender *c, struct wire_request *a)
 {
     struct ProduceRequest *in = wire_in(a, API_Produce);
     size_t len = sim_below(c->s, VALUE_MAX);
@@ -83,7 +83,7 @@ static void *produce(struct sender *c, struct wire_ask *a)
     return in;
 }
 
-static void *fetch(struct sender *c, struct wire_ask *a)
+static void *fetch(struct sender *c, struct wire_request *a)
 {
     struct FetchRequest *in = wire_in(a, API_Fetch);
     struct FetchRequest_FetchPartition *p;
@@ -97,7 +97,7 @@ static void *fetch(struct sender *c, struct wire_ask *a)
     return in;
 }
 
-static void *describe_configs(struct wire_ask *a)
+static void *describe_configs(struct wire_request *a)
 {
     struct DescribeConfigsRequest *in = wire_in(a, API_DescribeConfigs);
 
@@ -110,7 +110,7 @@ static void *describe_configs(struct wire_ask *a)
 }
 
 /* Sends any request that a broker serves, in any version. */
-static bool send_any(struct sender *c, struct wire_ask *a)
+static bool send_any(struct sender *c, struct wire_request *a)
 {
     int version;
     const struct proto_api *api = request_choose(sim_random(c->s), sim_random(c->s), &version);
@@ -120,7 +120,7 @@ static bool send_any(struct sender *c, struct wire_ask *a)
     return pipeline_send(&c->pipeline, a, version, in);
 }
 
-static bool send_one(struct sender *c, struct wire_ask *a)
+static bool send_one(struct sender *c, struct wire_request *a)
 {
     struct pipeline *p = &c->pipeline;
 

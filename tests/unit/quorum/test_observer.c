@@ -279,7 +279,7 @@ TEST(observer, a_damaged_batch_stops_it)
     w.io = sim_node(w.voter.sim, OBSERVER_NODE);
     CHECK(oworld_start(&w));
     CHECK_EQ(w.failed, E_CORRUPT_MESSAGE);
-    CHECK_EQ(trace_count(io_trace(w.io), TR_log_batch_wrong), 1);
+    CHECK_EQ(trace_count(io_trace(w.io), TR_log_batch_damaged), 1);
     oworld_drop(&w);
 }
 

@@ -344,7 +344,7 @@ TEST_EACH(alone, a_damaged_committed_batch_stops_it, rots)
     w.io = sim_node(w.sim, WORLD_NODE);
     CHECK(qworld_start(&w) && !qworld_up(&w));
     CHECK_EQ(w.failed, E_CORRUPT_MESSAGE);
-    CHECK_EQ(trace_count(io_trace(w.io), TR_log_batch_wrong), 1);
+    CHECK_EQ(trace_count(io_trace(w.io), TR_log_batch_damaged), 1);
     CHECK_EQ(sim_file_size(w.sim, WORLD_NODE, path), size);
     world_end(&w);
 }

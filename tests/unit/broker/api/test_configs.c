@@ -32,10 +32,10 @@ static void api_world_init(struct api_world *a)
 {
     struct meta_record topic = {.type = RECORD_TOPIC, .topic = {.name = SLICE("t"), .topic_id = {{1}}}};
     struct meta_record broker = {.type = RECORD_REGISTER_BROKER,
-                                 .register_broker = {.id = NW_NODE, .epoch = 1}};
+                                 .register_broker = {.id = NET_WORLD_NODE, .epoch = 1}};
     struct config_entry retention = {.name = SLICE("log.retention.ms"), .value = SLICE("70")};
 
-    *a = (struct api_world){.w = nw_new(5)};
+    *a = (struct api_world){.w = net_world_new(5)};
     a->config = small_config(&a->small, "log.retention.minutes=5\n");
     a->config = config_with(a->config, &retention, 1, NULL, 0);
     arena_init(&a->arena, a->small.heap, SIZE_MAX);
@@ -49,8 +49,8 @@ static void api_world_init(struct api_world *a)
     put_config(a, CONFIG_CLIENT_METRICS, "m", "interval.ms", "1000");
     put_config(a, CONFIG_GROUP, "g", "consumer.session.timeout.ms", "50000");
     image_seal(a->image);
-    a->w->node.id = NW_NODE;
-    for (int i = 0; i < NW_LOOPS; i++) {
+    a->w->node.id = NET_WORLD_NODE;
+    for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         a->w->loops[i].image = a->image;
         a->w->loops[i].config = a->config;
     }
@@ -60,7 +60,7 @@ static void api_world_init(struct api_world *a)
 static void api_world_drop(struct api_world *a)
 {
     raw_free(a->raw);
-    nw_drop(a->w);
+    net_world_drop(a->w);
     heap_drop(a->small.heap);
 }
 
@@ -75,10 +75,10 @@ static void ask(struct api_world *a, int16_t key, int version, const void *in, c
     frame_add(&b, key, version, a->asked, in);
     raw_send(a->raw, b.p, b.len);
     bytes_drop(&b);
-    nw_run(a->w, 10);
-    CHECK_EQ(raw_answers(a->raw), a->asked + 1);
+    net_world_run(a->w, 10);
+    CHECK_EQ(raw_response_count(a->raw), a->asked + 1);
     CHECK_EQ(raw_correlation(a->raw, a->asked), a->asked);
-    got = raw_answer(a->raw, a->asked++);
+    got = raw_response(a->raw, a->asked++);
     got = arena_copy(&a->arena, got);
     CHECK_OK(proto_decode(type, version, slice_of(got.p + 4, got.len - 4), &a->arena, out));
 }
@@ -175,8 +175,8 @@ TEST(configs_api, lists_resources)
         b.len = 0;
         frame_add(&b, API_ListConfigResources, version, a.asked, &in);
         raw_send(a.raw, b.p, b.len);
-        nw_run(a.w, 10);
-        got = raw_answer(a.raw, a.asked++);
+        net_world_run(a.w, 10);
+        got = raw_response(a.raw, a.asked++);
         CHECK_OK(proto_decode(&ListConfigResourcesResponse_type, version, slice_of(got.p + 5, got.len - 5),
                               mem, &out));
         CHECK_EQ(out.error_code, 0);
@@ -309,23 +309,23 @@ TEST(configs_api, any_broker_of_three_changes_its_settings)
 {
     struct IncrementalAlterConfigsRequest_AlterableConfig one = {
         .name = SLICE("leader.replication.throttled.rate"), .value = SLICE("1000")};
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 1);
+    three_nodes_init(&w, 1);
     for (int i = 0; i < N; i++) {
-        struct IncrementalAlterConfigsRequest *in = wire_in(&w.asks[i], API_IncrementalAlterConfigs);
+        struct IncrementalAlterConfigsRequest *in = wire_in(&w.requests[i], API_IncrementalAlterConfigs);
         const struct IncrementalAlterConfigsResponse *out;
-        struct slice id = SLICE(arena_printf(&w.asks[i].arena, "%d", i + 1));
+        struct slice id = SLICE(arena_printf(&w.requests[i].arena, "%d", i + 1));
 
-        PROTO_ARRAY_NEW(&w.asks[i].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
-                        1);
+        PROTO_ARRAY_NEW(&w.requests[i].arena, IncrementalAlterConfigsRequest_AlterConfigsResource,
+                        in->resources, 1);
         in->resources.v[0] = (struct IncrementalAlterConfigsRequest_AlterConfigsResource){
             .resource_type = CONFIG_BROKER, .resource_name = id, .configs = {&one, 1}};
-        out = trio_ask(&w, i, in);
+        out = three_nodes_request(&w, i, in);
         CHECK_EQ(out->responses.v[0].error_code, 0);
         CHECK(slice_eq(image_config(control_image(w.v[i]->node->control), CONFIG_BROKER, id,
                                     "leader.replication.throttled.rate"),
                        one.value));
     }
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }

@@ -53,7 +53,7 @@ static bool announced(struct node_world *w, int wire, int16_t key)
     struct ApiVersionsRequest *in = node_in(w, wire, API_ApiVersions);
 
     in->client_software_name = in->client_software_version = SLICE("t");
-    out = node_ask(w, wire, 3, in);
+    out = node_request(w, wire, 3, in);
     for (int32_t i = 0; i < out->api_keys.n; i++)
         if (out->api_keys.v[i].api_key == key)
             return true;
@@ -75,9 +75,9 @@ TEST(api_quorum, each_listener_announces_its_own)
 /* Broker 2, which nobody will hear again. */
 static struct BrokerRegistrationResponse *second_broker(struct node_world *w)
 {
-    const struct DescribeClusterResponse *cluster = node_ask(w, 0, 2, node_in(w, 0, API_DescribeCluster));
+    const struct DescribeClusterResponse *cluster = node_request(w, 0, 2, node_in(w, 0, API_DescribeCluster));
     struct BrokerRegistrationRequest *in = node_in(w, THE_CONTROLLERS_WIRE, API_BrokerRegistration);
-    struct arena *a = &w->asks[THE_CONTROLLERS_WIRE].arena;
+    struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
 
     in->broker_id = 2;
     in->cluster_id = arena_copy(a, cluster->cluster_id);
@@ -89,7 +89,7 @@ static struct BrokerRegistrationResponse *second_broker(struct node_world *w)
     in->log_dirs.v = arena_alloc(a, sizeof(struct uuid));
     in->log_dirs.n = 1;
     memset(in->log_dirs.v, 66, sizeof(struct uuid));
-    return node_ask(w, THE_CONTROLLERS_WIRE, 4, in);
+    return node_request(w, THE_CONTROLLERS_WIRE, 4, in);
 }
 
 static int16_t topic_of_two(struct node_world *w, const char *name)
@@ -97,11 +97,11 @@ static int16_t topic_of_two(struct node_world *w, const char *name)
     struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
     const struct CreateTopicsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->topics.v[0].num_partitions = 1;
     in->topics.v[0].replication_factor = 2;
-    out = node_ask(w, 0, 7, in);
+    out = node_request(w, 0, 7, in);
     return out->topics.v[0].error_code;
 }
 
@@ -112,7 +112,7 @@ static int16_t produced(struct node_world *w, const char *topic, int16_t acks)
     const void *in;
 
     node_produce_make(w, 0, topic, 0, acks, &b, &in);
-    out = node_ask(w, 0, 9, in);
+    out = node_request(w, 0, 9, in);
     return out->responses.v[0].partition_responses.v[0].error_code;
 }
 
@@ -141,7 +141,7 @@ TEST(api_quorum, a_broker_is_unregistered_once)
         const struct UnregisterBrokerResponse *out;
 
         in->broker_id = 2;
-        out = node_ask(w, 0, 0, in);
+        out = node_request(w, 0, 0, in);
         CHECK_EQ(out->error_code, err_wire(want[i]));
     }
     node_world_drop(w);
@@ -158,7 +158,7 @@ TEST(api_quorum, an_unregistered_broker_comes_back)
     CHECK_EQ(produced(w, "one", -1), 0);
     in = node_in(w, 0, API_UnregisterBroker);
     in->broker_id = 1;
-    out = node_ask(w, 0, 0, in);
+    out = node_request(w, 0, 0, in);
     CHECK_EQ(out->error_code, 0);
     CHECK_EQ(produced(w, "one", -1), err_wire(E_NOT_LEADER_OR_FOLLOWER));
     node_world_stop(w);
@@ -181,7 +181,7 @@ TEST(api_quorum, heartbeats_unfence_who_has_caught_up)
         in->broker_id = 2;
         in->broker_epoch = i == 0 ? epoch - 1 : epoch;
         in->current_metadata_offset = i == 1 ? epoch - 1 : epoch;
-        out = node_ask(w, THE_CONTROLLERS_WIRE, 1, in);
+        out = node_request(w, THE_CONTROLLERS_WIRE, 1, in);
         CHECK_EQ(out->error_code, i == 0 ? err_wire(E_STALE_BROKER_EPOCH) : 0);
         CHECK(out->is_fenced == (i < 2) && out->is_caught_up == (i == 2));
     }
@@ -201,23 +201,24 @@ TEST(api_quorum, operators_ask_any_broker)
 
     CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
     elect = node_in(w, 0, API_ElectLeaders);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, ElectLeadersRequest_TopicPartitions, elect->topic_partitions, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, ElectLeadersRequest_TopicPartitions, elect->topic_partitions, 1);
     elect->topic_partitions.v[0].topic = SLICE("t");
-    elect->topic_partitions.v[0].partitions.v = arena_alloc(&w->asks[0].arena, sizeof(int32_t));
+    elect->topic_partitions.v[0].partitions.v = arena_alloc(&w->requests[0].arena, sizeof(int32_t));
     elect->topic_partitions.v[0].partitions.n = 1;
-    elected = node_ask(w, 0, 2, elect);
+    elected = node_request(w, 0, 2, elect);
     CHECK_EQ(elected->replica_election_results.n, 1);
     CHECK_EQ(elected->replica_election_results.v[0].partition_result.v[0].error_code,
              err_wire(E_ELECTION_NOT_NEEDED));
     list = node_in(w, 0, API_ListPartitionReassignments);
     list->topics.n = -1;
-    moves = node_ask(w, 0, 0, list);
+    moves = node_request(w, 0, 0, list);
     CHECK(moves->error_code == 0 && moves->topics.n == 0);
     update = node_in(w, 0, API_UpdateFeatures);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, UpdateFeaturesRequest_FeatureUpdateKey, update->feature_updates, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, UpdateFeaturesRequest_FeatureUpdateKey, update->feature_updates,
+                    1);
     update->feature_updates.v[0].feature = SLICE("eligible.leader.replicas.version");
     update->feature_updates.v[0].max_version_level = 1;
-    updated = node_ask(w, 0, 2, update);
+    updated = node_request(w, 0, 2, update);
     CHECK_EQ(updated->error_code, 0);
     node_world_drop(w);
 }
@@ -228,7 +229,7 @@ TEST(api_quorum, operators_ask_any_broker)
 static struct EnvelopeRequest *envelope_of(struct node_world *w, int16_t key, int version, const void *inside)
 {
     struct EnvelopeRequest *in = node_in(w, THE_CONTROLLERS_WIRE, API_Envelope);
-    struct arena *a = &w->asks[THE_CONTROLLERS_WIRE].arena;
+    struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
     struct DefaultPrincipalData who = {.type = SLICE("User"), .name = SLICE("them")};
     struct bytes b;
 
@@ -265,8 +266,8 @@ TEST(api_quorum, a_request_inside_of_another_is_answered_inside)
 
     for (int i = 0; i < 2; i++) {
         const struct EnvelopeResponse *out =
-            node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
-        struct arena *a = &w->asks[THE_CONTROLLERS_WIRE].arena;
+            node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
+        struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
         struct CreateTopicsResponse created;
         int32_t correlation;
 
@@ -287,10 +288,10 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
 {
     static const struct authorizer allows = {.super_users = "User:ANONYMOUS;User:them"};
     struct node_world *w = quorum_world(7);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
 
     w->whole->node->authorizer = &allows;
-    (void)node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
+    (void)node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
     const char *sender =
         strstr(arena_str(a, io_recent_log(w->whole->io, a)), "allowed: User:ANONYMOUS from ");
     CHECK(sender && strstr(sender, "CLUSTER_ACTION CLUSTER kafka-cluster (Envelope)"));
@@ -307,14 +308,15 @@ TEST(api_quorum, a_repeated_create_finds_its_topic)
     int64_t created_at = 0;
 
     for (int i = 0; i < 2; i++) {
-        const struct EnvelopeResponse *out = node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "again"));
-        struct arena *a = &w->asks[THE_CONTROLLERS_WIRE].arena;
+        const struct EnvelopeResponse *out =
+            node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "again"));
+        struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
         struct CreateTopicsResponse created;
 
         CHECK_OK(proto_response_body(proto_api(API_CreateTopics), 7, out->response_data, a, &created));
         CHECK_EQ(created.topics.v[0].error_code, i == 0 ? 0 : err_wire(E_TOPIC_ALREADY_EXISTS));
-        CHECK(out->shown_from > 0 && out->shown_from >= created_at);
-        created_at = out->shown_from;
+        CHECK(out->visible_from > 0 && out->visible_from >= created_at);
+        created_at = out->visible_from;
     }
     node_world_drop(w);
 }
@@ -349,11 +351,11 @@ TEST(api_quorum, envelopes_with_anything_else_are_refused)
             in->request_data.p[3] = 99;
         if (i == 5)
             in->request_data.p[0] = 0x60;
-        out = node_ask(w, THE_CONTROLLERS_WIRE, 0, in);
+        out = node_request(w, THE_CONTROLLERS_WIRE, 0, in);
         CHECK_EQ(out->error_code, err_wire(want[i]));
         CHECK(!out->response_data.p);
     }
-    out = node_ask(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "refused"));
+    out = node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "refused"));
     CHECK_EQ(out->error_code, 0);
     node_world_drop(w);
 }

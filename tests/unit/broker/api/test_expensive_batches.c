@@ -19,7 +19,7 @@ struct zeros {
 static void *produce_in(struct node_world *w, int wire, struct zeros z)
 {
     struct ProduceRequest *in = node_in(w, wire, API_Produce);
-    struct arena *a = &w->asks[wire].arena;
+    struct arena *a = &w->requests[wire].arena;
     struct codec_cache *cache = codec_cache_new(a->heap);
     struct batch_record v[] = {
         {.timestamp = z.timestamp, .key = SLICE("k"), .value = slice_of(heap_alloc(a->heap, z.len), z.len)},
@@ -57,7 +57,7 @@ static const struct ProduceResponse_PartitionProduceResponse *answers(const stru
 
 static const struct ProduceResponse_PartitionProduceResponse *produce(struct node_world *w, struct zeros z)
 {
-    return answers(node_ask(w, 0, 9, produce_in(w, 0, z)));
+    return answers(node_request(w, 0, 9, produce_in(w, 0, z)));
 }
 
 static struct node_world *world_with(const char *name, const char *value)
@@ -85,7 +85,7 @@ TEST_EACH(long_batches, delay_no_other_client, codecs)
     node_send(w, 1, 9, produce_in(w, 1, (struct zeros){.codec = *row, .len = 3 * MIB, .sequence = -1}));
     node_run(w, 1000);
     CHECK_EQ(produce(w, (struct zeros){.codec = *row, .len = 1000, .sequence = -1})->base_offset, 0);
-    CHECK(!node_answered(w, 1));
+    CHECK(!node_has_response(w, 1));
     unpacker_block(w, false);
     CHECK_EQ(answers(node_wait(w, 1, ANSWER_MS))->base_offset, 2);
     node_world_drop(w);
@@ -97,7 +97,7 @@ struct pipeline {
     int answered;
 };
 
-static void count_answer(struct wire_ask *a)
+static void count_answer(struct wire_request *a)
 {
     ((struct pipeline *)a->arg)->answered++;
 }
@@ -108,9 +108,9 @@ static void pipeline_send(struct loop *loop, void *arg)
 
     (void)loop;
     for (int i = 0; i < 3; i++) {
-        p->w->asks[i].done = count_answer;
-        p->w->asks[i].arg = p;
-        CHECK(wire_ask(&p->w->wires[0], &p->w->asks[i], 9, p->in[i]));
+        p->w->requests[i].done = count_answer;
+        p->w->requests[i].arg = p;
+        CHECK(wire_send(&p->w->wires[0], &p->w->requests[i], 9, p->in[i]));
     }
 }
 
@@ -133,7 +133,7 @@ TEST(long_batches, keep_the_order_of_their_connection)
     unpacker_block(p.w, false);
     CHECK(sim_run(p.w->sim, pipeline_answered, &p, (int64_t)ANSWER_MS * 1000000));
     for (int i = 0; i < 3; i++)
-        CHECK_EQ(answers(p.w->asks[i].out)->base_offset, 2 * i);
+        CHECK_EQ(answers(p.w->requests[i].out)->base_offset, 2 * i);
     node_world_drop(p.w);
 }
 
@@ -203,7 +203,8 @@ static int32_t records_in_first_batch(struct node_world *w)
 {
     struct batch_view v;
 
-    CHECK_OK(batch_head(node_fetched(node_ask(w, 0, 11, node_fetch_in(w, 0, "t", 0, 0, 0, 1)))->records, &v));
+    CHECK_OK(
+        batch_head(node_fetched(node_request(w, 0, 11, node_fetch_in(w, 0, "t", 0, 0, 0, 1)))->records, &v));
     return v.count;
 }
 

@@ -260,7 +260,7 @@ enum { TOPICS = 64 /* an answer with so many is encoded when its turn comes */ }
 static void *topics_in(struct node_world *w, int i)
 {
     struct FetchRequest *in = node_in(w, i, API_Fetch);
-    struct arena *a = &w->asks[i].arena;
+    struct arena *a = &w->requests[i].arena;
 
     in->session_epoch = FETCH_SESSION_INITIAL;
     PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, TOPICS);
@@ -282,8 +282,8 @@ static void pipeline_send(struct loop *loop, void *arg)
     struct pipeline *p = arg;
 
     (void)loop;
-    CHECK(wire_ask(&p->w->wires[1], &p->w->asks[1], 11, p->first));
-    CHECK(wire_ask(&p->w->wires[1], &p->w->asks[2], 11, p->second));
+    CHECK(wire_send(&p->w->wires[1], &p->w->requests[1], 11, p->first));
+    CHECK(wire_send(&p->w->wires[1], &p->w->requests[2], 11, p->second));
 }
 
 /* A long answer that waits behind another one still has its topics' names if the session ends meanwhile. */
@@ -296,7 +296,7 @@ TEST(fetch_session, may_end_before_its_answer_is_sent)
     int32_t id;
 
     CHECK_EQ(node_topic(p.w, "t", 1, NULL, 0), 0);
-    out = node_ask(p.w, 0, 11, topics_in(p.w, 0));
+    out = node_request(p.w, 0, 11, topics_in(p.w, 0));
     CHECK_EQ(out->responses.n, TOPICS);
     id = out->session_id;
     CHECK(id != 0);
@@ -305,14 +305,14 @@ TEST(fetch_session, may_end_before_its_answer_is_sent)
     in->session_epoch = 1;
     p.first = node_fetch_in(p.w, 1, "t", 0, 0, 1000, 1);
     p.second = in;
-    p.w->answered[1] = p.w->answered[2] = false;
+    p.w->responded[1] = p.w->responded[2] = false;
     CHECK(sim_call(p.w->sim, p.w->client, LOOP_NET, pipeline_send, &p));
     node_run(p.w, 100);
     in = node_in(p.w, 0, API_Fetch);
     in->session_id = id;
     in->session_epoch = FETCH_SESSION_FINAL;
-    (void)node_ask(p.w, 0, 11, in);
-    CHECK(!node_answered(p.w, 1));
+    (void)node_request(p.w, 0, 11, in);
+    CHECK(!node_has_response(p.w, 1));
     out = node_wait(p.w, 2, 2000);
     CHECK_EQ(out->responses.n, TOPICS);
     for (int t = 0; t < TOPICS; t++) {

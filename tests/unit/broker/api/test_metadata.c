@@ -61,7 +61,7 @@ static void meta_world_init(struct meta_world *m, const char *settings)
 {
     struct config *config;
 
-    *m = (struct meta_world){.w = nw_new(5)};
+    *m = (struct meta_world){.w = net_world_new(5)};
     config = small_config(&m->small, settings);
     arena_init(&m->arena, m->small.heap, SIZE_MAX);
     free_list_init(&m->free_list, m->small.heap);
@@ -78,10 +78,10 @@ static void meta_world_init(struct meta_world *m, const char *settings)
     put_partition(m, id_b, 0, 1, (struct uuid){{[15] = 2}});
     put_partition(m, id_offsets, 0, 1, dir);
     image_seal(m->image);
-    m->w->node.id = NW_NODE;
+    m->w->node.id = NET_WORLD_NODE;
     strcpy(m->w->node.cluster_id, "cluster");
     m->w->run = metadata;
-    for (int i = 0; i < NW_LOOPS; i++) {
+    for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         m->w->loops[i].image = m->image;
         m->w->loops[i].config = config;
     }
@@ -91,7 +91,7 @@ static void meta_world_init(struct meta_world *m, const char *settings)
 static void meta_world_drop(struct meta_world *m)
 {
     raw_free(m->raw);
-    nw_drop(m->w);
+    net_world_drop(m->w);
     heap_drop(m->small.heap);
 }
 
@@ -104,10 +104,10 @@ static void ask(struct meta_world *m, int16_t key, int version, const void *in, 
     frame_add(&b, key, version, m->asked, in);
     raw_send(m->raw, b.p, b.len);
     bytes_drop(&b);
-    nw_run(m->w, 10);
-    CHECK_EQ(raw_answers(m->raw), m->asked + 1);
+    net_world_run(m->w, 10);
+    CHECK_EQ(raw_response_count(m->raw), m->asked + 1);
     CHECK_EQ(raw_correlation(m->raw, m->asked), m->asked);
-    got = arena_copy(&m->arena, raw_answer(m->raw, m->asked++));
+    got = arena_copy(&m->arena, raw_response(m->raw, m->asked++));
     CHECK_OK(proto_response_body(proto_api(key), version, got, &m->arena, out));
 }
 

@@ -20,12 +20,12 @@ static void bench_open(struct bench *b, uint64_t seed)
     find = node_in(b->w, 0, API_FindCoordinator);
     find->key = SLICE("x");
     find->key_type = 1;
-    (void)node_ask(b->w, 0, 3, find);
+    (void)node_request(b->w, 0, 3, find);
     node_run(b->w, 500);
     init = node_in(b->w, 0, API_InitProducerId);
     init->transactional_id = SLICE("x");
     init->transaction_timeout_ms = 60000;
-    out = node_ask(b->w, 0, 4, init);
+    out = node_request(b->w, 0, 4, init);
     CHECK_EQ(out->error_code, 0);
     b->producer = out->producer_id;
     b->epoch = out->producer_epoch;
@@ -46,7 +46,7 @@ static void produce_one(struct bench *b, bool transactional, int value)
                                     .first = value,
                                     .transactional_id = "x"};
     node_produce_make(b->w, 0, "t", 0, -1, &batch, &in);
-    out = node_ask(b->w, 0, 12, in);
+    out = node_request(b->w, 0, 12, in);
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
 }
 
@@ -60,7 +60,7 @@ static void end_txn(struct bench *b, bool commit)
     in->producer_id = b->producer;
     in->producer_epoch = b->epoch;
     in->committed = commit;
-    out = node_ask(b->w, 0, 5, in);
+    out = node_request(b->w, 0, 5, in);
     CHECK_EQ(out->error_code, 0);
     b->producer = out->producer_id;
     b->epoch = out->producer_epoch;
@@ -77,7 +77,7 @@ static const void *fetch_in(struct bench *b, int wire, int64_t offset, bool comm
 
 static const struct FetchResponse_PartitionData *fetched(struct bench *b, int64_t offset, bool committed)
 {
-    return node_fetched(node_ask(b->w, 0, 12, fetch_in(b, 0, offset, committed, 0)));
+    return node_fetched(node_request(b->w, 0, 12, fetch_in(b, 0, offset, committed, 0)));
 }
 
 static int batches(const struct FetchResponse_PartitionData *p)
@@ -94,7 +94,7 @@ static int batches(const struct FetchResponse_PartitionData *p)
 static int64_t listed(struct bench *b, int64_t timestamp, bool committed)
 {
     struct ListOffsetsRequest *in = node_in(b->w, 0, API_ListOffsets);
-    struct arena *a = &b->w->asks[0].arena;
+    struct arena *a = &b->w->requests[0].arena;
     const struct ListOffsetsResponse *out;
 
     in->isolation_level = committed;
@@ -103,7 +103,7 @@ static int64_t listed(struct bench *b, int64_t timestamp, bool committed)
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].timestamp = timestamp;
     in->topics.v[0].partitions.v[0].current_leader_epoch = -1;
-    out = node_ask(b->w, 0, 7, in);
+    out = node_request(b->w, 0, 7, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;
 }
@@ -157,7 +157,7 @@ TEST(read_committed, a_fetch_is_woken_by_the_end_of_a_transaction)
     for (int i = 1; i < 20; i++)
         produce_one(&b, i % 2, i);
     node_run(b.w, 1000);
-    CHECK(!node_answered(b.w, 1));
+    CHECK(!node_has_response(b.w, 1));
     before = sim_now(b.w->sim);
     end_txn(&b, true);
     CHECK_EQ(batches(node_fetched(node_wait(b.w, 1, 100))), 21);
@@ -176,7 +176,7 @@ TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
     in = node_fetch_in(b.w, 1, "t", 0, 0, 30000, 1000);
     in->isolation_level = 1;
     node_send(b.w, 1, 12, in);
-    for (; !node_answered(b.w, 1) && n < 100; n++)
+    for (; !node_has_response(b.w, 1) && n < 100; n++)
         produce_one(&b, false, n);
     CHECK(n >= 12 && n <= 18);
     node_world_drop(b.w);
@@ -185,7 +185,7 @@ TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
 static struct DescribeProducersResponse_ProducerState described(struct bench *b)
 {
     struct DescribeProducersRequest *in = node_in(b->w, 0, API_DescribeProducers);
-    struct arena *a = &b->w->asks[0].arena;
+    struct arena *a = &b->w->requests[0].arena;
     const struct DescribeProducersResponse *out;
     static int32_t zero;
 
@@ -193,7 +193,7 @@ static struct DescribeProducersResponse_ProducerState described(struct bench *b)
     in->topics.v[0].name = SLICE("t");
     in->topics.v[0].partition_indexes.v = &zero;
     in->topics.v[0].partition_indexes.n = 1;
-    out = node_ask(b->w, 0, 0, in);
+    out = node_request(b->w, 0, 0, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     CHECK_EQ(out->topics.v[0].partitions.v[0].active_producers.n, 1);
     return out->topics.v[0].partitions.v[0].active_producers.v[0];
@@ -244,10 +244,10 @@ TEST(read_committed, an_answer_lists_a_limited_number_of_aborted_transactions)
     in = node_fetch_in(b.w, 0, "t", 0, 0, 0, 1);
     in->isolation_level = 1;
     one = in->topics.v[0].partitions.v[0];
-    PROTO_ARRAY_NEW(&b.w->asks[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, TIMES);
+    PROTO_ARRAY_NEW(&b.w->requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, TIMES);
     for (int i = 0; i < TIMES; i++)
         in->topics.v[0].partitions.v[i] = one;
-    out = node_ask(b.w, 0, 12, in);
+    out = node_request(b.w, 0, 12, in);
     for (int i = 0; i < TIMES; i++) {
         const struct FetchResponse_PartitionData *p = &out->responses.v[0].partitions.v[i];
 

@@ -7,10 +7,10 @@ static struct MetadataResponse_MetadataResponseTopic *described(struct node_worl
     struct MetadataRequest *in = node_in(w, i, API_Metadata);
     struct MetadataResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[i].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[i].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->allow_auto_topic_creation = create;
-    out = node_ask(w, i, version, in);
+    out = node_request(w, i, version, in);
     CHECK_EQ(out->topics.n, 1);
     return &out->topics.v[0];
 }
@@ -32,19 +32,20 @@ TEST(api_topics, metadata_follows_each_change_at_once)
         id = described(w, 0, 13, name, false)->topic_id;
         CHECK(!uuid_is_zero(id));
         grow = node_in(w, 0, API_CreatePartitions);
-        PROTO_ARRAY_NEW(&w->asks[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, grow->topics, 1);
+        PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, grow->topics,
+                        1);
         grow->timeout_ms = 1000;
         grow->topics.v[0].name = SLICE(name);
         grow->topics.v[0].count = 3;
         grow->topics.v[0].assignments.n = -1;
-        grown = node_ask(w, 0, 3, grow);
+        grown = node_request(w, 0, 3, grow);
         CHECK(grown->results.n == 1 && grown->results.v[0].error_code == 0);
         CHECK_EQ(described(w, 0, 13, name, false)->partitions.n, 3);
         remove = node_in(w, 0, API_DeleteTopics);
-        PROTO_ARRAY_NEW(&w->asks[0].arena, DeleteTopicsRequest_DeleteTopicState, remove->topics, 1);
+        PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, remove->topics, 1);
         remove->timeout_ms = 1000;
         remove->topics.v[0].topic_id = id;
-        removed = node_ask(w, 0, 6, remove);
+        removed = node_request(w, 0, 6, remove);
         CHECK(removed->responses.n == 1 && removed->responses.v[0].error_code == 0);
         CHECK(slice_eq(removed->responses.v[0].name, SLICE(name)));
         CHECK_EQ(described(w, 0, 13, name, false)->error_code, 3);
@@ -85,12 +86,12 @@ TEST(api_topics, coordinator_topics_have_their_own_settings)
     CHECK_EQ(t->error_code, 0);
     CHECK(t->partitions.n == 7 && t->is_internal);
     in = node_in(w, 0, API_DescribeConfigs);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
     in->resources.v[0].resource_type = 2;
     in->resources.v[0].resource_name = SLICE("__consumer_offsets");
     in->resources.v[0].configuration_keys.v = &key;
     in->resources.v[0].configuration_keys.n = 1;
-    out = node_ask(w, 0, 4, in);
+    out = node_request(w, 0, 4, in);
     CHECK_EQ(out->results.v[0].configs.n, 1);
     CHECK(slice_eq(out->results.v[0].configs.v[0].value, SLICE("compact")));
     node_world_drop(w);
@@ -106,11 +107,11 @@ TEST(api_topics, stalled_creation_holds_up_nobody_else)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + INT64_C(2000000000));
     in = node_in(w, 0, API_Metadata);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("new");
     node_send(w, 0, 12, in);
     CHECK_EQ(described(w, 1, 12, "t", true)->error_code, 0);
-    CHECK(!node_answered(w, 0));
+    CHECK(!node_has_response(w, 0));
     out = node_wait(w, 0, 5000);
     CHECK_EQ(out->topics.v[0].error_code, 3);
     node_world_drop(w);
@@ -130,7 +131,7 @@ TEST(api_topics, disabled_deletion_is_refused)
         in->topic_names.v = &name;
         in->topic_names.n = 1;
         in->timeout_ms = 1000;
-        out = node_ask(w, 0, version, in);
+        out = node_request(w, 0, version, in);
         CHECK_EQ(out->responses.n, 1);
         CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 42 : 73);
     }
@@ -149,14 +150,14 @@ TEST(api_topics, every_version_creates)
         struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
         struct CreateTopicsResponse *out;
         name[1] = (char)('0' + version);
-        PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 2);
+        PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 2);
         for (int i = 0; i < 2; i++) {
             in->topics.v[i].num_partitions = 1;
             in->topics.v[i].replication_factor = 1;
         }
         in->topics.v[0].name = SLICE(name);
         in->topics.v[1].name = SLICE("a b");
-        out = node_ask(w, 0, version, in);
+        out = node_request(w, 0, version, in);
         CHECK_EQ(out->topics.n, 2);
         CHECK_EQ(out->topics.v[0].error_code, 0);
         CHECK_EQ(out->topics.v[1].error_code, 17);

@@ -3,7 +3,8 @@
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 /* A request with n markers of producer 1, epoch 5 and coordinator epoch 3, each for partitions 0 to partitions - 1 of `topic`. */
-static struct WriteTxnMarkersRequest *markers_in(struct wire_ask *a, const char *topic, int n, int partitions)
+static struct WriteTxnMarkersRequest *markers_in(struct wire_request *a, const char *topic, int n,
+                                                 int partitions)
 {
     struct WriteTxnMarkersRequest *in = wire_in(a, API_WriteTxnMarkers);
 
@@ -43,10 +44,10 @@ TEST(txn_markers, reach_every_partition)
     const void *out;
 
     CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
-    in = markers_in(&w->asks[0], "t", MARKERS, PARTITIONS + 1);
+    in = markers_in(&w->requests[0], "t", MARKERS, PARTITIONS + 1);
     for (int i = 0; i < MARKERS; i++)
         in->markers.v[i].producer_id = i;
-    out = node_ask(w, 0, 1, in);
+    out = node_request(w, 0, 1, in);
     for (int i = 0; i < MARKERS; i++)
         for (int p = 0; p <= PARTITIONS; p++)
             CHECK_EQ(error_of(out, i, p), p < PARTITIONS ? 0 : err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
@@ -62,7 +63,7 @@ TEST(txn_markers, may_come_twice)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     for (int i = 0; i < 2; i++)
-        CHECK_EQ(error_of(node_ask(w, 0, 1, markers_in(&w->asks[0], "t", 1, 1)), 0, 0), 0);
+        CHECK_EQ(error_of(node_request(w, 0, 1, markers_in(&w->requests[0], "t", 1, 1)), 0, 0), 0);
     node_world_drop(w);
 }
 
@@ -73,38 +74,38 @@ TEST(txn_markers, of_the_past_are_refused)
     struct WriteTxnMarkersRequest *in;
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
-    CHECK_EQ(error_of(node_ask(w, 0, 1, markers_in(&w->asks[0], "t", 1, 1)), 0, 0), 0);
-    in = markers_in(&w->asks[0], "t", 1, 1);
+    CHECK_EQ(error_of(node_request(w, 0, 1, markers_in(&w->requests[0], "t", 1, 1)), 0, 0), 0);
+    in = markers_in(&w->requests[0], "t", 1, 1);
     in->markers.v[0].coordinator_epoch = 2;
-    CHECK_EQ(error_of(node_ask(w, 0, 1, in), 0, 0), err_wire(E_TRANSACTION_COORDINATOR_FENCED));
-    in = markers_in(&w->asks[0], "t", 1, 1);
+    CHECK_EQ(error_of(node_request(w, 0, 1, in), 0, 0), err_wire(E_TRANSACTION_COORDINATOR_FENCED));
+    in = markers_in(&w->requests[0], "t", 1, 1);
     in->markers.v[0].producer_epoch = 4;
-    CHECK_EQ(error_of(node_ask(w, 0, 1, in), 0, 0), err_wire(E_INVALID_PRODUCER_EPOCH));
+    CHECK_EQ(error_of(node_request(w, 0, 1, in), 0, 0), err_wire(E_INVALID_PRODUCER_EPOCH));
     node_world_drop(w);
 }
 
 /* "r", whose one partition is on all nodes. */
-static void replicated_topic(struct trio *w)
+static void replicated_topic(struct three_nodes *w)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->asks[0], API_CreateTopics);
+    struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
     const struct CreateTopicsResponse *out;
 
     in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("r");
     in->topics.v[0].num_partitions = 1;
     in->topics.v[0].replication_factor = N;
-    out = trio_ask(w, 0, in);
+    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->topics.v[0].error_code, 0);
 }
 
 static void marker_send(struct loop *loop, void *arg)
 {
-    struct trio *w = arg;
+    struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++) {
-        w->answered[i] = false;
-        CHECK(wire_ask(&w->wires[i], &w->asks[i], 1, markers_in(&w->asks[i], "r", 1, 1)));
+        w->responded[i] = false;
+        CHECK(wire_send(&w->wires[i], &w->requests[i], 1, markers_in(&w->requests[i], "r", 1, 1)));
     }
 }
 
@@ -113,20 +114,20 @@ static void marker_send(struct loop *loop, void *arg)
 TEST(txn_markers, wait_for_the_replicas_in_sync)
 {
     static const char *const sets[] = {"request.timeout.ms=1000"};
-    struct trio w;
+    struct three_nodes w;
     int16_t err[N];
     int leader = -1;
 
-    trio_init_with(&w, 1, sets, 1);
+    three_nodes_init_with(&w, 1, sets, 1);
     replicated_topic(&w);
-    trio_run(&w, 500);
+    three_nodes_run(&w, 500);
     for (int paused = 0; paused < 2; paused++) {
         CHECK(sim_call(w.sim, w.client, LOOP_NET, marker_send, &w));
         for (int i = 0; i < N; i++) {
             if (paused && i != leader)
                 continue;
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[i], 20000 * NS_PER_MS));
-            err[i] = error_of(w.asks[i].out, 0, 0);
+            CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[i], 20000 * NS_PER_MS));
+            err[i] = error_of(w.requests[i].out, 0, 0);
             if (!paused && !err[i])
                 leader = i;
             else if (!paused)
@@ -139,6 +140,6 @@ TEST(txn_markers, wait_for_the_replicas_in_sync)
             if (i != leader)
                 sim_pause(w.sim, i + 1, !paused);
     }
-    trio_run(&w, 10000);
-    trio_drop(&w);
+    three_nodes_run(&w, 10000);
+    three_nodes_drop(&w);
 }

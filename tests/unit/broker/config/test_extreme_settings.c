@@ -28,7 +28,7 @@ static bool set(struct node_world *w, const struct config_row *row, const char *
 
     in->resources.v = &resource;
     in->resources.n = 1;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     return out->responses.v[0].error_code == 0;
 }
 

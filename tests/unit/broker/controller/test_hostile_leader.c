@@ -23,7 +23,7 @@ static void forged_submit(struct msg *msg)
 }
 
 /* Appends a batch to the log of node i, which leads, behind the back of its controller. Its memory goes when that node crashes. */
-static void forge(struct trio *w, int i, int64_t offset, const struct meta_record *v, int n)
+static void forge(struct three_nodes *w, int i, int64_t offset, const struct meta_record *v, int n)
 {
     struct control *c = (struct control *)whole_control(w->v[i]);
     struct forged *f = heap_alloc(c->node->heap, sizeof(*f));
@@ -55,7 +55,7 @@ static bool has_stopped(void *arg)
 
 static bool has_stopped_node(void *arg)
 {
-    const struct trio *w = arg;
+    const struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++)
         if (w->v[i]->io && w->v[i]->stopped)
@@ -63,14 +63,14 @@ static bool has_stopped_node(void *arg)
     return false;
 }
 
-static void check_stops_with(struct trio *w, int i, const char *text)
+static void check_stops_with(struct three_nodes *w, int i, const char *text)
 {
     CHECK(sim_run(w->sim, has_stopped, w->v[i], 20000 * NS_PER_MS));
     if (!strstr(w->v[i]->text, text))
         test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, w->v[i]->text);
 }
 
-static void trio_crash_all(struct trio *w)
+static void three_nodes_crash_all(struct three_nodes *w)
 {
     for (int i = 0; i < N; i++) {
         whole_crash(w->v[i], SIM_PROCESS);
@@ -84,17 +84,17 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
 {
     static uint8_t value[30000]; /* enough of them make a node write a snapshot when it stops */
     struct meta_record bad = {.type = RECORD_PARTITION, .partition.leader = 1}, later[3];
-    struct trio w;
+    struct three_nodes w;
     char text[200];
     int64_t offset;
     int leader, follower;
 
-    trio_init(&w, 1);
-    bad.partition.topic = trio_topic(&w, 1, 3, "retention.ms", "-1");
-    CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
-    leader = trio_leader(&w);
+    three_nodes_init(&w, 1);
+    bad.partition.topic = three_nodes_topic(&w, 1, 3, "retention.ms", "-1");
+    CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
+    leader = three_nodes_leader(&w);
     follower = (leader + 1) % N;
-    offset = trio_offset(&w, leader) + 1;
+    offset = three_nodes_offset(&w, leader) + 1;
     for (int i = 0; i < 3; i++)
         later[i] = (struct meta_record){
             .type = RECORD_CONFIG,
@@ -114,24 +114,24 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
     /* The one that is elected stops. The other one may never learn that the record has committed. */
     CHECK(sim_run(w.sim, has_stopped_node, &w, 20000 * NS_PER_MS));
     check_stops_with(&w, w.v[follower]->stopped ? follower : (leader + 2) % N, text);
-    trio_crash_all(&w);
+    three_nodes_crash_all(&w);
 }
 
 struct takeover {
-    struct trio *w;
+    struct three_nodes *w;
     int former;
 };
 
 static bool has_next_leader(void *arg)
 {
     const struct takeover *t = arg;
-    int leader = trio_leader(t->w);
+    int leader = three_nodes_leader(t->w);
 
     return leader >= 0 && leader != t->former && whole_control(t->w->v[leader])->leads;
 }
 
 struct reaching {
-    struct trio *w;
+    struct three_nodes *w;
     int node;
     int64_t offset;
 };
@@ -140,22 +140,22 @@ static bool has_reached(void *arg)
 {
     const struct reaching *r = arg;
 
-    return trio_offset(r->w, r->node) >= r->offset;
+    return three_nodes_offset(r->w, r->node) >= r->offset;
 }
 
 /* The leader writes the records and crashes. Returns the next leader, which must decide on them. */
-static int forge_and_crash(struct trio *w, const struct meta_record *v, int n)
+static int forge_and_crash(struct three_nodes *w, const struct meta_record *v, int n)
 {
-    struct takeover t = {w, trio_leader(w)};
+    struct takeover t = {w, three_nodes_leader(w)};
     struct reaching r = {w, (t.former + 1) % N, 0};
 
-    CHECK(sim_run(w->sim, trio_all_equal, w, 5000 * NS_PER_MS));
-    r.offset = trio_offset(w, t.former) + n;
+    CHECK(sim_run(w->sim, three_nodes_all_equal, w, 5000 * NS_PER_MS));
+    r.offset = three_nodes_offset(w, t.former) + n;
     forge(w, t.former, r.offset - n + 1, v, n);
     CHECK(sim_run(w->sim, has_reached, &r, 5000 * NS_PER_MS));
     whole_crash(w->v[t.former], SIM_PROCESS);
     CHECK(sim_run(w->sim, has_next_leader, &t, 20000 * NS_PER_MS));
-    return trio_leader(w);
+    return three_nodes_leader(w);
 }
 
 /* A topic without partitions has no coordinator and can't grow. */
@@ -168,23 +168,23 @@ TEST(hostile_leader, a_topic_without_partitions_is_served)
     struct CreatePartitionsRequest *create;
     const struct FindCoordinatorResponse *found;
     const struct CreatePartitionsResponse *created;
-    struct trio w;
+    struct three_nodes w;
     int i;
 
-    trio_init(&w, 2);
+    three_nodes_init(&w, 2);
     i = forge_and_crash(&w, &empty, 1);
-    find = wire_in(&w.asks[i], API_FindCoordinator);
+    find = wire_in(&w.requests[i], API_FindCoordinator);
     find->coordinator_keys.v = &group;
     find->coordinator_keys.n = 1;
-    found = trio_ask(&w, i, find);
+    found = three_nodes_request(&w, i, find);
     CHECK_EQ(found->coordinators.v[0].error_code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
-    create = wire_in(&w.asks[i], API_CreatePartitions);
+    create = wire_in(&w.requests[i], API_CreatePartitions);
     create->topics.v = &grow;
     create->topics.n = 1;
     create->timeout_ms = 1000;
-    created = trio_ask(&w, i, create);
+    created = three_nodes_request(&w, i, create);
     CHECK_EQ(created->results.v[0].error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
-    trio_crash_all(&w);
+    three_nodes_crash_all(&w);
 }
 
 /* A topic may return under its id with fewer partitions, while the brokers' settings change. */
@@ -194,18 +194,18 @@ TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
         {.type = RECORD_REMOVE_TOPIC},
         {.type = RECORD_TOPIC, .topic.name = SLICE("t")},
         {.type = RECORD_CONFIG, .config = {CONFIG_BROKER, SLICE(""), SLICE("log.retention.ms"), SLICE("9")}}};
-    struct trio w;
+    struct three_nodes w;
     int i;
 
-    trio_init(&w, 3);
-    v[0].remove_topic.topic_id = v[1].topic.topic_id = trio_topic(&w, 1, 3, "retention.ms", "-1");
-    trio_produce(&w, 0, v[1].topic.topic_id, 0, 1);
+    three_nodes_init(&w, 3);
+    v[0].remove_topic.topic_id = v[1].topic.topic_id = three_nodes_topic(&w, 1, 3, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, v[1].topic.topic_id, 0, 1);
     i = forge_and_crash(&w, v, 3);
-    trio_create_begin(&w, i);
-    trio_created(&w, i, 20000);
-    trio_run(&w, 100); /* no response waits for the DISK loop to delete the replica */
-    CHECK_EQ(trio_replica_size(&w, i, 0), -1);
-    trio_crash_all(&w);
+    three_nodes_create_begin(&w, i);
+    three_nodes_wait_created(&w, i, 20000);
+    three_nodes_run(&w, 100); /* no response waits for the DISK loop to delete the replica */
+    CHECK_EQ(three_nodes_replica_size(&w, i, 0), -1);
+    three_nodes_crash_all(&w);
 }
 
 /* The next controller can decide on top of the largest numbers that a record may have. */
@@ -222,19 +222,19 @@ TEST(hostile_leader, the_largest_numbers_can_be_continued)
                                              .replicas = {brokers, 3},
                                              .isr = {brokers, 3},
                                              .dirs = {dirs, 3}}}};
-    struct trio w;
+    struct three_nodes w;
     int leader, follower;
 
-    trio_init(&w, 4);
+    three_nodes_init(&w, 4);
     leader = forge_and_crash(&w, v, 2);
     follower = w.v[(leader + 1) % N]->io ? (leader + 1) % N : (leader + 2) % N;
     for (int n = 0; n < 3; n++) {
-        trio_run(&w, 5000); /* the former leader is fenced */
-        trio_create_begin(&w, follower);
-        trio_created(&w, follower, 20000);
+        three_nodes_run(&w, 5000); /* the former leader is fenced */
+        three_nodes_create_begin(&w, follower);
+        three_nodes_wait_created(&w, follower, 20000);
     }
     CHECK_EQ(image_partition(image_topic_by_name(control_image(whole_control(w.v[follower])), SLICE("t")), 0)
                  ->n_isr,
              2);
-    trio_crash_all(&w);
+    three_nodes_crash_all(&w);
 }

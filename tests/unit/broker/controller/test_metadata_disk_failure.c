@@ -5,33 +5,33 @@
 
 #define LOG "/meta/__cluster_metadata-0"
 
-static void creates(struct trio *w, int i)
+static void creates(struct three_nodes *w, int i)
 {
-    trio_create_begin(w, i);
-    trio_created(w, i, 10000);
+    three_nodes_create_begin(w, i);
+    three_nodes_wait_created(w, i, 10000);
 }
 
-static void starts(struct trio *w, int i)
+static void starts(struct three_nodes *w, int i)
 {
     whole_start(w->v[i]);
-    CHECK(sim_run(w->sim, trio_is_voter, w->v[i], 20000 * NS_PER_MS));
+    CHECK(sim_run(w->sim, three_nodes_is_voter, w->v[i], 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, i + 1);
-    trio_run(w, 10);
-    trio_dial(w);
+    three_nodes_run(w, 10);
+    three_nodes_dial(w);
 }
 
 /* Without the next leader, creating a topic needs this node. */
-static void votes_again(struct trio *w, int i)
+static void votes_again(struct three_nodes *w, int i)
 {
     struct whole *next = w->v[(i + 1) % N];
 
     whole_crash(next, SIM_PROCESS);
     creates(w, i);
     whole_start(next);
-    CHECK(sim_run(w->sim, trio_is_voter, next, 20000 * NS_PER_MS));
+    CHECK(sim_run(w->sim, three_nodes_is_voter, next, 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, next->id);
-    trio_run(w, 10);
-    trio_dial(w);
+    three_nodes_run(w, 10);
+    three_nodes_dial(w);
 }
 
 /* ---- while it runs ---- */
@@ -41,17 +41,17 @@ static void votes_again(struct trio *w, int i)
 TEST(metadata_disk, a_node_stops_and_comes_back)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init(&w, seed);
+        three_nodes_init(&w, seed);
         for (int n = 0; n < 2; n++) {
-            int i = (trio_leader(&w) + n) % N, other = (i + 1) % N;
+            int i = (three_nodes_leader(&w) + n) % N, other = (i + 1) % N;
 
             sim_disk_break(w.sim, i + 1, "/meta");
             creates(&w, other);
-            trio_check_stopped(&w, i, LOG);
+            three_nodes_check_stopped(&w, i, LOG);
             creates(&w, other);
-            CHECK(trio_leader(&w) >= 0 && trio_leader(&w) != i);
+            CHECK(three_nodes_leader(&w) >= 0 && three_nodes_leader(&w) != i);
             sim_disk_break(w.sim, i + 1, NULL);
             if (seed % 2) {
                 whole_new_disk(w.v[i]);
@@ -59,14 +59,14 @@ TEST(metadata_disk, a_node_stops_and_comes_back)
             }
             starts(&w, i);
             votes_again(&w, i);
-            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
+            CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
         }
-        trio_drop(&w);
+        three_nodes_drop(&w);
     }
 }
 
 struct failing {
-    const struct trio *w;
+    const struct three_nodes *w;
     int i;
 };
 
@@ -74,34 +74,34 @@ static bool has_failed(void *arg)
 {
     const struct failing *f = arg;
 
-    return trio_log_count(f->w, f->i, TR_server_failed) > 0;
+    return three_nodes_log_count(f->w, f->i, TR_server_failed) > 0;
 }
 
 static bool led_elsewhere(void *arg)
 {
     const struct failing *f = arg;
 
-    return trio_leader(f->w) >= 0 && trio_leader(f->w) != f->i;
+    return three_nodes_leader(f->w) >= 0 && three_nodes_leader(f->w) != f->i;
 }
 
 /* The stopped leader's port closes, so another one leads long before a timeout. */
 TEST(metadata_disk, the_next_leader_is_there_at_once)
 {
     for (uint64_t seed = 20; seed < 28; seed++) {
-        struct trio w;
+        struct three_nodes w;
         struct failing f = {.w = &w};
 
-        trio_init(&w, seed);
-        f.i = trio_leader(&w);
+        three_nodes_init(&w, seed);
+        f.i = three_nodes_leader(&w);
         sim_disk_break(w.sim, f.i + 1, "/meta");
-        trio_create_begin(&w, (f.i + 1) % N);
+        three_nodes_create_begin(&w, (f.i + 1) % N);
         CHECK(sim_run(w.sim, has_failed, &f, 5000 * NS_PER_MS));
         CHECK(sim_run(w.sim, led_elsewhere, &f, 100 * NS_PER_MS));
-        trio_created(&w, (f.i + 1) % N, 5000);
-        trio_check_stopped(&w, f.i, LOG);
+        three_nodes_wait_created(&w, (f.i + 1) % N, 5000);
+        three_nodes_check_stopped(&w, f.i, LOG);
         sim_disk_break(w.sim, f.i + 1, NULL);
         starts(&w, f.i);
-        trio_drop(&w);
+        three_nodes_drop(&w);
     }
 }
 
@@ -111,27 +111,27 @@ TEST(metadata_disk, disks_break_at_any_moment)
     int stops = 0;
 
     for (uint64_t seed = 100; seed < 112; seed++) {
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init(&w, seed);
+        three_nodes_init(&w, seed);
         for (int round = 0; round < 12; round++) {
             int i = (int)sim_below(w.sim, N), at = (i + 1 + round % 2) % N;
 
-            trio_create_begin(&w, at);
+            three_nodes_create_begin(&w, at);
             (void)sim_run(w.sim, NULL, NULL, (int64_t)sim_below(w.sim, 400000));
             sim_disk_break(w.sim, i + 1, "/meta");
             (void)sim_run(w.sim, NULL, NULL, (int64_t)sim_below(w.sim, round % 2 ? 1000000 : 4000000000));
             sim_disk_break(w.sim, i + 1, NULL);
-            trio_created(&w, at, 20000);
-            trio_run(&w, 1000);
+            three_nodes_wait_created(&w, at, 20000);
+            three_nodes_run(&w, 1000);
             if (w.v[i]->stopped) {
                 CHECK(sim_run(w.sim, whole_over, w.v[i], 10000 * NS_PER_MS));
                 starts(&w, i);
                 stops++;
             }
-            CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
+            CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
         }
-        trio_drop(&w);
+        three_nodes_drop(&w);
     }
     CHECK(stops > 40);
 }
@@ -148,7 +148,7 @@ TEST(metadata_disk, a_single_node_stops_too)
                                          "metadata.log.dir=/meta"};
 
     for (int i = 0; i < 2; i++) {
-        struct trio w = {.sim = sim_new(3)};
+        struct three_nodes w = {.sim = sim_new(3)};
 
         w.v[0] = whole_new(w.sim, 1, 1, controller, 5);
         w.v[1] = whole_new(w.sim, 2, 1, broker, 4);
@@ -159,11 +159,11 @@ TEST(metadata_disk, a_single_node_stops_too)
         }
         sim_disk_break(w.sim, i + 1, "/meta");
         w.client = sim_node(w.sim, CLIENT);
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_begin, &w));
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
-        trio_run(&w, 10);
-        trio_create_begin(&w, 1);
-        trio_check_stopped(&w, i, LOG);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_begin, &w));
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+        three_nodes_run(&w, 10);
+        three_nodes_create_begin(&w, 1);
+        three_nodes_check_stopped(&w, i, LOG);
         sim_disk_break(w.sim, i + 1, NULL);
         whole_start(w.v[i]);
         CHECK(sim_run(w.sim, whole_ready, w.v[i], 20000 * NS_PER_MS));
@@ -196,11 +196,11 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
 
     for (int k = 0; k < 5; k++)
         for (int rotten = 0; rotten < 2; rotten++) {
-            struct trio w = {.sim = sim_new(17)};
+            struct three_nodes w = {.sim = sim_new(17)};
             struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, 3);
 
             whole_dir(v, "/meta", 0x20);
-            trio_format(w.sim, v, 1);
+            three_nodes_format(w.sim, v, 1);
             if (k > 2) { /* these come with the first start */
                 whole_start(v);
                 CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
@@ -212,7 +212,7 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
                 sim_disk_break(w.sim, 1, files[k].file);
             whole_start(v);
             if (!rotten) {
-                trio_check_stopped(&w, 0, files[k].words);
+                three_nodes_check_stopped(&w, 0, files[k].words);
                 CHECK(!strstr(v->text, "damaged"));
             } else if (k < 3) {
                 CHECK(sim_run(w.sim, whole_up, v, 10000 * NS_PER_MS));
@@ -234,12 +234,12 @@ static int errors(enum sim_fault fault, bool formatted)
     int stops = 0;
 
     for (int nth = 1; nth <= CALLS; nth++) {
-        struct trio w = {.sim = sim_new(40)};
+        struct three_nodes w = {.sim = sim_new(40)};
         struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, formatted ? 3 : 1);
 
         whole_dir(v, "/meta", 0x20);
         if (formatted)
-            trio_format(w.sim, v, 1);
+            three_nodes_format(w.sim, v, 1);
         if (nth % 2) { /* else it is its very first start */
             whole_start(v);
             CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
@@ -258,9 +258,9 @@ static int errors(enum sim_fault fault, bool formatted)
             stops++;
         }
         w.client = sim_node(w.sim, CLIENT);
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_begin, &w));
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
-        trio_run(&w, 10);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_begin, &w));
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+        three_nodes_run(&w, 10);
         creates(&w, 0);
         whole_crash(v, SIM_POWER);
         whole_start(v);

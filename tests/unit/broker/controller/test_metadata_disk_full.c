@@ -6,49 +6,49 @@
 
 enum { ROOM = 65536 }; /* for the topics that are deleted when there is none */
 
-static void limit(struct trio *w, int i, int64_t room)
+static void limit(struct three_nodes *w, int i, int64_t room)
 {
     sim_disk_limit(w->sim, i + 1, room < 0 ? -1 : sim_disk_used(w->sim, i + 1) + room);
 }
 
-static int64_t gave_way(const struct trio *w)
+static int64_t gave_way(const struct three_nodes *w)
 {
     int64_t n = 0;
 
     for (int i = 0; i < N; i++)
-        n += trio_log_count(w, i, TR_quorum_hands_over);
+        n += three_nodes_log_count(w, i, TR_quorum_hands_over);
     return n;
 }
 
-static bool is_tight(const struct trio *w, int i)
+static bool is_tight(const struct three_nodes *w, int i)
 {
     return w->v[i]->node->control->on_reserve;
 }
 
 /* A leader without disk space hands over to a node that has some, but not again soon. A snapshot may free
  * much meanwhile. */
-static void fill_later(struct trio *w, int i, int asked)
+static void fill_later(struct three_nodes *w, int i, int asked)
 {
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[asked], 35000 * NS_PER_MS));
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[asked], 35000 * NS_PER_MS));
     limit(w, i, ROOM);
 }
 
 /* Creates topics until node i is out of disk space. The last one may wait. */
-static void fill(struct trio *w, int i, int asked)
+static void fill(struct three_nodes *w, int i, int asked)
 {
-    if (!is_tight(w, i) && w->asks[asked].wire)
+    if (!is_tight(w, i) && w->requests[asked].wire)
         fill_later(w, i, asked);
     for (int n = 0; !is_tight(w, i); n++) {
         CHECK(n < 2000);
-        trio_create_begin(w, asked);
-        if (sim_run(w->sim, trio_is_answered, &w->answered[asked], 3000 * NS_PER_MS)) {
-            trio_created(w, asked, 0);
-            trio_run(w, 5);
+        three_nodes_create_begin(w, asked);
+        if (sim_run(w->sim, three_nodes_has_response, &w->responded[asked], 3000 * NS_PER_MS)) {
+            three_nodes_wait_created(w, asked, 0);
+            three_nodes_run(w, 5);
         } else if (!is_tight(w, i)) {
             fill_later(w, i, asked);
         }
     }
-    trio_run(w, 100);
+    three_nodes_run(w, 100);
     CHECK(is_tight(w, i));
 }
 
@@ -56,28 +56,28 @@ static void fill(struct trio *w, int i, int asked)
 TEST(metadata_room, a_leader_on_reserve_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
-        struct trio w;
+        struct three_nodes w;
         int i, other;
 
-        trio_init(&w, seed);
-        i = trio_leader(&w);
+        three_nodes_init(&w, seed);
+        i = three_nodes_leader(&w);
         other = (i + 1) % N;
         limit(&w, i, ROOM);
         limit(&w, other, ROOM); /* the third one is to lead */
         fill(&w, i, seed % 2 ? other : i);
-        trio_create_begin(&w, i);
-        trio_create_begin(&w, other);
-        trio_created(&w, i, 1000);
-        trio_created(&w, other, 1000);
-        CHECK_EQ(trio_leader(&w), (i + 2) % N);
-        trio_run(&w, 60000);
-        CHECK_EQ(trio_leader(&w), (i + 2) % N);
+        three_nodes_create_begin(&w, i);
+        three_nodes_create_begin(&w, other);
+        three_nodes_wait_created(&w, i, 1000);
+        three_nodes_wait_created(&w, other, 1000);
+        CHECK_EQ(three_nodes_leader(&w), (i + 2) % N);
+        three_nodes_run(&w, 60000);
+        CHECK_EQ(three_nodes_leader(&w), (i + 2) % N);
         CHECK(gave_way(&w) <= 2); /* the second one may have had room until it led */
         limit(&w, i, -1);
         limit(&w, other, -1);
-        trio_run(&w, 1000);
+        three_nodes_run(&w, 1000);
         CHECK(!is_tight(&w, i) && !is_tight(&w, other));
-        trio_drop(&w);
+        three_nodes_drop(&w);
     }
 }
 
@@ -85,26 +85,26 @@ TEST(metadata_room, a_leader_on_reserve_hands_over)
 TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct trio w;
+        struct three_nodes w;
         int64_t ways;
         int i;
 
-        trio_init(&w, seed);
+        three_nodes_init(&w, seed);
         for (i = 0; i < N; i++)
             limit(&w, i, ROOM);
         for (i = 0; i < N; i++)
             fill(&w, i, 0);
-        trio_run(&w, 35000);
-        trio_dial(&w); /* a topic may have waited for longer than connections rest */
+        three_nodes_run(&w, 35000);
+        three_nodes_dial(&w); /* a topic may have waited for longer than connections rest */
         ways = gave_way(&w);
-        i = trio_leader(&w);
-        trio_create_begin(&w, i);
-        trio_run(&w, 25000);
-        CHECK(!w.answered[i] && gave_way(&w) == ways && trio_leader(&w) == i);
+        i = three_nodes_leader(&w);
+        three_nodes_create_begin(&w, i);
+        three_nodes_run(&w, 25000);
+        CHECK(!w.responded[i] && gave_way(&w) == ways && three_nodes_leader(&w) == i);
         limit(&w, (i + 1) % N, -1);
-        trio_created(&w, i, 3000);
-        CHECK_EQ(trio_leader(&w), (i + 1) % N);
-        trio_drop(&w);
+        three_nodes_wait_created(&w, i, 3000);
+        CHECK_EQ(three_nodes_leader(&w), (i + 1) % N);
+        three_nodes_drop(&w);
     }
 }
 
@@ -112,35 +112,35 @@ TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 TEST(metadata_room, a_leader_without_room_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
-        struct trio w;
+        struct three_nodes w;
         int64_t ways;
         int i, other;
 
-        trio_init(&w, seed);
-        i = trio_leader(&w);
+        three_nodes_init(&w, seed);
+        i = three_nodes_leader(&w);
         other = (i + 1) % N;
         for (int n = 0; n < N; n++)
             limit(&w, n, ROOM);
         for (int n = 0; n < N; n++)
             fill(&w, n, other);
-        i = trio_leader(&w);
+        i = three_nodes_leader(&w);
         other = (i + 1) % N;
-        ways = trio_log_count(&w, i, TR_quorum_hands_over);
+        ways = three_nodes_log_count(&w, i, TR_quorum_hands_over);
         limit(&w, i, 0);
-        for (int n = 0; trio_log_count(&w, i, TR_quorum_hands_over) == ways; n++) {
+        for (int n = 0; three_nodes_log_count(&w, i, TR_quorum_hands_over) == ways; n++) {
             CHECK(n < w.topics);
-            trio_deleted(&w, other, n);
+            three_nodes_delete_topic(&w, other, n);
         }
-        CHECK(trio_leader(&w) != i);
+        CHECK(three_nodes_leader(&w) != i);
         for (int n = 0; n < N; n++)
             limit(&w, n, -1);
-        trio_run(&w, 40000);
-        trio_create_begin(&w, i);
-        trio_created(&w, i, 5000);
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 5000 * NS_PER_MS));
+        three_nodes_run(&w, 40000);
+        three_nodes_create_begin(&w, i);
+        three_nodes_wait_created(&w, i, 5000);
+        CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
         CHECK(w.v[i]->ready && !w.v[i]->stopped);
         CHECK(control_quorum(w.v[i]->node->control).failed == E_OK);
-        trio_drop(&w);
+        three_nodes_drop(&w);
     }
 }
 
@@ -150,31 +150,31 @@ TEST(metadata_room, a_leader_without_room_hands_over)
 TEST(metadata_room, a_start_of_one_of_three_waits)
 {
     for (uint64_t seed = 21; seed <= 28; seed++) {
-        struct trio w;
+        struct three_nodes w;
         int i, other;
 
-        trio_init(&w, seed);
-        i = (trio_leader(&w) + (int)(seed % 3)) % N;
+        three_nodes_init(&w, seed);
+        i = (three_nodes_leader(&w) + (int)(seed % 3)) % N;
         other = (i + 1) % N;
         whole_crash(w.v[i], seed % 2 ? SIM_PROCESS : SIM_POWER);
         for (int n = 0; n < 3; n++) {
-            trio_create_begin(&w, other);
-            trio_created(&w, other, 10000);
+            three_nodes_create_begin(&w, other);
+            three_nodes_wait_created(&w, other, 10000);
         }
         sim_disk_limit(w.sim, i + 1, 0);
         whole_start(w.v[i]);
-        trio_run(&w, 20000);
+        three_nodes_run(&w, 20000);
         CHECK(!w.v[i]->ready && !w.v[i]->stopped);
-        trio_create_begin(&w, other);
-        trio_created(&w, other, 1000);
+        three_nodes_create_begin(&w, other);
+        three_nodes_wait_created(&w, other, 1000);
         limit(&w, i, -1);
-        CHECK(sim_run(w.sim, trio_is_voter, w.v[i], 5000 * NS_PER_MS));
+        CHECK(sim_run(w.sim, three_nodes_is_voter, w.v[i], 5000 * NS_PER_MS));
         whole_crash(w.v[other], SIM_PROCESS); /* its vote is needed now */
-        trio_create_begin(&w, (i + 2) % N);
-        trio_created(&w, (i + 2) % N, 5000);
+        three_nodes_create_begin(&w, (i + 2) % N);
+        three_nodes_wait_created(&w, (i + 2) % N, 5000);
         whole_start(w.v[other]);
-        CHECK(sim_run(w.sim, trio_is_voter, w.v[other], 20000 * NS_PER_MS));
-        trio_drop(&w);
+        CHECK(sim_run(w.sim, three_nodes_is_voter, w.v[other], 20000 * NS_PER_MS));
+        three_nodes_drop(&w);
     }
 }
 
@@ -200,7 +200,7 @@ TEST(metadata_room, a_start_of_the_only_voter_waits)
             CHECK(!v->ready && !v->stopped);
             if (again) {
                 sim_disk_limit(sim, 1, -1);
-                CHECK(sim_run(sim, trio_is_voter, v, 5000 * NS_PER_MS));
+                CHECK(sim_run(sim, three_nodes_is_voter, v, 5000 * NS_PER_MS));
             }
             whole_stop(v);
             CHECK(sim_run(sim, whole_over, v, 10000 * NS_PER_MS));
@@ -214,7 +214,7 @@ TEST(metadata_room, a_start_of_the_only_voter_waits)
 /* ---- a disk that hangs ---- */
 
 struct failing {
-    struct trio *w;
+    struct three_nodes *w;
     int i;
 };
 
@@ -222,31 +222,31 @@ static bool leads_no_more(void *arg)
 {
     const struct failing *f = arg;
 
-    return trio_leader(f->w) >= 0 && trio_leader(f->w) != f->i;
+    return three_nodes_leader(f->w) >= 0 && three_nodes_leader(f->w) != f->i;
 }
 
 /* If the leader's disk hangs another one leads. The node follows when its disk answers again. */
 TEST(metadata_room, a_leaders_disk_hangs)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
-        struct trio w;
+        struct three_nodes w;
         struct failing f = {.w = &w, .i = -1};
         int i, other;
 
-        trio_init(&w, seed);
-        i = f.i = trio_leader(&w);
+        three_nodes_init(&w, seed);
+        i = f.i = three_nodes_leader(&w);
         other = (i + 1) % N;
         sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 20000 * NS_PER_MS);
-        trio_create_begin(&w, other);
+        three_nodes_create_begin(&w, other);
         CHECK(sim_run(w.sim, leads_no_more, &f, 5000 * NS_PER_MS));
-        trio_created(&w, other, 1000);
-        trio_run(&w, 16000);
-        CHECK_EQ(trio_log_count(&w, i, TR_metadata_disk_silent), 1);
+        three_nodes_wait_created(&w, other, 1000);
+        three_nodes_run(&w, 16000);
+        CHECK_EQ(three_nodes_log_count(&w, i, TR_metadata_disk_stalled), 1);
         CHECK(w.v[i]->ready && !w.v[i]->stopped);
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 10000 * NS_PER_MS));
-        trio_create_begin(&w, i);
-        trio_created(&w, i, 2000);
-        trio_drop(&w);
+        CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 10000 * NS_PER_MS));
+        three_nodes_create_begin(&w, i);
+        three_nodes_wait_created(&w, i, 2000);
+        three_nodes_drop(&w);
     }
 }
 
@@ -254,19 +254,19 @@ TEST(metadata_room, a_leaders_disk_hangs)
 TEST(metadata_room, all_disks_hang)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init(&w, seed);
+        three_nodes_init(&w, seed);
         for (int i = 0; i < N; i++)
             sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 9000 * NS_PER_MS);
-        trio_create_begin(&w, 0);
-        trio_created(&w, 0, 15000);
+        three_nodes_create_begin(&w, 0);
+        three_nodes_wait_created(&w, 0, 15000);
         for (int i = 0; i < N; i++) {
-            CHECK(trio_log_count(&w, i, TR_metadata_disk_silent) >= 2);
-            CHECK_EQ(trio_log_count(&w, i, TR_metadata_disk_answers), 1);
-            CHECK_EQ(trio_log_count(&w, i, TR_server_failed), 0);
+            CHECK(three_nodes_log_count(&w, i, TR_metadata_disk_stalled) >= 2);
+            CHECK_EQ(three_nodes_log_count(&w, i, TR_metadata_disk_responds), 1);
+            CHECK_EQ(three_nodes_log_count(&w, i, TR_server_failed), 0);
         }
-        CHECK(sim_run(w.sim, trio_all_equal, &w, 2000 * NS_PER_MS));
-        trio_drop(&w);
+        CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 2000 * NS_PER_MS));
+        three_nodes_drop(&w);
     }
 }

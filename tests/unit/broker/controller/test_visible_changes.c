@@ -7,7 +7,7 @@
 enum { SOON_MS = 15, STALL_MS = 400, NEVER_MS = 5000, BUSY = 40 };
 
 /* Does every NET loop of node i have the last topic? */
-static bool shows(const struct trio *w, int i)
+static bool shows(const struct three_nodes *w, int i)
 {
     const struct node *n = w->v[i]->node;
     char name[16];
@@ -19,14 +19,14 @@ static bool shows(const struct trio *w, int i)
     return all;
 }
 
-static void stall(struct trio *w, int i, int64_t ms)
+static void stall(struct three_nodes *w, int i, int64_t ms)
 {
     sim_disk_stall(w->sim, i + 1, sim_now(w->sim) + ms * NS_PER_MS);
 }
 
-static int follower(const struct trio *w)
+static int follower(const struct three_nodes *w)
 {
-    return (trio_leader(w) + 1) % N;
+    return (three_nodes_leader(w) + 1) % N;
 }
 
 /* A broker answers only when it shows the change, even if it is far behind the controller. Commits reach it
@@ -34,21 +34,22 @@ static int follower(const struct trio *w)
 TEST(visible_changes, answered_changes_are_visible)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init(&w, seed);
+        three_nodes_init(&w, seed);
         for (int n = 0; n < 4 * N; n++) {
-            trio_create_begin(&w, n % N);
-            trio_created(&w, n % N, SOON_MS);
+            three_nodes_create_begin(&w, n % N);
+            three_nodes_wait_created(&w, n % N, SOON_MS);
             CHECK(shows(&w, n % N));
         }
         stall(&w, follower(&w), STALL_MS);
-        trio_create_begin(&w, follower(&w));
-        trio_run(&w, STALL_MS - 50);
-        CHECK(!w.answered[follower(&w)]);
-        trio_created(&w, follower(&w), 200);
-        CHECK(shows(&w, follower(&w)) && trio_log_count(&w, follower(&w), TR_answer_before_image) == 0);
-        trio_drop(&w);
+        three_nodes_create_begin(&w, follower(&w));
+        three_nodes_run(&w, STALL_MS - 50);
+        CHECK(!w.responded[follower(&w)]);
+        three_nodes_wait_created(&w, follower(&w), 200);
+        CHECK(shows(&w, follower(&w)) &&
+              three_nodes_log_count(&w, follower(&w), TR_response_before_image) == 0);
+        three_nodes_drop(&w);
     }
 }
 
@@ -56,48 +57,48 @@ TEST(visible_changes, answered_changes_are_visible)
  * once. */
 TEST(visible_changes, a_broker_without_news_answers_late)
 {
-    struct trio w;
+    struct three_nodes w;
     int f;
 
-    trio_init(&w, 5);
+    three_nodes_init(&w, 5);
     f = follower(&w);
     stall(&w, f, NEVER_MS);
     for (int n = 0; n < 2; n++) {
-        trio_create_begin(&w, f);
-        trio_run(&w, 990);
-        CHECK(!w.answered[f]);
-        trio_created(&w, f, 100);
+        three_nodes_create_begin(&w, f);
+        three_nodes_run(&w, 990);
+        CHECK(!w.responded[f]);
+        three_nodes_wait_created(&w, f, 100);
         CHECK(!shows(&w, f));
     }
-    CHECK_EQ(trio_log_count(&w, f, TR_answer_before_image), 1);
-    trio_run(&w, NEVER_MS);
+    CHECK_EQ(three_nodes_log_count(&w, f, TR_response_before_image), 1);
+    three_nodes_run(&w, NEVER_MS);
     CHECK(shows(&w, f));
     stall(&w, f, 0);
-    trio_create_begin(&w, f);
-    trio_created(&w, f, 200);
+    three_nodes_create_begin(&w, f);
+    three_nodes_wait_created(&w, f, 200);
     CHECK(shows(&w, f));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A broker reports that a topic exists only when it shows the topic: the request may be a repeated one that has created it. */
 TEST(visible_changes, a_topic_that_exists_is_visible)
 {
     const struct CreateTopicsResponse *out;
-    struct trio w;
+    struct three_nodes w;
     int f;
 
-    trio_init(&w, 6);
+    three_nodes_init(&w, 6);
     f = follower(&w);
     stall(&w, f, STALL_MS);
-    trio_create_begin(&w, (f + 1) % N);
-    trio_created(&w, (f + 1) % N, 100);
+    three_nodes_create_begin(&w, (f + 1) % N);
+    three_nodes_wait_created(&w, (f + 1) % N, 100);
     w.topics--;
-    trio_create_begin(&w, f);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[f], 2 * STALL_MS * NS_PER_MS));
-    out = w.asks[f].out;
+    three_nodes_create_begin(&w, f);
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[f], 2 * STALL_MS * NS_PER_MS));
+    out = w.requests[f].out;
     CHECK_EQ(out->topics.v[0].error_code, err_wire(E_TOPIC_ALREADY_EXISTS));
     CHECK(shows(&w, f));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 static void idle(struct msg *msg)
@@ -122,7 +123,7 @@ TEST(visible_changes, busy_loops_show_it_too)
 
         snprintf(name, sizeof(name), "t%d", l);
         in->timeout_ms = 1000;
-        PROTO_ARRAY_NEW(&w->asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+        PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
         in->topics.v[0].name = SLICE(name);
         in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = 1;
         node_send(w, 0, -1, in);

@@ -9,7 +9,7 @@ enum { COMMIT = 9, FETCH = 8, JOIN = 5 /* API versions that use topic names */ }
 /* ---- requests ---- */
 
 /* Builds an OffsetCommit without a member id for partition 0 of t0. */
-static const void *commit_of(struct wire_ask *a, int64_t offset)
+static const void *commit_of(struct wire_request *a, int64_t offset)
 {
     struct OffsetCommitRequest *in = wire_in(a, API_OffsetCommit);
 
@@ -30,7 +30,7 @@ static int16_t commit_error(const void *response)
     return out->topics.v[0].partitions.v[0].error_code;
 }
 
-static const void *fetch_of(struct wire_ask *a)
+static const void *fetch_of(struct wire_request *a)
 {
     struct OffsetFetchRequest *in = wire_in(a, API_OffsetFetch);
 
@@ -52,7 +52,7 @@ static int64_t fetched_offset(const void *response, int16_t *err)
     return out->groups.v[0].topics.v[0].partitions.v[0].committed_offset;
 }
 
-static const void *join_of(struct wire_ask *a, const char *member)
+static const void *join_of(struct wire_request *a, const char *member)
 {
     struct JoinGroupRequest *in = wire_in(a, API_JoinGroup);
 
@@ -69,7 +69,7 @@ static const void *join_of(struct wire_ask *a, const char *member)
 /* ---- three nodes ---- */
 
 struct send_args {
-    struct trio *w;
+    struct three_nodes *w;
     int i, version;
     const void *in;
 };
@@ -78,29 +78,29 @@ static void send_on_loop(struct loop *loop, void *arg)
 {
     struct send_args *a = arg;
 
-    a->w->answered[a->i] = false;
-    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
+    a->w->responded[a->i] = false;
+    CHECK(wire_send(&a->w->wires[a->i], &a->w->requests[a->i], a->version, a->in));
 }
 
-static void send(struct trio *w, int i, int version, const void *in)
+static void send(struct three_nodes *w, int i, int version, const void *in)
 {
     struct send_args a = {w, i, version, in};
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_loop, &a));
 }
 
-static const void *response(struct trio *w, int i)
+static const void *response(struct three_nodes *w, int i)
 {
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
-    CHECK_OK(w->asks[i].err);
-    return w->asks[i].out;
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], 20000 * NS_PER_MS));
+    CHECK_OK(w->requests[i].err);
+    return w->requests[i].out;
 }
 
 /* Polls node i until it reports a coordinator of "g" other than `not`, and returns that node's index. */
-static int coordinator(struct trio *w, int i, int excluded)
+static int coordinator(struct three_nodes *w, int i, int excluded)
 {
     for (int tries = 0; tries < 300; tries++) {
-        struct FindCoordinatorRequest *in = wire_in(&w->asks[i], API_FindCoordinator);
+        struct FindCoordinatorRequest *in = wire_in(&w->requests[i], API_FindCoordinator);
         const struct FindCoordinatorResponse *out;
 
         in->key = SLICE("g");
@@ -109,7 +109,7 @@ static int coordinator(struct trio *w, int i, int excluded)
         if (out->error_code == 0 && out->node_id - 1 != excluded)
             return out->node_id - 1;
         CHECK(out->error_code == 0 || out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE));
-        trio_run(w, 100);
+        three_nodes_run(w, 100);
     }
     test_fail(__FILE__, __LINE__, "no coordinator");
     return -1;
@@ -121,34 +121,34 @@ static bool is_starting_up(int16_t err)
     return err == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || err == err_wire(E_NOT_COORDINATOR);
 }
 
-static int16_t commit_at(struct trio *w, int i, int64_t offset)
+static int16_t commit_at(struct three_nodes *w, int i, int64_t offset)
 {
     int16_t err = 0;
 
     for (int tries = 0; tries < 100; tries++) {
-        send(w, i, COMMIT, commit_of(&w->asks[i], offset));
+        send(w, i, COMMIT, commit_of(&w->requests[i], offset));
         err = commit_error(response(w, i));
         if (!is_starting_up(err) &&
             err != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION)) /* the broker doesn't know the topic yet */
             return err;
-        trio_run(w, 50);
+        three_nodes_run(w, 50);
     }
     return err;
 }
 
-static int64_t offset_at(struct trio *w, int i)
+static int64_t offset_at(struct three_nodes *w, int i)
 {
     int16_t err = 0;
 
     for (int tries = 0; tries < 100; tries++) {
         int64_t offset;
 
-        send(w, i, FETCH, fetch_of(&w->asks[i]));
+        send(w, i, FETCH, fetch_of(&w->requests[i]));
         offset = fetched_offset(response(w, i), &err);
         if (!err)
             return offset;
         CHECK(is_starting_up(err));
-        trio_run(w, 50);
+        three_nodes_run(w, 50);
     }
     test_fail(__FILE__, __LINE__, "error %d remains", err);
     return -1;
@@ -162,12 +162,12 @@ enum { REPLICATED = 4 };
 /* A committed offset survives a crash of the coordinator that acknowledged it. */
 TEST(coordinator, committed_offsets_survive_a_coordinator_crash)
 {
-    struct trio w;
+    struct three_nodes w;
     int at, next, other;
 
-    trio_init_with(&w, 1, replicated, REPLICATED);
-    trio_create_begin(&w, 0);
-    trio_created(&w, 0, 5000);
+    three_nodes_init_with(&w, 1, replicated, REPLICATED);
+    three_nodes_create_begin(&w, 0);
+    three_nodes_wait_created(&w, 0, 5000);
     at = coordinator(&w, 0, -1);
     other = (at + 1) % N;
     CHECK_EQ(commit_at(&w, at, 42), 0);
@@ -176,18 +176,18 @@ TEST(coordinator, committed_offsets_survive_a_coordinator_crash)
     CHECK_EQ(offset_at(&w, next), 42);
     whole_start(w.v[at]);
     CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A commit succeeds only when all in-sync replicas have it. Until then the client gets a retriable error, and its retry succeeds. */
 TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
 {
-    struct trio w;
+    struct three_nodes w;
     int at;
 
-    trio_init_with(&w, 2, replicated, REPLICATED);
-    trio_create_begin(&w, 0);
-    trio_created(&w, 0, 5000);
+    three_nodes_init_with(&w, 2, replicated, REPLICATED);
+    three_nodes_create_begin(&w, 0);
+    three_nodes_wait_created(&w, 0, 5000);
     at = coordinator(&w, 0, -1);
     CHECK_EQ(commit_at(&w, at, 1), 0);
     for (int i = 0; i < N; i++)
@@ -197,33 +197,33 @@ TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
     for (int i = 0; i < N; i++)
         if (i != at)
             sim_pause(w.sim, i + 1, false);
-    trio_run(&w, 10000);
+    three_nodes_run(&w, 10000);
     at = coordinator(&w, at, -1);
     CHECK_EQ(offset_at(&w, at), 2);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A waiting JoinGroup gets NOT_COORDINATOR as soon as its broker learns that it has lost leadership. */
 TEST(coordinator, waiting_join_fails_when_leadership_is_lost)
 {
-    struct trio w;
+    struct three_nodes w;
     const struct JoinGroupResponse *out;
     int at;
 
-    trio_init_with(&w, 3, replicated, REPLICATED);
-    trio_create_begin(&w, 0);
-    trio_created(&w, 0, 5000);
+    three_nodes_init_with(&w, 3, replicated, REPLICATED);
+    three_nodes_create_begin(&w, 0);
+    three_nodes_wait_created(&w, 0, 5000);
     at = coordinator(&w, 0, -1);
     CHECK_EQ(commit_at(&w, at, 1), 0); /* the group has been loaded */
-    send(&w, at, 3, join_of(&w.asks[at], ""));
-    trio_run(&w, 2000);
-    CHECK(!w.answered[at]);
+    send(&w, at, 3, join_of(&w.requests[at], ""));
+    three_nodes_run(&w, 2000);
+    CHECK(!w.responded[at]);
     sim_pause(w.sim, at + 1, true);
     (void)coordinator(&w, (at + 1) % N, at);
     sim_pause(w.sim, at + 1, false);
     out = response(&w, at);
     CHECK_EQ(out->error_code, err_wire(E_NOT_COORDINATOR));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* ---- one node ---- */
@@ -238,7 +238,7 @@ static struct node_world *single_node(const struct sim_options *o, const char *o
     CHECK_EQ(node_topic(w, "t0", 1, NULL, 0), 0);
     find = node_in(w, 0, API_FindCoordinator);
     find->key = SLICE("g");
-    (void)node_ask(w, 0, 3, find);
+    (void)node_request(w, 0, 3, find);
     node_run(w, 500);
     return w;
 }
@@ -254,11 +254,11 @@ TEST(coordinator, loading_is_reported)
     o.file = (struct sim_range){100000, 100000};
     w = single_node(&o, "offsets.load.buffer.size=1", NULL);
     for (int i = 1; i <= 1000; i++)
-        CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], i))), 0);
+        CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], i))), 0);
     node_world_stop(w);
     node_world_start(w);
     for (int64_t offset = -1; offset != 1000;) {
-        offset = fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err);
+        offset = fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err);
         CHECK(err == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || offset == 1000);
         loading += err != 0;
     }
@@ -273,9 +273,9 @@ TEST(coordinator, waiting_join_does_not_delay_shutdown)
     struct node_world *w = single_node(&o, "group.initial.rebalance.delay.ms=60000", NULL);
     int64_t began;
 
-    node_send(w, 0, 3, join_of(&w->asks[0], ""));
+    node_send(w, 0, 3, join_of(&w->requests[0], ""));
     node_run(w, 500);
-    CHECK(!node_answered(w, 0));
+    CHECK(!node_has_response(w, 0));
     began = sim_now(w->sim);
     node_world_stop(w);
     CHECK(w->whole->stopped_at - began < 1000000000);
@@ -290,16 +290,16 @@ TEST(coordinator, a_full_disk_refuses_commits_until_there_is_space)
     int64_t last = 1;
     int16_t err;
 
-    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], last))), 0);
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], last))), 0);
     sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1));
-    while (!(err = commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], last + 1)))))
+    while (!(err = commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], last + 1)))))
         last++;
     CHECK_EQ(err, err_wire(E_COORDINATOR_NOT_AVAILABLE));
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), last);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), last);
     sim_disk_limit(w->sim, 1, -1);
     node_run(w, 5000);
-    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1000000))), 0);
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 1000000);
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 1000000))), 0);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), 1000000);
     node_world_drop(w);
 }
 
@@ -313,15 +313,15 @@ TEST(coordinator, waiting_members_do_not_fill_the_budget)
     struct JoinGroupRequest *in;
 
     for (int i = 0; i < NODE_WIRES; i++) {
-        in = (struct JoinGroupRequest *)join_of(&w->asks[i], "");
-        in->protocols.v[0].metadata = slice_of(arena_alloc(&w->asks[i].arena, BYTES), BYTES);
+        in = (struct JoinGroupRequest *)join_of(&w->requests[i], "");
+        in->protocols.v[0].metadata = slice_of(arena_alloc(&w->requests[i].arena, BYTES), BYTES);
         if (i == NODE_WIRES - 1)
             in->session_timeout_ms = 1; /* refused at once */
         node_send(w, i, 3, in);         /* needs no member id first */
         node_run(w, 500);
     }
     (void)node_wait(w, NODE_WIRES - 1, 2000);
-    CHECK(!node_answered(w, 0));
+    CHECK(!node_has_response(w, 0));
     node_world_drop(w);
 }
 
@@ -331,17 +331,18 @@ TEST(coordinator, waiting_join_frees_its_decoded_request)
     enum { PROTOCOLS = 10000, COPY = sizeof(struct slice) * 2 + 5 };
     struct sim_options o = sim_plain(7);
     struct node_world *w = single_node(&o, NULL, NULL);
-    struct JoinGroupRequest *in = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
+    struct JoinGroupRequest *in = (struct JoinGroupRequest *)join_of(&w->requests[0], "");
     size_t before = heap_used(io_heap(w->whole->io));
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, PROTOCOLS);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols,
+                    PROTOCOLS);
     for (int i = 0; i < PROTOCOLS; i++) {
         in->protocols.v[i].name = SLICE("range");
         in->protocols.v[i].metadata = SLICE("");
     }
     node_send(w, 0, 3, in);
     node_run(w, 500);
-    CHECK(!node_answered(w, 0));
+    CHECK(!node_has_response(w, 0));
     CHECK(heap_used(io_heap(w->whole->io)) - before <
           PROTOCOLS * COPY * 3 / 2); /* the frame's buffer is kept for reuse */
     node_world_drop(w);
@@ -351,7 +352,7 @@ static bool is_closed_by(struct node_world *w, int i, int version, const void *i
 {
     node_send(w, i, version, in);
     node_run(w, 1000);
-    return node_answered(w, i) && w->asks[i].err != E_OK;
+    return node_has_response(w, i) && w->requests[i].err != E_OK;
 }
 
 /* A commit whose records would need too much memory closes its connection and commits nothing. */
@@ -361,17 +362,17 @@ TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
     struct sim_options o = sim_plain(7);
     struct node_world *w =
         single_node(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
-    struct OffsetCommitRequest *in = (struct OffsetCommitRequest *)commit_of(&w->asks[1], 5);
-    struct OffsetFetchRequest *asked = (struct OffsetFetchRequest *)fetch_of(&w->asks[0]);
-    struct slice group = slice_of(arena_alloc(&w->asks[1].arena, GROUP_BYTES), GROUP_BYTES);
+    struct OffsetCommitRequest *in = (struct OffsetCommitRequest *)commit_of(&w->requests[1], 5);
+    struct OffsetFetchRequest *asked = (struct OffsetFetchRequest *)fetch_of(&w->requests[0]);
+    struct slice group = slice_of(arena_alloc(&w->requests[1].arena, GROUP_BYTES), GROUP_BYTES);
     int16_t err;
 
     memset(group.p, 'g', group.len);
     in->group_id = asked->groups.v[0].group_id = group;
-    PROTO_ARRAY_NEW(&w->asks[1].arena, OffsetCommitRequest_OffsetCommitRequestPartition,
+    PROTO_ARRAY_NEW(&w->requests[1].arena, OffsetCommitRequest_OffsetCommitRequestPartition,
                     in->topics.v[0].partitions, PARTITIONS);
     CHECK(is_closed_by(w, 1, COMMIT, in));
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, asked), &err), -1);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, asked), &err), -1);
     CHECK_EQ(err, 0);
     node_world_drop(w);
 }
@@ -383,16 +384,16 @@ TEST(coordinator, a_repeated_group_counts_each_time)
     struct sim_options o = sim_plain(7);
     struct node_world *w =
         single_node(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");
-    struct JoinGroupRequest *join = (struct JoinGroupRequest *)join_of(&w->asks[0], "");
-    struct DescribeGroupsRequest *in = wire_in(&w->asks[1], API_DescribeGroups);
+    struct JoinGroupRequest *join = (struct JoinGroupRequest *)join_of(&w->requests[0], "");
+    struct DescribeGroupsRequest *in = wire_in(&w->requests[1], API_DescribeGroups);
 
-    join->protocol_type = slice_of(arena_alloc(&w->asks[0].arena, BYTES), BYTES);
-    (void)node_ask(w, 0, 3, join);
-    in->groups.v = arena_alloc(&w->asks[1].arena, REPEATS * sizeof(*in->groups.v));
+    join->protocol_type = slice_of(arena_alloc(&w->requests[0].arena, BYTES), BYTES);
+    (void)node_request(w, 0, 3, join);
+    in->groups.v = arena_alloc(&w->requests[1].arena, REPEATS * sizeof(*in->groups.v));
     for (int i = 0; i < REPEATS; i++)
         in->groups.v[i] = SLICE("g");
     in->groups.n = 3;
-    CHECK_EQ(((const struct DescribeGroupsResponse *)node_ask(w, 1, 5, in))->groups.n, 3);
+    CHECK_EQ(((const struct DescribeGroupsResponse *)node_request(w, 1, 5, in))->groups.n, 3);
     in->groups.n = REPEATS;
     CHECK(is_closed_by(w, 1, 5, in));
     node_world_drop(w);
@@ -404,11 +405,11 @@ static void grow(struct node_world *w, int partitions)
     const struct CreatePartitionsResponse *out;
 
     in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(&w->asks[3].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[3].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t0");
     in->topics.v[0].count = partitions;
     in->topics.v[0].assignments.n = -1;
-    out = node_ask(w, 3, 3, in);
+    out = node_request(w, 3, 3, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
@@ -429,12 +430,12 @@ TEST(coordinator, commit_outlives_its_metadata_image)
         node_send(w, 1 + i, 9, in);
     }
     grow(w, 2);
-    node_send(w, 0, COMMIT, commit_of(&w->asks[0], 42));
+    node_send(w, 0, COMMIT, commit_of(&w->requests[0], 42));
     for (int partitions = 3; partitions < 7; partitions++)
         grow(w, partitions);
-    CHECK(!node_answered(w, 1) && !node_answered(w, 2));
+    CHECK(!node_has_response(w, 1) && !node_has_response(w, 2));
     CHECK_EQ(commit_error(node_wait(w, 0, 5000)), 0);
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 42);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), 42);
     node_world_drop(w);
 }
 
@@ -445,12 +446,14 @@ static void limit_messages(struct node_world *w, const char *bytes)
                                                                    .value = SLICE(bytes)};
     struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
     in->resources.v[0].resource_type = 2;
     in->resources.v[0].resource_name = SLICE("__consumer_offsets");
     in->resources.v[0].configs.v = &limit;
     in->resources.v[0].configs.n = 1;
-    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, 1, in))->responses.v[0].error_code, 0);
+    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_request(w, 0, 1, in))->responses.v[0].error_code,
+             0);
 }
 
 /* A group can be deleted even if its tombstones together exceed max.message.bytes, because that limit applies to each record. */
@@ -462,13 +465,13 @@ TEST(coordinator, a_large_group_is_deleted)
     struct slice name = SLICE("g");
     int16_t err;
 
-    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1))), 0);
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 1))), 0);
     limit_messages(w, "50"); /* a record has some 20 bytes, and a batch at least 61 */
     in = node_in(w, 0, API_DeleteGroups);
     in->groups_names.v = &name;
     in->groups_names.n = 1;
-    CHECK_EQ(((struct DeleteGroupsResponse *)node_ask(w, 0, 2, in))->results.v[0].error_code, 0);
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), -1);
+    CHECK_EQ(((struct DeleteGroupsResponse *)node_request(w, 0, 2, in))->results.v[0].error_code, 0);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), -1);
     node_world_drop(w);
 }
 
@@ -481,14 +484,16 @@ TEST(coordinator, failed_offset_deletion_does_not_block_groups)
     struct slice name = SLICE("t0");
     int16_t err;
 
-    CHECK_EQ(commit_error(node_ask(w, 0, COMMIT, commit_of(&w->asks[0], 1))), 0);
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 1))), 0);
     limit_messages(w, "10");
     remove = node_in(w, 0, API_DeleteTopics);
     remove->timeout_ms = 1000;
     remove->topic_names.v = &name;
     remove->topic_names.n = 1;
-    CHECK_EQ(((struct DeleteTopicsResponse *)node_ask(w, 0, 5, remove))->responses.v[0].error_code, 0);
-    CHECK_EQ(((struct JoinGroupResponse *)node_ask(w, 0, 3, join_of(&w->asks[0], "")))->error_code, 0);
-    CHECK_EQ(fetched_offset(node_ask(w, 0, FETCH, fetch_of(&w->asks[0])), &err), 1); /* it is still there */
+    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, remove))->responses.v[0].error_code, 0);
+    CHECK_EQ(((struct JoinGroupResponse *)node_request(w, 0, 3, join_of(&w->requests[0], "")))->error_code,
+             0);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err),
+             1); /* it is still there */
     node_world_drop(w);
 }

@@ -4,12 +4,13 @@
 
 static const struct authorizer authorizer = {.allow_everyone = true};
 
-static void acl_create(struct trio *w, int8_t resource, const char *name, const char *host, int8_t permission)
+static void acl_create(struct three_nodes *w, int8_t resource, const char *name, const char *host,
+                       int8_t permission)
 {
-    struct CreateAclsRequest *in = wire_in(&w->asks[0], API_CreateAcls);
+    struct CreateAclsRequest *in = wire_in(&w->requests[0], API_CreateAcls);
     const struct CreateAclsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
     in->creations.v[0] = (struct CreateAclsRequest_AclCreation){.resource_type = resource,
                                                                 .resource_name = SLICE(name),
                                                                 .resource_pattern_type = ACL_LITERAL,
@@ -17,13 +18,13 @@ static void acl_create(struct trio *w, int8_t resource, const char *name, const 
                                                                 .host = SLICE(host),
                                                                 .operation = OP_ALL,
                                                                 .permission_type = permission};
-    out = trio_ask(w, 0, in);
+    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
 static bool has_topic(void *arg)
 {
-    const struct trio *w = arg;
+    const struct three_nodes *w = arg;
 
     return image_topic_by_name(control_image(whole_control(w->v[0])), SLICE("__consumer_offsets")) != NULL;
 }
@@ -34,20 +35,20 @@ TEST(coordinator_topics, are_created_without_create_permission)
     static const char client[] = "10.0.0.9";
     struct FindCoordinatorRequest *in;
     struct slice group = SLICE("g");
-    struct trio w;
+    struct three_nodes w;
     int node;
 
-    trio_init(&w, 1);
+    three_nodes_init(&w, 1);
     for (int i = 0; i < N; i++)
         w.v[i]->node->authorizer = &authorizer;
     acl_create(&w, RES_TOPIC, "*", client, ACL_DENY);
     acl_create(&w, RES_CLUSTER, "kafka-cluster", "*", ACL_ALLOW);
     acl_create(&w, RES_CLUSTER, "kafka-cluster", client, ACL_DENY);
-    node = (trio_leader(&w) + 1) % N;
-    in = wire_in(&w.asks[node], API_FindCoordinator);
+    node = (three_nodes_leader(&w) + 1) % N;
+    in = wire_in(&w.requests[node], API_FindCoordinator);
     in->coordinator_keys.v = &group;
     in->coordinator_keys.n = 1;
-    (void)trio_ask(&w, node, in);
+    (void)three_nodes_request(&w, node, in);
     CHECK(sim_run(w.sim, has_topic, &w, 2000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }

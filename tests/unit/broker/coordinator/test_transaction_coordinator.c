@@ -8,7 +8,7 @@ enum { END = 4 /* EndTxn version for transaction.version 1 */ };
 
 /* ---- requests ---- */
 
-static const void *end_of(struct wire_ask *a, struct txn_producer p, bool commit)
+static const void *end_of(struct wire_request *a, struct txn_producer p, bool commit)
 {
     struct EndTxnRequest *in = wire_in(a, API_EndTxn);
 
@@ -19,7 +19,7 @@ static const void *end_of(struct wire_ask *a, struct txn_producer p, bool commit
     return in;
 }
 
-static const void *describe_of(struct wire_ask *a)
+static const void *describe_of(struct wire_request *a)
 {
     struct DescribeTransactionsRequest *in = wire_in(a, API_DescribeTransactions);
 
@@ -44,7 +44,7 @@ static struct node_world *single_node_with(uint64_t seed, const char *setting)
     struct node_world *w = node_world_new(seed, 1, &setting, 1);
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
-    (void)node_ask(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[0]));
+    (void)node_request(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->requests[0]));
     node_run(w, 500);
     return w;
 }
@@ -57,7 +57,7 @@ static struct node_world *single_node(uint64_t seed)
 static struct txn_producer init(struct node_world *w, int32_t timeout_ms)
 {
     const struct InitProducerIdResponse *out =
-        node_ask(w, 0, INIT_VERSION, txn_init_request(&w->asks[0], timeout_ms));
+        node_request(w, 0, INIT_VERSION, txn_init_request(&w->requests[0], timeout_ms));
 
     CHECK_EQ(out->error_code, 0);
     return (struct txn_producer){out->producer_id, out->producer_epoch};
@@ -65,12 +65,12 @@ static struct txn_producer init(struct node_world *w, int32_t timeout_ms)
 
 static int16_t add(struct node_world *w, struct txn_producer p, const char *topic)
 {
-    return txn_add_error(node_ask(w, 0, ADD_VERSION, txn_add_request(&w->asks[0], p, topic)));
+    return txn_add_error(node_request(w, 0, ADD_VERSION, txn_add_request(&w->requests[0], p, topic)));
 }
 
 static int16_t end(struct node_world *w, struct txn_producer p, bool commit)
 {
-    const struct EndTxnResponse *out = node_ask(w, 0, END, end_of(&w->asks[0], p, commit));
+    const struct EndTxnResponse *out = node_request(w, 0, END, end_of(&w->requests[0], p, commit));
 
     return out->error_code;
 }
@@ -80,7 +80,7 @@ static int64_t wait_for_state(struct node_world *w, const char *state, int64_t w
 {
     int64_t began = sim_now(w->sim);
 
-    while (!is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), state)) {
+    while (!is_in_state(node_request(w, 0, 0, describe_of(&w->requests[0])), state)) {
         CHECK(sim_now(w->sim) - began < within_ms * NS_PER_MS);
         node_run(w, 1);
     }
@@ -94,7 +94,7 @@ TEST(transaction_coordinator, end_txn_completes_the_transaction)
     struct txn_producer p = init(w, 60000);
 
     CHECK_EQ(add(w, p, "t"), 0);
-    CHECK(is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), "Ongoing"));
+    CHECK(is_in_state(node_request(w, 0, 0, describe_of(&w->requests[0])), "Ongoing"));
     CHECK_EQ(end(w, p, true), 0);
     (void)wait_for_state(w, "CompleteCommit", 20);
     CHECK_EQ(add(w, p, "t"), 0);
@@ -111,7 +111,7 @@ TEST(transaction_coordinator, unknown_partitions_are_not_added)
 
     CHECK_EQ(add(w, p, "nowhere"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     CHECK_EQ(add(w, p, "__consumer_offsets"), err_wire(E_TOPIC_AUTHORIZATION_FAILED));
-    CHECK(is_in_state(node_ask(w, 0, 0, describe_of(&w->asks[0])), "Empty"));
+    CHECK(is_in_state(node_request(w, 0, 0, describe_of(&w->requests[0])), "Empty"));
     node_world_drop(w);
 }
 
@@ -124,11 +124,11 @@ TEST(transaction_coordinator, deleted_topic_does_not_block_completion)
 
     CHECK_EQ(add(w, p, "t"), 0);
     in = node_in(w, 0, API_DeleteTopics);
-    in->topic_names.v = arena_alloc(&w->asks[0].arena, sizeof(*in->topic_names.v));
+    in->topic_names.v = arena_alloc(&w->requests[0].arena, sizeof(*in->topic_names.v));
     in->topic_names.v[0] = SLICE("t");
     in->topic_names.n = 1;
     in->timeout_ms = 5000;
-    (void)node_ask(w, 0, 5, in);
+    (void)node_request(w, 0, 5, in);
     CHECK_EQ(end(w, p, true), 0);
     (void)wait_for_state(w, "CompleteCommit", 20);
     node_world_drop(w);
@@ -193,16 +193,16 @@ TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
     other = node_in(w, 0, API_InitProducerId);
     other->transactional_id = SLICE("y");
     other->transaction_timeout_ms = 60000;
-    CHECK_EQ(((struct InitProducerIdResponse *)node_ask(w, 0, INIT_VERSION, other))->error_code, 0);
+    CHECK_EQ(((struct InitProducerIdResponse *)node_request(w, 0, INIT_VERSION, other))->error_code, 0);
     node_world_stop(w);
     CHECK_OK(sim_file_flip(w->sim, 1, segment, sim_file_size(w->sim, 1, segment) - 1, 1));
     node_world_start(w);
     node_run(w, 1000);
-    CHECK_EQ(((struct DescribeTransactionsResponse *)node_ask(w, 0, 0, describe_of(&w->asks[0])))
+    CHECK_EQ(((struct DescribeTransactionsResponse *)node_request(w, 0, 0, describe_of(&w->requests[0])))
                  ->transaction_states.v[0]
                  .error_code,
              err_wire(E_NOT_COORDINATOR));
-    out = node_ask(w, 0, 0, node_in(w, 0, API_ListTransactions));
+    out = node_request(w, 0, 0, node_in(w, 0, API_ListTransactions));
     CHECK_EQ(out->error_code, 0);
     CHECK_EQ(out->transaction_states.n, 1);
     CHECK(slice_eq(out->transaction_states.v[0].transactional_id, SLICE("y")));
@@ -212,7 +212,7 @@ TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
 /* ---- three nodes ---- */
 
 struct send_args {
-    struct trio *w;
+    struct three_nodes *w;
     int i, version;
     const void *in;
 };
@@ -222,64 +222,64 @@ static void send_on_loop(struct loop *loop, void *arg)
     struct send_args *a = arg;
 
     (void)loop;
-    a->w->answered[a->i] = false;
-    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], a->version, a->in));
+    a->w->responded[a->i] = false;
+    CHECK(wire_send(&a->w->wires[a->i], &a->w->requests[a->i], a->version, a->in));
 }
 
-static const void *send_and_wait(struct trio *w, int i, int version, const void *in)
+static const void *send_and_wait(struct three_nodes *w, int i, int version, const void *in)
 {
     struct send_args a = {w, i, version, in};
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_loop, &a));
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 20000 * NS_PER_MS));
-    CHECK_OK(w->asks[i].err);
-    return w->asks[i].out;
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], 20000 * NS_PER_MS));
+    CHECK_OK(w->requests[i].err);
+    return w->requests[i].out;
 }
 
 /* Polls node i until it reports a coordinator of "x" other than `not`, and returns that node's index. */
-static int coordinator(struct trio *w, int i, int excluded)
+static int coordinator(struct three_nodes *w, int i, int excluded)
 {
     for (int tries = 0; tries < 300; tries++) {
         const struct FindCoordinatorResponse *out =
-            send_and_wait(w, i, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[i]));
+            send_and_wait(w, i, COORDINATOR_VERSION, txn_coordinator_request(&w->requests[i]));
 
         if (out->error_code == 0 && out->node_id - 1 != excluded)
             return out->node_id - 1;
-        trio_run(w, 100);
+        three_nodes_run(w, 100);
     }
     test_fail(__FILE__, __LINE__, "no coordinator");
     return -1;
 }
 
-static struct txn_producer trio_producer(struct trio *w, int at)
+static struct txn_producer three_nodes_producer(struct three_nodes *w, int at)
 {
     for (int tries = 0; tries < 100; tries++) {
         const struct InitProducerIdResponse *out =
-            send_and_wait(w, at, INIT_VERSION, txn_init_request(&w->asks[at], 60000));
+            send_and_wait(w, at, INIT_VERSION, txn_init_request(&w->requests[at], 60000));
 
         if (out->error_code == 0)
             return (struct txn_producer){out->producer_id, out->producer_epoch};
-        trio_run(w, 50);
+        three_nodes_run(w, 50);
     }
     test_fail(__FILE__, __LINE__, "no producer id");
     return (struct txn_producer){0};
 }
 
-static void trio_wait_for_state(struct trio *w, int at, const char *state, int64_t within_ms)
+static void three_nodes_wait_for_state(struct three_nodes *w, int at, const char *state, int64_t within_ms)
 {
     int64_t began = sim_now(w->sim);
 
-    while (!is_in_state(send_and_wait(w, at, 0, describe_of(&w->asks[at])), state)) {
+    while (!is_in_state(send_and_wait(w, at, 0, describe_of(&w->requests[at])), state)) {
         CHECK(sim_now(w->sim) - began < within_ms * NS_PER_MS);
-        trio_run(w, 50);
+        three_nodes_run(w, 50);
     }
 }
 
 /* Creates topic "r", with node `leader` as its leader and the other nodes as followers. */
-static void replicated_topic(struct trio *w, int leader)
+static void replicated_topic(struct three_nodes *w, int leader)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->asks[leader], API_CreateTopics);
-    struct arena *a = &w->asks[leader].arena;
+    struct CreateTopicsRequest *in = wire_in(&w->requests[leader], API_CreateTopics);
+    struct arena *a = &w->requests[leader].arena;
     struct CreateTopicsRequest_CreatableReplicaAssignment *to;
 
     in->timeout_ms = 10000;
@@ -294,7 +294,7 @@ static void replicated_topic(struct trio *w, int leader)
         to->broker_ids.v[i] = (leader + i) % N + 1;
     CHECK_EQ(((const struct CreateTopicsResponse *)send_and_wait(w, leader, 5, in))->topics.v[0].error_code,
              0);
-    trio_run(w, 500);
+    three_nodes_run(w, 500);
 }
 
 /* If a partition's leader hangs, the coordinator sends the marker to the new leader once one is elected. */
@@ -304,23 +304,23 @@ TEST(transaction_coordinator, markers_follow_the_leader)
                                        "transaction.state.log.num.partitions=1"};
     const struct EndTxnResponse *ended;
     struct txn_producer p;
-    struct trio w;
+    struct three_nodes w;
     int at, leader;
 
-    trio_init_with(&w, 1, sets, 2);
+    three_nodes_init_with(&w, 1, sets, 2);
     at = coordinator(&w, 0, -1);
     leader = (at + 1) % N;
     replicated_topic(&w, leader);
-    p = trio_producer(&w, at);
-    CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "r"))), 0);
+    p = three_nodes_producer(&w, at);
+    CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.requests[at], p, "r"))), 0);
     sim_pause(w.sim, leader + 1, true);
-    ended = send_and_wait(&w, at, END, end_of(&w.asks[at], p, true));
+    ended = send_and_wait(&w, at, END, end_of(&w.requests[at], p, true));
     CHECK_EQ(ended->error_code, 0);
-    CHECK(is_in_state(send_and_wait(&w, at, 0, describe_of(&w.asks[at])), "PrepareCommit"));
-    trio_wait_for_state(&w, at, "CompleteCommit", 10000); /* broker.session.timeout.ms is 6000 */
+    CHECK(is_in_state(send_and_wait(&w, at, 0, describe_of(&w.requests[at])), "PrepareCommit"));
+    three_nodes_wait_for_state(&w, at, "CompleteCommit", 10000); /* broker.session.timeout.ms is 6000 */
     sim_pause(w.sim, leader + 1, false);
-    trio_run(&w, 1000);
-    trio_drop(&w);
+    three_nodes_run(&w, 1000);
+    three_nodes_drop(&w);
 }
 
 /* If the coordinator crashes right after EndTxn, the next coordinator completes the transaction. */
@@ -333,23 +333,24 @@ TEST(transaction_coordinator, next_coordinator_completes_the_commit)
     for (uint64_t seed = 1; seed <= 6; seed++) {
         const struct EndTxnResponse *ended;
         struct txn_producer p;
-        struct trio w;
+        struct three_nodes w;
         int at, next;
 
-        trio_init_with(&w, seed, sets, 3);
-        trio_create_begin(&w, 0);
-        trio_created(&w, 0, 5000);
+        three_nodes_init_with(&w, seed, sets, 3);
+        three_nodes_create_begin(&w, 0);
+        three_nodes_wait_created(&w, 0, 5000);
         at = coordinator(&w, 0, -1);
-        p = trio_producer(&w, at);
-        CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.asks[at], p, "t0"))), 0);
-        ended = send_and_wait(&w, at, END, end_of(&w.asks[at], p, true));
+        p = three_nodes_producer(&w, at);
+        CHECK_EQ(txn_add_error(send_and_wait(&w, at, ADD_VERSION, txn_add_request(&w.requests[at], p, "t0"))),
+                 0);
+        ended = send_and_wait(&w, at, END, end_of(&w.requests[at], p, true));
         CHECK_EQ(ended->error_code, 0);
         whole_crash(w.v[at], SIM_PROCESS);
         next = coordinator(&w, (at + 1) % N, at);
         whole_start(w.v[at]); /* it may have the only replica of t0-0 */
         CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
-        trio_wait_for_state(&w, next, "CompleteCommit", 5000);
-        trio_drop(&w);
+        three_nodes_wait_for_state(&w, next, "CompleteCommit", 5000);
+        three_nodes_drop(&w);
     }
 }
 
@@ -381,22 +382,22 @@ TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
     struct txn_producer p;
     int32_t first = 0;
 
-    PROTO_ARRAY_NEW(&w->asks[1].arena, CreateTopicsRequest_CreatableTopic, create->topics, TOPICS);
+    PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, create->topics, TOPICS);
     for (int i = 0; i < TOPICS; i++) {
-        create->topics.v[i].name = SLICE(arena_printf(&w->asks[1].arena, "t%d", i));
+        create->topics.v[i].name = SLICE(arena_printf(&w->requests[1].arena, "t%d", i));
         create->topics.v[i].num_partitions = create->topics.v[i].replication_factor = 1;
     }
-    (void)node_ask(w, 1, 7, create);
+    (void)node_request(w, 1, 7, create);
     p = init(w, 60000);
-    in = (void *)txn_add_request(&w->asks[0], p, "t");
-    PROTO_ARRAY_NEW(&w->asks[0].arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic,
+    in = (void *)txn_add_request(&w->requests[0], p, "t");
+    PROTO_ARRAY_NEW(&w->requests[0].arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic,
                     in->v3_and_below_topics, TOPICS);
     for (int i = 0; i < TOPICS; i++)
         in->v3_and_below_topics.v[i] = (struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic){
             .name = create->topics.v[i].name, .partitions = {&first, 1}};
-    (void)node_ask(w, 0, ADD_VERSION, in);
+    (void)node_request(w, 0, ADD_VERSION, in);
     m.used = heap_used(m.heap);
-    node_send(w, 0, END, end_of(&w->asks[0], p, true));
+    node_send(w, 0, END, end_of(&w->requests[0], p, true));
     (void)sim_run(w->sim, note_memory, &m, 5000 * NS_PER_MS);
     CHECK_EQ(node_offset(w, "t1499", 0, -1), 1);
     if (m.largest_rise > 2000 * TOPICS)

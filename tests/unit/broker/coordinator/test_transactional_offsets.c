@@ -12,7 +12,7 @@ static void coordinator_make(struct node_world *w, int8_t type)
 
     in->key = SLICE("x");
     in->key_type = type;
-    (void)node_ask(w, 0, 3, in);
+    (void)node_request(w, 0, 3, in);
     node_run(w, 500);
 }
 
@@ -34,7 +34,7 @@ static struct txn_producer init(struct node_world *w)
 
     in->transactional_id = SLICE("x");
     in->transaction_timeout_ms = 60000;
-    out = node_ask(w, 0, 4, in);
+    out = node_request(w, 0, 4, in);
     CHECK_EQ(out->error_code, 0);
     return (struct txn_producer){out->producer_id, out->producer_epoch};
 }
@@ -48,7 +48,7 @@ static void group_add(struct node_world *w, struct txn_producer p)
     in->producer_id = p.id;
     in->producer_epoch = p.epoch;
     in->group_id = SLICE("g");
-    out = node_ask(w, 0, 3, in);
+    out = node_request(w, 0, 3, in);
     CHECK_EQ(out->error_code, 0);
 }
 
@@ -57,7 +57,7 @@ static int16_t commit(struct node_world *w, int version, struct txn_producer p, 
                       int64_t offset)
 {
     struct TxnOffsetCommitRequest *in = node_in(w, 0, API_TxnOffsetCommit);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct TxnOffsetCommitResponse *out;
 
     in->transactional_id = SLICE("x");
@@ -68,7 +68,7 @@ static int16_t commit(struct node_world *w, int version, struct txn_producer p, 
     in->topics.v[0].name = SLICE(topic);
     PROTO_ARRAY_NEW(a, TxnOffsetCommitRequest_TxnOffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].committed_offset = offset;
-    out = node_ask(w, 0, version, in);
+    out = node_request(w, 0, version, in);
     CHECK_EQ(out->topics.n, 1);
     return out->topics.v[0].partitions.v[0].error_code;
 }
@@ -82,7 +82,7 @@ static void end(struct node_world *w, struct txn_producer p, bool commits)
     in->producer_id = p.id;
     in->producer_epoch = p.epoch;
     in->committed = commits;
-    out = node_ask(w, 0, 4, in);
+    out = node_request(w, 0, 4, in);
     CHECK_EQ(out->error_code, 0);
 }
 
@@ -90,7 +90,7 @@ static void end(struct node_world *w, struct txn_producer p, bool commits)
 static int64_t fetch(struct node_world *w, int16_t *err)
 {
     struct OffsetFetchRequest *in = node_in(w, 0, API_OffsetFetch);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     struct OffsetFetchRequest_OffsetFetchRequestTopics *t;
     const struct OffsetFetchResponse *out;
 
@@ -102,7 +102,7 @@ static int64_t fetch(struct node_world *w, int16_t *err)
     t->name = SLICE("t");
     t->partition_indexes.v = arena_alloc(a, sizeof(*t->partition_indexes.v));
     t->partition_indexes.n = 1;
-    out = node_ask(w, 0, 9, in);
+    out = node_request(w, 0, 9, in);
     *err = out->groups.v[0].error_code;
     if (*err)
         return -1;

@@ -190,14 +190,14 @@ TEST(dead_brokers, a_broker_registers_at_once_after_a_power_failure)
 
 struct double_ {
     struct wire wire;
-    struct wire_ask ask;
+    struct wire_request ask;
     int at; /* who is asked */
     const struct image_broker *of;
     struct uuid dir;
     bool answered;
 };
 
-static void double_answered(struct wire_ask *a)
+static void double_answered(struct wire_request *a)
 {
     ((struct double_ *)a->arg)->answered = true;
 }
@@ -225,7 +225,7 @@ static void double_begins(struct loop *loop, void *arg)
     struct double_ *d = arg;
 
     wire_init(&d->wire, d->wire.io, loop);
-    wire_ask_init(&d->ask, d->wire.io);
+    wire_request_init(&d->ask, d->wire.io);
     d->wire.patience = d->ask.patience = 20000 * NS_PER_MS;
     d->ask.done = double_answered;
     d->ask.arg = d;
@@ -244,7 +244,7 @@ static void double_asks(struct loop *loop, void *arg)
     d->dir = d->of->reg.dirs.v[0];
     in->log_dirs.v = &d->dir;
     in->log_dirs.n = 1;
-    CHECK(wire_ask(&d->wire, &d->ask, -1, in));
+    CHECK(wire_send(&d->wire, &d->ask, -1, in));
 }
 
 static void double_ends(struct loop *loop, void *arg)
@@ -252,7 +252,7 @@ static void double_ends(struct loop *loop, void *arg)
     struct double_ *d = arg;
 
     wire_cut(&d->wire);
-    wire_ask_drop(&d->ask);
+    wire_request_drop(&d->ask);
 }
 
 static void copy_asks(uint64_t seed)

@@ -170,12 +170,13 @@ TEST(monitor, refuses_web_pages_under_other_names)
     check_response(w, GET_AS("/status.json", "localhost.evil.example", ""), "HTTP/1.1 403 ", "");
     check_response(w, GET_AS("/metrics", "evil.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 403 ", "");
     check_response(w, GET_AS("/metrics", "evil.example", "User-Agent: Prometheus\r\nAccept-Language:\r\n"),
-                 "HTTP/1.1 403 ", "");
+                   "HTTP/1.1 403 ", "");
     check_response(w, GET_AS("/metrics", "any.example", "User-Agent: Prometheus/3.0\r\n"), "HTTP/1.1 200 ",
-                 "weir_");
+                   "weir_");
     check_response(w, GET_AS("/health/ready", "any.example", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
-                 "");
-    check_response(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
+                   "");
+    check_response(w, GET_AS("/status.json", "[::1]:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ",
+                   "");
     check_response(w, GET_AS("/", "192.0.2.1:9404", "User-Agent: Mozilla/5.0\r\n"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
 }
@@ -263,13 +264,14 @@ static void commit(struct node_world *w, const char *group, const char *topic, i
     struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
 
     find->key = SLICE(group);
-    (void)node_ask(w, 0, 3, find);
+    (void)node_request(w, 0, 3, find);
     for (int tries = 0;; tries++) {
         struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
         struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE(topic)};
         const struct OffsetCommitResponse *out;
 
-        PROTO_ARRAY_NEW(&w->asks[0].arena, OffsetCommitRequest_OffsetCommitRequestPartition, t.partitions, n);
+        PROTO_ARRAY_NEW(&w->requests[0].arena, OffsetCommitRequest_OffsetCommitRequestPartition, t.partitions,
+                        n);
         for (int i = 0; i < n; i++) {
             t.partitions.v[i].partition_index = first + i;
             t.partitions.v[i].committed_offset = 2;
@@ -278,7 +280,7 @@ static void commit(struct node_world *w, const char *group, const char *topic, i
         in->group_id = SLICE(group);
         in->topics.v = &t;
         in->topics.n = 1;
-        out = node_ask(w, 0, 8, in);
+        out = node_request(w, 0, 8, in);
         if (out->topics.v[0].partitions.v[0].error_code == 0)
             return;
         CHECK(tries < 50);

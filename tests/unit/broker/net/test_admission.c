@@ -6,7 +6,7 @@ enum { BUDGET = 300000, FRAME = 25000 };
 
 static struct net_world *world(uint64_t seed)
 {
-    struct net_world *w = nw_make(seed);
+    struct net_world *w = net_world_make(seed);
 
     w->limits.queued_bytes_max = BUDGET;
     return w;
@@ -45,7 +45,7 @@ static int fill_share(struct net_world *w, struct raw **r, int n)
 
     for (int i = 0; i < n; i++) {
         send_frame(r[i], FRAME);
-        nw_run(w, 20);
+        net_world_run(w, 20);
     }
     CHECK(w->n_held > before && w->n_held < before + n);
     return w->n_held - before;
@@ -76,8 +76,8 @@ static void log_in(struct raw *r, const char *user)
     frame_add(&b, API_SaslAuthenticate, 1, 2, &token);
     raw_send(r, b.p, b.len);
     bytes_drop(&b);
-    nw_run(r->w, 20);
-    CHECK_EQ(raw_answers(r), 2);
+    net_world_run(r->w, 20);
+    CHECK_EQ(raw_response_count(r), 2);
 }
 
 static const char with_logins[] = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
@@ -94,23 +94,23 @@ TEST(admission, the_budget_bounds_requests_and_starves_nobody)
     struct raw *r[CONNS];
     int done = 0;
 
-    nw_start(w);
+    net_world_start(w);
     for (int i = 0; i < CONNS; i++) {
         r[i] = raw_dial(w, 2 + i % 3);
         send_frame(r[i], FRAME);
         send_frame(r[i], FRAME);
     }
     for (int turn = 0; turn < 300 && done < 2 * CONNS; turn++) {
-        nw_run(w, 5);
+        net_world_run(w, 5);
         CHECK(net_budget_used(w->shared) <= BUDGET);
         if (done < w->n_held)
-            nw_reply(w, done++);
+            net_world_respond(w, done++);
     }
-    nw_run(w, 10);
+    net_world_run(w, 10);
     for (int i = 0; i < CONNS; i++)
-        CHECK_EQ(raw_answers(r[i]), 2);
+        CHECK_EQ(raw_response_count(r[i]), 2);
     free_all(r, CONNS);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A user whose requests wait for memory delays no other user, not even one with the same address. */
@@ -122,19 +122,19 @@ TEST(admission, one_user_does_not_delay_another)
     int held;
 
     w->properties = with_logins;
-    nw_start(w);
+    net_world_start(w);
     for (int i = 0; i < CONNS; i++)
         log_in(alice[i] = raw_dial(w, 2 + i % 3), "alice");
     held = fill_share(w, alice, CONNS);
     CHECK(net_memory(w->shared).waited_at > 0);
     log_in(bob = raw_dial(w, 2), "bob");
     send_frame(bob, FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, held + 1);
     CHECK(slice_eq(w->held[held]->principal->name, SLICE("bob")));
     free_all(alice, CONNS);
     raw_free(bob);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A user's small requests don't wait behind its large ones. */
@@ -145,17 +145,17 @@ TEST(admission, small_requests_pass_large_ones)
     struct raw *large[CONNS], *small;
     int held;
 
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, large, CONNS, 2);
     held = fill_share(w, large, CONNS);
     small = raw_dial(w, 2);
     for (int i = 0; i < 3; i++)
         send_frame(small, 2000);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, held + 3);
     free_all(large, CONNS);
     raw_free(small);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Clients that use up their memory don't delay a broker's request, even if they share its address and the listener has no
@@ -167,17 +167,17 @@ TEST(admission, a_broker_does_not_wait_for_clients)
     struct raw *clients[CONNS], *broker;
     int held;
 
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, clients, CONNS, 2);
     held = fill_share(w, clients, CONNS);
     broker = raw_dial(w, 2);
     send_topics(broker, "broker-2-fetcher-0", 1, 1);
     send_topics(broker, "broker-2-fetcher-0", 1, FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, held + 2);
     free_all(clients, CONNS);
     raw_free(broker);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const struct {
@@ -194,15 +194,15 @@ TEST_EACH(admission, cluster_memory_needs_cluster_action, claims)
 
     w->properties = with_logins;
     w->node.authorizer = &only_node;
-    nw_start(w);
+    net_world_start(w);
     log_in(r = raw_dial(w, 2), row->user);
     send_topics(r, "broker-2", 1, 1);
     send_topics(r, "broker-2", 1, FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, 2);
     CHECK_EQ(atomic_load(&w->shared->budgets.cluster.used) > 0, row->of_cluster);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A user can't fill the budget with the first requests of many connections. */
@@ -213,18 +213,18 @@ TEST(admission, first_requests_leave_memory_for_other_users)
     struct raw *r[CONNS], *other;
     int held;
 
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, r, CONNS, 2);
     for (int i = 0; i < CONNS; i++)
         send_frame(r[i], 900);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     held = w->n_held;
     send_frame(other = raw_dial(w, 3), FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, held + 1);
     free_all(r, CONNS);
     raw_free(other);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* One connection can't use up all of its user's share of request memory. */
@@ -233,22 +233,22 @@ TEST(admission, a_connection_holds_a_part_of_the_budget)
     struct net_world *w = world(47);
     struct raw *greedy, *other;
 
-    nw_start(w);
+    net_world_start(w);
     greedy = raw_dial(w, 2);
     send_frame(greedy, FRAME);
     send_frame(greedy, FRAME);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(w->n_held, 1);
     other = raw_dial(w, 2);
     send_frame(other, FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, 2);
-    nw_reply(w, 0);
-    nw_run(w, 20);
+    net_world_respond(w, 0);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, 3);
     raw_free(greedy);
     raw_free(other);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const struct {
@@ -265,26 +265,26 @@ static const struct {
 /* A request that is too large closes its connection before its handler runs. */
 TEST_EACH(admission, a_request_that_is_too_large_is_refused, too_large)
 {
-    struct net_world *w = nw_make(43);
+    struct net_world *w = net_world_make(43);
     struct raw *r;
 
     w->limits.request_bytes_max = 100 << 20;
     w->limits.queued_bytes_max = row->budget;
-    nw_start(w);
+    net_world_start(w);
     r = raw_dial(w, 2);
     send_topics(r, "test", row->topics, row->name_bytes);
-    nw_run(w, 5000);
+    net_world_run(w, 5000);
     CHECK(r->closed);
     CHECK_EQ(w->n_ran, 0);
     CHECK(net_memory(w->shared).exceeded_at > 0);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* If the response has an error code for the whole request, the client learns that its request has too many elements. */
 TEST(admission, too_many_elements_are_an_invalid_request)
 {
-    struct net_world *w = nw_new(50);
+    struct net_world *w = net_world_new(50);
     struct raw *r = raw_dial(w, 2);
     struct ListGroupsRequest in;
     struct ListGroupsResponse out;
@@ -300,13 +300,13 @@ TEST(admission, too_many_elements_are_an_invalid_request)
         in.states_filter.v[i] = SLICE("");
     frame_add(&b, API_ListGroups, 4, 1, &in);
     raw_send(r, b.p, b.len);
-    nw_run(w, 100);
-    CHECK_OK(proto_response_body(proto_api(API_ListGroups), 4, raw_answer(r, 0), &a, &out));
+    net_world_run(w, 100);
+    CHECK_OK(proto_response_body(proto_api(API_ListGroups), 4, raw_response(r, 0), &a, &out));
     CHECK_EQ(out.error_code, err_wire(E_INVALID_REQUEST));
     bytes_drop(&b);
     arena_drop(&a);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const uint8_t long_text[30000];
@@ -317,8 +317,8 @@ static void respond_copies(struct request *r)
 
     for (int i = 0; i < 1000; i++)
         out->cluster_id = arena_copy(&r->arena, slice_of(long_text, sizeof(long_text)));
-    CHECK(net_budget_used(nw_of(r)->shared) < BUDGET);
-    request_reply(r);
+    CHECK(net_budget_used(net_world_of(r)->shared) < BUDGET);
+    request_respond(r);
 }
 
 static void respond_repeats(struct request *r, int n)
@@ -328,7 +328,7 @@ static void respond_repeats(struct request *r, int n)
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseBroker, out->brokers, n);
     for (int i = 0; i < n; i++)
         out->brokers.v[i].host = slice_of(long_text, sizeof(long_text));
-    request_reply(r);
+    request_respond(r);
 }
 
 static void respond_repeats_at_once(struct request *r)
@@ -350,28 +350,28 @@ TEST_EACH(admission, a_request_that_grows_too_much_fails_alone, greedy_handlers)
     struct net_world *w = world(48);
     struct raw *waits, *greedy;
 
-    nw_start(w);
+    net_world_start(w);
     send_frame(waits = raw_dial(w, 2), FRAME);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     w->run = *row;
     send_frame(greedy = raw_dial(w, 2), 1);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK(greedy->closed);
-    CHECK_EQ(raw_answers(greedy), 0);
-    nw_reply(w, 0);
-    nw_run(w, 20);
-    CHECK_EQ(raw_answers(waits), 1);
+    CHECK_EQ(raw_response_count(greedy), 0);
+    net_world_respond(w, 0);
+    net_world_run(w, 20);
+    CHECK_EQ(raw_response_count(waits), 1);
     raw_free(waits);
     raw_free(greedy);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void hold_if_allowed(struct request *r)
 {
     if (request_may_wait(r))
-        nw_hold(r);
+        net_world_hold(r);
     else
-        request_reply(r);
+        request_respond(r);
 }
 
 /* Requests that wait for an event, such as long polls, never hold so much memory that the same user's next request must wait. */
@@ -382,17 +382,17 @@ TEST(admission, waiting_requests_leave_memory_for_others)
     struct raw *r[CONNS];
 
     w->run = hold_if_allowed;
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, r, CONNS, 2);
     for (int i = 0; i < CONNS; i++) {
         send_frame(r[i], 5000);
-        nw_run(w, 20);
+        net_world_run(w, 20);
         CHECK_EQ(w->n_ran, i + 1);
     }
     CHECK(w->n_held > 0 && w->n_held < CONNS);
     CHECK_EQ(net_memory(w->shared).waited_at, 0);
     free_all(r, CONNS);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A client that sends a frame's length but not its body keeps the reserved memory only until another client needs it. */
@@ -401,18 +401,18 @@ TEST(admission, stalled_frames_release_memory_for_others)
     struct net_world *w = world(14);
     struct raw *slow[2], *good;
 
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, slow, 2, 2);
     for (int i = 0; i < 2; i++)
         raw_send(slow[i], "\x00\x01\x00\x00\x00\x03", 6);
-    nw_run(w, 10000);
+    net_world_run(w, 10000);
     CHECK(!slow[0]->closed && !slow[1]->closed);
     send_frame(good = raw_dial(w, 2), FRAME);
-    nw_run(w, 2000);
+    net_world_run(w, 2000);
     CHECK_EQ(w->n_held, 1);
     free_all(slow, 2);
     raw_free(good);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Finished responses that are queued behind a waiting request keep their memory only until another client needs it. */
@@ -421,21 +421,21 @@ TEST(admission, queued_responses_release_memory_for_others)
     struct net_world *w = world(51);
     struct raw *hoarder, *good;
 
-    nw_start(w);
+    net_world_start(w);
     send_frame(hoarder = raw_dial(w, 2), 1);
     send_topics(hoarder, "test", 3, FRAME);
-    nw_run(w, 20);
-    nw_reply(w, 1);
-    nw_run(w, 10000);
+    net_world_run(w, 20);
+    net_world_respond(w, 1);
+    net_world_run(w, 10000);
     CHECK(!hoarder->closed);
     send_topics(good = raw_dial(w, 2), "test", 3, FRAME + 1000);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(w->n_held, 2);
-    nw_run(w, 2100);
+    net_world_run(w, 2100);
     CHECK_EQ(w->n_held, 3);
     raw_free(hoarder);
     raw_free(good);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A client that is throttled in the middle of a request keeps its connection, even if others wait for memory. */
@@ -447,30 +447,30 @@ TEST(admission, throttled_clients_are_not_slow)
     struct bytes b;
     int held;
 
-    nw_start(w);
+    net_world_start(w);
     throttled = raw_dial(w, 2);
     bytes_init(&b, throttled->heap);
     frame_metadata(&b, 1, 3);
     frame_metadata(&b, 2, 30000);
     raw_send(throttled, b.p, b.len - 20000);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     w->held[0]->throttle_ms = 10000;
-    nw_reply(w, 0);
+    net_world_respond(w, 0);
     raw_send(throttled, b.p + b.len - 20000, 20000);
     dial_all(w, others, CONNS, 2);
     held = 1 + fill_share(w, others, CONNS);
-    nw_run(w, 9000);
+    net_world_run(w, 9000);
     CHECK(!throttled->closed);
     CHECK_EQ(w->n_held, held);
-    nw_run(w, 2000);
+    net_world_run(w, 2000);
     CHECK_EQ(w->n_held, held + 1);
-    nw_reply(w, held);
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(throttled), 2);
+    net_world_respond(w, held);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(throttled), 2);
     bytes_drop(&b);
     raw_free(throttled);
     free_all(others, CONNS);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A connection that closes while it waits for memory doesn't block the connections queued behind it. */
@@ -481,17 +481,17 @@ TEST(admission, a_connection_may_close_while_it_waits)
     struct raw *r[CONNS];
     int held;
 
-    nw_start(w);
+    net_world_start(w);
     dial_all(w, r, CONNS, 2);
     held = fill_share(w, r, CONNS);
     free_all(r + held, CONNS - held - 1);
-    nw_reply(w, 0);
-    nw_run(w, 100);
+    net_world_respond(w, 0);
+    net_world_run(w, 100);
     CHECK_EQ(w->n_held, CONNS);
-    nw_reply(w, CONNS - 1);
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r[CONNS - 1]), 1);
+    net_world_respond(w, CONNS - 1);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r[CONNS - 1]), 1);
     free_all(r, held);
     raw_free(r[CONNS - 1]);
-    nw_drop(w);
+    net_world_drop(w);
 }

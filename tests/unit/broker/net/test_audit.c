@@ -25,7 +25,7 @@ static void end(struct node_world *w)
 /* Counts the occurrences of `text` in the node's log. */
 static int logged(struct node_world *w, const char *text)
 {
-    struct arena *a = &w->asks[1].arena;
+    struct arena *a = &w->requests[1].arena;
     int n = 0;
 
     for (const char *at = arena_str(a, io_recent_log(w->whole->io, a)); (at = strstr(at, text)); at++)
@@ -37,7 +37,7 @@ static int logged(struct node_world *w, const char *text)
 static int16_t topics_delete(struct node_world *w, int n)
 {
     struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct DeleteTopicsResponse *out;
 
     in->topic_names.v = arena_alloc(a, (size_t)n * sizeof(struct slice));
@@ -45,7 +45,7 @@ static int16_t topics_delete(struct node_world *w, int n)
     in->timeout_ms = 5000;
     for (int i = 0; i < n; i++)
         in->topic_names.v[i] = SLICE(i == n - 1 ? "orders" : arena_printf(a, "x%d", i));
-    out = node_ask(w, 0, 4, in);
+    out = node_request(w, 0, 4, in);
     for (int i = 0; i < out->responses.n; i++)
         if (slice_eq(out->responses.v[i].name, SLICE("orders")))
             return out->responses.v[i].error_code;
@@ -84,21 +84,22 @@ static void setting_change(struct node_world *w, int8_t type, const char *resour
 {
     struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
     in->resources.v[0].resource_type = type;
     in->resources.v[0].resource_name = SLICE(resource);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
                     in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE(name);
     in->resources.v[0].configs.v[0].value = SLICE(value);
-    (void)node_ask(w, 0, -1, in);
+    (void)node_request(w, 0, -1, in);
 }
 
 /* The audit log names the setting, ACL or user that was changed, and contains no secrets. */
 TEST(audit, records_changes_without_secrets)
 {
     struct node_world *w = begin(&allows);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
 
     setting_change(w, CONFIG_TOPIC, "orders", "retention.ms", "1");
     CHECK(logged(
@@ -113,7 +114,7 @@ TEST(audit, records_changes_without_secrets)
     PROTO_ARRAY_NEW(a, AlterUserScramCredentialsRequest_ScramCredentialUpsertion, users->upsertions, 1);
     users->upsertions.v[0].name = slice_of("b\0b \n\033", 6);
     users->upsertions.v[0].salt = users->upsertions.v[0].salted_password = SLICE("SECRET");
-    (void)node_ask(w, 0, -1, users);
+    (void)node_request(w, 0, -1, users);
     CHECK(logged(w, "upsertions=[{name=\"b\\x00b \\x0a\\x1b\" mechanism=0 iterations=0}]"));
     CHECK(!logged(w, "SECRET"));
 
@@ -127,7 +128,7 @@ TEST(audit, records_changes_without_secrets)
                                                                       .host = SLICE("*"),
                                                                       .operation = OP_READ,
                                                                       .permission_type = ACL_ALLOW};
-    (void)node_ask(w, 0, -1, acls);
+    (void)node_request(w, 0, -1, acls);
     CHECK(logged(w, "resourceType=TOPIC resourceName=orders resourcePatternType=LITERAL principal=User:eve "
                     "host=* operation=READ permissionType=ALLOW"));
     CHECK_EQ(logged(w, "principal=User:eve"), 50);

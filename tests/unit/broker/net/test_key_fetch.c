@@ -9,7 +9,7 @@ enum { KEY_SERVER = 2, PORT = 80 };
 
 struct key_server {
     const char *response; /* NULL: the server never responds */
-    bool endless;       /* the server repeats the response forever */
+    bool endless;         /* the server repeats the response forever */
     struct io *io;
     struct listener listener;
     struct sock sock;
@@ -94,7 +94,7 @@ static const struct served {
 TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
 {
     struct key_server k = {.response = row->response, .endless = row->endless};
-    struct net_world *w = nw_make(1);
+    struct net_world *w = net_world_make(1);
     const struct listener_security *s;
 
     w->properties = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
@@ -103,14 +103,14 @@ TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
                     "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/keys\n";
     k.io = sim_node(w->sim, KEY_SERVER);
     CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
-    nw_start(w);
+    net_world_start(w);
     s = w->shared->net_listeners[0].security;
     CHECK(!token_keys_newest(s->keys));
-    nw_run(w, 800);
+    net_world_run(w, 800);
     CHECK(k.n_requests > 0);
     CHECK_EQ(token_keys_newest(s->keys) != NULL, row->works);
     CHECK(heap_used(io_heap(w->io)) < w->heap_before + (1 << 20));
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 #define SETTINGS                                                                                             \
@@ -138,22 +138,22 @@ static void settings_change(struct loop *loop, void *arg)
 TEST(key_fetch, a_changed_url_takes_effect)
 {
     struct key_server k = {.response = served[0].response};
-    struct net_world *w = nw_make(1);
+    struct net_world *w = net_world_make(1);
     const struct token_keys *first, *second;
 
     w->properties = SETTINGS "first\n";
     k.io = sim_node(w->sim, KEY_SERVER);
     CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
-    nw_start(w);
-    nw_run(w, 800);
+    net_world_start(w);
+    net_world_run(w, 800);
     first = w->shared->net_listeners[0].security->keys;
     CHECK(token_keys_newest(first) && k.n_requests == 1);
     CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
     CHECK(w->shared->net_listeners[0].security->keys == first);
     w->properties = SETTINGS "second\n";
     CHECK(sim_call(w->sim, w->io, LOOP_NET, settings_change, w));
-    nw_run(w, 800);
+    net_world_run(w, 800);
     second = w->shared->net_listeners[0].security->keys;
     CHECK(token_keys_newest(second) && k.n_requests == 2);
-    nw_drop(w);
+    net_world_drop(w);
 }

@@ -30,7 +30,7 @@ static void versions_frame(struct bytes *to, int version, int32_t correlation)
 /* A request is handled even if it arrives one byte at a time. */
 TEST(net, one_byte_at_a_time)
 {
-    struct net_world *w = nw_new(1);
+    struct net_world *w = net_world_new(1);
     struct raw *r = raw_dial(w, 2);
     struct bytes b;
 
@@ -39,20 +39,20 @@ TEST(net, one_byte_at_a_time)
         versions_frame(&b, version, 40 + version);
     for (size_t i = 0; i < b.len; i++) {
         raw_send(r, b.p + i, 1);
-        nw_run(w, 1);
+        net_world_run(w, 1);
     }
-    CHECK_EQ(raw_answers(r), 3);
+    CHECK_EQ(raw_response_count(r), 3);
     for (int i = 0; i < 3; i++)
         CHECK_EQ(raw_correlation(r, i), 40 + i);
     bytes_drop(&b);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Spare bytes at the end of a request are ignored, as in Kafka: librdkafka 2.16 sends three with Metadata. */
 TEST(net, spare_bytes_at_the_end_of_a_request_are_ignored)
 {
-    struct net_world *w = nw_new(41);
+    struct net_world *w = net_world_new(41);
     struct raw *r = raw_dial(w, 2);
     struct bytes b;
 
@@ -65,131 +65,131 @@ TEST(net, spare_bytes_at_the_end_of_a_request_are_ignored)
         put_be32(b.p + begin, (uint32_t)(b.len - begin - 4));
     }
     raw_send(r, b.p, b.len);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(w->n_held, 2);
     CHECK(!r->closed);
     bytes_drop(&b);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Responses are sent in the order of their requests, whatever order they become ready in. */
 TEST(net, responses_keep_the_order_of_requests)
 {
-    struct net_world *w = nw_new(2);
+    struct net_world *w = net_world_new(2);
     struct raw *r = raw_dial(w, 2);
 
     send_frames(r, 5, 3);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(w->n_held, 5);
     for (int i = 4; i > 0; i--)
-        nw_reply(w, i);
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r), 0);
-    nw_reply(w, 0);
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r), 5);
+        net_world_respond(w, i);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r), 0);
+    net_world_respond(w, 0);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r), 5);
     for (int i = 0; i < 5; i++)
         CHECK_EQ(raw_correlation(r, i), 100 + i);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A request without a response, such as Produce with acks=0, doesn't block the responses after it. */
 TEST(net, skipped_requests_leave_no_gap)
 {
-    struct net_world *w = nw_new(3);
+    struct net_world *w = net_world_new(3);
     struct raw *r = raw_dial(w, 2);
 
     send_frames(r, 3, 3);
-    nw_run(w, 10);
-    nw_reply(w, 2);
-    nw_reply(w, 0);
-    nw_skip(w, 1);
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r), 2);
+    net_world_run(w, 10);
+    net_world_respond(w, 2);
+    net_world_respond(w, 0);
+    net_world_skip(w, 1);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r), 2);
     CHECK_EQ(raw_correlation(r, 1), 102);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* The buffer of a large frame is reused for the next one, and is freed when the loop's last connection closes. */
 TEST(net, memory_of_large_frames_is_kept_for_the_next)
 {
-    struct net_world *w = nw_new(40);
+    struct net_world *w = net_world_new(40);
     struct raw *r = raw_dial(w, 2);
     size_t used[3];
 
     for (int i = 0; i < 3; i++) {
         send_frames(r, 1, 30000 - 50 * (size_t)i);
-        nw_run(w, 10);
+        net_world_run(w, 10);
         CHECK_EQ(w->n_held, i + 1);
-        nw_reply(w, i);
-        nw_run(w, 10);
+        net_world_respond(w, i);
+        net_world_run(w, 10);
         used[i] = heap_used(io_heap(w->io));
     }
     CHECK(used[0] > 30000 && used[1] == used[0] && used[2] == used[0]);
     raw_close(r);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK(heap_used(io_heap(w->io)) + 30000 < used[0]);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Aborting a request closes its connection, and the handlers of its other pending requests are notified. */
 TEST(net, abort_closes_the_connection)
 {
-    struct net_world *w = nw_new(4);
+    struct net_world *w = net_world_new(4);
     struct raw *r = raw_dial(w, 2);
 
     send_frames(r, 3, 3);
-    nw_run(w, 10);
-    nw_reply(w, 2);
-    nw_abort(w, 1);
-    nw_run(w, 10);
+    net_world_run(w, 10);
+    net_world_respond(w, 2);
+    net_world_abort(w, 1);
+    net_world_run(w, 10);
     CHECK(r->closed);
     CHECK_EQ(w->n_closed, 1);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* When a connection closes, each waiting handler is notified once, and the memory of its request is released. */
 TEST(net, waiting_handlers_are_notified_of_a_close)
 {
-    struct net_world *w = nw_new(5);
+    struct net_world *w = net_world_new(5);
     struct raw *r = raw_dial(w, 2);
 
     send_frames(r, 7, 1000);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(w->n_held, 7);
     CHECK(net_budget_used(w->shared) > 7 * 1000);
     raw_free(r);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(w->n_closed, 7);
     CHECK_EQ(net_budget_used(w->shared), 0);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A connection has at most CONN_REQUESTS_MAX requests in flight. Further requests wait, and all get their responses in order. */
 TEST(net, requests_in_flight_are_bounded)
 {
-    struct net_world *w = nw_new(6);
+    struct net_world *w = net_world_new(6);
     struct raw *r = raw_dial(w, 2);
 
     send_frames(r, 200, 3);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(w->n_held, CONN_REQUESTS_MAX);
     for (int i = 0; i < 200; i++) {
-        nw_reply(w, i);
-        nw_run(w, 1);
+        net_world_respond(w, i);
+        net_world_run(w, 1);
         CHECK(w->n_held <= i + 1 + CONN_REQUESTS_MAX);
     }
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r), 200);
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r), 200);
     for (int i = 0; i < 200; i++)
         CHECK_EQ(raw_correlation(r, i), 100 + i);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void respond_large(struct request *r)
@@ -198,28 +198,28 @@ static void respond_large(struct request *r)
 
     m->cluster_id = slice_of(arena_alloc(&r->arena, 30000), 30000);
     memset(m->cluster_id.p, 'c', m->cluster_id.len);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* If a client doesn't read its responses, the broker stops reading its requests, and buffers only a few large responses for it. */
 TEST(net, slow_readers_are_not_read)
 {
-    struct net_world *w = nw_new(7);
+    struct net_world *w = net_world_new(7);
     struct raw *r = raw_dial(w, 2);
 
     w->run = respond_large;
-    r->deaf = true;
+    r->reads_nothing = true;
     send_frames(r, 200, 3);
-    nw_run(w, 2000);
+    net_world_run(w, 2000);
     int before = w->n_ran;
-    nw_run(w, 2000);
+    net_world_run(w, 2000);
     CHECK(before < 100 && w->n_ran == before);
-    raw_hear(r);
-    nw_run(w, 5000);
+    raw_resume_reading(r);
+    net_world_run(w, 5000);
     CHECK_EQ(w->n_ran, 200);
-    CHECK_EQ(raw_answers(r), 200);
+    CHECK_EQ(raw_response_count(r), 200);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const struct {
@@ -241,28 +241,28 @@ static const struct {
 /* Bytes that aren't a valid request close the connection and leak no memory. */
 TEST_EACH(net, hostile_bytes_close_the_connection, hostile)
 {
-    struct net_world *w = nw_new(11);
+    struct net_world *w = net_world_new(11);
     struct raw *r = raw_dial(w, 2);
 
-    nw_run(w, 10);
+    net_world_run(w, 10);
     raw_send(r, row->bytes, row->len);
-    nw_run(w, 50);
+    net_world_run(w, 50);
     CHECK(r->closed);
     CHECK_EQ(net_budget_used(w->shared), 0);
     CHECK_EQ(w->n_ran, 0);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void respond_now(struct request *r)
 {
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Random and damaged frames, in random pieces, never do more than close their connection. */
 TEST(net, random_bytes_never_crash)
 {
-    struct net_world *w = nw_new(12);
+    struct net_world *w = net_world_new(12);
     struct test_random rnd;
 
     w->run = respond_now;
@@ -279,101 +279,101 @@ TEST(net, random_bytes_never_crash)
         for (size_t at = 0, n; at < b.len; at += n) {
             n = 1 + test_random_below(&rnd, b.len - at);
             raw_send(r, b.p + at, n);
-            nw_run(w, 2);
+            net_world_run(w, 2);
         }
         bytes_drop(&b);
         raw_free(r);
     }
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* If a client sends an unsupported version of ApiVersions, the response has version 0 and lists only the supported versions of
  * ApiVersions. */
 TEST(net, unsupported_api_versions_gets_version_0)
 {
-    struct net_world *w = nw_new(13);
+    struct net_world *w = net_world_new(13);
     struct raw *r = raw_dial(w, 2);
     static const uint8_t request[] = {0, 0, 0, 11, 0, 18, 0, 77, 0, 0, 0, 9, 0xff, 0xff, 0};
     static const uint8_t want[] = {0, 0, 0, 9, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4};
 
     raw_send(r, request, sizeof(request));
-    nw_run(w, 10);
-    CHECK_EQ(raw_answers(r), 1);
-    CHECK(slice_eq(raw_answer(r, 0), slice_of(want, sizeof(want))));
+    net_world_run(w, 10);
+    CHECK_EQ(raw_response_count(r), 1);
+    CHECK(slice_eq(raw_response(r, 0), slice_of(want, sizeof(want))));
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A connection without traffic for connections.max.idle.ms is closed, even if it waits for a response, as in Kafka. */
 TEST(net, idle_connections_are_closed)
 {
-    struct net_world *w = nw_make(14);
+    struct net_world *w = net_world_make(14);
 
     w->limits.idle_ns = INT64_C(1000) * 1000000;
-    nw_start(w);
+    net_world_start(w);
     struct raw *quiet = raw_dial(w, 2), *waits = raw_dial(w, 3), *speaks = raw_dial(w, 4);
 
     send_frames(waits, 1, 3);
     for (int i = 0; i < 6; i++) {
         struct bytes b;
 
-        nw_run(w, 400);
+        net_world_run(w, 400);
         bytes_init(&b, speaks->heap);
         versions_frame(&b, 0, i);
         raw_send(speaks, b.p, b.len);
         bytes_drop(&b);
     }
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK(quiet->closed && waits->closed && !speaks->closed);
     CHECK_EQ(w->n_closed, 1);
-    CHECK_EQ(raw_answers(speaks), 6);
-    nw_run(w, 2100);
+    CHECK_EQ(raw_response_count(speaks), 6);
+    net_world_run(w, 2100);
     CHECK(speaks->closed);
     raw_free(quiet);
     raw_free(waits);
     raw_free(speaks);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* An idle connection uses less than 1 KB of memory. */
 TEST(net, an_idle_connection_is_small)
 {
-    struct net_world *w = nw_new(15);
+    struct net_world *w = net_world_new(15);
     struct raw *r[50];
     size_t before = heap_used(io_heap(w->io));
 
     for (int i = 0; i < 50; i++)
         r[i] = raw_dial(w, 2 + i % 4);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK_EQ(net_connections(w->loops[0].net), 50);
     CHECK(heap_used(io_heap(w->io)) - before < 50 * 1024);
     for (int i = 0; i < 50; i++)
         raw_free(r[i]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A shutdown delivers the responses that are ready. Handlers that still wait after the grace period are notified that their connection
  * has closed. */
 TEST(net, stop_delivers_ready_responses)
 {
-    struct net_world *w = nw_new(16);
+    struct net_world *w = net_world_new(16);
     struct raw *r = raw_dial(w, 2), *waits = raw_dial(w, 3);
 
-    r->deaf = true;
+    r->reads_nothing = true;
     w->run = respond_large;
     send_frames(r, 2, 3);
-    nw_run(w, 10);
-    w->run = nw_hold;
+    net_world_run(w, 10);
+    w->run = net_world_hold;
     send_frames(waits, 1, 3);
-    nw_run(w, 10);
-    raw_hear(r);
-    nw_stop(w);
-    CHECK_EQ(raw_answers(r), 2);
+    net_world_run(w, 10);
+    raw_resume_reading(r);
+    net_world_stop(w);
+    CHECK_EQ(raw_response_count(r), 2);
     CHECK(r->closed && waits->closed);
     CHECK_EQ(w->n_closed, 1);
     raw_free(r);
     raw_free(waits);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void spread_run(struct loop *loop, void *arg)
@@ -381,27 +381,27 @@ static void spread_run(struct loop *loop, void *arg)
     struct net_world *w = arg;
 
     (void)loop;
-    listeners_spread(w->shared, w->loop_ptrs, NW_LOOPS);
+    listeners_spread(w->shared, w->loop_ptrs, NET_WORLD_LOOPS);
 }
 
 /* Connections are spread evenly over the network loops, including loops that were added later. */
 TEST(net, connections_are_spread_evenly)
 {
-    struct net_world *w = nw_new(17);
+    struct net_world *w = net_world_new(17);
     struct raw *r[12];
 
     for (int i = 0; i < 4; i++)
         r[i] = raw_dial(w, 2);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK(sim_call(w->sim, w->io, LOOP_NET, spread_run, w));
     for (int i = 4; i < 12; i++)
         r[i] = raw_dial(w, 3);
-    nw_run(w, 10);
+    net_world_run(w, 10);
     CHECK_EQ(net_connections(w->loops[0].net), 6);
     CHECK_EQ(net_connections(w->loops[1].net), 6);
     for (int i = 0; i < 12; i++)
         raw_free(r[i]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const bool of_listener_rows[] = {false, true};
@@ -409,75 +409,75 @@ static const bool of_listener_rows[] = {false, true};
 /* A connection beyond max.connections (the broker's or a listener's) waits, and is accepted when another one closes. */
 TEST_EACH(net, max_connections_makes_others_wait, of_listener_rows)
 {
-    struct net_world *w = nw_make(18);
+    struct net_world *w = net_world_make(18);
     struct raw *r[3];
 
     *(*row ? &w->limits.listeners[0].connections_max : &w->limits.connections_max) = 2;
-    nw_start(w);
+    net_world_start(w);
     for (int i = 0; i < 3; i++) {
         r[i] = raw_dial(w, 2);
-        nw_run(w, 10);
+        net_world_run(w, 10);
     }
     send_frames(r[2], 1, 3);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(net_connections(w->loops[0].net), 2);
     CHECK_EQ(w->n_held, 0);
     raw_free(r[0]);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(w->n_held, 1);
     raw_free(r[1]);
     raw_free(r[2]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* max.connection.creation.rate allows a burst of one second's connections; further ones are accepted at the configured rate. */
 TEST_EACH(net, connection_rate_is_bounded, of_listener_rows)
 {
-    struct net_world *w = nw_make(20);
+    struct net_world *w = net_world_make(20);
     struct raw *r[30];
 
     *(*row ? &w->limits.listeners[0].creation_rate : &w->limits.creation_rate) = 10;
-    nw_start(w);
+    net_world_start(w);
     for (int i = 0; i < 30; i++)
         r[i] = raw_dial(w, 2 + i % 4);
-    nw_run(w, 20);
+    net_world_run(w, 20);
     CHECK(net_connections(w->loops[0].net) >= 10 && net_connections(w->loops[0].net) <= 12);
-    nw_run(w, 1000);
+    net_world_run(w, 1000);
     CHECK(net_connections(w->loops[0].net) >= 19 && net_connections(w->loops[0].net) <= 22);
-    nw_run(w, 1100);
+    net_world_run(w, 1100);
     CHECK_EQ(net_connections(w->loops[0].net), 30);
     for (int i = 0; i < 30; i++)
         raw_free(r[i]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* With network delays, stalls, resets and tiny buffers, responses still arrive in order and no memory leaks. */
 TEST(net, survives_a_bad_network)
 {
     for (uint64_t seed = 100; seed < 110; seed++) {
-        struct net_world *w = nw_make(seed);
+        struct net_world *w = net_world_make(seed);
         struct sim_options o = sim_swarm(seed);
 
         sim_drop(w->sim);
         w->sim = sim_new_with(&o);
         w->run = respond_now;
-        nw_start(w);
+        net_world_start(w);
         struct raw *r[4];
 
         for (int i = 0; i < 4; i++)
             r[i] = raw_dial(w, 2 + i);
-        nw_run(w, 1000);
+        net_world_run(w, 1000);
         for (int i = 0; i < 4; i++)
             send_frames(r[i], 40, 2000);
-        nw_run(w, 20000);
+        net_world_run(w, 20000);
         for (int i = 0; i < 4; i++) {
-            for (int a = 0; a < raw_answers(r[i]); a++)
+            for (int a = 0; a < raw_response_count(r[i]); a++)
                 CHECK_EQ(raw_correlation(r[i], a), 100 + a);
-            CHECK(r[i]->closed || raw_answers(r[i]) == 40);
+            CHECK(r[i]->closed || raw_response_count(r[i]) == 40);
         }
         sim_calm(w->sim);
         for (int i = 0; i < 4; i++)
             raw_free(r[i]);
-        nw_drop(w);
+        net_world_drop(w);
     }
 }

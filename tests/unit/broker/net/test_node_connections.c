@@ -5,12 +5,12 @@
 
 static struct net_world *controller_listener(uint64_t seed, const struct authorizer *authorizer)
 {
-    struct net_world *w = nw_make(seed);
+    struct net_world *w = net_world_make(seed);
 
     w->for_nodes = true;
     w->node.authorizer = authorizer;
-    w->run = request_reply;
-    nw_start(w);
+    w->run = request_respond;
+    net_world_start(w);
     return w;
 }
 
@@ -34,23 +34,23 @@ TEST(nodes, a_connection_moves_between_two_requests)
     struct raw *r = raw_dial(w, 2);
     struct bytes b;
 
-    w->run = nw_hold;
+    w->run = net_world_hold;
     bytes_init(&b, r->heap);
     frame_metadata(&b, 0, 3);
     for (int i = 1; i <= 1000; i++)
         frame_heartbeat(&b, i);
     raw_send(r, b.p, b.len);
-    nw_run(w, 50);
+    net_world_run(w, 50);
     CHECK_EQ(net_connections(w->loops[1].net), 0);
-    nw_reply(w, 0);
-    nw_run(w, 500);
+    net_world_respond(w, 0);
+    net_world_run(w, 500);
     CHECK_EQ(w->n_heartbeats[1], 1000);
     CHECK_EQ(net_connections(w->loops[0].net), 0);
     for (int i = 0; i <= 1000; i += 10)
         CHECK_EQ(raw_correlation(r, i), i);
     bytes_drop(&b);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Nothing leaks if a connection closes, or its node stops, at any moment while the connection moves to another loop. */
@@ -62,10 +62,10 @@ TEST(nodes, a_move_may_be_interrupted)
 
         (void)sim_run(w->sim, NULL, NULL, us * 1000);
         if (us % 8 == 0)
-            nw_stop(w);
+            net_world_stop(w);
         raw_free(r);
-        nw_run(w, 10);
-        nw_drop(w);
+        net_world_run(w, 10);
+        net_world_drop(w);
     }
 }
 
@@ -76,11 +76,11 @@ TEST(nodes, the_cluster_loop_needs_cluster_action)
     struct net_world *w = controller_listener(2, &strict);
     struct raw *r = heartbeat_send(w, 2);
 
-    nw_run(w, 50);
+    net_world_run(w, 50);
     CHECK_EQ(w->n_heartbeats[0], 1);
     CHECK_EQ(net_connections(w->loops[1].net), 0);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* The controller listener limits the connections of clients, and a node can still connect when it is full. */
@@ -94,18 +94,18 @@ TEST(nodes, a_node_gets_into_a_full_controller_listener)
         if (i == 30)
             node = heartbeat_send(w, 2);
         strangers[i] = raw_dial(w, 3);
-        nw_run(w, 1);
+        net_world_run(w, 1);
     }
-    nw_run(w, 50);
-    CHECK(raw_answers(node) == 1 && !node->closed);
-    CHECK_EQ(net_connections(w->loops[0].net), 4 + TRIAL_PLACES);
+    net_world_run(w, 50);
+    CHECK(raw_response_count(node) == 1 && !node->closed);
+    CHECK_EQ(net_connections(w->loops[0].net), 4 + TRIAL_SLOTS);
     raw_free(node);
     for (int i = 0; i < 60; i++)
         raw_free(strangers[i]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
-static uint64_t served(const struct trio *w, int node, int loop, int16_t key)
+static uint64_t served(const struct three_nodes *w, int node, int loop, int16_t key)
 {
     const struct net_counts *c = net_counts(w->v[node]->node->net[loop]->net);
 
@@ -119,15 +119,15 @@ static uint64_t served(const struct trio *w, int node, int loop, int16_t key)
 TEST(nodes, no_client_is_served_on_the_clusters_loop)
 {
     static const int16_t of_clients[] = {API_Envelope, API_CreateTopics, API_ApiVersions};
-    struct trio w;
+    struct three_nodes w;
     int leader;
 
-    trio_init(&w, 4);
+    three_nodes_init(&w, 4);
     for (int i = 0; i < N; i++) {
-        trio_create_begin(&w, i);
-        trio_created(&w, i, 5000);
+        three_nodes_create_begin(&w, i);
+        three_nodes_wait_created(&w, i, 5000);
     }
-    leader = trio_leader(&w);
+    leader = three_nodes_leader(&w);
     CHECK(served(&w, leader, ACCEPTOR_LOOP, API_Envelope) >= 2);
     for (int i = 0; i < N; i++) {
         for (size_t k = 0; k < sizeof(of_clients) / sizeof(of_clients[0]); k++)
@@ -137,38 +137,38 @@ TEST(nodes, no_client_is_served_on_the_clusters_loop)
         CHECK(served(&w, i, ACCEPTOR_LOOP, API_Raft) + served(&w, i, ACCEPTOR_LOOP, API_BrokerHeartbeat) ==
               0);
     }
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A forwarded change is audited by the client's broker and by the controller, and by neither twice. */
 TEST(nodes, a_forwarded_change_is_audited_once_on_each_node)
 {
     static const struct authorizer allows = {.super_users = "User:ANONYMOUS"};
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 4);
+    three_nodes_init(&w, 4);
     for (int i = 0; i < N; i++)
         w.v[i]->node->authorizer = &allows;
     for (int i = 0; i < N; i++) {
-        trio_create_begin(&w, i);
-        trio_created(&w, i, 5000);
+        three_nodes_create_begin(&w, i);
+        three_nodes_wait_created(&w, i, 5000);
     }
     for (int i = 0; i < N; i++) { /* the controller also has a line for each Envelope */
         CHECK_EQ(trace_count(io_trace(w.v[i]->io), TR_audit_allowed),
-                 i == trio_leader(&w) ? 1 + 2 * (N - 1) : 1);
+                 i == three_nodes_leader(&w) ? 1 + 2 * (N - 1) : 1);
         w.v[i]->node->authorizer = NULL;
     }
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 struct late_client {
-    struct trio *w;
+    struct three_nodes *w;
     struct wire wire;
-    struct wire_ask ask;
+    struct wire_request ask;
     bool done;
 };
 
-static void late_client_done(struct wire_ask *a)
+static void late_client_done(struct wire_request *a)
 {
     container_of(a, struct late_client, ask)->done = true;
 }
@@ -177,7 +177,7 @@ static void late_client_send(struct wire *wire)
 {
     struct late_client *l = container_of(wire, struct late_client, wire);
 
-    CHECK(wire_ask(wire, &l->ask, -1, wire_in(&l->ask, API_Metadata)));
+    CHECK(wire_send(wire, &l->ask, -1, wire_in(&l->ask, API_Metadata)));
 }
 
 static void late_client_dial(struct loop *loop, void *arg)
@@ -186,7 +186,7 @@ static void late_client_dial(struct loop *loop, void *arg)
     struct addr to = sim_addr(1, WHOLE_PORT);
 
     wire_init(&l->wire, l->w->client, loop);
-    wire_ask_init(&l->ask, l->w->client);
+    wire_request_init(&l->ask, l->w->client);
     l->wire.opened = late_client_send;
     l->ask.done = late_client_done;
     wire_dial(&l->wire, &to);
@@ -196,19 +196,19 @@ static void late_client_dial(struct loop *loop, void *arg)
 TEST(nodes, followers_get_past_max_connections)
 {
     static const char *const sets[] = {"max.connections=1"};
-    struct trio w;
+    struct three_nodes w;
     struct late_client l = {.w = &w};
     struct uuid topic;
 
-    trio_init_with(&w, 5, sets, 1);
-    topic = trio_topic(&w, 1, N, "min.insync.replicas", "3");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 1000);
+    three_nodes_init_with(&w, 5, sets, 1);
+    topic = three_nodes_topic(&w, 1, N, "min.insync.replicas", "3");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 1000);
     for (int i = 1; i < N; i++)
-        CHECK(trio_replica_size(&w, i, 0) > 0);
+        CHECK(three_nodes_replica_size(&w, i, 0) > 0);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, late_client_dial, &l));
-    CHECK(sim_run(w.sim, trio_is_answered, &l.done, 1000 * NS_PER_MS));
+    CHECK(sim_run(w.sim, three_nodes_has_response, &l.done, 1000 * NS_PER_MS));
     CHECK(l.ask.err != E_OK);
-    wire_ask_drop(&l.ask);
-    trio_drop(&w);
+    wire_request_drop(&l.ask);
+    three_nodes_drop(&w);
 }

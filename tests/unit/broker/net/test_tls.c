@@ -30,13 +30,13 @@ static void respond_with_topics(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
-    struct secure *s = nw_of(r)->test;
+    struct secure *s = net_world_of(r)->test;
 
     snprintf(s->name, sizeof(s->name), "%.*s", (int)r->principal->name.len, r->principal->name.p);
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, in->topics.n);
     for (int i = 0; i < in->topics.n; i++)
         out->topics.v[i].name = in->topics.v[i].name;
-    request_reply(r);
+    request_respond(r);
 }
 
 static void setting_add(struct secure *s, const char *name, const char *value)
@@ -70,7 +70,7 @@ static struct secure *secure_new(uint64_t seed, const char *protocol, int64_t se
                             s->client.key, "ssl.keystore.certificate.chain", s->client.certificate, NULL},
            7 * sizeof(char *));
     s->protocol = protocol;
-    s->w = nw_make(seed);
+    s->w = net_world_make(seed);
     s->w->test = s;
     s->w->properties = s->listener;
     s->w->run = respond_with_topics;
@@ -123,10 +123,10 @@ static void client_run(struct loop *loop, void *arg)
 
 static void secure_run(struct secure *s, int64_t ms)
 {
-    nw_start(s->w);
+    net_world_start(s->w);
     s->io = sim_node(s->w->sim, 2);
     CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
-    nw_run(s->w, ms);
+    net_world_run(s->w, ms);
     CHECK_EQ(s->done, s->n_calls);
 }
 
@@ -148,9 +148,9 @@ static void secure_drop(struct secure *s)
 {
     if (s->io)
         CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
-    nw_run(s->w, 100);
+    net_world_run(s->w, 100);
     CHECK(!s->client_);
-    nw_drop(s->w);
+    net_world_drop(s->w);
     certificate_drop(&s->authority);
     certificate_drop(&s->foreign);
     certificate_drop(&s->server);
@@ -222,9 +222,9 @@ TEST(tls, certificates_change_any_number_of_times)
         if (i > 2 && i < 199)
             continue;
         CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
-        nw_run(s->w, 100);
+        net_world_run(s->w, 100);
         CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
-        nw_run(s->w, 200);
+        net_world_run(s->w, 200);
         CHECK_OK(s->calls[0]->err);
         CHECK_STR(s->name, subject);
     }
@@ -318,15 +318,15 @@ TEST_EACH(tls, old_clients_send_bare_tokens, bare_tokens)
 
     setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
     setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
-    nw_start(s->w);
+    net_world_start(s->w);
     r = raw_dial(s->w, 2);
     bytes_init(&b, r->heap);
     frame_add(&b, API_SaslHandshake, 0, 1, &in);
     token_add(&b, row->token, row->len);
     frame_metadata(&b, 2, 3);
     raw_send(r, b.p, b.len);
-    nw_run(s->w, 1000);
-    CHECK_EQ(raw_answers(r), row->responses);
+    net_world_run(s->w, 1000);
+    CHECK_EQ(raw_response_count(r), row->responses);
     CHECK_EQ(r->closed, row->responses == 1);
     CHECK(strcmp(s->name, row->responses == 1 ? "" : "alice") == 0);
     bytes_drop(&b);
@@ -344,20 +344,20 @@ TEST(tls, clients_that_have_not_logged_in_use_no_request_memory)
 
     setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
     setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
-    nw_start(s->w);
+    net_world_start(s->w);
     r = raw_dial(s->w, 2);
-    r->deaf = true;
+    r->reads_nothing = true;
     bytes_init(&b, r->heap);
     proto_defaults(&ApiVersionsRequest_type, &in);
     for (int i = 0; i < 2000; i++)
         frame_add(&b, API_ApiVersions, 0, i, &in);
     raw_send(r, b.p, b.len);
-    nw_run(s->w, 500);
+    net_world_run(s->w, 500);
     CHECK(!r->closed);
     CHECK_EQ(net_budget_used(s->w->shared), 0);
-    raw_hear(r);
-    nw_run(s->w, 5000);
-    CHECK_EQ(raw_answers(r), 2000);
+    raw_resume_reading(r);
+    net_world_run(s->w, 5000);
+    CHECK_EQ(raw_response_count(r), 2000);
     bytes_drop(&b);
     raw_free(r);
     secure_drop(s);
@@ -420,7 +420,7 @@ TEST(tls, kerberos_tokens_wait_for_their_turn)
         struct raw *r;
         struct bytes b;
 
-        nw_start(s->w);
+        net_world_start(s->w);
         r = raw_dial(s->w, 2);
         bytes_init(&b, r->heap);
         frame_add(&b, API_SaslHandshake, 0, 1, &in);
@@ -428,13 +428,13 @@ TEST(tls, kerberos_tokens_wait_for_their_turn)
         token_add(&b, "S\1\0\0\0", 5);
         frame_metadata(&b, 2, 3);
         raw_send(r, b.p, b.len);
-        nw_run(s->w, ms);
+        net_world_run(s->w, ms);
         if (ms > 500) {
-            CHECK_EQ(raw_answers(r), 4);
+            CHECK_EQ(raw_response_count(r), 4);
             CHECK(strcmp(s->name, "alice") == 0);
         }
         raw_close(r);
-        nw_run(s->w, 1000);
+        net_world_run(s->w, 1000);
         bytes_drop(&b);
         raw_free(r);
         secure_drop(s);
@@ -447,12 +447,12 @@ TEST(tls, a_client_ends_during_a_kerberos_login)
     for (int ms = 0; ms < 100; ms = ms + 1 + ms / 8) {
         struct secure *s = kerberos_new(11, "SASL_PLAINTEXT", "kafka.keytab");
 
-        nw_start(s->w);
+        net_world_start(s->w);
         s->io = sim_node(s->w->sim, 2);
         CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
-        nw_run(s->w, ms);
+        net_world_run(s->w, ms);
         CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_end, s));
-        nw_run(s->w, 1000);
+        net_world_run(s->w, 1000);
         CHECK_EQ(s->done, 1);
         CHECK(!s->client_);
         s->io = NULL;
@@ -471,18 +471,18 @@ TEST(tls, bytes_after_a_failed_login_are_dropped)
     setting_add(s, "sasl.enabled.mechanisms", "PLAIN");
     setting_add(s, "listener.name.sasl_plaintext.plain.sasl.jaas.config", PLAIN "user_alice=\"secret\";");
     setting_add(s, "connection.failed.authentication.delay.ms", "1000");
-    nw_start(s->w);
+    net_world_start(s->w);
     r = raw_dial(s->w, 2);
     bytes_init(&b, r->heap);
     frame_add(&b, API_SaslHandshake, 0, 1, &in);
     token_add(&b, "\0alice\0wrong", 12);
     frame_metadata(&b, 2, 10000);
     raw_send(r, b.p, b.len);
-    nw_run(s->w, 500);
-    CHECK_EQ(raw_answers(r), 1);
+    net_world_run(s->w, 500);
+    CHECK_EQ(raw_response_count(r), 1);
     CHECK(!r->closed);
     CHECK_EQ(net_budget_used(s->w->shared), 0);
-    nw_run(s->w, 1000);
+    net_world_run(s->w, 1000);
     CHECK(r->closed);
     bytes_drop(&b);
     raw_free(r);
@@ -496,10 +496,10 @@ TEST(tls, an_announced_long_hello_is_refused)
     struct secure *s = secure_new(9, "SSL", DAY_S, "10.0.0.1");
     struct raw *r;
 
-    nw_start(s->w);
+    net_world_start(s->w);
     r = raw_dial(s->w, 2);
     raw_send(r, record, sizeof(record));
-    nw_run(s->w, 100);
+    net_world_run(s->w, 100);
     CHECK(r->closed);
     raw_free(r);
     secure_drop(s);
@@ -537,11 +537,11 @@ static struct tls_client tls_client_dial(struct secure *s)
     SSL_set_bio(c.ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     SSL_set_connect_state(c.ssl);
     for (int i = 0; i < 5; i++) {
-        nw_run(s->w, 20);
+        net_world_run(s->w, 20);
         tls_client_pump(&c);
     }
     CHECK(SSL_is_init_finished(c.ssl));
-    c.raw->deaf = true;
+    c.raw->reads_nothing = true;
     return c;
 }
 
@@ -559,7 +559,7 @@ static void respond_with_names(struct request *r, int n)
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, n);
     for (int i = 0; i < out->topics.n; i++)
         out->topics.v[i].name = slice_of(arena_alloc(&r->arena, TOPIC_BYTES), TOPIC_BYTES);
-    request_reply(r);
+    request_respond(r);
 }
 
 static void respond_small(struct request *r)
@@ -580,19 +580,19 @@ TEST(tls, a_client_leaves_during_a_response)
     struct bytes b;
 
     s->w->run = respond_large;
-    nw_start(s->w);
+    net_world_start(s->w);
     c = tls_client_dial(s);
     bytes_init(&b, c.raw->heap);
     frame_metadata(&b, 1, 3);
     token_add(&b, "x", 1);
     CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
     tls_client_pump(&c);
-    nw_run(s->w, 100);
+    net_world_run(s->w, 100);
     CHECK_EQ(s->w->n_ran, 1);
     CHECK(!c.raw->closed);
     raw_close(c.raw);
     raw_close(c.raw); /* at once */
-    nw_run(s->w, 100);
+    net_world_run(s->w, 100);
     bytes_drop(&b);
     tls_client_drop(&c);
     secure_drop(s);
@@ -606,9 +606,9 @@ TEST(tls, a_connection_moves_to_another_loop)
     struct bytes b;
 
     s->w->for_nodes = true;
-    nw_start(s->w);
+    net_world_start(s->w);
     c = tls_client_dial(s);
-    c.raw->deaf = false;
+    c.raw->reads_nothing = false;
     bytes_init(&b, c.raw->heap);
     frame_heartbeat(&b, 1);
     frame_heartbeat(&b, 2);
@@ -616,7 +616,7 @@ TEST(tls, a_connection_moves_to_another_loop)
         for (int i = 0; i < 3; i++)
             CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
         tls_client_pump(&c);
-        nw_run(s->w, 100);
+        net_world_run(s->w, 100);
         CHECK_EQ(s->w->n_heartbeats[1], 6 * round);
     }
     tls_client_pump(&c);
@@ -636,7 +636,7 @@ TEST(tls, requests_for_new_keys_cost_no_memory)
     struct bytes b;
 
     s->w->run = respond_small;
-    nw_start(s->w);
+    net_world_start(s->w);
     c = tls_client_dial(s);
     served = container_of(s->w->loops[0].net->conns.next, struct conn, link);
     bytes_init(&b, c.raw->heap);
@@ -644,7 +644,7 @@ TEST(tls, requests_for_new_keys_cost_no_memory)
     while (served->unsent == 0) { /* until the network takes no more */
         CHECK(SSL_write(c.ssl, b.p, (int)b.len) > 0);
         tls_client_pump(&c);
-        nw_run(s->w, 50);
+        net_world_run(s->w, 50);
     }
     CHECK(!c.raw->closed);
     for (int i = 0; i < 500; i++) {
@@ -652,7 +652,7 @@ TEST(tls, requests_for_new_keys_cost_no_memory)
         (void)SSL_do_handshake(c.ssl);
     }
     tls_client_pump(&c);
-    nw_run(s->w, 500);
+    net_world_run(s->w, 500);
     CHECK(c.raw->closed);
     bytes_drop(&b);
     tls_client_drop(&c);

@@ -32,23 +32,23 @@ static int16_t token_send(struct raw *r, struct slice token)
     frame_add(&b, API_SaslAuthenticate, 1, 2, &in);
     raw_send(r, b.p, b.len);
     bytes_drop(&b);
-    nw_run(r->w, 200);
-    return (int16_t)get_be16(raw_answer(r, 1).p + 4);
+    net_world_run(r->w, 200);
+    return (int16_t)get_be16(raw_response(r, 1).p + 4);
 }
 
 /* A listener with SASL, and a user in the middle of the login. */
 static void flood_begin(struct flood *f)
 {
-    *f = (struct flood){.w = nw_make(1)};
+    *f = (struct flood){.w = net_world_make(1)};
     f->w->properties =
         "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONTROLLER://:9093\n"
         "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n"
         "listener.name.sasl_plaintext.plain.sasl.jaas.config="
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";\n";
-    nw_start(f->w);
+    net_world_start(f->w);
     f->user = raw_dial(f->w, HONEST);
     handshake_send(f->user, "PLAIN");
-    nw_run(f->w, 10);
+    net_world_run(f->w, 10);
 }
 
 /* Opens a connection that announces the largest frame and sends `bytes` of it. begins: it sends a SaslHandshake first. */
@@ -62,7 +62,7 @@ static void flood_add(struct flood *f, int node, bool begins, size_t bytes)
     put_be32(frame, FRAME_MAX);
     raw_send(r, frame, 4 + bytes);
     free(frame);
-    nw_run(f->w, 20);
+    net_world_run(f->w, 20);
 }
 
 static int flood_open(const struct flood *f)
@@ -82,11 +82,11 @@ static void flood_end(struct flood *f)
     raw_free(f->user);
     for (int i = 0; i < f->n; i++)
         raw_free(f->v[i]);
-    nw_drop(f->w);
+    net_world_drop(f->w);
 }
 
 /* Before the login, a frame's length prefix alone allocates no memory and gets no connection closed. */
-TEST(guests, an_announced_length_costs_nothing)
+TEST(unauthenticated, an_announced_length_costs_nothing)
 {
     struct flood f;
     size_t before;
@@ -101,14 +101,14 @@ TEST(guests, an_announced_length_costs_nothing)
 }
 
 /* An address that sends too many bytes before the login loses its own connections, and no others. */
-TEST(guests, too_many_bytes_close_only_the_senders_connections)
+TEST(unauthenticated, too_many_bytes_close_only_the_senders_connections)
 {
     struct flood f;
 
     flood_begin(&f);
     while (f.n < 24)
         flood_add(&f, HOSTILE, true, FRAME_MAX - 1);
-    nw_run(f.w, 3000);
+    net_world_run(f.w, 3000);
     CHECK(flood_open(&f) > 0 && flood_open(&f) <= 16);
     flood_end(&f);
 }
@@ -119,12 +119,12 @@ static const struct {
 } floods[] = {{HOSTILE, true}, {HOSTILE, false}, {HONEST, false}};
 
 /* A flood of connections doesn't evict a client that is logging in from another address, or whose login has progressed further. */
-TEST_EACH(guests, a_flood_closes_only_its_own_connections, floods)
+TEST_EACH(unauthenticated, a_flood_closes_only_its_own_connections, floods)
 {
     struct flood f;
 
     flood_begin(&f);
-    f.w->loops[0].net->guests.places_max = 10;
+    f.w->loops[0].net->unauthenticated.slots_max = 10;
     while (f.n < 30)
         flood_add(&f, row->node, row->begins, 0);
     CHECK_EQ(flood_open(&f), 9);
@@ -132,7 +132,7 @@ TEST_EACH(guests, a_flood_closes_only_its_own_connections, floods)
 }
 
 /* The memory that SCRAM keeps after the first message counts against the limit, and an oversized message is refused. */
-TEST(guests, scram_state_is_counted_and_limited)
+TEST(unauthenticated, scram_state_is_counted_and_limited)
 {
     static const size_t lengths[] = {4000, 100000};
     struct flood f;
@@ -146,7 +146,7 @@ TEST(guests, scram_state_is_counted_and_limited)
         memcpy(first, "n,,n=x,r=", 9);
         handshake_send(r, "SCRAM-SHA-256");
         CHECK_EQ(token_send(r, slice_of(first, lengths[i])), i ? err_wire(E_SASL_AUTHENTICATION_FAILED) : 0);
-        CHECK(f.w->loops[0].net->guests.bytes > 4 * lengths[0]);
+        CHECK(f.w->loops[0].net->unauthenticated.bytes > 4 * lengths[0]);
         free(first);
     }
     flood_end(&f);

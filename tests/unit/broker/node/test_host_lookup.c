@@ -13,24 +13,24 @@ static const struct dead_name DEAD[] = {
     {true, E_NOENT, 0},  {true, E_TIMEOUT, LONG_MS},  {true, E_OK, 0},
 };
 
-static void begin(struct trio *w, uint64_t seed, bool formatted)
+static void begin(struct three_nodes *w, uint64_t seed, bool formatted)
 {
     static const char *const sets[] = {"controller.quorum.voters=1@node1:9093,2@node2:9093,3@node3:9093"};
 
     if (formatted)
-        trio_init_formatted(w, seed);
+        three_nodes_init_formatted(w, seed);
     else
-        trio_init_with(w, seed, sets, 1);
+        three_nodes_init_with(w, seed, sets, 1);
 }
 
-static void create_at(struct trio *w, int i)
+static void create_at(struct three_nodes *w, int i)
 {
-    trio_create_begin(w, i);
-    trio_created(w, i, SOON_MS);
+    three_nodes_create_begin(w, i);
+    three_nodes_wait_created(w, i, SOON_MS);
 }
 
 /* All nodes are up and unfenced. */
-static void end(struct trio *w)
+static void end(struct three_nodes *w)
 {
     for (int i = 1; i <= N; i++)
         sim_name(w->sim, i, E_OK, 0);
@@ -39,15 +39,15 @@ static void end(struct trio *w)
             whole_start(w->v[i]);
     for (int i = 0; i < N; i++)
         CHECK(sim_run(w->sim, whole_ready, w->v[i], 2 * LONG_MS * NS_PER_MS)); /* a lookup may be under way */
-    trio_dial(w);
-    trio_drop(w);
+    three_nodes_dial(w);
+    three_nodes_drop(w);
 }
 
 /* Two of three controllers start and serve while the third one's name is unknown or slow to resolve, or its
  * machine is off (E_OK). */
 TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
 {
-    struct trio w;
+    struct three_nodes w;
 
     begin(&w, 1, row->formatted);
     sim_name(w.sim, 3, row->found, row->takes_ms * NS_PER_MS);
@@ -60,7 +60,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
         for (int i = 0; i < 2; i++)
             CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * NS_PER_MS));
         if (round == 0)
-            whole_crash(w.v[trio_leader(&w)], SIM_PROCESS);
+            whole_crash(w.v[three_nodes_leader(&w)], SIM_PROCESS);
     }
     end(&w);
 }
@@ -68,11 +68,11 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
 /* Brokers reach the next active controller at once, even if the name of the dead one resolves slowly. */
 TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
 {
-    struct trio w;
+    struct three_nodes w;
     int dead;
 
     begin(&w, 2, row->formatted);
-    dead = trio_leader(&w);
+    dead = three_nodes_leader(&w);
     sim_name(w.sim, dead + 1, row->found, row->takes_ms * NS_PER_MS);
     whole_crash(w.v[dead], SIM_PROCESS);
     create_at(&w, (dead + 1) % N);
@@ -84,7 +84,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
 TEST(host_lookup, names_are_resolved_later)
 {
     for (int formatted = 0; formatted < 2; formatted++) {
-        struct trio w;
+        struct three_nodes w;
 
         begin(&w, 3, formatted);
         for (int i = 0; i < N; i++)
@@ -93,8 +93,8 @@ TEST(host_lookup, names_are_resolved_later)
             sim_name(w.sim, i + 1, E_NOENT, 0);
             whole_start(w.v[i]);
         }
-        trio_run(&w, LONG_MS);
-        CHECK(trio_leader(&w) < 0);
+        three_nodes_run(&w, LONG_MS);
+        CHECK(three_nodes_leader(&w) < 0);
         for (int i = 0; i < N; i++)
             sim_name(w.sim, i + 1, E_OK, 0);
         for (int i = 0; i < N; i++)
@@ -106,13 +106,13 @@ TEST(host_lookup, names_are_resolved_later)
 /* A node that gets no thread for a lookup says so and goes on. It finds the others when there are threads again. */
 TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
 {
-    struct trio w;
+    struct three_nodes w;
 
     begin(&w, 4, false);
     whole_crash(w.v[0], SIM_PROCESS);
     sim_no_threads(w.sim, 1, true);
     whole_start(w.v[0]);
-    trio_run(&w, SOON_MS);
+    three_nodes_run(&w, SOON_MS);
     CHECK(!whole_ready(w.v[0]) && trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
     sim_no_threads(w.sim, 1, false);
     end(&w);

@@ -218,22 +218,22 @@ TEST(state_memory, pattern_does_not_multiply_beyond_the_limit)
 static int16_t node_add_group(struct node_world *w, int i)
 {
     struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
 
     in->group_id = SLICE(long_name(a, i, 30000));
     PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
-    return ((struct OffsetCommitResponse *)node_ask(w, 0, 9, in))->topics.v[0].partitions.v[0].error_code;
+    return ((struct OffsetCommitResponse *)node_request(w, 0, 9, in))->topics.v[0].partitions.v[0].error_code;
 }
 
 static int16_t node_add_transactional_id(struct node_world *w, int i)
 {
     struct InitProducerIdRequest *in = node_in(w, 0, API_InitProducerId);
 
-    in->transactional_id = SLICE(long_name(&w->asks[0].arena, i, 30000));
+    in->transactional_id = SLICE(long_name(&w->requests[0].arena, i, 30000));
     in->transaction_timeout_ms = 1000;
-    return ((struct InitProducerIdResponse *)node_ask(w, 0, 4, in))->error_code;
+    return ((struct InitProducerIdResponse *)node_request(w, 0, 4, in))->error_code;
 }
 
 static int16_t node_add_topic(struct node_world *w, int i)
@@ -266,7 +266,7 @@ TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
         struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
         find->key = SLICE("g");
         find->key_type = type;
-        (void)node_ask(w, 0, 3, find);
+        (void)node_request(w, 0, 3, find);
     }
     node_run(w, 500);
     while (n < 100 && row->add(w, n) == 0)

@@ -25,12 +25,12 @@ static void respond(struct request *r)
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
 
     ((struct MetadataResponse *)r->out)->controller_id = allowed ? ALLOWED : -1;
-    request_reply(r);
+    request_respond(r);
 }
 
 static void run_test_handler(struct request *r)
 {
-    nw_of(r)->run(r);
+    net_world_of(r)->run(r);
 }
 
 static const struct handler *handler_of(int16_t key)
@@ -45,7 +45,7 @@ static const struct handler *handler_of(int16_t key)
 
 static void caller_init(struct caller *c, void (*handler)(struct request *r))
 {
-    struct net_world *w = nw_new(1);
+    struct net_world *w = net_world_new(1);
 
     *c = (struct caller){.w = w,
                          .options = {.net = &w->loops[0], .to = DIAL_BROKERS, .timeout_ms = TIMEOUT_MS},
@@ -84,7 +84,7 @@ static void send_from(struct caller *c, enum loop_kind home, struct target to)
     c->call = (struct node_call){
         .to = to, .api_key = API_Metadata, .in = &c->in, .arena = &c->arena, .done = call_done};
     CHECK(sim_call(c->w->sim, c->w->io, home, send_run, c));
-    nw_run(c->w, TIMEOUT_MS / 10);
+    net_world_run(c->w, TIMEOUT_MS / 10);
 }
 
 static void send_to(struct caller *c, struct target to)
@@ -122,7 +122,7 @@ static void stop_post(struct loop *loop, void *arg)
 static void caller_stop(struct caller *c)
 {
     CHECK(sim_call(c->w->sim, c->w->io, LOOP_NET, stop_post, c));
-    nw_run(c->w, 100);
+    net_world_run(c->w, 100);
     CHECK(c->n_done_at_stop >= 0);
 }
 
@@ -130,7 +130,7 @@ static void caller_drop(struct caller *c)
 {
     if (c->n_done_at_stop < 0)
         caller_stop(c);
-    nw_drop(c->w); /* checks that no memory is left */
+    net_world_drop(c->w); /* checks that no memory is left */
     arena_drop(&c->arena);
     heap_drop(c->settings.heap);
 }
@@ -216,13 +216,13 @@ TEST(channel, a_call_to_itself_times_out)
 {
     struct caller c;
 
-    caller_init(&c, nw_hold);
+    caller_init(&c, net_world_hold);
     send_to(&c, to_node(SELF));
     CHECK(c.n_done == 0);
-    nw_run(c.w, TIMEOUT_MS);
+    net_world_run(c.w, TIMEOUT_MS);
     CHECK(c.n_done == 1 && c.call.err == E_TIMEOUT);
-    nw_reply(c.w, 0);
-    nw_run(c.w, 10);
+    net_world_respond(c.w, 0);
+    net_world_run(c.w, 10);
     CHECK(c.n_done == 1);
     caller_drop(&c);
 }
@@ -251,13 +251,13 @@ TEST(channel, cancel_ends_the_calls_to_a_node)
     for (int local = 0; local < 2; local++) {
         struct caller c;
 
-        caller_init(&c, nw_hold);
+        caller_init(&c, net_world_hold);
         send_to(&c, local ? to_node(SELF) : to_node_at(UNKNOWN, ADDRESS));
         CHECK(c.w->n_held == 1 && sim_call(c.w->sim, c.w->io, LOOP_DISK, cancel_run, &c));
-        nw_run(c.w, 100);
+        net_world_run(c.w, 100);
         CHECK(c.n_done == 1 && c.call.err == E_CANCELED);
         if (local)
-            nw_reply(c.w, 0);
+            net_world_respond(c.w, 0);
         caller_drop(&c);
     }
 }
@@ -268,12 +268,12 @@ TEST(channel, a_stop_ends_all_calls_first)
     for (int local = 0; local < 2; local++) {
         struct caller c;
 
-        caller_init(&c, nw_hold);
+        caller_init(&c, net_world_hold);
         send_to(&c, local ? to_node(SELF) : to_address(ADDRESS));
         caller_stop(&c);
         CHECK(c.n_done_at_stop == 1 && c.call.err == E_CANCELED);
         if (local)
-            nw_reply(c.w, 0);
+            net_world_respond(c.w, 0);
         caller_drop(&c);
     }
 }

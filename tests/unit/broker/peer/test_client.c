@@ -69,7 +69,7 @@ static void tool_end(struct loop *loop, void *arg)
 static void tool_stop(struct tool *t)
 {
     CHECK(sim_call(t->w->sim, t->io, LOOP_NET, tool_end, t));
-    nw_run(t->w, 100);
+    net_world_run(t->w, 100);
     CHECK(t->closed);
 }
 
@@ -118,11 +118,11 @@ static bool announces(const struct ApiVersionsResponse *out, int16_t key)
 /* Several calls may be under way at once, and each gets its response in the highest common version. */
 TEST(client, parallel_calls_get_their_responses)
 {
-    struct net_world *w = nw_new(1);
+    struct net_world *w = net_world_new(1);
     struct tool t;
 
     tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(t.completed, 1);
     for (int i = 0; i < 3; i++) {
         const struct ApiVersionsResponse *out = t.calls[i]->out;
@@ -133,54 +133,54 @@ TEST(client, parallel_calls_get_their_responses)
         CHECK(announces(out, API_ApiVersions) && !announces(out, API_Vote));
     }
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* The next address of the bootstrap list is tried when one refuses. */
 TEST(client, tries_every_bootstrap_address)
 {
-    struct net_world *w = nw_new(2);
+    struct net_world *w = net_world_new(2);
     struct tool t;
 
     tool_start(&t, w, "10.0.0.1:1, 10.0.0.1:9092", ask_versions_thrice);
-    nw_run(w, 500);
+    net_world_run(w, 500);
     CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* One that says nothing is left after its time, which doubles while it stays silent, up to a bound. */
 TEST(client, a_silent_address_is_left_for_the_next)
 {
-    struct net_world *w = nw_new(3);
+    struct net_world *w = net_world_new(3);
     struct tool t;
 
     sim_node(w->sim, 3);
     sim_partition(w->sim, 2, 3, true);
     tool_start(&t, w, "10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:3, 10.0.0.1:9092", ask_versions_thrice);
-    nw_run(w, 450);
+    net_world_run(w, 450);
     CHECK_EQ(t.completed, 0);
-    nw_run(w, 150);
+    net_world_run(w, 150);
     CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* When no address answers, each call ends with the last refusal. */
 TEST(client, refusal_ends_the_calls)
 {
-    struct net_world *w = nw_new(3);
+    struct net_world *w = net_world_new(3);
     struct tool t;
 
     tool_start(&t, w, "10.0.0.1:1,10.0.0.1:2", ask_versions_thrice);
-    nw_run(w, 500);
+    net_world_run(w, 500);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_REFUSED);
     CHECK(t.calls[0]->out == NULL);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static const struct {
@@ -190,12 +190,12 @@ static const struct {
 /* A bootstrap list that isn't one is refused at once. */
 TEST_EACH(client, bad_bootstrap_lists, bad_lists)
 {
-    struct net_world *w = nw_new(4);
+    struct net_world *w = net_world_new(4);
     struct tool t;
 
     tool_start(&t, w, row->text, ask_versions_thrice);
     CHECK_EQ(t.new_err, E_INVALID_REQUEST);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void ask_vote(struct tool *t)
@@ -206,15 +206,15 @@ static void ask_vote(struct tool *t)
 /* A call that the node has no version for says so. */
 TEST(client, no_version_in_common)
 {
-    struct net_world *w = nw_new(5);
+    struct net_world *w = net_world_new(5);
     struct tool t;
 
     tool_start(&t, w, "10.0.0.1:9092", ask_vote);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_UNSUPPORTED_VERSION);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* ---- Routing: the node announces Metadata, and tells of one broker and one topic ---- */
@@ -227,7 +227,7 @@ static void announce_metadata(struct request *r)
     out->api_keys.v[0] = (struct ApiVersionsResponse_ApiVersion){.api_key = API_Metadata, .max_version = 9};
     out->api_keys.v[1] =
         (struct ApiVersionsResponse_ApiVersion){.api_key = API_ApiVersions, .max_version = 4};
-    request_reply(r);
+    request_respond(r);
 }
 
 static void answer_metadata(struct request *r)
@@ -238,7 +238,7 @@ static void answer_metadata(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseBroker, out->brokers, 1);
     out->brokers.v[0].node_id = 7;
     out->brokers.v[0].host = SLICE("10.0.0.1");
-    out->brokers.v[0].port = NW_PORT;
+    out->brokers.v[0].port = NET_WORLD_PORT;
     out->controller_id = 7;
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics,
                     in->topics.n > 0 ? in->topics.n : 0);
@@ -258,9 +258,9 @@ static void answer_metadata(struct request *r)
         PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponsePartition, t->partitions, 2);
         t->partitions.v[0].leader_id = 7;
         t->partitions.v[1].partition_index = 1;
-        t->partitions.v[1].leader_id = nw_of(r)->n_ran < 4 ? -1 : 7; /* elected after a while */
+        t->partitions.v[1].leader_id = net_world_of(r)->n_ran < 4 ? -1 : 7; /* elected after a while */
     }
-    request_reply(r);
+    request_respond(r);
 }
 
 static void ask_leaders(struct tool *t)
@@ -277,24 +277,24 @@ static void ask_leaders(struct tool *t)
 /* A call for a leader or the controller finds it, waits while there is none, and fails for a topic that isn't there. */
 TEST(client, finds_leaders_and_the_controller)
 {
-    struct net_world *w = nw_new(6);
+    struct net_world *w = net_world_new(6);
     struct tool t;
 
     w->versions = announce_metadata;
     w->run = answer_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_leaders);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     CHECK_EQ(w->n_ran, 1); /* one question for all */
     CHECK_EQ(t.completed, 0);
     CHECK_OK(t.calls[0]->err);
     CHECK(t.calls[0]->out && t.calls[3]->out);
     CHECK_EQ(t.calls[1]->err, E_UNKNOWN_TOPIC_OR_PARTITION);
-    nw_run(w, 1000);
+    net_world_run(w, 1000);
     CHECK_EQ(t.completed, 1);
     CHECK(t.calls[2]->out != NULL);
     CHECK_EQ(w->n_ran, 4);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void ask_damaged(struct tool *t)
@@ -308,24 +308,24 @@ static void ask_damaged(struct tool *t)
 /* A server whose partitions have impossible numbers has no leader to offer. */
 TEST(client, ignores_partitions_with_gaps)
 {
-    struct net_world *w = nw_new(8);
+    struct net_world *w = net_world_new(8);
     struct tool t;
 
     w->versions = announce_metadata;
     w->run = answer_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_damaged);
-    nw_run(w, 60000);
+    net_world_run(w, 60000);
     CHECK_EQ(t.completed, 1);
     CHECK(t.calls[0]->err != E_OK);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* The first answer has a long frame, the second a short one that decodes to much, the third is small. */
 static void answer_too_much(struct request *r)
 {
     struct MetadataResponse *out = r->out;
-    int turn = (nw_of(r)->n_ran - 1) % 3;
+    int turn = (net_world_of(r)->n_ran - 1) % 3;
 
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics,
                     turn == 0   ? 20
@@ -333,7 +333,7 @@ static void answer_too_much(struct request *r)
                                 : 1);
     for (int i = 0; i < out->topics.n; i++)
         out->topics.v[i].name = turn == 0 ? slice_of(arena_alloc(&r->arena, 30000), 30000) : SLICE("t");
-    request_reply(r);
+    request_respond(r);
 }
 
 static void ask_too_much(struct tool *t)
@@ -346,13 +346,13 @@ static void ask_too_much(struct tool *t)
 /* A response that is larger than its call allows, on the wire or decoded, ends that call and no other. */
 TEST(client, a_response_above_its_limit_is_dropped)
 {
-    struct net_world *w = nw_new(10);
+    struct net_world *w = net_world_new(10);
     struct tool t;
 
     w->versions = announce_metadata;
     w->run = answer_too_much;
     tool_start(&t, w, "10.0.0.1:9092", ask_too_much);
-    nw_run(w, 1000);
+    net_world_run(w, 1000);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_MESSAGE_TOO_LARGE);
     CHECK_EQ(t.calls[1]->err, E_MESSAGE_TOO_LARGE);
@@ -360,7 +360,7 @@ TEST(client, a_response_above_its_limit_is_dropped)
     CHECK_OK(t.calls[3]->err);
     CHECK(arena_size(&t.arena) < 900000); /* the last frame and the second */
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void ask_metadata(struct tool *t)
@@ -372,19 +372,19 @@ static void ask_metadata(struct tool *t)
 /* A node that doesn't answer costs a call its timeout and no more. */
 TEST(client, silence_is_a_timeout)
 {
-    struct net_world *w = nw_new(7);
+    struct net_world *w = net_world_new(7);
     struct tool t;
 
     w->versions = announce_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_metadata);
-    nw_run(w, 1900);
+    net_world_run(w, 1900);
     CHECK_EQ(t.completed, 0);
-    nw_run(w, 300);
+    net_world_run(w, 300);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
     CHECK_EQ(t.calls[1]->err, E_TIMEOUT);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void ask_at_length(struct loop *loop, void *arg)
@@ -404,32 +404,32 @@ static void ask_at_length(struct loop *loop, void *arg)
 /* A paused node doesn't read. A call of which a part can't be sent ends after its timeout too, and the client can close. */
 TEST(client, a_call_that_nobody_reads_is_a_timeout)
 {
-    struct net_world *w = nw_new(9);
+    struct net_world *w = net_world_new(9);
     struct tool t;
 
     w->versions = announce_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
-    nw_run(w, 1000);
+    net_world_run(w, 1000);
     CHECK_EQ(t.completed, 1);
-    sim_pause(w->sim, NW_NODE, true);
+    sim_pause(w->sim, NET_WORLD_NODE, true);
     CHECK(sim_call(w->sim, t.io, LOOP_NET, ask_at_length, &t));
-    nw_run(w, 2200);
+    net_world_run(w, 2200);
     CHECK_EQ(t.completed, 2);
     CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
     tool_stop(&t);
-    sim_pause(w->sim, NW_NODE, false);
-    nw_drop(w);
+    sim_pause(w->sim, NET_WORLD_NODE, false);
+    net_world_drop(w);
 }
 
 /* Closing ends what was asked, wherever it stands. */
 TEST(client, closing_ends_calls)
 {
-    struct net_world *w = nw_new(8);
+    struct net_world *w = net_world_new(8);
     struct tool t;
 
     w->versions = announce_metadata;
     tool_start(&t, w, "10.0.0.1:9092", ask_metadata);
-    nw_run(w, 100);
+    net_world_run(w, 100);
     tool_stop(&t);
-    nw_drop(w);
+    net_world_drop(w);
 }

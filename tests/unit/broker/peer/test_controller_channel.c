@@ -59,10 +59,10 @@ static void begin(struct loop *loop, void *arg)
     c->node.id = SELF;
     free_list_init(&c->free_list, c->node.heap);
     c->image = image_new(&c->free_list);
-    controller_add(c, LEADER, "10.0.0.1", NW_PORT);
-    controller_add(c, OTHER, "10.0.0.1", NW_PORT);
-    controller_add(c, DEAD, "10.0.0.1", NW_PORT + 1);
-    controller_add(c, SILENT, "10.0.0.1", NW_PORT);
+    controller_add(c, LEADER, "10.0.0.1", NET_WORLD_PORT);
+    controller_add(c, OTHER, "10.0.0.1", NET_WORLD_PORT);
+    controller_add(c, DEAD, "10.0.0.1", NET_WORLD_PORT + 1);
+    controller_add(c, SILENT, "10.0.0.1", NET_WORLD_PORT);
     image_seal(c->image);
     arena_init(&c->arena, c->node.heap, SIZE_MAX);
     c->node.handler_of = handler_find;
@@ -81,7 +81,7 @@ static void open_run(struct loop *loop, void *arg)
 
 static void caller_init(struct caller *c, uint64_t seed, void (*handler)(struct request *r))
 {
-    *c = (struct caller){.w = nw_new(seed)};
+    *c = (struct caller){.w = net_world_new(seed)};
     c->w->run = handler;
     c->io = sim_node(c->w->sim, 2);
     c->node.config = small_config(
@@ -190,20 +190,20 @@ static void caller_drop(struct caller *c)
     if (!c->ended)
         caller_end(c);
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, drop_run, c));
-    nw_drop(c->w);
+    net_world_drop(c->w);
     heap_drop(c->settings.heap);
 }
 
 static void yes(struct request *r)
 {
     ((struct MetadataResponse *)r->out)->controller_id = LIKES;
-    request_reply(r);
+    request_respond(r);
 }
 
 static void no(struct request *r)
 {
     ((struct MetadataResponse *)r->out)->controller_id = -1;
-    request_reply(r);
+    request_respond(r);
 }
 
 /* A call without a known leader waits for one. */
@@ -272,7 +272,7 @@ TEST(controller_channel, a_silent_former_leader_is_disconnected)
 {
     struct caller c;
 
-    caller_init(&c, 5, nw_hold);
+    caller_init(&c, 5, net_world_hold);
     leads(&c, SILENT);
     ask(&c, 60000);
     CHECK(!done_within(&c, 1000) && c.w->n_held == 1);
@@ -289,7 +289,7 @@ TEST(controller_channel, a_silent_leader_is_asked_again)
 {
     struct caller c;
 
-    caller_init(&c, 8, nw_hold);
+    caller_init(&c, 8, net_world_hold);
     leads(&c, SILENT);
     ask(&c, 60000);
     CHECK(!done_within(&c, 2990) && c.w->n_held == 1);
@@ -318,7 +318,7 @@ TEST(controller_channel, a_stop_ends_all_calls)
     for (int under_way = 0; under_way < 2; under_way++) {
         struct caller c;
 
-        caller_init(&c, 7, nw_hold);
+        caller_init(&c, 7, net_world_hold);
         if (under_way)
             leads(&c, SILENT);
         ask(&c, 60000);
@@ -357,7 +357,7 @@ static void *ask_as(struct caller *c, struct told *t, int16_t key, int16_t versi
     struct bytes b;
     struct raw *r;
 
-    nw_run(c->w, 1); /* what is on its way to the caller's loop arrives */
+    net_world_run(c->w, 1); /* what is on its way to the caller's loop arrives */
     c->w->versions = NULL;
     CHECK(sim_call(c->w->sim, c->w->io, LOOP_NET, copy_run, c));
     t->heap = heap_new(false);
@@ -367,11 +367,11 @@ static void *ask_as(struct caller *c, struct told *t, int16_t key, int16_t versi
     frame_add(&b, key, version, 1, in);
     raw_send(r, b.p, b.len);
     bytes_drop(&b);
-    nw_run(c->w, 10);
+    net_world_run(c->w, 10);
     t->out = proto_new(api->response, &t->arena, 1);
-    CHECK_OK(proto_response_body(api, version,
-                                 slice_of(arena_copy(&t->arena, raw_answer(r, 0)).p, raw_answer(r, 0).len),
-                                 &t->arena, t->out));
+    CHECK_OK(proto_response_body(
+        api, version, slice_of(arena_copy(&t->arena, raw_response(r, 0)).p, raw_response(r, 0).len),
+        &t->arena, t->out));
     raw_free(r);
     CHECK(sim_call(c->w->sim, c->w->io, LOOP_NET, forget_run, c));
     c->w->versions = versions;
@@ -413,7 +413,7 @@ static void announce_less(struct request *r)
 {
     struct ApiVersionsResponse *out = r->out;
 
-    nw_of(r)->n_held++; /* counts the questions */
+    net_world_of(r)->n_held++; /* counts the questions */
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_ApiVersion, out->api_keys, 5);
     out->api_keys.v[0] = (struct ApiVersionsResponse_ApiVersion){.api_key = API_Metadata, .max_version = 13};
     out->api_keys.v[1] = (struct ApiVersionsResponse_ApiVersion){
@@ -424,7 +424,7 @@ static void announce_less(struct request *r)
         .api_key = API_AlterConfigs, .min_version = 50, .max_version = 51};
     out->api_keys.v[4] =
         (struct ApiVersionsResponse_ApiVersion){.api_key = API_Produce, .min_version = 5, .max_version = 6};
-    request_reply(r);
+    request_respond(r);
 }
 
 static void called(struct caller *c)

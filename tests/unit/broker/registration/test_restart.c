@@ -7,7 +7,7 @@ static int32_t leader_epoch(struct node_world *w)
     const struct MetadataResponse *out;
 
     in->topics.n = -1;
-    out = node_ask(w, 0, 9, in);
+    out = node_request(w, 0, 9, in);
     CHECK(out->topics.n == 1 && out->topics.v[0].partitions.n == 1000);
     CHECK_EQ(out->topics.v[0].partitions.v[999].leader_id, 1);
     for (int i = 0; i < 1000; i++)
@@ -110,7 +110,7 @@ TEST(restart, a_stop_ends_though_a_directory_fails_meanwhile)
 static int64_t latest(struct node_world *w)
 {
     struct ListOffsetsRequest *in = node_in(w, 0, API_ListOffsets);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct ListOffsetsResponse *out;
 
     in->replica_id = -1;
@@ -118,7 +118,7 @@ static int64_t latest(struct node_world *w)
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].timestamp = -1;
-    out = node_ask(w, 0, 7, in);
+    out = node_request(w, 0, 7, in);
     CHECK_EQ(out->topics.n, 1);
     CHECK(out->topics.v[0].partitions.v[0].error_code == 0 ||
           out->topics.v[0].partitions.v[0].error_code == err_wire(E_KAFKA_STORAGE_ERROR));
@@ -202,12 +202,12 @@ TEST(restart, serves_nobody_before_it_is_registered)
         whole_start(w->whole);
         come_early(w);
         node_produce_make(w, 1, "t", 0, 1, &b, &produce);
-        CHECK_EQ(((struct ProduceResponse *)node_ask(w, 1, 9, produce))
+        CHECK_EQ(((struct ProduceResponse *)node_request(w, 1, 9, produce))
                      ->responses.v[0]
                      .partition_responses.v[0]
                      .error_code,
                  0);
-        p = node_fetched(node_ask(w, 1, 12, node_fetch_in(w, 1, "t", 0, 0, 0, 1)));
+        p = node_fetched(node_request(w, 1, 12, node_fetch_in(w, 1, "t", 0, 0, 0, 1)));
         rest = p->records;
         CHECK_OK(batch_next(&rest, &v));
         CHECK_EQ(v.leader_epoch, 1);
@@ -216,11 +216,11 @@ TEST(restart, serves_nobody_before_it_is_registered)
         whole_start(w->whole);
         come_early(w);
         in = node_in(w, 1, API_CreateTopics);
-        PROTO_ARRAY_NEW(&w->asks[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+        PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
         in->topics.v[0].name = SLICE("early");
         in->topics.v[0].num_partitions = 1;
         in->topics.v[0].replication_factor = 1;
-        CHECK_EQ(((struct CreateTopicsResponse *)node_ask(w, 1, -1, in))->topics.v[0].error_code, 0);
+        CHECK_EQ(((struct CreateTopicsResponse *)node_request(w, 1, -1, in))->topics.v[0].error_code, 0);
         node_world_drop(w);
     }
 }
@@ -242,7 +242,7 @@ static void delete_topic(struct node_world *w, const char *name)
     in->topic_names.v = &names;
     in->topic_names.n = 1;
     in->timeout_ms = 1000;
-    (void)node_ask(w, 0, 5, in);
+    (void)node_request(w, 0, 5, in);
 }
 
 /* A topic that lies alone, in the second of two directories. */

@@ -6,16 +6,17 @@ TEST(isr, many_changes_do_not_flood_the_log)
 {
     enum { PARTITIONS = 50 };
     static const char *const sets[] = {"num.io.threads=1"};
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 1, sets, 1);
-    trio_topic(&w, PARTITIONS, 2, "min.insync.replicas", "1");
+    three_nodes_init_with(&w, 1, sets, 1);
+    three_nodes_topic(&w, PARTITIONS, 2, "min.insync.replicas", "1");
     whole_crash(w.v[1], SIM_PROCESS);
-    trio_run(&w, 1000);
+    three_nodes_run(&w, 1000);
     whole_start(w.v[1]);
     CHECK(sim_run(w.sim, whole_up, w.v[1], 20 * NS_PER_S));
-    trio_run(&w, 20000);
-    CHECK(trio_log_count(&w, 0, TR_isr_proposed) > 0 && trio_log_count(&w, 0, TR_isr_proposed) < PARTITIONS);
-    CHECK_EQ(trio_log_count(&w, 0, TR_isr_proposed_many), 1);
-    trio_drop(&w);
+    three_nodes_run(&w, 20000);
+    CHECK(three_nodes_log_count(&w, 0, TR_isr_proposed) > 0 &&
+          three_nodes_log_count(&w, 0, TR_isr_proposed) < PARTITIONS);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_isr_proposed_many), 1);
+    three_nodes_drop(&w);
 }

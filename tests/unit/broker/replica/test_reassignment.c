@@ -14,16 +14,16 @@ static const struct ids NONE = {0};
 TEST(replica_moves, a_replica_is_copied_then_deleted)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 1);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 50);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(3, 1)), 0);
-    trio_reassigned(&w, 0);
-    CHECK_EQ(trio_replica_size(&w, 2, 0), trio_replica_size(&w, 0, 0));
-    CHECK_EQ(trio_replica_size(&w, 1, 0), -1);
-    trio_drop(&w);
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 50);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(3, 1)), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK_EQ(three_nodes_replica_size(&w, 2, 0), three_nodes_replica_size(&w, 0, 0));
+    CHECK_EQ(three_nodes_replica_size(&w, 1, 0), -1);
+    three_nodes_drop(&w);
 }
 
 /* A new replica copies a log that DeleteRecords has left to start within a batch. */
@@ -32,92 +32,92 @@ TEST(replica_moves, a_log_that_starts_within_a_batch_is_copied)
     struct DeleteRecordsRequest *in;
     const struct DeleteRecordsResponse *out;
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 8);
-    topic = trio_topic(&w, 1, 2, "retention.ms", "-1");
-    trio_produce(&w, 0, topic, 0, 50);
-    trio_run(&w, 1000); /* the records have committed */
-    in = wire_in(&w.asks[0], API_DeleteRecords);
+    three_nodes_init(&w, 8);
+    topic = three_nodes_topic(&w, 1, 2, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, topic, 0, 50);
+    three_nodes_run(&w, 1000); /* the records have committed */
+    in = wire_in(&w.requests[0], API_DeleteRecords);
     in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(&w.asks[0].arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(&w.asks[0].arena, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions,
-                    1);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, DeleteRecordsRequest_DeleteRecordsPartition,
+                    in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].offset = 20;
-    out = trio_ask(&w, 0, in);
+    out = three_nodes_request(&w, 0, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(3, 1)), 0);
-    trio_reassigned(&w, 0);
-    CHECK(trio_replica_size(&w, 2, 0) > 0);
-    CHECK_EQ(trio_replica_size(&w, 2, 0), trio_replica_size(&w, 0, 0));
-    trio_drop(&w);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(3, 1)), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK(three_nodes_replica_size(&w, 2, 0) > 0);
+    CHECK_EQ(three_nodes_replica_size(&w, 2, 0), three_nodes_replica_size(&w, 0, 0));
+    three_nodes_drop(&w);
 }
 
 /* The leader can be moved, too. The new leader has all acknowledged records and accepts new ones. */
 TEST(replica_moves, a_leader_moves_away)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
     int64_t size;
 
-    trio_init(&w, 2);
-    topic = trio_topic(&w, 1, 1, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 50);
-    size = trio_replica_size(&w, 0, 0);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(3)), 0);
-    trio_reassigned(&w, 0);
-    CHECK_EQ(trio_replica_size(&w, 2, 0), size);
-    CHECK_EQ(trio_replica_size(&w, 0, 0), -1);
-    trio_produce(&w, 2, topic, 0, 50);
-    CHECK_EQ(trio_replica_size(&w, 2, 0), 2 * size);
-    trio_drop(&w);
+    three_nodes_init(&w, 2);
+    topic = three_nodes_topic(&w, 1, 1, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 50);
+    size = three_nodes_replica_size(&w, 0, 0);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(3)), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK_EQ(three_nodes_replica_size(&w, 2, 0), size);
+    CHECK_EQ(three_nodes_replica_size(&w, 0, 0), -1);
+    three_nodes_produce(&w, 2, topic, 0, 50);
+    CHECK_EQ(three_nodes_replica_size(&w, 2, 0), 2 * size);
+    three_nodes_drop(&w);
 }
 
 /* A reassignment can raise and lower the replication factor. */
 TEST(replica_moves, the_replication_factor_changes)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 3);
-    topic = trio_topic(&w, 1, 1, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 50);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 2, 3)), 0);
-    trio_reassigned(&w, 0);
+    three_nodes_init(&w, 3);
+    topic = three_nodes_topic(&w, 1, 1, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 50);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 2, 3)), 0);
+    three_nodes_wait_reassigned(&w, 0);
     for (int i = 1; i < N; i++)
-        CHECK_EQ(trio_replica_size(&w, i, 0), trio_replica_size(&w, 0, 0));
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(2)), 0);
-    trio_reassigned(&w, 0);
-    CHECK(trio_replica_size(&w, 1, 0) > 0);
-    CHECK(trio_replica_size(&w, 0, 0) == -1 && trio_replica_size(&w, 2, 0) == -1);
-    trio_drop(&w);
+        CHECK_EQ(three_nodes_replica_size(&w, i, 0), three_nodes_replica_size(&w, 0, 0));
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(2)), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK(three_nodes_replica_size(&w, 1, 0) > 0);
+    CHECK(three_nodes_replica_size(&w, 0, 0) == -1 && three_nodes_replica_size(&w, 2, 0) == -1);
+    three_nodes_drop(&w);
 }
 
 /* A reassignment to a broker that is down can be cancelled. When the broker is back, it deletes what it had copied. */
 TEST(replica_moves, a_cancelled_reassignment_leaves_nothing)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init(&w, 4);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 50);
+    three_nodes_init(&w, 4);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 50);
     whole_crash(w.v[1], SIM_PROCESS);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
-    trio_reassigned(&w, 0);
-    CHECK(trio_replica_size(&w, 2, 0) > 0);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 2, 3)), 0);
-    trio_run(&w, 1000);
-    CHECK_EQ(trio_reassign(&w, 0, NONE), 0);
-    trio_reassigned(&w, 0);
-    CHECK_EQ(trio_reassign(&w, 0, NONE), err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK(three_nodes_replica_size(&w, 2, 0) > 0);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 2, 3)), 0);
+    three_nodes_run(&w, 1000);
+    CHECK_EQ(three_nodes_reassign(&w, 0, NONE), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    CHECK_EQ(three_nodes_reassign(&w, 0, NONE), err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
     whole_start(w.v[1]);
     CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
-    trio_run(&w, 2000);
-    CHECK_EQ(trio_replica_size(&w, 1, 0), -1);
-    CHECK(trio_replica_size(&w, 0, 0) > 0 && trio_replica_size(&w, 2, 0) > 0);
-    trio_drop(&w);
+    three_nodes_run(&w, 2000);
+    CHECK_EQ(three_nodes_replica_size(&w, 1, 0), -1);
+    CHECK(three_nodes_replica_size(&w, 0, 0) > 0 && three_nodes_replica_size(&w, 2, 0) > 0);
+    three_nodes_drop(&w);
 }
 
 struct throttled_side {
@@ -132,38 +132,38 @@ TEST_EACH(replica_moves, a_throttle_holds, SIDES)
 {
     const char *sets[] = {row->rate, "replica.fetch.max.bytes=50000"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
     int64_t began, size;
     double seconds;
 
-    trio_init_with(&w, 5, sets, 2);
-    topic = trio_topic(&w, 2, 1, row->replicas, "0:1,0:3");
+    three_nodes_init_with(&w, 5, sets, 2);
+    topic = three_nodes_topic(&w, 2, 1, row->replicas, "0:1,0:3");
     for (int i = 0; i < 120; i++) {
-        trio_produce(&w, 0, topic, 0, 100);
-        trio_produce(&w, 0, topic, 1, 100);
+        three_nodes_produce(&w, 0, topic, 0, 100);
+        three_nodes_produce(&w, 0, topic, 1, 100);
     }
-    size = trio_replica_size(&w, 0, 0);
+    size = three_nodes_replica_size(&w, 0, 0);
     began = sim_now(w.sim);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
-    CHECK_EQ(trio_reassign(&w, 1, BROKERS(1, 3)), 0);
-    trio_reassigned(&w, 1);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
+    CHECK_EQ(three_nodes_reassign(&w, 1, BROKERS(1, 3)), 0);
+    three_nodes_wait_reassigned(&w, 1);
     CHECK(sim_now(w.sim) - began < 1000 * NS_PER_MS);
-    trio_reassigned(&w, 0);
+    three_nodes_wait_reassigned(&w, 0);
     seconds = (double)(sim_now(w.sim) - began) / 1e9;
     if ((double)size / seconds < 90000 || (double)size / seconds > 110000)
         test_fail(__FILE__, __LINE__, "%lld bytes in %.1f s", (long long)size, seconds);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 enum { MANY = 8 };
 
-static struct uuid many_partitions(struct trio *w, const char *replicas)
+static struct uuid many_partitions(struct three_nodes *w, const char *replicas)
 {
-    struct uuid topic = trio_topic(w, MANY, 1, "follower.replication.throttled.replicas", replicas);
+    struct uuid topic = three_nodes_topic(w, MANY, 1, "follower.replication.throttled.replicas", replicas);
 
     for (int i = 0; i < 40; i++)
         for (int p = 0; p < MANY; p++)
-            trio_produce(w, 0, topic, p, 100);
+            three_nodes_produce(w, 0, topic, p, 100);
     return topic;
 }
 
@@ -172,50 +172,51 @@ TEST(replica_moves, a_throttle_holds_for_many_partitions)
 {
     const char *sets[] = {"follower.replication.throttled.rate=500000",
                           "leader.replication.throttled.rate=500000"};
-    struct trio w;
+    struct three_nodes w;
     int64_t began, size = 0;
     double seconds;
 
-    trio_init_with(&w, 9, sets, 2);
+    three_nodes_init_with(&w, 9, sets, 2);
     many_partitions(&w, "*");
-    trio_set(&w, "leader.replication.throttled.replicas", "*");
+    three_nodes_set(&w, "leader.replication.throttled.replicas", "*");
     began = sim_now(w.sim);
     for (int p = 0; p < MANY; p++) {
-        size += trio_replica_size(&w, 0, p);
-        CHECK_EQ(trio_reassign(&w, p, BROKERS(1, 3)), 0);
+        size += three_nodes_replica_size(&w, 0, p);
+        CHECK_EQ(three_nodes_reassign(&w, p, BROKERS(1, 3)), 0);
     }
     for (int p = 0; p < MANY; p++)
-        trio_reassigned(&w, p);
+        three_nodes_wait_reassigned(&w, p);
     seconds = (double)(sim_now(w.sim) - began) / 1e9;
     if ((double)size / seconds < 450000 || (double)size / seconds > 550000)
         test_fail(__FILE__, __LINE__, "%lld bytes in %.1f s", (long long)size, seconds);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* Partitions that are being copied together can be throttled, and released again. */
 TEST(replica_moves, a_throttle_begins_during_a_move)
 {
     const char *sets[] = {"follower.replication.throttled.rate=1000", "replica.fetch.max.bytes=1000"};
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 10, sets, 2);
+    three_nodes_init_with(&w, 10, sets, 2);
     many_partitions(&w, "*");
     for (int p = 0; p < MANY; p++)
-        CHECK_EQ(trio_reassign(&w, p, BROKERS(1, 3)), 0);
-    trio_run(&w, 1000);
+        CHECK_EQ(three_nodes_reassign(&w, p, BROKERS(1, 3)), 0);
+    three_nodes_run(&w, 1000);
     /* The follower sees the released partitions within 100 ms. One of these pauses ends during its first fetch. */
-    for (int ms = 0; ms < 100 && trio_replica_size(&w, 2, 0) < trio_replica_size(&w, 0, 0); ms++) {
-        trio_set(&w, "follower.replication.throttled.replicas", "");
-        trio_run(&w, ms);
-        trio_set(&w, "follower.replication.throttled.replicas", "*");
-        trio_run(&w, 100);
+    for (int ms = 0; ms < 100 && three_nodes_replica_size(&w, 2, 0) < three_nodes_replica_size(&w, 0, 0);
+         ms++) {
+        three_nodes_set(&w, "follower.replication.throttled.replicas", "");
+        three_nodes_run(&w, ms);
+        three_nodes_set(&w, "follower.replication.throttled.replicas", "*");
+        three_nodes_run(&w, 100);
     }
-    trio_set(&w, "follower.replication.throttled.replicas", "");
+    three_nodes_set(&w, "follower.replication.throttled.replicas", "");
     for (int p = 0; p < MANY; p++) {
-        trio_reassigned(&w, p);
-        CHECK_EQ(trio_replica_size(&w, 2, p), trio_replica_size(&w, 0, p));
+        three_nodes_wait_reassigned(&w, p);
+        CHECK_EQ(three_nodes_replica_size(&w, 2, p), three_nodes_replica_size(&w, 0, p));
     }
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* The throttle can be removed while the move is in progress. */
@@ -223,23 +224,23 @@ TEST(replica_moves, a_throttle_can_be_taken_off)
 {
     static const char *const sets[] = {"follower.replication.throttled.rate=1000"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 6, sets, 1);
-    topic = trio_topic(&w, 1, 1, "follower.replication.throttled.replicas", "*");
+    three_nodes_init_with(&w, 6, sets, 1);
+    topic = three_nodes_topic(&w, 1, 1, "follower.replication.throttled.replicas", "*");
     for (int i = 0; i < 20; i++)
-        trio_produce(&w, 0, topic, 0, 100);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
-    trio_run(&w, 5000);
-    CHECK(trio_replica_size(&w, 2, 0) < trio_replica_size(&w, 0, 0) / 2);
-    trio_set(&w, "follower.replication.throttled.replicas", "");
-    trio_run(&w, 1000);
-    CHECK_EQ(trio_replica_size(&w, 2, 0), trio_replica_size(&w, 0, 0));
-    trio_drop(&w);
+        three_nodes_produce(&w, 0, topic, 0, 100);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
+    three_nodes_run(&w, 5000);
+    CHECK(three_nodes_replica_size(&w, 2, 0) < three_nodes_replica_size(&w, 0, 0) / 2);
+    three_nodes_set(&w, "follower.replication.throttled.replicas", "");
+    three_nodes_run(&w, 1000);
+    CHECK_EQ(three_nodes_replica_size(&w, 2, 0), three_nodes_replica_size(&w, 0, 0));
+    three_nodes_drop(&w);
 }
 
 /* How many fetches node i has answered. */
-static uint64_t fetches(const struct trio *w, int i)
+static uint64_t fetches(const struct three_nodes *w, int i)
 {
     const struct node *node = w->v[i]->node;
     uint64_t n = 0;
@@ -259,22 +260,22 @@ TEST(replica_moves, a_throttled_follower_waits)
     static const char *const sets[] = {"leader.replication.throttled.rate=1000",
                                        "replica.fetch.max.bytes=1000"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
     uint64_t before;
 
-    trio_init_with(&w, 11, sets, 2);
-    topic = trio_topic(&w, 1, 1, "leader.replication.throttled.replicas", "*");
+    three_nodes_init_with(&w, 11, sets, 2);
+    topic = three_nodes_topic(&w, 1, 1, "leader.replication.throttled.replicas", "*");
     for (int i = 0; i < 20; i++)
-        trio_produce(&w, 0, topic, 0, 100);
-    CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
-    trio_run(&w, 2000);
+        three_nodes_produce(&w, 0, topic, 0, 100);
+    CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
+    three_nodes_run(&w, 2000);
     before = fetches(&w, 0);
-    trio_run(&w, 2000);
+    three_nodes_run(&w, 2000);
     CHECK(fetches(&w, 0) - before < 100);
-    CHECK(trio_replica_size(&w, 2, 0) < trio_replica_size(&w, 0, 0));
-    trio_set(&w, "leader.replication.throttled.replicas", "");
-    trio_reassigned(&w, 0);
-    trio_drop(&w);
+    CHECK(three_nodes_replica_size(&w, 2, 0) < three_nodes_replica_size(&w, 0, 0));
+    three_nodes_set(&w, "leader.replication.throttled.replicas", "");
+    three_nodes_wait_reassigned(&w, 0);
+    three_nodes_drop(&w);
 }
 
 /* A replica that was moved away and back begins without the recovery point of its former copy. So after a power cut its records are
@@ -285,24 +286,24 @@ TEST(replica_moves, a_replica_that_came_back_survives_a_power_cut)
 
     for (uint64_t seed = 20; seed < 24; seed++) {
         struct uuid topic;
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init_with(&w, seed, rarely, 1);
-        topic = trio_topic(&w, 1, 2, "retention.ms", "-1");
+        three_nodes_init_with(&w, seed, rarely, 1);
+        topic = three_nodes_topic(&w, 1, 2, "retention.ms", "-1");
         for (int i = 0; i < 20; i++)
-            trio_produce(&w, 0, topic, 0, 50);
-        trio_run(&w, 25000); /* long enough for a checkpoint */
-        CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 3)), 0);
-        trio_reassigned(&w, 0);
-        CHECK_EQ(trio_replica_size(&w, 1, 0), -1);
-        CHECK_EQ(trio_reassign(&w, 0, BROKERS(1, 2)), 0);
-        trio_reassigned(&w, 0);
+            three_nodes_produce(&w, 0, topic, 0, 50);
+        three_nodes_run(&w, 25000); /* long enough for a checkpoint */
+        CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
+        three_nodes_wait_reassigned(&w, 0);
+        CHECK_EQ(three_nodes_replica_size(&w, 1, 0), -1);
+        CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 2)), 0);
+        three_nodes_wait_reassigned(&w, 0);
         whole_crash(w.v[1], SIM_POWER);
         whole_start(w.v[1]);
         CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
-        trio_run(&w, 5000);
-        CHECK_EQ(trio_log_count(&w, 1, TR_log_damaged), 0);
-        CHECK_EQ(trio_replica_size(&w, 1, 0), trio_replica_size(&w, 0, 0));
-        trio_drop(&w);
+        three_nodes_run(&w, 5000);
+        CHECK_EQ(three_nodes_log_count(&w, 1, TR_log_damaged), 0);
+        CHECK_EQ(three_nodes_replica_size(&w, 1, 0), three_nodes_replica_size(&w, 0, 0));
+        three_nodes_drop(&w);
     }
 }

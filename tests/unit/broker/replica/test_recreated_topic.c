@@ -37,8 +37,9 @@ static void each_gets(struct node_world *w, int n, int records)
 
 static void has(struct node_world *w, int p, int records)
 {
-    CHECK_EQ(node_records(w, node_fetched(node_ask(w, 0, 12, node_fetch_in(w, 0, "t", p, 0, 0, 1))), 0, 0),
-             records);
+    CHECK_EQ(
+        node_records(w, node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", p, 0, 0, 1))), 0, 0),
+        records);
     CHECK_EQ(node_offset(w, "t", p, -2), 0);
     CHECK_EQ(node_offset(w, "t", p, -1), records);
 }
@@ -103,14 +104,14 @@ TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
 static void records_delete(struct node_world *w, int64_t before)
 {
     struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct DeleteRecordsResponse *out;
 
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].offset = before;
-    out = node_ask(w, 0, 2, in);
+    out = node_request(w, 0, 2, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
@@ -162,26 +163,26 @@ TEST(recreate, a_crash_before_the_old_directory_is_gone)
     }
 }
 
-static void deletion_begin(struct trio *w)
+static void deletion_begin(struct three_nodes *w)
 {
-    struct DeleteTopicsRequest *in = wire_in(&w->asks[0], API_DeleteTopics);
+    struct DeleteTopicsRequest *in = wire_in(&w->requests[0], API_DeleteTopics);
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
     in->timeout_ms = 1000;
-    trio_ask_begin(w, 0, in);
+    three_nodes_send(w, 0, in);
 }
 
-static void creation_begin(struct trio *w, int partitions)
+static void creation_begin(struct three_nodes *w, int partitions)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->asks[1], API_CreateTopics);
+    struct CreateTopicsRequest *in = wire_in(&w->requests[1], API_CreateTopics);
 
-    PROTO_ARRAY_NEW(&w->asks[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
     in->topics.v[0].num_partitions = partitions;
     in->topics.v[0].replication_factor = N;
     in->timeout_ms = 1000;
-    trio_ask_begin(w, 1, in);
+    three_nodes_send(w, 1, in);
 }
 
 /* A broker may hear of a topic's deletion and of the new topic with that name at once, and in any order. It loses no directory, and copies
@@ -192,27 +193,27 @@ TEST(recreate, both_topics_in_one_image)
 
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct uuid topic;
-        struct trio w;
+        struct three_nodes w;
 
-        trio_init(&w, seed);
-        topic = trio_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");
+        three_nodes_init(&w, seed);
+        topic = three_nodes_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");
         for (int life = 0; life < LIVES; life++) {
             const struct CreateTopicsResponse *out;
 
             for (int p = 0; p < PARTITIONS && life == 0; p++)
-                trio_produce(&w, 0, topic, p, 1);
-            trio_run(&w, 200);
+                three_nodes_produce(&w, 0, topic, p, 1);
+            three_nodes_run(&w, 200);
             deletion_begin(&w);
             creation_begin(&w, PARTITIONS);
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * NS_PER_MS));
-            CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * NS_PER_MS));
-            out = w.asks[1].out;
+            CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[0], 5000 * NS_PER_MS));
+            CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[1], 5000 * NS_PER_MS));
+            out = w.requests[1].out;
             if (out->topics.v[0].error_code) /* it came before the deletion */
-                (void)trio_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");
+                (void)three_nodes_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");
         }
-        trio_run(&w, 2000);
+        three_nodes_run(&w, 2000);
         for (int i = 0; i < N; i++)
-            CHECK_EQ(trio_log_count(&w, i, TR_log_dir_failed), 0);
-        trio_drop(&w);
+            CHECK_EQ(three_nodes_log_count(&w, i, TR_log_dir_failed), 0);
+        three_nodes_drop(&w);
     }
 }

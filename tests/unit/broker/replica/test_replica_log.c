@@ -4,7 +4,7 @@
 static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=300"};
 
 /* The offset of t-0 in this file on node 0. -1: it has none. */
-static int checkpoint_of(const struct trio *w, const char *path)
+static int checkpoint_of(const struct three_nodes *w, const char *path)
 {
     char text[256] = "";
     const char *row;
@@ -17,7 +17,7 @@ static int checkpoint_of(const struct trio *w, const char *path)
     return offset;
 }
 
-static int recovery_point(const struct trio *w)
+static int recovery_point(const struct three_nodes *w)
 {
     return checkpoint_of(w, "/data/0/recovery-point-offset-checkpoint");
 }
@@ -27,29 +27,30 @@ static int recovery_point(const struct trio *w)
 TEST(replica_log, recovery_point_covers_only_what_has_committed)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 1, sets, 1);
-    topic = trio_topic(&w, 1, 3, "min.insync.replicas", "3"); /* nothing commits while a node is missing */
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000);
+    three_nodes_init_with(&w, 1, sets, 1);
+    topic =
+        three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3"); /* nothing commits while a node is missing */
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
     CHECK_EQ(recovery_point(&w), 1);
     whole_crash(w.v[2], SIM_PROCESS);
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
     CHECK_EQ(recovery_point(&w), 1);
     whole_start(w.v[2]);
     CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
-    trio_run(&w, 5000);
+    three_nodes_run(&w, 5000);
     CHECK_EQ(recovery_point(&w), 2);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 static bool has_all_records(void *arg)
 {
-    const struct trio *w = arg;
+    const struct three_nodes *w = arg;
 
-    return trio_replica_size(w, 2, 0) == trio_replica_size(w, 0, 0);
+    return three_nodes_replica_size(w, 2, 0) == three_nodes_replica_size(w, 0, 0);
 }
 
 /* A follower copies a batch that is larger than its fetches, also if the topic doesn't allow such batches any more. */
@@ -57,25 +58,25 @@ TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
 {
     static const char *const small[] = {"replica.fetch.response.max.bytes=1000"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 4, small, 1);
-    topic = trio_topic(&w, 1, 3, "max.message.bytes", "1000000");
+    three_nodes_init_with(&w, 4, small, 1);
+    topic = three_nodes_topic(&w, 1, 3, "max.message.bytes", "1000000");
     whole_crash(w.v[2], SIM_PROCESS);
     for (int i = 0; i < 2; i++)
-        trio_produce(&w, 0, topic, 0, 5000); /* 550 KB */
-    trio_set(&w, "max.message.bytes", "1000");
+        three_nodes_produce(&w, 0, topic, 0, 5000); /* 550 KB */
+    three_nodes_set(&w, "max.message.bytes", "1000");
     whole_start(w.v[2]);
     CHECK(sim_run(w.sim, has_all_records, &w, 20000 * NS_PER_MS));
     CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A consumer's fetch of t-0 from node 1, which follows. */
-static struct FetchRequest *fetch_in(struct trio *w, struct uuid topic)
+static struct FetchRequest *fetch_in(struct three_nodes *w, struct uuid topic)
 {
-    struct FetchRequest *in = wire_in(&w->asks[1], API_Fetch);
-    struct arena *a = &w->asks[1].arena;
+    struct FetchRequest *in = wire_in(&w->requests[1], API_Fetch);
+    struct arena *a = &w->requests[1].arena;
 
     PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
     in->topics.v[0].topic_id = topic;
@@ -84,9 +85,9 @@ static struct FetchRequest *fetch_in(struct trio *w, struct uuid topic)
     return in;
 }
 
-static int64_t followers_high_watermark(struct trio *w, struct uuid topic)
+static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic)
 {
-    const struct FetchResponse *out = trio_ask(w, 1, fetch_in(w, topic));
+    const struct FetchResponse *out = three_nodes_request(w, 1, fetch_in(w, topic));
 
     CHECK_EQ(out->responses.v[0].partitions.v[0].error_code, 0);
     return out->responses.v[0].partitions.v[0].high_watermark;
@@ -96,16 +97,16 @@ static int64_t followers_high_watermark(struct trio *w, struct uuid topic)
 TEST(replica_log, a_follower_shows_the_last_record_soon)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 2, sets, 1);
-    topic = trio_topic(&w, 1, 3, "min.insync.replicas", "3");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000); /* the followers have begun */
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 100); /* replica.fetch.wait.max.ms is 500 */
+    three_nodes_init_with(&w, 2, sets, 1);
+    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000); /* the followers have begun */
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 100); /* replica.fetch.wait.max.ms is 500 */
     CHECK_EQ(followers_high_watermark(&w, topic), 2);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A leader reads a follower's quiet partitions only now and then. When such a follower falls silent, it isn't taken for one that
@@ -114,22 +115,22 @@ TEST(replica_log, a_silent_follower_of_a_quiet_partition_stays_in_sync_for_a_whi
 {
     static const char *const lag[] = {"replica.lag.time.max.ms=4000"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 3, lag, 1);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 20000);
+    three_nodes_init_with(&w, 3, lag, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 20000);
     sim_pause(w.sim, 2, true);
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2500); /* the ISR is checked every two seconds */
-    CHECK_EQ(trio_log_count(&w, 0, TR_isr_proposed), 0);
-    trio_run(&w, 5000);
-    CHECK_EQ(trio_log_count(&w, 0, TR_isr_proposed), 1);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2500); /* the ISR is checked every two seconds */
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_isr_proposed), 0);
+    three_nodes_run(&w, 5000);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_isr_proposed), 1);
     sim_pause(w.sim, 2, false);
-    trio_run(&w, 5000);
-    CHECK_EQ(trio_log_count(&w, 0, TR_isr_proposed), 2);
-    trio_drop(&w);
+    three_nodes_run(&w, 5000);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_isr_proposed), 2);
+    three_nodes_drop(&w);
 }
 
 /* A quota for all clients limits what a consumer gets at once. Brokers are clients too, but followers get everything. */
@@ -139,40 +140,43 @@ TEST(replica_log, quotas_of_clients_dont_limit_followers)
     const struct FetchResponse *out;
     struct FetchRequest *in;
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 4, sets, 1);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_produce(&w, 0, topic, 0, 1);
-    quota = wire_in(&w.asks[0], API_AlterClientQuotas);
-    PROTO_ARRAY_NEW(&w.asks[0].arena, AlterClientQuotasRequest_EntryData, quota->entries, 1);
-    PROTO_ARRAY_NEW(&w.asks[0].arena, AlterClientQuotasRequest_EntityData, quota->entries.v[0].entity, 1);
+    three_nodes_init_with(&w, 4, sets, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    quota = wire_in(&w.requests[0], API_AlterClientQuotas);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, AlterClientQuotasRequest_EntryData, quota->entries, 1);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, AlterClientQuotasRequest_EntityData, quota->entries.v[0].entity, 1);
     quota->entries.v[0].entity.v[0].entity_type = SLICE("client-id");
     quota->entries.v[0].entity.v[0].entity_name = SLICE_NULL; /* all */
-    PROTO_ARRAY_NEW(&w.asks[0].arena, AlterClientQuotasRequest_OpData, quota->entries.v[0].ops, 1);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, AlterClientQuotasRequest_OpData, quota->entries.v[0].ops, 1);
     quota->entries.v[0].ops.v[0].key = SLICE("consumer_byte_rate");
     quota->entries.v[0].ops.v[0].value = 1;
-    CHECK_EQ(((const struct AlterClientQuotasResponse *)trio_ask(&w, 0, quota))->entries.v[0].error_code, 0);
-    trio_run(&w, 1000);
-    in = wire_in(&w.asks[0], API_Fetch);
-    PROTO_ARRAY_NEW(&w.asks[0].arena, FetchRequest_FetchTopic, in->topics, 1);
+    CHECK_EQ(((const struct AlterClientQuotasResponse *)three_nodes_request(&w, 0, quota))
+                 ->entries.v[0]
+                 .error_code,
+             0);
+    three_nodes_run(&w, 1000);
+    in = wire_in(&w.requests[0], API_Fetch);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
     in->topics.v[0].topic_id = topic;
-    PROTO_ARRAY_NEW(&w.asks[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    PROTO_ARRAY_NEW(&w.requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
     in->replica_state.replica_id = 2;
     in->replica_state.replica_epoch = INT64_MAX;
-    out = trio_ask(&w, 0, in);
+    out = three_nodes_request(&w, 0, in);
     CHECK_EQ(out->responses.v[0].partitions.v[0].error_code, 0);
-    CHECK_EQ(out->responses.v[0].partitions.v[0].records.len, trio_replica_size(&w, 0, 0));
-    trio_drop(&w);
+    CHECK_EQ(out->responses.v[0].partitions.v[0].records.len, three_nodes_replica_size(&w, 0, 0));
+    three_nodes_drop(&w);
 }
 
 /* LATEST of t-0, as node 1 tells it. */
-static int64_t end_told(struct trio *w)
+static int64_t end_told(struct three_nodes *w)
 {
-    struct ListOffsetsRequest *in = wire_in(&w->asks[1], API_ListOffsets);
-    struct arena *a = &w->asks[1].arena;
+    struct ListOffsetsRequest *in = wire_in(&w->requests[1], API_ListOffsets);
+    struct arena *a = &w->requests[1].arena;
     const struct ListOffsetsResponse *out;
 
     in->replica_id = -1;
@@ -180,7 +184,7 @@ static int64_t end_told(struct trio *w)
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].timestamp = -1;
-    out = trio_ask(w, 1, in);
+    out = three_nodes_request(w, 1, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;
 }
@@ -190,25 +194,25 @@ TEST(replica_log, counts_what_lies_in_front_of_damage)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 2, sets, 1);
-    topic = trio_topic(&w, 1, 2, "unclean.leader.election.enable", "true");
+    three_nodes_init_with(&w, 2, sets, 1);
+    topic = three_nodes_topic(&w, 1, 2, "unclean.leader.election.enable", "true");
     whole_crash(w.v[1], SIM_PROCESS);
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_produce(&w, 0, topic, 0, 1);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_produce(&w, 0, topic, 0, 1);
     CHECK_OK(sim_file_flip(w.sim, 1, segment, sim_file_size(w.sim, 1, segment) - 1, 1));
     whole_start(w.v[1]);
     CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
-    trio_run(&w, 2000);
+    three_nodes_run(&w, 2000);
     whole_crash(w.v[0], SIM_PROCESS);
-    trio_run(&w, 5000);
-    CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
-    trio_run(&w, 1000);
+    three_nodes_run(&w, 5000);
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+    three_nodes_run(&w, 1000);
     CHECK_EQ(end_told(&w), 1);
     whole_start(w.v[0]);
     CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* What was moved away while a broker was down isn't served there any more, and left to the operator. */
@@ -216,23 +220,23 @@ TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 3, sets, 1);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "1");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000);
+    three_nodes_init_with(&w, 3, sets, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
     CHECK(sim_file_size(w.sim, 2, segment) > 0);
     whole_crash(w.v[1], SIM_PROCESS);
-    trio_reassign(&w, 0, (struct ids){(const int32_t[]){1, 3}, 2});
-    trio_run(&w, 2000);
+    three_nodes_reassign(&w, 0, (struct ids){(const int32_t[]){1, 3}, 2});
+    three_nodes_run(&w, 2000);
     CHECK(sim_file_size(w.sim, 3, segment) > 0);
     whole_start(w.v[1]);
     CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
-    trio_run(&w, 2000);
-    CHECK_EQ(trio_log_count(&w, 1, TR_partition_set_aside), 1);
+    three_nodes_run(&w, 2000);
+    CHECK_EQ(three_nodes_log_count(&w, 1, TR_partition_set_aside), 1);
     CHECK(sim_file_size(w.sim, 2, segment) <= 0);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* Without a controller nobody takes over a leader that stops. Its producers don't hold it up until their timeouts. */
@@ -240,24 +244,24 @@ TEST(replica_log, doesnt_wait_for_replicas_when_its_leader_stops)
 {
     struct ProduceRequest *in;
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 4, sets, 1);
-    topic = trio_topic(&w, 1, 3, "min.insync.replicas", "1");
+    three_nodes_init_with(&w, 4, sets, 1);
+    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "1");
     whole_crash(w.v[1], SIM_PROCESS);
     whole_crash(w.v[2], SIM_PROCESS);
-    in = trio_produce_in(&w, 0, topic, 0, -1, 1);
+    in = three_nodes_produce_in(&w, 0, topic, 0, -1, 1);
     in->timeout_ms = 30000;
-    trio_ask_begin(&w, 0, in);
-    trio_run(&w, 100);
-    CHECK(!w.answered[0]);
+    three_nodes_send(&w, 0, in);
+    three_nodes_run(&w, 100);
+    CHECK(!w.responded[0]);
     whole_stop(w.v[0]);
     CHECK(sim_run(w.sim, whole_over, w.v[0], 10000 * NS_PER_MS));
     for (int i = 0; i < N; i++)
         whole_start(w.v[i]);
     for (int i = 0; i < N; i++)
         CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* A consumer that waits at a follower gets a new record as soon as it has committed, not at the end of fetch.max.wait.ms. */
@@ -266,24 +270,24 @@ TEST(replica_log, a_follower_wakes_consumers)
     const struct FetchResponse *out;
     struct FetchRequest *in;
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 5, sets, 1);
-    topic = trio_topic(&w, 1, 3, "min.insync.replicas", "3");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000); /* the followers have begun */
+    three_nodes_init_with(&w, 5, sets, 1);
+    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000); /* the followers have begun */
     in = fetch_in(&w, topic);
     in->topics.v[0].partitions.v[0].fetch_offset = 1;
     in->max_wait_ms = 4000;
     in->min_bytes = 1;
-    trio_ask_begin(&w, 1, in);
-    trio_run(&w, 100);
-    CHECK(!w.answered[1]);
-    trio_produce(&w, 0, topic, 0, 1);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 1000 * NS_PER_MS));
-    out = w.asks[1].out;
+    three_nodes_send(&w, 1, in);
+    three_nodes_run(&w, 100);
+    CHECK(!w.responded[1]);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[1], 1000 * NS_PER_MS));
+    out = w.requests[1].out;
     CHECK(out->responses.v[0].partitions.v[0].records.len > 0);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 /* All nodes lose their power at once, and the leader doesn't come back. One of the followers leads then, and both still have what
@@ -292,24 +296,24 @@ TEST(replica_log, survives_a_power_cut_if_the_leader_is_gone)
 {
     static const char *const flushes[] = {"log.flush.interval.messages=1"};
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 6, flushes, 1);
-    topic = trio_topic(&w, 1, 3, "unclean.leader.election.enable", "true");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 1000);
+    three_nodes_init_with(&w, 6, flushes, 1);
+    topic = three_nodes_topic(&w, 1, 3, "unclean.leader.election.enable", "true");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 1000);
     for (int i = 0; i < N; i++)
         whole_crash(w.v[i], SIM_POWER);
     for (int i = 1; i < N; i++)
         whole_start(w.v[i]);
     for (int i = 1; i < N; i++)
         CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
-    trio_run(&w, 20000);
-    CHECK(trio_replica_size(&w, 1, 0) > 0);
-    CHECK(trio_replica_size(&w, 2, 0) > 0);
+    three_nodes_run(&w, 20000);
+    CHECK(three_nodes_replica_size(&w, 1, 0) > 0);
+    CHECK(three_nodes_replica_size(&w, 2, 0) > 0);
     whole_start(w.v[0]);
     CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 static const char *const compacting[] = {
@@ -324,36 +328,36 @@ static bool has_compacted(void *arg)
 
 static bool has_truncated(void *arg)
 {
-    return trio_log_count(arg, 0, TR_log_truncated) > 0;
+    return three_nodes_log_count(arg, 0, TR_log_truncated) > 0;
 }
 
 /* After an unclean election a replica gets other records, which may delete keys. They count as not yet compacted. */
 TEST(replica_log, records_after_a_truncation_are_compacted_again)
 {
     struct uuid topic;
-    struct trio w;
+    struct three_nodes w;
 
-    trio_init_with(&w, 5, compacting, sizeof(compacting) / sizeof(*compacting));
-    topic = trio_topic(&w, 1, 2, "cleanup.policy", "compact");
-    trio_produce(&w, 0, topic, 0, 1);
-    trio_run(&w, 2000);
+    three_nodes_init_with(&w, 5, compacting, sizeof(compacting) / sizeof(*compacting));
+    topic = three_nodes_topic(&w, 1, 2, "cleanup.policy", "compact");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
     whole_crash(w.v[1], SIM_PROCESS);
-    trio_run(&w, 20000); /* it has left the ISR */
+    three_nodes_run(&w, 20000); /* it has left the ISR */
     for (int i = 0; i < 5; i++) {
-        trio_produce(&w, 0, topic, 0, 1);
-        trio_run(&w, 2000);
+        three_nodes_produce(&w, 0, topic, 0, 1);
+        three_nodes_run(&w, 2000);
     }
     CHECK(sim_run(w.sim, has_compacted, &w, 10000 * NS_PER_MS));
     whole_crash(w.v[0], SIM_PROCESS);
     whole_start(w.v[1]);
     CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
-    trio_run(&w, 30000);
-    CHECK(sim_call(w.sim, w.client, LOOP_NET, trio_client_dial, &w));
-    trio_run(&w, 100);
-    trio_produce(&w, 1, topic, 0, 20);
+    three_nodes_run(&w, 30000);
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+    three_nodes_run(&w, 100);
+    three_nodes_produce(&w, 1, topic, 0, 20);
     whole_start(w.v[0]);
     CHECK(sim_run(w.sim, has_truncated, &w, 20000 * NS_PER_MS));
-    trio_run(&w, 1000);
+    three_nodes_run(&w, 1000);
     CHECK(checkpoint_of(&w, "/data/0/cleaner-offset-checkpoint") <= 1);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }

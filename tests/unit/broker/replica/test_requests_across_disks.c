@@ -6,41 +6,41 @@
 TEST(scatter, a_produce_that_waits_holds_no_records)
 {
     enum { RECORDS = 5000, BYTES = RECORDS * 100 };
-    struct trio w;
+    struct three_nodes w;
     struct ProduceRequest *in;
     const struct ProduceResponse *out;
     struct uuid topic;
 
-    trio_init(&w, 3);
-    topic = trio_topic(&w, 1, 2, "min.insync.replicas", "2");
-    trio_produce(&w, 0, topic, 0, 1);
+    three_nodes_init(&w, 3);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
+    three_nodes_produce(&w, 0, topic, 0, 1);
     sim_pause(w.sim, 2, true);
-    in = trio_produce_in(&w, 0, topic, 0, -1, RECORDS);
+    in = three_nodes_produce_in(&w, 0, topic, 0, -1, RECORDS);
     in->timeout_ms = 10000;
-    trio_ask_begin(&w, 0, in);
-    trio_run(&w, 700);
-    CHECK(!w.answered[0]);
+    three_nodes_send(&w, 0, in);
+    three_nodes_run(&w, 700);
+    CHECK(!w.responded[0]);
     CHECK(net_budget_used(w.v[0]->node->net_shared) < BYTES / 4);
     sim_pause(w.sim, 2, false);
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[0], 5000 * NS_PER_MS));
-    out = w.asks[0].out;
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[0], 5000 * NS_PER_MS));
+    out = w.requests[0].out;
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }
 
 struct two_requests {
-    struct trio *w;
+    struct three_nodes *w;
     const void *in[2];
 };
 
-/* Sends the requests in asks[0] and asks[1] on the connection to node 0. */
+/* Sends the requests in requests[0] and requests[1] on the connection to node 0. */
 static void send_both(struct loop *loop, void *arg)
 {
     struct two_requests *two = arg;
 
     for (int i = 0; i < 2; i++) {
-        two->w->answered[i] = false;
-        CHECK(wire_ask(&two->w->wires[0], &two->w->asks[i], -1, two->in[i]));
+        two->w->responded[i] = false;
+        CHECK(wire_send(&two->w->wires[0], &two->w->requests[i], -1, two->in[i]));
     }
 }
 
@@ -48,25 +48,25 @@ static void send_both(struct loop *loop, void *arg)
 TEST(scatter, a_long_request_is_not_overtaken)
 {
     enum { BATCHES = 1000 };
-    struct trio w;
+    struct three_nodes w;
     struct two_requests two = {.w = &w};
     struct ProduceRequest_PartitionProduceData batch;
     struct ProduceRequest *first;
     const struct ProduceResponse *second;
     struct uuid topic;
 
-    trio_init(&w, 4);
-    topic = trio_topic(&w, 1, 1, "min.insync.replicas", "1");
-    two.in[0] = first = trio_produce_in(&w, 0, topic, 0, 1, 1);
-    two.in[1] = trio_produce_in(&w, 1, topic, 0, 1, 1);
+    three_nodes_init(&w, 4);
+    topic = three_nodes_topic(&w, 1, 1, "min.insync.replicas", "1");
+    two.in[0] = first = three_nodes_produce_in(&w, 0, topic, 0, 1, 1);
+    two.in[1] = three_nodes_produce_in(&w, 1, topic, 0, 1, 1);
     batch = first->topic_data.v[0].partition_data.v[0];
-    PROTO_ARRAY_NEW(&w.asks[0].arena, ProduceRequest_PartitionProduceData,
+    PROTO_ARRAY_NEW(&w.requests[0].arena, ProduceRequest_PartitionProduceData,
                     first->topic_data.v[0].partition_data, BATCHES);
     for (int i = 0; i < BATCHES; i++)
         first->topic_data.v[0].partition_data.v[i] = batch;
     CHECK(sim_call(w.sim, w.client, LOOP_NET, send_both, &two));
-    CHECK(sim_run(w.sim, trio_is_answered, &w.answered[1], 5000 * NS_PER_MS));
-    second = w.asks[1].out;
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[1], 5000 * NS_PER_MS));
+    second = w.requests[1].out;
     CHECK_EQ(second->responses.v[0].partition_responses.v[0].base_offset, BATCHES);
-    trio_drop(&w);
+    three_nodes_drop(&w);
 }

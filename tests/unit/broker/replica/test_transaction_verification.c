@@ -25,9 +25,9 @@ static struct txn_producer producer_new(struct node_world *w)
 {
     const struct InitProducerIdResponse *out;
 
-    (void)node_ask(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->asks[0]));
+    (void)node_request(w, 0, COORDINATOR_VERSION, txn_coordinator_request(&w->requests[0]));
     node_run(w, 500);
-    out = node_ask(w, 0, INIT_VERSION, txn_init_request(&w->asks[0], 60000));
+    out = node_request(w, 0, INIT_VERSION, txn_init_request(&w->requests[0], 60000));
     CHECK_EQ(out->error_code, 0);
     return (struct txn_producer){out->producer_id, out->producer_epoch};
 }
@@ -40,13 +40,13 @@ static int16_t produce_error(struct node_world *w, int version, struct txn_produ
     const void *in;
 
     node_produce_make(w, 0, "t", 0, -1, &b, &in);
-    out = node_ask(w, 0, version, in);
+    out = node_request(w, 0, version, in);
     return out->responses.v[0].partition_responses.v[0].error_code;
 }
 
 static int16_t add(struct node_world *w, struct txn_producer p)
 {
-    return txn_add_error(node_ask(w, 0, ADD_VERSION, txn_add_request(&w->asks[0], p, "t")));
+    return txn_add_error(node_request(w, 0, ADD_VERSION, txn_add_request(&w->requests[0], p, "t")));
 }
 
 /* A client of version 1 that hasn't added a partition to its transaction can't write there, and hears it in words that it knows. */
@@ -77,7 +77,7 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
     end->producer_id = p.id;
     end->producer_epoch = p.epoch;
     end->committed = true;
-    (void)node_ask(w, 0, 5, end);
+    (void)node_request(w, 0, 5, end);
     node_run(w, 500);
     CHECK_EQ(node_offset(w, "t", 0, -1), 2); /* the marker */
     node_world_drop(w);
@@ -172,7 +172,7 @@ static void answer(struct at_partition *a, enum err err)
 static void marker(struct node_world *w, int16_t epoch)
 {
     struct WriteTxnMarkersRequest *in = node_in(w, 1, API_WriteTxnMarkers);
-    struct arena *a = &w->asks[1].arena;
+    struct arena *a = &w->requests[1].arena;
     struct WriteTxnMarkersRequest_WritableTxnMarker *m;
     const struct WriteTxnMarkersResponse *out;
 
@@ -184,7 +184,7 @@ static void marker(struct node_world *w, int16_t epoch)
     m->topics.v[0].name = SLICE("t");
     m->topics.v[0].partition_indexes.v = arena_alloc(a, sizeof(*m->topics.v[0].partition_indexes.v));
     m->topics.v[0].partition_indexes.n = 1;
-    out = node_ask(w, 1, 1, in);
+    out = node_request(w, 1, 1, in);
     CHECK_EQ(out->markers.v[0].topics.v[0].partitions.v[0].error_code, 0);
 }
 
@@ -317,7 +317,7 @@ TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
     in->topic_names.v = &name;
     in->topic_names.n = 1;
     in->timeout_ms = 1000;
-    (void)node_ask(w, 0, 5, in);
+    (void)node_request(w, 0, 5, in);
     node_run(w, 100);
     CHECK(l.ended);
     node_world_drop(w);
@@ -328,15 +328,15 @@ TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
 enum { IN_FLIGHT = 5 };
 
 struct apart {
-    struct trio w;
+    struct three_nodes w;
     int leader, coordinator; /* 0 to 2 */
     int32_t partition;
     struct txn_producer producer;
-    struct wire_ask produces[IN_FLIGHT];
+    struct wire_request produces[IN_FLIGHT];
     int answered;
 };
 
-static void produce_done(struct wire_ask *a)
+static void produce_done(struct wire_request *a)
 {
     ((struct apart *)a->arg)->answered++;
 }
@@ -347,7 +347,7 @@ static void produces_begin(struct loop *loop, void *arg)
 
     (void)loop;
     for (int i = 0; i < IN_FLIGHT; i++) {
-        wire_ask_init(&a->produces[i], a->w.client);
+        wire_request_init(&a->produces[i], a->w.client);
         a->produces[i].done = produce_done;
         a->produces[i].arg = a;
     }
@@ -359,10 +359,10 @@ static void produces_end(struct loop *loop, void *arg)
 
     (void)loop;
     for (int i = 0; i < IN_FLIGHT; i++)
-        wire_ask_drop(&a->produces[i]);
+        wire_request_drop(&a->produces[i]);
 }
 
-static const void *batch_in(const struct apart *a, struct wire_ask *ask, int32_t sequence)
+static const void *batch_in(const struct apart *a, struct wire_request *ask, int32_t sequence)
 {
     struct ProduceRequest *in = wire_in(ask, API_Produce);
     const struct batch_record record = {.timestamp = sim_wall_ms(a->w.sim, a->leader + 1),
@@ -399,7 +399,7 @@ static void produces_send(struct loop *loop, void *arg)
     (void)loop;
     a->answered = 0;
     for (int32_t i = 0; i < IN_FLIGHT; i++)
-        CHECK(wire_ask(&a->w.wires[a->leader], &a->produces[i], VERSION_2, batch_in(a, &a->produces[i], i)));
+        CHECK(wire_send(&a->w.wires[a->leader], &a->produces[i], VERSION_2, batch_in(a, &a->produces[i], i)));
 }
 
 static void produces_go(struct apart *a)
@@ -427,17 +427,17 @@ static void partition_choose(struct apart *a)
     struct MetadataRequest *in;
 
     for (int tries = 0; tries < 100; tries++) {
-        in = wire_in(&a->w.asks[0], API_Metadata);
-        PROTO_ARRAY_NEW(&a->w.asks[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+        in = wire_in(&a->w.requests[0], API_Metadata);
+        PROTO_ARRAY_NEW(&a->w.requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
         in->topics.v[0].name = SLICE("r");
-        out = trio_ask(&a->w, 0, in);
+        out = three_nodes_request(&a->w, 0, in);
         for (int32_t i = 0; i < out->topics.v[0].partitions.n; i++) {
             a->leader = out->topics.v[0].partitions.v[i].leader_id - 1;
             a->partition = out->topics.v[0].partitions.v[i].partition_index;
             if (a->leader >= 0 && a->leader != a->coordinator)
                 return;
         }
-        trio_run(&a->w, 50);
+        three_nodes_run(&a->w, 50);
     }
     test_fail(__FILE__, __LINE__, "the coordinator leads everything");
 }
@@ -449,16 +449,16 @@ static void coordinator_find(struct apart *a)
     int at = a->leader;
 
     for (int tries = 0; tries < 300; tries++) {
-        in = wire_in(&a->w.asks[at], API_FindCoordinator);
+        in = wire_in(&a->w.requests[at], API_FindCoordinator);
         in->key_type = 1;
-        in->coordinator_keys.v = arena_alloc(&a->w.asks[at].arena, sizeof(*in->coordinator_keys.v));
+        in->coordinator_keys.v = arena_alloc(&a->w.requests[at].arena, sizeof(*in->coordinator_keys.v));
         in->coordinator_keys.v[0] = SLICE("x");
         in->coordinator_keys.n = 1;
-        out = trio_ask(&a->w, at, in);
+        out = three_nodes_request(&a->w, at, in);
         a->coordinator = out->coordinators.v[0].node_id - 1;
         if (out->coordinators.v[0].error_code == 0)
             return;
-        trio_run(&a->w, 50);
+        three_nodes_run(&a->w, 50);
     }
     test_fail(__FILE__, __LINE__, "no coordinator");
 }
@@ -473,19 +473,20 @@ static void apart_begin(struct apart *a, uint64_t seed)
     int tries = 0;
 
     *a = (struct apart){0};
-    trio_init_with(&a->w, seed, sets, 3);
+    three_nodes_init_with(&a->w, seed, sets, 3);
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_begin, a));
-    in = wire_in(&a->w.asks[0], API_CreateTopics);
+    in = wire_in(&a->w.requests[0], API_CreateTopics);
     in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&a->w.asks[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&a->w.requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("r");
     in->topics.v[0].num_partitions = N;
     in->topics.v[0].replication_factor = N;
-    (void)trio_ask(&a->w, 0, in);
+    (void)three_nodes_request(&a->w, 0, in);
     coordinator_find(a);
     do {
-        trio_run(&a->w, 50);
-        producer = trio_ask(&a->w, a->coordinator, txn_init_request(&a->w.asks[a->coordinator], 60000));
+        three_nodes_run(&a->w, 50);
+        producer = three_nodes_request(&a->w, a->coordinator,
+                                       txn_init_request(&a->w.requests[a->coordinator], 60000));
     } while (producer->error_code && ++tries < 100);
     CHECK_EQ(producer->error_code, 0);
     a->producer = (struct txn_producer){producer->producer_id, producer->producer_epoch};
@@ -495,7 +496,7 @@ static void apart_begin(struct apart *a, uint64_t seed)
 static void apart_end(struct apart *a)
 {
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_end, a));
-    trio_drop(&a->w);
+    three_nodes_drop(&a->w);
 }
 
 /* Producers send five requests before they have an answer. While the first waits for the coordinator, the others wait behind it. */
@@ -506,7 +507,7 @@ TEST(verification, five_requests_in_flight_keep_their_order)
     apart_begin(&a, 1);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
-    trio_run(&a.w, 500);
+    three_nodes_run(&a.w, 500);
     CHECK_EQ(a.answered, 0);
     sim_pause(a.w.sim, a.coordinator + 1, false);
     CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
@@ -531,12 +532,12 @@ TEST(verification, a_client_that_goes_away_may_come_again)
     apart_begin(&a, 2);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
-    trio_run(&a.w, 100);
+    three_nodes_run(&a.w, 100);
     CHECK(sim_call(a.w.sim, a.w.client, LOOP_NET, wire_gone, &a.w.wires[a.leader]));
-    trio_run(&a.w, 100);
-    trio_dial(&a.w);
+    three_nodes_run(&a.w, 100);
+    three_nodes_dial(&a.w);
     produces_go(&a);
-    trio_run(&a.w, 100);
+    three_nodes_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
     CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
     for (int i = 0; i < IN_FLIGHT; i++) {
@@ -555,13 +556,13 @@ TEST(verification, outlives_the_coordinator)
     apart_begin(&a, 3);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
-    trio_run(&a.w, 100);
+    three_nodes_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
     whole_crash(a.w.v[a.coordinator], SIM_PROCESS);
     CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     do {
-        trio_run(&a.w, 100);
+        three_nodes_run(&a.w, 100);
         produces_go(&a);
         CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
     } while (produced(&a, 0)->error_code == err_wire(E_NOT_ENOUGH_REPLICAS) && ++tries < 100);
@@ -585,6 +586,6 @@ TEST(verification, does_not_wait_for_a_coordinator_that_is_gone)
     CHECK(sim_run(a.w.sim, all_answered, &a, 15000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    trio_run(&a.w, 10000);
+    three_nodes_run(&a.w, 10000);
     apart_end(&a);
 }

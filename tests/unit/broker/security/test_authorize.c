@@ -400,24 +400,24 @@ static void transaction_begin(struct node_world *w)
 
     find->key = id;
     find->key_type = 1;
-    (void)node_ask(w, 0, 3, find);
+    (void)node_request(w, 0, 3, find);
     node_run(w, 500);
     init = node_in(w, 0, API_InitProducerId);
     init->transactional_id = id;
     init->transaction_timeout_ms = 1000;
-    CHECK_EQ(((const struct InitProducerIdResponse *)node_ask(w, 0, 4, init))->error_code, 0);
+    CHECK_EQ(((const struct InitProducerIdResponse *)node_request(w, 0, 4, init))->error_code, 0);
 }
 
 static void check_refused(struct node_world *w, const struct refused *row)
 {
     const struct proto_api *api = proto_api(row->key);
-    const void *in = row->in(w, &w->asks[0].arena);
+    const void *in = row->in(w, &w->requests[0].arena);
     int version = row->version < 0 ? api->stable_max : row->version;
     struct bytes text;
     const void *out;
 
-    out = node_ask(w, 0, row->version, in);
-    bytes_init(&text, w->asks[0].arena.heap);
+    out = node_request(w, 0, row->version, in);
+    bytes_init(&text, w->requests[0].arena.heap);
     proto_json(api->response, version, out, &text);
     bytes_add(&text, ",", 2);
     if (!strstr((const char *)text.p, row->expected))
@@ -461,7 +461,7 @@ static void allow(struct node_world *w, const char *who, enum acl_operation op, 
     struct CreateAclsRequest *in = node_in(w, 0, API_CreateAcls);
     const struct CreateAclsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateAclsRequest_AclCreation, in->creations, 1);
     in->creations.v[0].resource_type = (int8_t)type;
     in->creations.v[0].resource_name = SLICE(name);
     in->creations.v[0].resource_pattern_type = ACL_LITERAL;
@@ -469,7 +469,7 @@ static void allow(struct node_world *w, const char *who, enum acl_operation op, 
     in->creations.v[0].host = SLICE("*");
     in->creations.v[0].operation = (int8_t)op;
     in->creations.v[0].permission_type = ACL_ALLOW;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
@@ -493,8 +493,8 @@ TEST(authorize, a_pattern_sees_only_permitted_topics)
     char name[250];
 
     find->key = SLICE("g");
-    (void)node_ask(w, 0, 3, find); /* creates the topic in which groups are stored */
-    for (int i = 0; i < 3; i++) {  /* each takes most of a step */
+    (void)node_request(w, 0, 3, find); /* creates the topic in which groups are stored */
+    for (int i = 0; i < 3; i++) {      /* each takes most of a step */
         snprintf(name, sizeof(name), "a%0240d", i);
         CHECK_EQ(node_topic(w, name, 1, NULL, 0), 0);
     }
@@ -511,7 +511,7 @@ TEST(authorize, a_pattern_sees_only_permitted_topics)
         in->rebalance_timeout_ms = 30000;
         in->subscribed_topic_regex = SLICE("a.*.*[!?]|free|" SLOW_IF_RESERVED "|reserved");
         in->topic_partitions.n = 0;
-        out = node_ask(w, 0, -1, in);
+        out = node_request(w, 0, -1, in);
     } while (out->error_code == err_wire(E_COORDINATOR_NOT_AVAILABLE) ||
              out->error_code == err_wire(E_NOT_COORDINATOR) ||
              out->error_code == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS));
@@ -533,12 +533,12 @@ static void transactional_id_add(struct node_world *w, const char *name)
 
         find->key = SLICE(name);
         find->key_type = 1;
-        (void)node_ask(w, 0, 3, find);
+        (void)node_request(w, 0, 3, find);
         node_run(w, 100); /* the coordinator may not have begun yet */
         in = node_in(w, 0, API_InitProducerId);
         in->transactional_id = SLICE(name);
         in->transaction_timeout_ms = 60000;
-        out = node_ask(w, 0, 1, in);
+        out = node_request(w, 0, 1, in);
     } while (out->error_code);
 }
 
@@ -547,7 +547,7 @@ static const struct ListTransactionsResponse *transactions_matching(struct node_
     struct ListTransactionsRequest *in = node_in(w, 0, API_ListTransactions);
 
     in->transactional_id_pattern = SLICE(pattern);
-    return node_ask(w, 0, 2, in);
+    return node_request(w, 0, 2, in);
 }
 
 /* The pattern of ListTransactions is matched only with ids that the client may describe, so no error reveals the others. */
@@ -582,15 +582,16 @@ static int16_t broker_setting_change(struct node_world *w, const char *name, con
     struct IncrementalAlterConfigsRequest_AlterConfigsResource *to;
     const struct IncrementalAlterConfigsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
     to = in->resources.v;
     to->resource_type = CONFIG_BROKER;
     to->resource_name = SLICE("1");
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig, to->configs, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig, to->configs, 1);
     to->configs.v[0].name = SLICE(name);
     to->configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
     to->configs.v[0].config_operation = value == NULL;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     return out->responses.v[0].error_code;
 }
 
@@ -599,10 +600,10 @@ static int16_t broker_settings_clear(struct node_world *w)
     REQUEST(AlterConfigs);
     const struct AlterConfigsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
     in->resources.v[0].resource_type = CONFIG_BROKER;
     in->resources.v[0].resource_name = SLICE("1");
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     return out->responses.v[0].error_code;
 }
 

@@ -130,7 +130,7 @@ TEST_EACH(sasl, tokens_are_checked, tokens)
     struct heap *h = heap_new(true);
     struct sasl_server s = {.mechanism = SASL_OAUTHBEARER};
     struct sasl_rules *rules;
-    struct sasl_answer out;
+    struct sasl_result out;
     struct bytes keys, message;
     struct arena a;
     char why[300];

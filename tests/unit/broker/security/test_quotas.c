@@ -10,7 +10,7 @@ static void quota_set_for(struct node_world *w, const char *type, const char *en
                           double value)
 {
     struct AlterClientQuotasRequest *in = node_in(w, 0, API_AlterClientQuotas);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct AlterClientQuotasResponse *out;
 
     PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntryData, in->entries, 1);
@@ -20,7 +20,7 @@ static void quota_set_for(struct node_world *w, const char *type, const char *en
     PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_OpData, in->entries.v[0].ops, 1);
     in->entries.v[0].ops.v[0].key = SLICE(name);
     in->entries.v[0].ops.v[0].value = value;
-    out = node_ask(w, 0, 1, in);
+    out = node_request(w, 0, 1, in);
     CHECK_EQ(out->entries.v[0].error_code, 0);
 }
 
@@ -55,10 +55,10 @@ static void loads_run(struct node_world *w, struct load *v, int n, int64_t secon
     for (int64_t ms = 0; ms < seconds * 1000; ms += 5) {
         node_run(w, 5);
         for (int i = 0; i < n; i++) {
-            if (!node_answered(w, v[i].wire))
+            if (!node_has_response(w, v[i].wire))
                 continue;
-            v[i].bytes += v[i].fetches ? (int64_t)node_fetched(w->asks[v[i].wire].out)->records.len
-                                       : (int64_t)w->asks[v[i].wire].frame.len - 4;
+            v[i].bytes += v[i].fetches ? (int64_t)node_fetched(w->requests[v[i].wire].out)->records.len
+                                       : (int64_t)w->requests[v[i].wire].frame.len - 4;
             v[i].responses++;
             load_send(w, &v[i]);
         }
@@ -126,7 +126,7 @@ static const struct CreateTopicsResponse *create(struct node_world *w, int wire,
 {
     struct CreateTopicsRequest *in = node_in(w, wire, API_CreateTopics);
 
-    PROTO_ARRAY_NEW(&w->asks[wire].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[wire].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->topics.v[0].num_partitions = 5;
     in->topics.v[0].replication_factor = 1;
@@ -176,7 +176,7 @@ TEST(quotas, request_time_holds)
 static void markers_send(struct node_world *w, int wire)
 {
     struct WriteTxnMarkersRequest *in = node_in(w, wire, API_WriteTxnMarkers);
-    struct arena *a = &w->asks[wire].arena;
+    struct arena *a = &w->requests[wire].arena;
 
     PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, 1);
     in->markers.v[0].producer_id = 1;

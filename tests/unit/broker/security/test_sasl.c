@@ -119,7 +119,7 @@ static enum err login(struct exchange *x, enum sasl_mechanism m, const char *use
     const struct sasl_login as = {.mechanism = m, .user = user, .password = password};
     struct sasl_client client = {.login = &as, .arena = &x->arena};
     uint8_t random[SCRAM_NONCE] = {7};
-    struct auth_answer response = {.token = SLICE_NULL};
+    struct auth_result response = {.token = SLICE_NULL};
     struct slice token;
     bool done = false;
     enum err err = authentication_handshake(&x->auth, x->rules, x->heap, SLICE(sasl_name(m)), false, now);
@@ -171,7 +171,7 @@ TEST(sasl, an_unknown_user_gets_a_salt_too)
     for (int i = 0; i < 2; i++) {
         struct exchange *x = exchange_new();
         struct sasl_world w = world;
-        struct auth_answer response;
+        struct auth_result response;
 
         w.arg = x;
         CHECK_OK(authentication_handshake(&x->auth, x->rules, x->heap, SLICE("SCRAM-SHA-256"), false, 1));

@@ -17,7 +17,7 @@ struct roles_world {
     struct whole *controller, *broker;
     struct io *client;
     struct wire wires[2];
-    struct wire_ask asks[2];
+    struct wire_request asks[2];
     bool answered[2];
 };
 
@@ -26,7 +26,7 @@ static const char *const of_controller[] = {"process.roles=controller", "listene
                                             "advertised.listeners=CONTROLLER://10.0.0.1:9093", VOTERS};
 static const char *const of_broker[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092", VOTERS};
 
-static void ask_done(struct wire_ask *a)
+static void ask_done(struct wire_request *a)
 {
     struct roles_world *w = a->arg;
 
@@ -41,7 +41,7 @@ static void client_begin(struct loop *loop, void *arg)
 
     for (int i = 0; i < 2; i++) {
         wire_init(&w->wires[i], w->client, loop);
-        wire_ask_init(&w->asks[i], w->client);
+        wire_request_init(&w->asks[i], w->client);
         w->asks[i].patience = 10 * INT64_C(1000000000);
         w->asks[i].done = ask_done;
         w->asks[i].arg = w;
@@ -100,7 +100,7 @@ static void world_drop(struct roles_world *w)
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_end, w));
     run(w, 100);
     for (int i = 0; i < 2; i++)
-        wire_ask_drop(&w->asks[i]);
+        wire_request_drop(&w->asks[i]);
     whole_drop(w->broker);
     whole_drop(w->controller);
     sim_drop(w->sim);
@@ -119,7 +119,7 @@ static void send_run(struct loop *loop, void *arg)
     struct sending *s = arg;
 
     s->w->answered[s->i] = false;
-    CHECK(wire_ask(&s->w->wires[s->i], &s->w->asks[s->i], -1, s->in));
+    CHECK(wire_send(&s->w->wires[s->i], &s->w->asks[s->i], -1, s->in));
 }
 
 static void ask(struct roles_world *w, int i, const void *in)

@@ -5,8 +5,8 @@ static const struct node_setting durable[] = {{"log.durable", "true"}};
 
 static int fetch_all(struct node_world *w, const char *topic, int64_t from, int first)
 {
-    return node_records(w, node_fetched(node_ask(w, 0, 12, node_fetch_in(w, 0, topic, 0, from, 0, 1))), from,
-                        first);
+    return node_records(w, node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, topic, 0, from, 0, 1))),
+                        from, first);
 }
 
 static int64_t produce_ok(struct node_world *w, const char *topic, int first, int n)
@@ -78,7 +78,7 @@ TEST(node, wakes_a_fetch_that_waits)
     CHECK_EQ(produce_ok(w, "t", 0, 1), 0);
     node_send(w, 1, 12, node_fetch_in(w, 1, "t", 0, 1, 30000, 1));
     node_run(w, 3000);
-    CHECK(!node_answered(w, 1));
+    CHECK(!node_has_response(w, 1));
     before = sim_now(w->sim);
     CHECK_EQ(produce_ok(w, "t", 1, 3), 1);
     CHECK_EQ(node_records(w, node_fetched(node_wait(w, 1, 50)), 1, 1), 3);
@@ -99,7 +99,7 @@ TEST(node, fetch_waits_until_min_bytes_are_there)
 
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
     node_send(w, 1, 12, node_fetch_in(w, 1, "t", 0, 0, 30000, 1000));
-    for (; !node_answered(w, 1) && n < 100; n++)
+    for (; !node_has_response(w, 1) && n < 100; n++)
         (void)produce_ok(w, "t", n, 1); /* 61 bytes of a head and some ten of a record */
     CHECK(n >= 12 && n <= 18);
     CHECK(node_records(w, node_fetched(node_wait(w, 1, 50)), 0, 0) >= 12);
@@ -143,7 +143,7 @@ TEST(node, deletes_a_topic_under_a_fetch_that_waits)
     in->topic_names.v = &name;
     in->topic_names.n = 1;
     in->timeout_ms = 1000;
-    out = node_ask(w, 0, 5, in);
+    out = node_request(w, 0, 5, in);
     CHECK_EQ(out->responses.v[0].error_code, 0);
     CHECK_EQ(node_fetched(node_wait(w, 1, 1000))->error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
@@ -165,7 +165,7 @@ TEST(node, stores_a_batch_once)
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
     in = node_in(w, 0, API_InitProducerId);
     in->transactional_id = SLICE_NULL;
-    id = node_ask(w, 0, 4, in);
+    id = node_request(w, 0, 4, in);
     CHECK_EQ(id->error_code, 0);
     b.producer_id = id->producer_id;
     b.epoch = id->producer_epoch;
@@ -199,7 +199,7 @@ TEST(node, clean_stop_keeps_an_older_crash_in_mind)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     in = node_in(w, 0, API_InitProducerId);
     in->transactional_id = SLICE_NULL;
-    id = node_ask(w, 0, 4, in);
+    id = node_request(w, 0, 4, in);
     b.producer_id = id->producer_id;
     CHECK_EQ(node_produce(w, "t", 0, &b)->base_offset, 0);
     node_world_crash(w, SIM_PROCESS);
@@ -215,7 +215,7 @@ static const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *delete_t
                                                                                   int64_t offset)
 {
     struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct DeleteRecordsResponse *out;
 
     in->timeout_ms = 1000;
@@ -223,7 +223,7 @@ static const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *delete_t
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].offset = offset;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     return &out->topics.v[0].partitions.v[0];
 }
 
@@ -238,7 +238,7 @@ TEST(node, deletes_records)
     CHECK_EQ(delete_to(w, 4)->low_watermark, 4);
     for (int life = 0; life < 2; life++) {
         CHECK_EQ(node_offset(w, "t", 0, -2), 4);
-        CHECK_EQ(node_fetched(node_ask(w, 0, 12, node_fetch_in(w, 0, "t", 0, 3, 0, 1)))->error_code,
+        CHECK_EQ(node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", 0, 3, 0, 1)))->error_code,
                  err_wire(E_OFFSET_OUT_OF_RANGE));
         CHECK_EQ(fetch_all(w, "t", 4, 4), 6);
         node_world_stop(w);
@@ -290,11 +290,11 @@ TEST(node, stalled_disk_delays_nobody_else)
         before = sim_now(w->sim);
         in = node_in(w, i, API_Metadata);
         in->topics.n = -1;
-        CHECK_EQ(((struct MetadataResponse *)node_ask(w, i, 9, in))->topics.n, 1);
-        (void)node_ask(w, i, 3, node_in(w, i, API_ApiVersions));
+        CHECK_EQ(((struct MetadataResponse *)node_request(w, i, 9, in))->topics.n, 1);
+        (void)node_request(w, i, 3, node_in(w, i, API_ApiVersions));
         CHECK(sim_now(w->sim) - before < 20000000);
     }
-    CHECK(!node_answered(w, 1));
+    CHECK(!node_has_response(w, 1));
     CHECK_EQ(
         ((struct ProduceResponse *)node_wait(w, 1, 4000))->responses.v[0].partition_responses.v[0].error_code,
         0);
@@ -311,7 +311,7 @@ TEST(node, finds_coordinators)
     for (int8_t type = 0; type <= 1; type++) { /* creates the topics */
         struct FindCoordinatorRequest *in = node_in(w, 0, API_FindCoordinator);
         in->key_type = type;
-        (void)node_ask(w, 0, 3, in);
+        (void)node_request(w, 0, 3, in);
     }
     node_run(w, 200);
 
@@ -325,7 +325,7 @@ TEST(node, finds_coordinators)
             in->key_type = type;
             in->coordinator_keys.v = keys;
             in->coordinator_keys.n = version >= 4 ? 2 : 0;
-            out = node_ask(w, 0, version, in);
+            out = node_request(w, 0, version, in);
             CHECK_EQ(version < 4 ? out->error_code : out->coordinators.v[1].error_code, want);
             CHECK_EQ(version < 4 ? out->node_id : out->coordinators.v[1].node_id, want ? -1 : 1);
             CHECK_EQ(out->coordinators.n, version < 4 ? 0 : 2);
@@ -388,7 +388,7 @@ static void fetch_greedily(struct node_world *w, int i, int partitions, int wait
     struct FetchRequest *in = node_fetch_in(w, i, "t", 0, 0, wait_ms, 1000000);
     struct FetchRequest_FetchTopic *t = &in->topics.v[0];
 
-    PROTO_ARRAY_NEW(&w->asks[i].arena, FetchRequest_FetchPartition, t->partitions, partitions);
+    PROTO_ARRAY_NEW(&w->requests[i].arena, FetchRequest_FetchPartition, t->partitions, partitions);
     for (int p = 0; p < partitions; p++) {
         t->partitions.v[p].partition = p;
         t->partitions.v[p].partition_max_bytes = 1 << 20;
@@ -413,7 +413,7 @@ TEST(node, wakes_a_busy_fetch_by_one_message_at_a_time)
         w = node_world_with(&o, 1, NULL, 0);
         CHECK_EQ(node_topic(w, "t", partitions, durable, 1), 0);
         fetch_greedily(w, 0, partitions, 1000);
-        while (!node_answered(w, 0)) {
+        while (!node_has_response(w, 0)) {
             for (int i = 1; i <= MAKERS; i++) {
                 const struct node_batch b = {.producer_id = -1, .n = 1, .first = n};
                 node_produce_make(w, i, "t", n++ % partitions, -1, &b, &in);

@@ -9,7 +9,7 @@ enum { PARTITIONS = 24 };
 static void threads_set(struct node_world *w, const char *name, const char *n)
 {
     struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct IncrementalAlterConfigsResponse *out;
 
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
@@ -18,14 +18,14 @@ static void threads_set(struct node_world *w, const char *name, const char *n)
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE(name);
     in->resources.v[0].configs.v[0].value = SLICE(n);
-    out = node_ask(w, 0, 1, in);
+    out = node_request(w, 0, 1, in);
     CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 
 static bool said_to_wait(struct node_world *w, const char *name)
 {
     struct DescribeConfigsRequest *in = node_in(w, 0, API_DescribeConfigs);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct DescribeConfigsResponse *out;
     struct slice doc;
 
@@ -36,7 +36,7 @@ static bool said_to_wait(struct node_world *w, const char *name)
     in->resources.v[0].configuration_keys.v[0] = SLICE(name);
     in->resources.v[0].configuration_keys.n = 1;
     in->include_documentation = true;
-    out = node_ask(w, 0, 4, in);
+    out = node_request(w, 0, 4, in);
     CHECK_EQ(out->results.v[0].configs.n, 1);
     doc = out->results.v[0].configs.v[0].documentation;
     return memmem(doc.p, doc.len, CONFIG_WAITS, strlen(CONFIG_WAITS)) != NULL;
@@ -53,7 +53,7 @@ TEST(threads, a_change_is_said_to_wait_for_the_next_start)
         threads_set(w, names[i], "4");
         CHECK(said_to_wait(w, names[i]));
     }
-    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_threads_wait), 2);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_threads_change_deferred), 2);
     node_world_stop(w);
     node_world_start(w);
     CHECK(!said_to_wait(w, names[0]) && !said_to_wait(w, names[1]));

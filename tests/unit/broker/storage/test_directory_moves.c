@@ -45,7 +45,7 @@ static void append(struct node_world *w, int batches)
 static const void *move_in(struct node_world *w, const char *dir, const char *topic)
 {
     struct AlterReplicaLogDirsRequest *in = node_in(w, 0, API_AlterReplicaLogDirs);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
 
     PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDir, in->dirs, 1);
     in->dirs.v[0].path = SLICE(dir);
@@ -58,7 +58,7 @@ static const void *move_in(struct node_world *w, const char *dir, const char *to
 
 static int16_t move_to(struct node_world *w, const char *dir, const char *topic)
 {
-    const struct AlterReplicaLogDirsResponse *out = node_ask(w, 0, -1, move_in(w, dir, topic));
+    const struct AlterReplicaLogDirsResponse *out = node_request(w, 0, -1, move_in(w, dir, topic));
 
     return out->results.v[0].partitions.v[0].error_code;
 }
@@ -71,7 +71,7 @@ static int copies(struct node_world *w, int64_t *lag)
     int n = 0;
 
     in->topics.n = -1;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     for (int d = 0; d < out->results.n; d++)
         for (int t = 0; t < out->results.v[d].topics.n; t++)
             if (out->results.v[d].topics.v[t].partitions.v[0].is_future_key) {
@@ -251,7 +251,7 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
         to = 1 - dir_named(w);
         node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
         crashed = crash_at(w, nth, *row);
-        bool accepted = node_answered(w, 0) && w->end == E_OK;
+        bool accepted = node_has_response(w, 0) && w->end == E_OK;
         node_world_start(w);
         if (!accepted)
             CHECK_EQ(move_to(w, other_dir(1 - to), "t"), 0);
@@ -314,7 +314,7 @@ TEST(directory_moves, wait_for_room)
 static void delete_before(struct node_world *w, int64_t offset)
 {
     struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct DeleteRecordsResponse *out;
 
     in->timeout_ms = 1000;
@@ -322,7 +322,7 @@ static void delete_before(struct node_world *w, int64_t offset)
     in->topics.v[0].name = SLICE("t");
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].offset = offset;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
@@ -423,7 +423,7 @@ TEST(directory_moves, a_log_without_its_last_records_moves)
 static void cordon(struct node_world *w, const char *value, int16_t error)
 {
     struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct IncrementalAlterConfigsResponse *out;
 
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
@@ -432,7 +432,7 @@ static void cordon(struct node_world *w, const char *value, int16_t error)
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE("cordoned.log.dirs");
     in->resources.v[0].configs.v[0].value = SLICE(value);
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->responses.v[0].error_code, error);
     node_run(w, 200);
 }
@@ -444,7 +444,7 @@ static int cordoned(struct node_world *w)
     int bits = 0;
 
     in->topics.n = -1;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     for (int d = 0; d < out->results.n; d++)
         bits |= out->results.v[d].is_cordoned << d;
     return bits;

@@ -13,7 +13,7 @@ static const void *create_in(struct node_world *w, int i, const char *name, int 
 {
     struct CreateTopicsRequest *in = node_in(w, i, API_CreateTopics);
 
-    PROTO_ARRAY_NEW(&w->asks[i].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[i].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->topics.v[0].num_partitions = 1;
     in->topics.v[0].replication_factor = 1;
@@ -34,10 +34,10 @@ static int16_t delete_topic(struct node_world *w, const char *name)
     struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
     const struct DeleteTopicsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->timeout_ms = 700;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->responses.n, 1);
     return out->responses.v[0].error_code;
 }
@@ -47,12 +47,12 @@ static int16_t grow(struct node_world *w, const char *name, int count)
     struct CreatePartitionsRequest *in = node_in(w, 0, API_CreatePartitions);
     const struct CreatePartitionsResponse *out;
 
-    PROTO_ARRAY_NEW(&w->asks[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE(name);
     in->topics.v[0].count = count;
     in->topics.v[0].assignments.n = -1;
     in->timeout_ms = 700;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->results.n, 1);
     return out->results.v[0].error_code;
 }
@@ -79,7 +79,7 @@ static int fill(struct node_world *w)
     CHECK_EQ(code, err_wire(E_KAFKA_STORAGE_ERROR));
     do {
         (void)snprintf(name, sizeof(name), "fill-%d", made++);
-        code = created(node_ask(w, 0, -1, create_in(w, 0, name, 700)));
+        code = created(node_request(w, 0, -1, create_in(w, 0, name, 700)));
     } while (!code);
     CHECK_EQ(code, err_wire(E_REQUEST_TIMED_OUT));
     return n;
@@ -90,7 +90,7 @@ static int topics(struct node_world *w, int i)
     struct MetadataRequest *in = node_in(w, i, API_Metadata);
 
     in->topics.n = -1;
-    return ((struct MetadataResponse *)node_ask(w, i, 9, in))->topics.n;
+    return ((struct MetadataResponse *)node_request(w, i, 9, in))->topics.n;
 }
 
 /* Requests that only read are answered at once. */
@@ -99,9 +99,10 @@ static void reads_go_on(struct node_world *w, int n_records)
     int64_t before = sim_now(w->sim);
 
     CHECK(topics(w, 2) >= 1);
-    (void)node_ask(w, 3, 3, node_in(w, 3, API_ApiVersions));
-    CHECK_EQ(node_records(w, node_fetched(node_ask(w, 3, 12, node_fetch_in(w, 3, "t", 0, 0, 0, 1))), 0, 0),
-             n_records);
+    (void)node_request(w, 3, 3, node_in(w, 3, API_ApiVersions));
+    CHECK_EQ(
+        node_records(w, node_fetched(node_request(w, 3, 12, node_fetch_in(w, 3, "t", 0, 0, 0, 1))), 0, 0),
+        n_records);
     CHECK(sim_now(w->sim) - before < 50000000);
 }
 
@@ -116,12 +117,12 @@ TEST(full_disk, changes_wait_or_time_out)
         int64_t before = sim_now(w->sim);
 
         node_send(w, 1, -1, create_in(w, 1, "waits", 60000));
-        CHECK_EQ(created(node_ask(w, 0, -1, create_in(w, 0, "late", 1500))), late);
+        CHECK_EQ(created(node_request(w, 0, -1, create_in(w, 0, "late", 1500))), late);
         CHECK(sim_now(w->sim) - before >= 1500000000 && sim_now(w->sim) - before < 1600000000);
         CHECK_EQ(delete_topic(w, "t"), late);
         CHECK_EQ(grow(w, "t", 3), late);
         reads_go_on(w, n);
-        CHECK(!node_answered(w, 1));
+        CHECK(!node_has_response(w, 1));
         CHECK_EQ(produced(w, n), err_wire(E_KAFKA_STORAGE_ERROR));
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_disk_full), 1);
 
@@ -226,7 +227,8 @@ TEST(full_disk, a_start_needs_no_room)
         node_world_start(w);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_reserve_used), 1);
         CHECK(!has_reserve(w));
-        CHECK_EQ(created(node_ask(w, 0, -1, create_in(w, 0, "late", 700))), err_wire(E_REQUEST_TIMED_OUT));
+        CHECK_EQ(created(node_request(w, 0, -1, create_in(w, 0, "late", 700))),
+                 err_wire(E_REQUEST_TIMED_OUT));
         node_send(w, 1, -1, create_in(w, 1, "waits", 60000));
         CHECK_EQ(produced_to(w, "small", 100), err_wire(E_KAFKA_STORAGE_ERROR));
         CHECK_EQ(delete_topic(w, "big"), 0);
@@ -234,7 +236,7 @@ TEST(full_disk, a_start_needs_no_room)
         CHECK(has_reserve(w));
         node_run(w, 1000);
         CHECK_EQ(produced_to(w, "small", 100000), 0);
-        CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_has_room), 1);
+        CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_off_reserve), 1);
         node_world_drop(w);
     }
 }
@@ -248,11 +250,11 @@ TEST(full_disk, no_request_waits_for_ever)
 
     (void)fill(w);
     in = node_in(w, 0, API_Metadata);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("new");
     in->allow_auto_topic_creation = true;
     before = sim_now(w->sim);
-    CHECK_EQ(((struct MetadataResponse *)node_ask(w, 0, 9, in))->topics.v[0].error_code,
+    CHECK_EQ(((struct MetadataResponse *)node_request(w, 0, 9, in))->topics.v[0].error_code,
              err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     CHECK(sim_now(w->sim) - before < 1100000000);
     for (int i = 1; i < NODE_WIRES; i++) {

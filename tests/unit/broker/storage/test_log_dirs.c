@@ -66,7 +66,7 @@ static int described(struct node_world *w, int64_t *bytes)
     int n = 0;
 
     in->topics.n = -1;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     *bytes = 0;
     for (int d = 0; d < out->results.n; d++)
         for (int t = 0; t < out->results.v[d].topics.n; t++) {
@@ -173,7 +173,7 @@ TEST(dirs, that_failed_stay_offline_after_another_registration)
     node_run(w, 100);
     in = node_in(w, 0, API_UnregisterBroker);
     in->broker_id = 1;
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->error_code, 0);
     CHECK(sim_run(w->sim, registered_again, w, INT64_C(60) * 1000000000));
     node_run(w, 100);
@@ -299,7 +299,7 @@ TEST(dirs, a_failing_fstat_loses_nothing)
         (void)sim_size_fail_at(w->sim, 1, nth);
         if (node_world_try(w)) {
             const struct FetchResponse_PartitionData *p =
-                node_fetched(node_ask(w, 0, 12, node_fetch_in(w, 0, "t", 0, 0, 0, 1)));
+                node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", 0, 0, 0, 1)));
 
             CHECK(p->error_code || node_records(w, p, 0, 0) == 1);
             offline += trace_count(io_trace(w->whole->io), TR_log_dir_failed) > 0;

@@ -62,7 +62,7 @@ TEST(maintenance, many_segments_are_deleted_in_steps)
                                                    {"file.delete.delay.ms", "0"}};
     struct node_world *w = begin();
     struct observer o = {.timer.fire = observe, .w = w};
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
 
     CHECK_EQ(node_topic(w, "t", 1, settings, 2), 0);
     for (int i = 0; i < SEGMENTS; i++)
@@ -76,7 +76,7 @@ TEST(maintenance, many_segments_are_deleted_in_steps)
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].name = SLICE("t");
     in->topics.v[0].partitions.v[0].offset = -1;
-    const struct DeleteRecordsResponse *out = node_ask(w, 0, -1, in);
+    const struct DeleteRecordsResponse *out = node_request(w, 0, -1, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].low_watermark, SEGMENTS);
     node_run(w, 5000);
     CHECK_EQ(o.seen, SEGMENTS - 1);
@@ -93,11 +93,11 @@ static void produce_to_all(struct node_world *w, int n)
     node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &made);
     struct ProduceRequest_TopicProduceData *topic = ((const struct ProduceRequest *)made)->topic_data.v;
     struct slice records = topic->partition_data.v[0].records;
-    PROTO_ARRAY_NEW(&w->asks[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data, n);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data, n);
     for (int i = 0; i < n; i++)
         topic->partition_data.v[i] =
             (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
-    (void)node_ask(w, 0, 9, made);
+    (void)node_request(w, 0, 9, made);
 }
 
 /* A checkpoint syncs every log, also if a loop has more of them than one step looks at. */
@@ -153,17 +153,18 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
         CHECK_EQ(node_produce(w, "t", i, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
     before = log_env_counters(store_env(ps->store))->reconfigurations;
     in = node_in(w, 0, API_IncrementalAlterConfigs);
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
     in->resources.v[0].resource_type = CONFIG_TOPIC;
     in->resources.v[0].resource_name = SLICE("t");
-    PROTO_ARRAY_NEW(&w->asks[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
                     in->resources.v[0].configs, 4);
     for (int i = 0; i < 4; i++) {
         in->resources.v[0].configs.v[i].name = SLICE(settings[i].name);
         in->resources.v[0].configs.v[i].value = SLICE(settings[i].value);
     }
-    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_ask(w, 0, -1, in))->responses.v[0].error_code,
-             0);
+    CHECK_EQ(
+        ((struct IncrementalAlterConfigsResponse *)node_request(w, 0, -1, in))->responses.v[0].error_code, 0);
     node_run(w, 100);
     CHECK_EQ(log_env_counters(store_env(ps->store))->reconfigurations - before, 3);
     map_each (struct partition, p, &ps->loaded)

@@ -4,7 +4,7 @@
 #include "broker/node/lost_brokers.h"
 #include "proto/bigend.h"
 
-struct net_world *nw_of(const struct request *r)
+struct net_world *net_world_of(const struct request *r)
 {
     return container_of(r->net->node, struct net_world, node);
 }
@@ -13,42 +13,42 @@ struct net_world *nw_of(const struct request *r)
 
 static void held_closed(struct request *r)
 {
-    struct net_world *w = nw_of(r);
+    struct net_world *w = net_world_of(r);
 
     w->n_closed++;
     for (int i = 0; i < w->n_held; i++)
         if (w->held[i] == r)
             w->held[i] = NULL;
-    request_reply(r);
+    request_respond(r);
 }
 
-void nw_hold(struct request *r)
+void net_world_hold(struct request *r)
 {
-    struct net_world *w = nw_of(r);
+    struct net_world *w = net_world_of(r);
 
-    CHECK(w->n_held < NW_HELD_MAX);
+    CHECK(w->n_held < NET_WORLD_HELD_MAX);
     w->held[w->n_held++] = r;
-    r->gone = held_closed;
+    r->on_close = held_closed;
 }
 
 static void test_metadata(struct request *r)
 {
-    nw_of(r)->n_ran++;
-    nw_of(r)->run(r);
+    net_world_of(r)->n_ran++;
+    net_world_of(r)->run(r);
 }
 
 static void test_versions(struct request *r)
 {
-    if (nw_of(r)->versions)
-        nw_of(r)->versions(r);
+    if (net_world_of(r)->versions)
+        net_world_of(r)->versions(r);
     else
         handler_find(API_ApiVersions)->run(r);
 }
 
 static void test_heartbeat(struct request *r)
 {
-    nw_of(r)->n_heartbeats[r->net->index]++;
-    request_reply(r);
+    net_world_of(r)->n_heartbeats[r->net->index]++;
+    request_respond(r);
 }
 
 static const struct handler *test_serve(int16_t key)
@@ -94,7 +94,7 @@ static void end_run(struct loop *loop, void *arg)
 }
 
 /* Only for requests of loop 0, because sim_call() runs there. */
-static void nw_end(struct net_world *w, int i, void (*how)(struct request *r))
+static void net_world_end(struct net_world *w, int i, void (*how)(struct request *r))
 {
     struct end e = {.w = w, .i = i, .how = how};
 
@@ -103,27 +103,27 @@ static void nw_end(struct net_world *w, int i, void (*how)(struct request *r))
     w->held[i] = NULL;
 }
 
-void nw_reply(struct net_world *w, int i)
+void net_world_respond(struct net_world *w, int i)
 {
-    nw_end(w, i, request_reply);
+    net_world_end(w, i, request_respond);
 }
 
-void nw_skip(struct net_world *w, int i)
+void net_world_skip(struct net_world *w, int i)
 {
-    nw_end(w, i, request_skip);
+    net_world_end(w, i, request_skip);
 }
 
-void nw_abort(struct net_world *w, int i)
+void net_world_abort(struct net_world *w, int i)
 {
-    nw_end(w, i, request_abort);
+    net_world_end(w, i, request_abort);
 }
 
-struct net_world *nw_make(uint64_t seed)
+struct net_world *net_world_make(uint64_t seed)
 {
     struct net_world *w = calloc(1, sizeof(*w));
 
     w->sim = sim_new(seed);
-    w->run = nw_hold;
+    w->run = net_world_hold;
     w->limits = (struct net_limits){.request_bytes_max = 1 << 20,
                                     .queued_bytes_max = 64 << 20,
                                     .idle_ns = INT64_C(600) * 1000000000,
@@ -139,7 +139,8 @@ static void start_run(struct loop *loop, void *arg)
 {
     static const struct config_listener plain = {.name = "PLAINTEXT"};
     struct net_world *w = arg;
-    struct listener_open at = {.config = &plain, .at = sim_addr(NW_NODE, NW_PORT), .serve = test_serve};
+    struct listener_open at = {
+        .config = &plain, .at = sim_addr(NET_WORLD_NODE, NET_WORLD_PORT), .serve = test_serve};
 
     char why[300];
     int n;
@@ -160,7 +161,7 @@ static void start_run(struct loop *loop, void *arg)
     w->node.heap = io_heap(w->io);
     w->node.lost_brokers = lost_brokers_new(w->node.heap);
     w->shared = net_shared_new(&w->node, &w->limits);
-    for (int i = 0; i < NW_LOOPS; i++) {
+    for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         struct net_loop *l = &w->loops[i];
 
         *l = (struct net_loop){.node = &w->node, .index = i};
@@ -173,18 +174,18 @@ static void start_run(struct loop *loop, void *arg)
     CHECK_OK(listeners_open(w->shared, &w->loops[0], &at, 1));
 }
 
-void nw_start(struct net_world *w)
+void net_world_start(struct net_world *w)
 {
-    w->io = sim_node(w->sim, NW_NODE);
+    w->io = sim_node(w->sim, NET_WORLD_NODE);
     w->heap_before = heap_used(io_heap(w->io));
     CHECK(sim_call(w->sim, w->io, LOOP_NET, start_run, w));
 }
 
-struct net_world *nw_new(uint64_t seed)
+struct net_world *net_world_new(uint64_t seed)
 {
-    struct net_world *w = nw_make(seed);
+    struct net_world *w = net_world_make(seed);
 
-    nw_start(w);
+    net_world_start(w);
     return w;
 }
 
@@ -211,7 +212,7 @@ static void drop_begin(struct loop *loop, void *arg)
     struct stop *s = arg;
 
     listeners_close(s->w->shared);
-    for (int i = 0; i < NW_LOOPS; i++)
+    for (int i = 0; i < NET_WORLD_LOOPS; i++)
         loop_call(loop, s->w->loops[i].loop, &s[i].msg, stop_run, stopped);
 }
 
@@ -220,7 +221,7 @@ static void drop_end(struct loop *loop, void *arg)
     struct net_world *w = arg;
 
     (void)loop;
-    for (int i = 0; i < NW_LOOPS; i++) {
+    for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         net_free(w->loops[i].net);
         host_lookup_stop(&w->loops[i].names);
     }
@@ -230,24 +231,24 @@ static void drop_end(struct loop *loop, void *arg)
 
 static bool all_stopped(void *arg)
 {
-    return ((struct net_world *)arg)->n_stopped == NW_LOOPS;
+    return ((struct net_world *)arg)->n_stopped == NET_WORLD_LOOPS;
 }
 
-void nw_stop(struct net_world *w)
+void net_world_stop(struct net_world *w)
 {
-    struct stop s[NW_LOOPS];
+    struct stop s[NET_WORLD_LOOPS];
 
-    for (int i = 0; i < NW_LOOPS; i++)
+    for (int i = 0; i < NET_WORLD_LOOPS; i++)
         s[i] = (struct stop){.w = w, .net = w->loops[i].net};
     CHECK(sim_call(w->sim, w->io, LOOP_NET, drop_begin, s));
     CHECK(sim_run(w->sim, all_stopped, w, INT64_C(5) * 1000000000));
-    nw_run(w, 10); /* lets the acceptor learn of the closed connections */
+    net_world_run(w, 10); /* lets the acceptor learn of the closed connections */
 }
 
-void nw_drop(struct net_world *w)
+void net_world_drop(struct net_world *w)
 {
     if (!w->n_stopped)
-        nw_stop(w);
+        net_world_stop(w);
     CHECK_EQ(net_budget_used(w->shared), 0);
     CHECK(sim_call(w->sim, w->io, LOOP_NET, drop_end, w));
     CHECK_EQ(heap_used(io_heap(w->io)), w->heap_before);
@@ -268,7 +269,7 @@ static struct slice raw_get_buffer(struct sock *s)
 {
     struct raw *r = container_of(s, struct raw, sock);
 
-    return r->deaf ? SLICE_NULL : slice_of(r->buffer, sizeof(r->buffer));
+    return r->reads_nothing ? SLICE_NULL : slice_of(r->buffer, sizeof(r->buffer));
 }
 
 static void raw_received(struct sock *s, size_t len)
@@ -298,7 +299,7 @@ static void dial_run(struct loop *loop, void *arg)
 
 struct raw *raw_dial(struct net_world *w, int node)
 {
-    return raw_dial_port(w, node, NW_PORT);
+    return raw_dial_port(w, node, NET_WORLD_PORT);
 }
 
 struct raw *raw_dial_port(struct net_world *w, int node, uint16_t port)
@@ -307,7 +308,7 @@ struct raw *raw_dial_port(struct net_world *w, int node, uint16_t port)
 
     r->w = w;
     r->io = NULL;
-    r->to = sim_addr(NW_NODE, port);
+    r->to = sim_addr(NET_WORLD_NODE, port);
     r->io = sim_up(w->sim, node) ? w->peers[node] : (w->peers[node] = sim_node(w->sim, node));
     r->heap = heap_new(false);
     bytes_init(&r->got, r->heap);
@@ -358,12 +359,12 @@ static void resume_run(struct loop *loop, void *arg)
     struct raw *r = arg;
 
     (void)loop;
-    r->deaf = false;
+    r->reads_nothing = false;
     if (!r->closed)
         sock_more(&r->sock);
 }
 
-void raw_hear(struct raw *r)
+void raw_resume_reading(struct raw *r)
 {
     CHECK(sim_call(r->w->sim, r->io, LOOP_NET, resume_run, r));
 }
@@ -387,7 +388,7 @@ void raw_free(struct raw *r)
     for (int i = 0; i < 100 && !r->closed; i++) {
         if (i == 0)
             raw_close(r);
-        nw_run(r->w, 10);
+        net_world_run(r->w, 10);
     }
     CHECK(r->closed);
     bytes_drop(&r->got);
@@ -395,7 +396,7 @@ void raw_free(struct raw *r)
     free(r);
 }
 
-void nw_run(struct net_world *w, int64_t ms)
+void net_world_run(struct net_world *w, int64_t ms)
 {
     (void)sim_run(w->sim, NULL, NULL, ms * 1000000);
 }
@@ -416,7 +417,7 @@ static struct slice response_at(const struct raw *r, int i, int *n)
     return SLICE_NULL;
 }
 
-int raw_answers(const struct raw *r)
+int raw_response_count(const struct raw *r)
 {
     int n;
 
@@ -424,7 +425,7 @@ int raw_answers(const struct raw *r)
     return n;
 }
 
-struct slice raw_answer(const struct raw *r, int i)
+struct slice raw_response(const struct raw *r, int i)
 {
     int n;
     struct slice s = response_at(r, i, &n);
@@ -435,7 +436,7 @@ struct slice raw_answer(const struct raw *r, int i)
 
 int32_t raw_correlation(const struct raw *r, int i)
 {
-    return (int32_t)get_be32(raw_answer(r, i).p);
+    return (int32_t)get_be32(raw_response(r, i).p);
 }
 
 /* ---- Frames ---- */

@@ -8,29 +8,29 @@
 #include <proto_gen.h>
 #include <stdlib.h>
 
-enum { NW_LOOPS = 2, NW_NODE = 1, NW_PORT = 9092, NW_HELD_MAX = 256 };
+enum { NET_WORLD_LOOPS = 2, NET_WORLD_NODE = 1, NET_WORLD_PORT = 9092, NET_WORLD_HELD_MAX = 256 };
 
 struct net_world {
     struct sim *sim;
     struct io *io;
     struct node node;
-    struct net_loop loops[NW_LOOPS];
-    struct net_loop *loop_ptrs[NW_LOOPS];
+    struct net_loop loops[NET_WORLD_LOOPS];
+    struct net_loop *loop_ptrs[NET_WORLD_LOOPS];
     struct loop *acceptor;
     struct net_limits limits;
     struct net_shared *shared;
-    const char
-        *properties; /* settings of a listener with TLS or SASL, set before nw_start(); NULL: plain text */
-    /* Set before nw_start(): the listener is the controller listener, and loops[1] is the cluster's loop. */
+    const char *
+        properties; /* settings of a listener with TLS or SASL, set before net_world_start(); NULL: plain text */
+    /* Set before net_world_start(): the listener is the controller listener, and loops[1] is the cluster's loop. */
     bool for_nodes;
-    int n_heartbeats[NW_LOOPS]; /* BrokerHeartbeat requests that each loop has handled */
+    int n_heartbeats[NET_WORLD_LOOPS]; /* BrokerHeartbeat requests that each loop has handled */
     struct small_world settings;
     struct config_listener listener;
     struct config *config;
     size_t heap_before; /* heap in use before the node started */
     int n_stopped;
     /* Requests that the test's handlers hold until the test finishes them. */
-    struct request *held[NW_HELD_MAX];
+    struct request *held[NET_WORLD_HELD_MAX];
     int n_held;
     int n_closed;
     int n_ran;
@@ -41,18 +41,19 @@ struct net_world {
 };
 
 /* Creates and starts a node with generous limits. */
-struct net_world *nw_new(uint64_t seed);
-struct net_world *nw_make(uint64_t seed); /* not started yet: set limits, then nw_start() */
-void nw_start(struct net_world *w);
-void nw_stop(struct net_world *w); /* a clean shutdown, with a grace period of half a second */
-void nw_drop(struct net_world *w); /* stops the node if it still runs, and checks that no memory has leaked */
-struct net_world *nw_of(const struct request *r);
+struct net_world *net_world_new(uint64_t seed);
+struct net_world *net_world_make(uint64_t seed); /* not started yet: set limits, then net_world_start() */
+void net_world_start(struct net_world *w);
+void net_world_stop(struct net_world *w); /* a clean shutdown, with a grace period of half a second */
+void net_world_drop(
+    struct net_world *w); /* stops the node if it still runs, and checks that no memory has leaked */
+struct net_world *net_world_of(const struct request *r);
 
 /* The default Metadata handler holds every request. The next three functions finish the i-th held request, in any order. */
-void nw_hold(struct request *r);
-void nw_reply(struct net_world *w, int i);
-void nw_skip(struct net_world *w, int i);
-void nw_abort(struct net_world *w, int i);
+void net_world_hold(struct request *r);
+void net_world_respond(struct net_world *w, int i);
+void net_world_skip(struct net_world *w, int i);
+void net_world_abort(struct net_world *w, int i);
 
 /* A raw connection from another node (2 .. 7). */
 struct raw {
@@ -63,19 +64,19 @@ struct raw {
     struct bytes got;
     uint8_t buffer[4096];
     bool open, closed;
-    bool deaf; /* the client doesn't read from its socket */
+    bool reads_nothing; /* the client doesn't read from its socket */
     enum err why;
     struct addr to;
 };
 struct raw *raw_dial(struct net_world *w, int node);
 struct raw *raw_dial_port(struct net_world *w, int node, uint16_t port);
 void raw_send(struct raw *r, const void *p, size_t len);
-void raw_hear(struct raw *r); /* resumes reading */
+void raw_resume_reading(struct raw *r); /* resumes reading */
 void raw_close(struct raw *r);
 void raw_free(struct raw *r); /* closes the connection first, if it is open */
-void nw_run(struct net_world *w, int64_t ms);
-int raw_answers(const struct raw *r);                /* the number of complete responses received */
-struct slice raw_answer(const struct raw *r, int i); /* without its length prefix */
+void net_world_run(struct net_world *w, int64_t ms);
+int raw_response_count(const struct raw *r);           /* the number of complete responses received */
+struct slice raw_response(const struct raw *r, int i); /* without its length prefix */
 int32_t raw_correlation(const struct raw *r, int i);
 
 /* These append a request frame to `to`. */

@@ -4,12 +4,12 @@
 
 static const int64_t START_MS = 20000;
 
-static void request_done(struct wire_ask *a)
+static void request_done(struct wire_request *a)
 {
     struct node_world *w = a->arg;
 
     w->end = a->err;
-    w->answered[a - w->asks] = true;
+    w->responded[a - w->requests] = true;
 }
 
 static void client_begin(struct loop *loop, void *arg)
@@ -19,9 +19,9 @@ static void client_begin(struct loop *loop, void *arg)
     w->loop = loop;
     for (int i = 0; i < NODE_WIRES; i++) {
         wire_init(&w->wires[i], w->client, loop);
-        wire_ask_init(&w->asks[i], w->client);
-        w->asks[i].done = request_done;
-        w->asks[i].arg = w;
+        wire_request_init(&w->requests[i], w->client);
+        w->requests[i].done = request_done;
+        w->requests[i].arg = w;
     }
 }
 
@@ -137,7 +137,7 @@ void node_world_drop(struct node_world *w)
 
 void *node_in(struct node_world *w, int i, int16_t key)
 {
-    return wire_in(&w->asks[i], key);
+    return wire_in(&w->requests[i], key);
 }
 
 struct sending {
@@ -150,20 +150,20 @@ static void send_run(struct loop *loop, void *arg)
 {
     struct sending *s = arg;
 
-    CHECK(wire_ask(&s->w->wires[s->i], &s->w->asks[s->i], s->version, s->in));
+    CHECK(wire_send(&s->w->wires[s->i], &s->w->requests[s->i], s->version, s->in));
 }
 
 void node_send(struct node_world *w, int i, int version, const void *in)
 {
     struct sending s = {.w = w, .i = i, .version = version, .in = in};
 
-    w->answered[i] = false;
+    w->responded[i] = false;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &s));
 }
 
-bool node_answered(const struct node_world *w, int i)
+bool node_has_response(const struct node_world *w, int i)
 {
-    return w->answered[i];
+    return w->responded[i];
 }
 
 struct waiting {
@@ -175,7 +175,7 @@ static bool has_response(void *arg)
 {
     const struct waiting *x = arg;
 
-    return x->w->answered[x->i];
+    return x->w->responded[x->i];
 }
 
 void *node_wait(struct node_world *w, int i, int64_t ms)
@@ -184,10 +184,10 @@ void *node_wait(struct node_world *w, int i, int64_t ms)
 
     CHECK(sim_run(w->sim, has_response, &x, ms * 1000000));
     CHECK_OK(w->end);
-    return w->asks[i].out;
+    return w->requests[i].out;
 }
 
-void *node_ask(struct node_world *w, int i, int version, const void *in)
+void *node_request(struct node_world *w, int i, int version, const void *in)
 {
     node_send(w, i, version, in);
     return node_wait(w, i, 5000);
@@ -199,7 +199,7 @@ int16_t node_topic(struct node_world *w, const char *name, int partitions, const
                    int n)
 {
     struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct CreateTopicsResponse *out;
 
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
@@ -211,7 +211,7 @@ int16_t node_topic(struct node_world *w, const char *name, int partitions, const
         in->topics.v[0].configs.v[i].name = SLICE(v[i].name);
         in->topics.v[0].configs.v[i].value = SLICE(v[i].value);
     }
-    out = node_ask(w, 0, -1, in);
+    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->topics.n, 1);
     return out->topics.v[0].error_code;
 }
@@ -243,7 +243,7 @@ void node_produce_make(struct node_world *w, int i, const char *topic, int parti
                        const struct node_batch *b, const void **in_out)
 {
     struct ProduceRequest *in = node_in(w, i, API_Produce);
-    struct arena *a = &w->asks[i].arena;
+    struct arena *a = &w->requests[i].arena;
     struct bytes bytes;
 
     in->acks = acks;
@@ -267,7 +267,7 @@ struct ProduceResponse_PartitionProduceResponse *node_produce(struct node_world 
     const void *in;
 
     node_produce_make(w, 0, topic, partition, -1, b, &in);
-    out = node_ask(w, 0, 9, in);
+    out = node_request(w, 0, 9, in);
     CHECK_EQ(out->responses.n, 1);
     CHECK_EQ(out->responses.v[0].partition_responses.n, 1);
     return &out->responses.v[0].partition_responses.v[0];
@@ -277,7 +277,7 @@ void *node_fetch_in(struct node_world *w, int i, const char *topic, int partitio
                     int wait_ms, int min_bytes)
 {
     struct FetchRequest *in = node_in(w, i, API_Fetch);
-    struct arena *a = &w->asks[i].arena;
+    struct arena *a = &w->requests[i].arena;
 
     in->max_wait_ms = wait_ms;
     in->min_bytes = min_bytes;
@@ -330,7 +330,7 @@ int node_records(struct node_world *w, const struct FetchResponse_PartitionData 
 int64_t node_offset(struct node_world *w, const char *topic, int partition, int64_t timestamp)
 {
     struct ListOffsetsRequest *in = node_in(w, 0, API_ListOffsets);
-    struct arena *a = &w->asks[0].arena;
+    struct arena *a = &w->requests[0].arena;
     const struct ListOffsetsResponse *out;
 
     in->replica_id = -1;
@@ -339,7 +339,7 @@ int64_t node_offset(struct node_world *w, const char *topic, int partition, int6
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].partition_index = partition;
     in->topics.v[0].partitions.v[0].timestamp = timestamp;
-    out = node_ask(w, 0, 7, in);
+    out = node_request(w, 0, 7, in);
     CHECK_EQ(out->topics.n, 1);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;

@@ -13,8 +13,8 @@ struct node_world {
     struct io *client;
     struct loop *loop;
     struct wire wires[NODE_WIRES];
-    struct wire_ask asks[NODE_WIRES]; /* the current request of each connection */
-    bool answered[NODE_WIRES];
+    struct wire_request requests[NODE_WIRES]; /* the current request of each connection */
+    bool responded[NODE_WIRES];
     struct slice raw;
     enum err end; /* the result of the last request */
 };
@@ -33,10 +33,11 @@ void node_run(struct node_world *w, int64_t ms);
 /* Returns a request with default values for connection i. It is valid until the next call for that connection. */
 void *node_in(struct node_world *w, int i, int16_t key);
 void node_send(struct node_world *w, int i, int version, const void *in); /* version -1: the newest */
-bool node_answered(const struct node_world *w, int i);
+bool node_has_response(const struct node_world *w, int i);
 void *node_wait(struct node_world *w, int i,
                 int64_t ms); /* returns the response; fails the test if none arrives in time */
-void *node_ask(struct node_world *w, int i, int version, const void *in); /* node_send(), then node_wait() */
+void *node_request(struct node_world *w, int i, int version,
+                   const void *in); /* node_send(), then node_wait() */
 
 /* ---- common requests, on connection 0 ---- */
 struct node_setting {

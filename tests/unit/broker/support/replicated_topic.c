@@ -4,11 +4,12 @@
 
 enum { VALUE = 100 };
 
-struct uuid trio_topic(struct trio *w, int partitions, int n, const char *setting, const char *value)
+struct uuid three_nodes_topic(struct three_nodes *w, int partitions, int n, const char *setting,
+                              const char *value)
 {
     const struct CreateTopicsResponse *out;
-    struct CreateTopicsRequest *in = wire_in(&w->asks[0], API_CreateTopics);
-    struct arena *a = &w->asks[0].arena;
+    struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
+    struct arena *a = &w->requests[0].arena;
     struct CreateTopicsRequest_CreatableTopic *t;
 
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
@@ -26,15 +27,15 @@ struct uuid trio_topic(struct trio *w, int partitions, int n, const char *settin
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopicConfig, t->configs, 1);
     t->configs.v[0].name = SLICE(setting);
     t->configs.v[0].value = SLICE(value);
-    out = trio_ask(w, 0, in);
+    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->topics.v[0].error_code, 0);
     return out->topics.v[0].topic_id;
 }
 
-void trio_set(struct trio *w, const char *name, const char *value)
+void three_nodes_set(struct three_nodes *w, const char *name, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&w->asks[0], API_IncrementalAlterConfigs);
-    struct arena *a = &w->asks[0].arena;
+    struct IncrementalAlterConfigsRequest *in = wire_in(&w->requests[0], API_IncrementalAlterConfigs);
+    struct arena *a = &w->requests[0].arena;
     const struct IncrementalAlterConfigsResponse *out;
 
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
@@ -43,15 +44,15 @@ void trio_set(struct trio *w, const char *name, const char *value)
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE(name);
     in->resources.v[0].configs.v[0].value = SLICE(value);
-    out = trio_ask(w, 0, in);
+    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 
-struct ProduceRequest *trio_produce_in(struct trio *w, int i, struct uuid topic, int32_t partition,
-                                       int16_t acks, int n)
+struct ProduceRequest *three_nodes_produce_in(struct three_nodes *w, int i, struct uuid topic,
+                                              int32_t partition, int16_t acks, int n)
 {
-    struct ProduceRequest *in = wire_in(&w->asks[i], API_Produce);
-    struct arena *a = &w->asks[i].arena;
+    struct ProduceRequest *in = wire_in(&w->requests[i], API_Produce);
+    struct arena *a = &w->requests[i].arena;
     struct batch_record *records = arena_alloc(a, (size_t)n * sizeof(*records));
     uint8_t *value = arena_alloc(a, VALUE);
     struct batch_spec spec;
@@ -75,17 +76,18 @@ struct ProduceRequest *trio_produce_in(struct trio *w, int i, struct uuid topic,
     return in;
 }
 
-void trio_produce(struct trio *w, int i, struct uuid topic, int32_t partition, int n)
+void three_nodes_produce(struct three_nodes *w, int i, struct uuid topic, int32_t partition, int n)
 {
-    const struct ProduceResponse *out = trio_ask(w, i, trio_produce_in(w, i, topic, partition, 1, n));
+    const struct ProduceResponse *out =
+        three_nodes_request(w, i, three_nodes_produce_in(w, i, topic, partition, 1, n));
 
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
 }
 
-int16_t trio_reassign(struct trio *w, int32_t partition, struct ids brokers)
+int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers)
 {
-    struct AlterPartitionReassignmentsRequest *in = wire_in(&w->asks[0], API_AlterPartitionReassignments);
-    struct arena *a = &w->asks[0].arena;
+    struct AlterPartitionReassignmentsRequest *in = wire_in(&w->requests[0], API_AlterPartitionReassignments);
+    struct arena *a = &w->requests[0].arena;
     const struct AlterPartitionReassignmentsResponse *out;
     struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
 
@@ -97,12 +99,12 @@ int16_t trio_reassign(struct trio *w, int32_t partition, struct ids brokers)
     p->partition_index = partition;
     p->replicas.v = (int32_t *)brokers.v;
     p->replicas.n = brokers.n ? brokers.n : -1;
-    out = trio_ask(w, 0, in);
+    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->error_code, 0);
     return out->responses.v[0].partitions.v[0].error_code;
 }
 
-int64_t trio_replica_size(const struct trio *w, int i, int32_t partition)
+int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t partition)
 {
     char path[64];
 
@@ -111,7 +113,7 @@ int64_t trio_replica_size(const struct trio *w, int i, int32_t partition)
 }
 
 struct reassigning {
-    const struct trio *w;
+    const struct three_nodes *w;
     int32_t partition;
 };
 
@@ -131,10 +133,10 @@ static bool is_reassigned(void *arg)
     return true;
 }
 
-void trio_reassigned(struct trio *w, int32_t partition)
+void three_nodes_wait_reassigned(struct three_nodes *w, int32_t partition)
 {
     struct reassigning r = {w, partition};
 
     CHECK(sim_run(w->sim, is_reassigned, &r, 30000 * NS_PER_MS));
-    trio_run(w, 100); /* the loops of the partitions get the new metadata a little later */
+    three_nodes_run(w, 100); /* the loops of the partitions get the new metadata a little later */
 }

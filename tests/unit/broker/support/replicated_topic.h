@@ -4,16 +4,17 @@
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 /* Creates the topic t with one setting. Its partitions have replicas on the first n nodes, and node 0 leads them. */
-struct uuid trio_topic(struct trio *w, int partitions, int n, const char *setting, const char *value);
+struct uuid three_nodes_topic(struct three_nodes *w, int partitions, int n, const char *setting,
+                              const char *value);
 /* Changes a setting of t. */
-void trio_set(struct trio *w, const char *name, const char *value);
+void three_nodes_set(struct three_nodes *w, const char *name, const char *value);
 /* Sends one batch of n records to node i. */
-struct ProduceRequest *trio_produce_in(struct trio *w, int i, struct uuid topic, int32_t partition,
-                                       int16_t acks, int n);
-void trio_produce(struct trio *w, int i, struct uuid topic, int32_t partition, int n);
+struct ProduceRequest *three_nodes_produce_in(struct three_nodes *w, int i, struct uuid topic,
+                                              int32_t partition, int16_t acks, int n);
+void three_nodes_produce(struct three_nodes *w, int i, struct uuid topic, int32_t partition, int n);
 /* Requests the reassignment of t's partition to these brokers (1 to 3). Without brokers, cancels it. Returns the error code. */
-int16_t trio_reassign(struct trio *w, int32_t partition, struct ids brokers);
+int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers);
 /* The size of the first segment of t's partition on node i. -1: the node has no such file. */
-int64_t trio_replica_size(const struct trio *w, int i, int32_t partition);
+int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t partition);
 /* Waits until the reassignment of t's partition has ended. */
-void trio_reassigned(struct trio *w, int32_t partition);
+void three_nodes_wait_reassigned(struct three_nodes *w, int32_t partition);

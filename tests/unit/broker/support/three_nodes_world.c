@@ -5,37 +5,37 @@
 
 enum { OURS = 3, MORE_MAX = 8 }; /* settings */
 
-static void request_done(struct wire_ask *a)
+static void request_done(struct wire_request *a)
 {
     ((bool *)a->arg)[0] = true;
 }
 
-void trio_client_begin(struct loop *loop, void *arg)
+void three_nodes_client_begin(struct loop *loop, void *arg)
 {
-    struct trio *w = arg;
+    struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++) {
         wire_init(&w->wires[i], w->client, loop);
-        wire_ask_init(&w->asks[i], w->client);
-        w->wires[i].patience = w->asks[i].patience = 60000 * NS_PER_MS;
-        w->asks[i].done = request_done;
-        w->asks[i].arg = &w->answered[i];
+        wire_request_init(&w->requests[i], w->client);
+        w->wires[i].patience = w->requests[i].patience = 60000 * NS_PER_MS;
+        w->requests[i].done = request_done;
+        w->requests[i].arg = &w->responded[i];
     }
 }
 
 static void client_end(struct loop *loop, void *arg)
 {
-    struct trio *w = arg;
+    struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++) {
         wire_cut(&w->wires[i]);
-        wire_ask_drop(&w->asks[i]);
+        wire_request_drop(&w->requests[i]);
     }
 }
 
-void trio_client_dial(struct loop *loop, void *arg)
+void three_nodes_client_dial(struct loop *loop, void *arg)
 {
-    struct trio *w = arg;
+    struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++) {
         struct addr to = sim_addr(i + 1, WHOLE_PORT);
@@ -47,28 +47,28 @@ void trio_client_dial(struct loop *loop, void *arg)
 
 static bool client_open(void *arg)
 {
-    const struct trio *w = arg;
+    const struct three_nodes *w = arg;
 
     return w->wires[0].open && w->wires[1].open && w->wires[2].open;
 }
 
-void trio_dial(struct trio *w)
+void three_nodes_dial(struct three_nodes *w)
 {
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, trio_client_dial, w));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
     CHECK(sim_run(w->sim, client_open, w, 5000 * NS_PER_MS));
 }
 
-void trio_run(struct trio *w, int64_t ms)
+void three_nodes_run(struct three_nodes *w, int64_t ms)
 {
     (void)sim_run(w->sim, NULL, NULL, ms * NS_PER_MS);
 }
 
-int64_t trio_log_count(const struct trio *w, int i, enum trace_id id)
+int64_t three_nodes_log_count(const struct three_nodes *w, int i, enum trace_id id)
 {
     return (int64_t)trace_count(io_trace(w->v[i]->io), id);
 }
 
-int trio_leader(const struct trio *w)
+int three_nodes_leader(const struct three_nodes *w)
 {
     int best = -1, epoch = -1;
 
@@ -86,9 +86,9 @@ int trio_leader(const struct trio *w)
     return best;
 }
 
-void trio_init(struct trio *w, uint64_t seed)
+void three_nodes_init(struct three_nodes *w, uint64_t seed)
 {
-    trio_init_with(w, seed, NULL, 0);
+    three_nodes_init_with(w, seed, NULL, 0);
 }
 
 struct formatting {
@@ -110,7 +110,7 @@ static void format_run(struct loop *loop, void *arg)
     CHECK_OK(formatted_write(x->io, "/meta", "CONTROLLER", &f));
 }
 
-void trio_format(struct sim *sim, struct whole *v, int n)
+void three_nodes_format(struct sim *sim, struct whole *v, int n)
 {
     struct formatting x = {sim_node(sim, v->id), n};
 
@@ -118,7 +118,7 @@ void trio_format(struct sim *sim, struct whole *v, int n)
     sim_exit(sim, v->id);
 }
 
-static void begin(struct trio *w, uint64_t seed, const char *const *more, int n, bool formatted)
+static void begin(struct three_nodes *w, uint64_t seed, const char *const *more, int n, bool formatted)
 {
     const char *sets[OURS + MORE_MAX] = {
         "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093", "metadata.log.dir=/meta",
@@ -129,7 +129,7 @@ static void begin(struct trio *w, uint64_t seed, const char *const *more, int n,
     for (int i = 0; i < n; i++)
         sets[OURS + i] = more[i];
 
-    *w = (struct trio){.sim = sim_new(seed)};
+    *w = (struct three_nodes){.sim = sim_new(seed)};
     if (formatted) {
         sets[OURS + n++] = listeners;
         sets[OURS + n++] = advertised;
@@ -142,7 +142,7 @@ static void begin(struct trio *w, uint64_t seed, const char *const *more, int n,
         w->v[i] = whole_new(w->sim, i + 1, 1, sets, OURS + n);
         whole_dir(w->v[i], "/meta", (uint8_t)(0x20 + i));
         if (formatted)
-            trio_format(w->sim, w->v[i], N);
+            three_nodes_format(w->sim, w->v[i], N);
         whole_start(w->v[i]);
     }
     for (int i = 0; i < N; i++) {
@@ -151,11 +151,11 @@ static void begin(struct trio *w, uint64_t seed, const char *const *more, int n,
             test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, w->v[i]->text);
     }
     w->client = sim_node(w->sim, CLIENT);
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, trio_client_begin, w));
-    trio_dial(w);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_begin, w));
+    three_nodes_dial(w);
 }
 
-void trio_init_formatted(struct trio *w, uint64_t seed)
+void three_nodes_init_formatted(struct three_nodes *w, uint64_t seed)
 {
     static const char *const sets[] = {
         "controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093"};
@@ -163,15 +163,15 @@ void trio_init_formatted(struct trio *w, uint64_t seed)
     begin(w, seed, sets, 2, true);
 }
 
-void trio_init_with(struct trio *w, uint64_t seed, const char *const *more, int n)
+void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *const *more, int n)
 {
     begin(w, seed, more, n, false);
 }
 
-void trio_drop(struct trio *w)
+void three_nodes_drop(struct three_nodes *w)
 {
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_end, w));
-    trio_run(w, 100);
+    three_nodes_run(w, 100);
     for (int i = N - 1; i >= 0; i--) {
         whole_stop(w->v[i]);
         CHECK(sim_run(w->sim, whole_over, w->v[i], 30000 * NS_PER_MS));
@@ -185,7 +185,7 @@ void trio_drop(struct trio *w)
 /* ---- a client at node i ---- */
 
 struct sending {
-    struct trio *w;
+    struct three_nodes *w;
     int i;
     const void *in;
 };
@@ -194,34 +194,34 @@ static void send_run(struct loop *loop, void *arg)
 {
     struct sending *a = arg;
 
-    CHECK(wire_ask(&a->w->wires[a->i], &a->w->asks[a->i], -1, a->in));
+    CHECK(wire_send(&a->w->wires[a->i], &a->w->requests[a->i], -1, a->in));
 }
 
-bool trio_is_answered(void *arg)
+bool three_nodes_has_response(void *arg)
 {
     return *(bool *)arg;
 }
 
-void trio_ask_begin(struct trio *w, int i, const void *in)
+void three_nodes_send(struct three_nodes *w, int i, const void *in)
 {
     struct sending args = {w, i, in};
 
-    w->answered[i] = false;
+    w->responded[i] = false;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &args));
 }
 
-const void *trio_ask(struct trio *w, int i, const void *in)
+const void *three_nodes_request(struct three_nodes *w, int i, const void *in)
 {
-    trio_ask_begin(w, i, in);
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 5000 * NS_PER_MS));
-    CHECK_OK(w->asks[i].err);
-    return w->asks[i].out;
+    three_nodes_send(w, i, in);
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], 5000 * NS_PER_MS));
+    CHECK_OK(w->requests[i].err);
+    return w->requests[i].out;
 }
 
-void trio_create_begin(struct trio *w, int i)
+void three_nodes_create_begin(struct three_nodes *w, int i)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->asks[i], API_CreateTopics);
-    struct arena *a = &w->asks[i].arena;
+    struct CreateTopicsRequest *in = wire_in(&w->requests[i], API_CreateTopics);
+    struct arena *a = &w->requests[i].arena;
     const char *name;
 
     in->timeout_ms = 30000;
@@ -230,34 +230,35 @@ void trio_create_begin(struct trio *w, int i)
     in->topics.v[0].name = SLICE(name);
     in->topics.v[0].num_partitions = 1;
     in->topics.v[0].replication_factor = 1;
-    trio_ask_begin(w, i, in);
+    three_nodes_send(w, i, in);
 }
 
 /* Checks that the topic is created within that time. Its name is new, so only a repeated request finds that it exists. */
-void trio_created(struct trio *w, int i, int64_t ms)
+void three_nodes_wait_created(struct three_nodes *w, int i, int64_t ms)
 {
     const struct CreateTopicsResponse *out;
 
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], ms * NS_PER_MS));
-    CHECK_OK(w->asks[i].err);
-    out = w->asks[i].out;
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], ms * NS_PER_MS));
+    CHECK_OK(w->requests[i].err);
+    out = w->requests[i].out;
     if (out->topics.v[0].error_code != err_wire(E_TOPIC_ALREADY_EXISTS))
         CHECK_EQ(out->topics.v[0].error_code, 0);
 }
 
-int64_t trio_offset(const struct trio *w, int i)
+int64_t three_nodes_offset(const struct three_nodes *w, int i)
 {
     return control_image(w->v[i]->node->control)->offset;
 }
 
-bool trio_all_equal(void *arg)
+bool three_nodes_all_equal(void *arg)
 {
-    const struct trio *w = arg;
+    const struct three_nodes *w = arg;
 
-    return trio_offset(w, 0) == trio_offset(w, 1) && trio_offset(w, 1) == trio_offset(w, 2);
+    return three_nodes_offset(w, 0) == three_nodes_offset(w, 1) &&
+           three_nodes_offset(w, 1) == three_nodes_offset(w, 2);
 }
 
-bool trio_is_voter(void *arg)
+bool three_nodes_is_voter(void *arg)
 {
     const struct whole *v = arg;
     struct quorum_view q = {.leader = -1};
@@ -272,7 +273,7 @@ static bool has_stopped(void *arg)
     return ((const struct whole *)arg)->stopped;
 }
 
-void trio_check_stopped(const struct trio *w, int i, const char *file)
+void three_nodes_check_stopped(const struct three_nodes *w, int i, const char *file)
 {
     struct whole *v = w->v[i];
 
@@ -283,21 +284,22 @@ void trio_check_stopped(const struct trio *w, int i, const char *file)
     CHECK(sim_run(w->sim, whole_over, v, 1000 * NS_PER_MS));
 }
 
-void trio_deleted(struct trio *w, int i, int topic)
+void three_nodes_delete_topic(struct three_nodes *w, int i, int topic)
 {
     const struct DeleteTopicsResponse *out;
-    struct DeleteTopicsRequest *in = wire_in(&w->asks[i], API_DeleteTopics);
-    struct arena *a = &w->asks[i].arena;
+    struct DeleteTopicsRequest *in = wire_in(&w->requests[i], API_DeleteTopics);
+    struct arena *a = &w->requests[i].arena;
     struct sending args = {w, i, in};
 
     in->timeout_ms = 30000;
     PROTO_ARRAY_NEW(a, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = SLICE(arena_printf(a, "t%d", topic));
-    w->answered[i] = false;
+    w->responded[i] = false;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &args));
-    CHECK(sim_run(w->sim, trio_is_answered, &w->answered[i], 3000 * NS_PER_MS));
-    CHECK_OK(w->asks[i].err);
-    out = w->asks[i].out;
-    if (out->responses.v[0].error_code != 3) /* 3, UNKNOWN_TOPIC_OR_PARTITION: the deletion committed before the retry */
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], 3000 * NS_PER_MS));
+    CHECK_OK(w->requests[i].err);
+    out = w->requests[i].out;
+    if (out->responses.v[0].error_code !=
+        3) /* 3, UNKNOWN_TOPIC_OR_PARTITION: the deletion committed before the retry */
         CHECK_EQ(out->responses.v[0].error_code, 0);
 }

@@ -2,7 +2,7 @@
 #include "proto_gen.h"
 #include "tests/check.h"
 
-const void *txn_coordinator_request(struct wire_ask *a)
+const void *txn_coordinator_request(struct wire_request *a)
 {
     struct FindCoordinatorRequest *in = wire_in(a, API_FindCoordinator);
 
@@ -11,7 +11,7 @@ const void *txn_coordinator_request(struct wire_ask *a)
     return in;
 }
 
-const void *txn_init_request(struct wire_ask *a, int32_t timeout_ms)
+const void *txn_init_request(struct wire_request *a, int32_t timeout_ms)
 {
     struct InitProducerIdRequest *in = wire_in(a, API_InitProducerId);
 
@@ -20,7 +20,7 @@ const void *txn_init_request(struct wire_ask *a, int32_t timeout_ms)
     return in;
 }
 
-const void *txn_add_request(struct wire_ask *a, struct txn_producer p, const char *topic)
+const void *txn_add_request(struct wire_request *a, struct txn_producer p, const char *topic)
 {
     struct AddPartitionsToTxnRequest *in = wire_in(a, API_AddPartitionsToTxn);
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *t;

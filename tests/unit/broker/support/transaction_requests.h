@@ -10,8 +10,8 @@ struct txn_producer {
     int16_t epoch;
 };
 
-const void *txn_coordinator_request(struct wire_ask *a);
-const void *txn_init_request(struct wire_ask *a, int32_t timeout_ms);
+const void *txn_coordinator_request(struct wire_request *a);
+const void *txn_init_request(struct wire_request *a, int32_t timeout_ms);
 /* Adds partition 0 of the topic to the transaction. */
-const void *txn_add_request(struct wire_ask *a, struct txn_producer p, const char *topic);
+const void *txn_add_request(struct wire_request *a, struct txn_producer p, const char *topic);
 int16_t txn_add_error(const void *response);

@@ -16,7 +16,7 @@ struct voting {
     const char *extra; /* a setting of all; voters of the first alone */
     struct io *client;
     struct wire wire;
-    struct wire_ask ask;
+    struct wire_request ask;
     struct addr to;
     const void *in;
     bool answered;
@@ -89,7 +89,7 @@ static int64_t told(const struct whole *w, enum trace_id id)
 
 /* ---- requests to a node ---- */
 
-static void ask_done(struct wire_ask *a)
+static void ask_done(struct wire_request *a)
 {
     ((struct voting *)a->arg)->answered = true;
 }
@@ -99,7 +99,7 @@ static void ask_begin(struct loop *loop, void *arg)
     struct voting *w = arg;
 
     wire_init(&w->wire, w->client, loop);
-    wire_ask_init(&w->ask, w->client);
+    wire_request_init(&w->ask, w->client);
     w->wire.patience = w->ask.patience = 60000 * NS_PER_MS;
     w->ask.done = ask_done;
     w->ask.arg = w;
@@ -125,7 +125,7 @@ static void ask_run(struct loop *loop, void *arg)
 {
     struct voting *w = arg;
 
-    CHECK(wire_ask(&w->wire, &w->ask, -1, w->in));
+    CHECK(wire_send(&w->wire, &w->ask, -1, w->in));
 }
 
 static bool ask_over(void *arg)
@@ -437,7 +437,7 @@ TEST(raft_voters, a_raised_level_is_visible)
         CHECK(sim_run(w.sim, ask_over, &w, 100 * NS_PER_MS));
         CHECK_EQ(((const struct UpdateFeaturesResponse *)w.ask.out)->error_code, 0);
         CHECK_EQ(control_kraft_version(w.v[1]->node->control), 1);
-        CHECK(told(w.v[1], TR_answer_before_image) == 0);
+        CHECK(told(w.v[1], TR_response_before_image) == 0);
         voting_drop(&w);
     }
 }

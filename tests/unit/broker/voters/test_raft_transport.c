@@ -227,12 +227,12 @@ struct stranger {
     struct whole *whole; /* voter 1 of two; the other never starts */
     struct io *io;
     struct wire wire;
-    struct wire_ask ask;
+    struct wire_request ask;
     bool answered;
     uint16_t port; /* 0: the controller's */
 };
 
-static void stranger_answered(struct wire_ask *a)
+static void stranger_answered(struct wire_request *a)
 {
     ((struct stranger *)a->arg)->answered = true;
 }
@@ -243,7 +243,7 @@ static void stranger_begin(struct loop *loop, void *arg)
     struct addr to = sim_addr(s->whole->id, s->port ? s->port : CONTROLLER_PORT);
 
     wire_init(&s->wire, s->io, loop);
-    wire_ask_init(&s->ask, s->io);
+    wire_request_init(&s->ask, s->io);
     s->ask.done = stranger_answered;
     s->ask.arg = s;
     wire_dial(&s->wire, &to);
@@ -290,7 +290,7 @@ static void stranger_ask_run(struct loop *loop, void *arg)
 {
     struct stranger_asks *a = arg;
 
-    CHECK(wire_ask(&a->s->wire, &a->s->ask, a->version, a->in));
+    CHECK(wire_send(&a->s->wire, &a->s->ask, a->version, a->in));
 }
 
 static bool stranger_done(void *arg)
@@ -546,7 +546,7 @@ TEST(raft_transport, the_leader_describes_the_quorum)
         CHECK(ago >= 0 && ago < 200 && v->last_caught_up_timestamp == v->last_fetch_timestamp);
         CHECK(out->nodes.v[i].node_id == i + 1 && out->nodes.v[i].listeners.v[0].port == CONTROLLER_PORT);
     }
-    wire_ask_drop(&s.ask);
+    wire_request_drop(&s.ask);
     sim_crash(t.sim, STRANGER, SIM_PROCESS);
     s.whole = t.v[(l + 1) % 3];
     stranger_comes(&s);

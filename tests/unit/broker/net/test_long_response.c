@@ -9,7 +9,7 @@ enum { TOPIC_BYTES = 500 };
 static int n_steps, n_begun;
 static bool is_shared, is_nested;
 
-static bool add_one_element(struct long_answer *to, struct request *r, void *state)
+static bool add_one_element(struct long_response *to, struct request *r, void *state)
 {
     static const char name[TOPIC_BYTES] = "topic";
     const struct MetadataRequest *in = r->in;
@@ -58,18 +58,18 @@ static void begin(struct request *r, struct long_plan *plan)
 
 static void respond_long(struct request *r)
 {
-    request_reply_long(r, begin);
+    request_respond_long(r, begin);
 }
 
 static struct net_world *world(uint64_t seed, int64_t budget)
 {
-    struct net_world *w = nw_make(seed);
+    struct net_world *w = net_world_make(seed);
 
     n_steps = n_begun = 0;
     is_shared = is_nested = false;
     w->run = respond_long;
     w->limits.queued_bytes_max = budget;
-    nw_start(w);
+    net_world_start(w);
     return w;
 }
 
@@ -91,14 +91,14 @@ static void check_response(const struct raw *r, int i, int topics)
     struct arena a;
 
     arena_init(&a, r->heap, SIZE_MAX);
-    CHECK_EQ(proto_response_body(api, 4, raw_answer(r, i), &a, &m), E_OK);
+    CHECK_EQ(proto_response_body(api, 4, raw_response(r, i), &a, &m), E_OK);
     CHECK_EQ(m.controller_id, 77);
     CHECK_EQ(m.topics.n, topics);
     arena_drop(&a);
 }
 
 /* A response that is encoded in steps decodes as one ordinary message, even if it has nested arrays. */
-TEST(long_answer, is_one_message)
+TEST(long_response, is_one_message)
 {
     struct net_world *w = world(1, 64 << 20);
     struct raw *r = raw_dial(w, 2);
@@ -107,13 +107,13 @@ TEST(long_answer, is_one_message)
         int n = 1 << (2 * i);
         is_nested = i % 2 == 1;
         send_request(r, i, (size_t)n);
-        nw_run(w, 2000);
-        CHECK_EQ(raw_answers(r), i + 1);
+        net_world_run(w, 2000);
+        CHECK_EQ(raw_response_count(r), i + 1);
         check_response(r, i, is_nested ? 1 : n);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static bool is_begun(void *arg)
@@ -124,7 +124,7 @@ static bool is_begun(void *arg)
 
 static bool has_response(void *arg)
 {
-    return raw_answers(arg) > 0;
+    return raw_response_count(arg) > 0;
 }
 
 static int steps_at_versions;
@@ -136,7 +136,7 @@ static void note_steps(struct request *r)
 }
 
 /* A long response is encoded in short steps, so other requests are served in the meantime. */
-TEST(long_answer, does_not_block_other_requests)
+TEST(long_response, does_not_block_other_requests)
 {
     struct net_world *w = world(2, 64 << 20);
     struct raw *long_one = raw_dial(w, 2), *skip = raw_dial(w, 3), *short_one = raw_dial(w, 4);
@@ -151,18 +151,18 @@ TEST(long_answer, does_not_block_other_requests)
     CHECK(sim_run(w->sim, is_begun, NULL, INT64_C(1000000000)));
     CHECK(n_steps < 1000);
     raw_send(short_one, b.p, b.len);
-    nw_run(w, 10000);
+    net_world_run(w, 10000);
     CHECK(steps_at_versions > 0 && steps_at_versions < 20000);
     check_response(long_one, 0, 20000);
     bytes_drop(&b);
     raw_free(long_one);
     raw_free(skip);
     raw_free(short_one);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A short response that uses the same mechanism doesn't wait until another connection's long response is encoded. */
-TEST(long_answer, does_not_delay_short_ones)
+TEST(long_response, does_not_delay_short_ones)
 {
     struct net_world *w = world(11, 64 << 20);
     struct raw *long_one = raw_dial(w, 2), *short_one = raw_dial(w, 4);
@@ -177,25 +177,25 @@ TEST(long_answer, does_not_delay_short_ones)
     CHECK(steps < n_steps);
     raw_free(long_one);
     raw_free(short_one);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Responses are sent in the order of their requests, even if long and short ones are mixed. */
-TEST(long_answer, keeps_the_order_of_requests)
+TEST(long_response, keeps_the_order_of_requests)
 {
     struct net_world *w = world(3, 8 << 20);
     struct raw *r = raw_dial(w, 2);
 
     for (int i = 0; i < 20; i++)
         send_request(r, i, i % 3 == 0 ? 700 : 1);
-    nw_run(w, 5000);
-    CHECK_EQ(raw_answers(r), 20);
+    net_world_run(w, 5000);
+    CHECK_EQ(raw_response_count(r), 20);
     for (int i = 0; i < 20; i++) {
         CHECK_EQ(raw_correlation(r, i), i);
         check_response(r, i, i % 3 == 0 ? 700 : 1);
     }
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static void respond_large_or_long(struct request *r)
@@ -208,11 +208,11 @@ static void respond_large_or_long(struct request *r)
         return;
     }
     out->cluster_id = slice_of(arena_alloc(&r->arena, CONN_UNSENT_MAX / 3), CONN_UNSENT_MAX / 3);
-    request_reply(r);
+    request_respond(r);
 }
 
 /* Large finished responses don't block an earlier long response on the same connection. */
-TEST(long_answer, is_not_blocked_by_later_large_ones)
+TEST(long_response, is_not_blocked_by_later_large_ones)
 {
     struct net_world *w = world(8, 8 << 20);
     struct raw *r = raw_dial(w, 2);
@@ -220,44 +220,44 @@ TEST(long_answer, is_not_blocked_by_later_large_ones)
     w->run = respond_large_or_long;
     for (int i = 0; i < 20; i++)
         send_request(r, i, i % 5 == 0 ? 700 : 1);
-    nw_run(w, 5000);
-    CHECK_EQ(raw_answers(r), 20);
+    net_world_run(w, 5000);
+    CHECK_EQ(raw_response_count(r), 20);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Sending a response may take longer than connections.max.idle.ms while the client keeps reading. A client that reads nothing is
  * disconnected as idle. */
-TEST(long_answer, may_be_read_slowly)
+TEST(long_response, may_be_read_slowly)
 {
-    struct net_world *w = nw_make(9);
+    struct net_world *w = net_world_make(9);
     struct sim_link narrow;
 
     n_steps = n_begun = 0;
     is_shared = is_nested = false;
     w->run = respond_long;
     w->limits.idle_ns = INT64_C(2000000000);
-    nw_start(w);
+    net_world_start(w);
     struct raw *slow = raw_dial(w, 2), *stalled = raw_dial(w, 3);
 
     narrow = sim_link_plain(w->sim);
     narrow.bytes_per_s = 200000;
-    sim_link(w->sim, NW_NODE, 2, &narrow);
-    stalled->deaf = true;
+    sim_link(w->sim, NET_WORLD_NODE, 2, &narrow);
+    stalled->reads_nothing = true;
     send_request(slow, 1, 4000);
     send_request(stalled, 1, 4000);
-    nw_run(w, 6000);
-    CHECK(!slow->closed && raw_answers(slow) == 0);
+    net_world_run(w, 6000);
+    CHECK(!slow->closed && raw_response_count(slow) == 0);
     CHECK_EQ(net_connections(w->loops[0].net), 1);
-    nw_run(w, 6000);
+    net_world_run(w, 6000);
     check_response(slow, 0, 4000);
     raw_free(slow);
     raw_free(stalled);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Clients that send the same request share one response: it is encoded once and held in memory once. */
-TEST(long_answer, is_shared_by_identical_requests)
+TEST(long_response, is_shared_by_identical_requests)
 {
     enum { CLIENTS = 12, TOPICS = 2000 };
     struct net_world *w = world(4, 64 << 20);
@@ -266,27 +266,27 @@ TEST(long_answer, is_shared_by_identical_requests)
     is_shared = true;
     for (int i = 0; i < CLIENTS; i++) {
         r[i] = raw_dial(w, 2 + i % 4);
-        r[i]->deaf = true;
+        r[i]->reads_nothing = true;
         send_request(r[i], i, TOPICS);
     }
-    nw_run(w, 3000);
+    net_world_run(w, 3000);
     CHECK_EQ(n_begun, CLIENTS);
     CHECK(n_steps < 2 * TOPICS); /* only the first page is encoded for each client */
     CHECK(net_budget_used(w->shared) > TOPICS * TOPIC_BYTES);
-    CHECK(net_budget_used(w->shared) < 2 * NW_LOOPS * TOPICS * TOPIC_BYTES);
+    CHECK(net_budget_used(w->shared) < 2 * NET_WORLD_LOOPS * TOPICS * TOPIC_BYTES);
     for (int i = 0; i < CLIENTS; i++)
-        raw_hear(r[i]);
-    nw_run(w, 5000);
+        raw_resume_reading(r[i]);
+    net_world_run(w, 5000);
     for (int i = 0; i < CLIENTS; i++)
         check_response(r[i], 0, TOPICS);
     CHECK_EQ(net_budget_used(w->shared), 0);
     for (int i = 0; i < CLIENTS; i++)
         raw_free(r[i]);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Long responses never use more memory than the budget, and each client gets its response. */
-TEST(long_answer, budget_bounds_it_and_starves_nobody)
+TEST(long_response, budget_bounds_it_and_starves_nobody)
 {
     enum { CLIENTS = 16, TOPICS = 1000, MAX = 6 << 20 };
     struct net_world *w = world(5, MAX);
@@ -297,20 +297,20 @@ TEST(long_answer, budget_bounds_it_and_starves_nobody)
         send_request(r[i], i, TOPICS);
     }
     for (int i = 0; i < 400; i++) {
-        nw_run(w, 5);
+        net_world_run(w, 5);
         CHECK(net_budget_used(w->shared) <= MAX);
     }
-    nw_run(w, 10000);
+    net_world_run(w, 10000);
     for (int i = 0; i < CLIENTS; i++) {
         check_response(r[i], 0, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Every client gets its response, even if the first pages of all responses take much of the memory budget. */
-TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
+TEST(long_response, first_pages_that_fill_the_budget_block_nobody)
 {
     enum { CLIENTS = 48, TOPICS = 600 };
     struct net_world *w = world(12, 8 << 20);
@@ -320,13 +320,13 @@ TEST(long_answer, first_pages_that_fill_the_budget_block_nobody)
         r[i] = raw_dial(w, 2 + i % 6);
         send_request(r[i], i, TOPICS);
     }
-    nw_run(w, 20000);
+    net_world_run(w, 20000);
     for (int i = 0; i < CLIENTS; i++) {
         check_response(r[i], 0, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* Sends a large request whose response has that many topics. */
@@ -351,7 +351,7 @@ static void send_large_request(struct raw *r, size_t topics)
 }
 
 /* Large requests with long responses may wait for each other's memory, but they don't deadlock. */
-TEST(long_answer, large_requests_with_long_responses_all_end)
+TEST(long_response, large_requests_with_long_responses_all_end)
 {
     enum { CLIENTS = 6, TOPICS = 2000 };
     struct net_world *w = world(13, 16 << 20);
@@ -363,18 +363,18 @@ TEST(long_answer, large_requests_with_long_responses_all_end)
             send_request(r[i], 0, TOPICS); /* the response to the large request comes after this one */
         send_large_request(r[i], TOPICS);
     }
-    nw_run(w, 20000);
+    net_world_run(w, 20000);
     for (int i = 0; i < CLIENTS; i++) {
         for (int k = 0; k <= i % 2; k++)
             check_response(r[i], k, TOPICS);
         raw_free(r[i]);
     }
     CHECK_EQ(net_budget_used(w->shared), 0);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* A client that doesn't read its long response is disconnected only when other clients wait for the memory. */
-TEST(long_answer, stalled_readers_are_closed_when_memory_is_needed)
+TEST(long_response, stalled_readers_are_closed_when_memory_is_needed)
 {
     enum { STALLED = 12, TOPICS = 2000, MAX = 8 << 20 };
     struct net_world *w = world(6, MAX);
@@ -382,20 +382,20 @@ TEST(long_answer, stalled_readers_are_closed_when_memory_is_needed)
 
     for (int i = 0; i < STALLED; i++) {
         stalled[i] = raw_dial(w, 2 + i % 3);
-        stalled[i]->deaf = true;
+        stalled[i]->reads_nothing = true;
         send_request(stalled[i], i, TOPICS);
-        nw_run(w, 1000);
+        net_world_run(w, 1000);
         CHECK(i > 0 || !stalled[i]->closed);
     }
     good = raw_dial(w, 2);
     send_request(good, 1, TOPICS);
-    nw_run(w, 200000);
-    CHECK_EQ(raw_answers(good), 1);
+    net_world_run(w, 200000);
+    CHECK_EQ(raw_response_count(good), 1);
     check_response(good, 0, TOPICS);
     for (int i = 0; i < STALLED; i++)
         raw_free(stalled[i]);
     raw_free(good);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 static bool has_response_within(struct raw *r, int64_t ms)
@@ -404,7 +404,7 @@ static bool has_response_within(struct raw *r, int64_t ms)
 }
 
 /* While some clients don't read their huge responses, another client gets a long response within seconds, and a short one at once. */
-TEST(long_answer, stalled_readers_do_not_block_others)
+TEST(long_response, stalled_readers_do_not_block_others)
 {
     enum { STALLED = 4, TOPICS = 32000 };
     struct net_world *w = world(10, 96 << 20);
@@ -412,12 +412,12 @@ TEST(long_answer, stalled_readers_do_not_block_others)
 
     for (int i = 0; i < STALLED; i++) {
         stalled[i] = raw_dial(w, 2 + i % 3);
-        stalled[i]->deaf = true;
+        stalled[i]->reads_nothing = true;
         send_request(stalled[i], i, TOPICS);
     }
     waits = raw_dial(w, 5);
     is_short = raw_dial(w, 6);
-    nw_run(w, 1000);
+    net_world_run(w, 1000);
     send_request(waits, 1, 2000);
     send_request(is_short, 1, 20);
     CHECK(has_response_within(is_short, 100));
@@ -427,11 +427,11 @@ TEST(long_answer, stalled_readers_do_not_block_others)
         raw_free(stalled[i]);
     raw_free(waits);
     raw_free(is_short);
-    nw_drop(w);
+    net_world_drop(w);
 }
 
 /* If a connection closes while its response is queued, encoded or sent, its memory is freed and other connections are still served. */
-TEST(long_answer, ends_with_its_connection)
+TEST(long_response, ends_with_its_connection)
 {
     for (int delay = 0; delay < 40; delay += 3) {
         struct net_world *w = world(100 + (uint64_t)delay, 16 << 20);
@@ -443,15 +443,15 @@ TEST(long_answer, ends_with_its_connection)
             for (int k = 0; k < 3; k++)
                 send_request(r[i], k, 3000);
         }
-        nw_run(w, delay);
+        net_world_run(w, delay);
         for (int i = 1; i < 6; i++)
             raw_close(r[i]);
-        nw_run(w, 20000);
-        CHECK_EQ(raw_answers(r[0]), 3);
+        net_world_run(w, 20000);
+        CHECK_EQ(raw_response_count(r[0]), 3);
         CHECK_EQ(net_budget_used(w->shared), 0);
         for (int i = 0; i < 6; i++)
             raw_free(r[i]);
-        nw_drop(w);
+        net_world_drop(w);
     }
 }
 
@@ -465,11 +465,11 @@ static void respond_many(struct request *r)
                     (int32_t)in->topics.v[0].name.len);
     for (int32_t i = 0; i < out->topics.n; i++)
         out->topics.v[i].name = SLICE("t");
-    request_reply(r);
+    request_respond(r);
 }
 
 /* If a handler builds a large response in one go, it is also encoded in steps, and arrives complete. */
-TEST(long_answer, encodes_a_prebuilt_response)
+TEST(long_response, encodes_a_prebuilt_response)
 {
     struct net_world *w = world(7, 8 << 20);
     struct raw *r = raw_dial(w, 2);
@@ -477,10 +477,10 @@ TEST(long_answer, encodes_a_prebuilt_response)
     w->run = respond_many;
     for (int i = 0; i < 3; i++)
         send_request(r, i, i == 1 ? 30000 : 3);
-    nw_run(w, 5000);
-    CHECK_EQ(raw_answers(r), 3);
+    net_world_run(w, 5000);
+    CHECK_EQ(raw_response_count(r), 3);
     for (int i = 0; i < 3; i++)
         check_response(r, i, i == 1 ? 30000 : 3);
     raw_free(r);
-    nw_drop(w);
+    net_world_drop(w);
 }

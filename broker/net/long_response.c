@@ -9,7 +9,7 @@
  * 3. Each account has at most one response in `large`, and no two there are identical. They take turns.
  * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for responses, until no
  *    request uses them. The response that is kept for equal requests (`kept`) isn't counted while it is unused. */
-#include "broker/net/long_answer.h"
+#include "broker/net/long_response.h"
 #include "broker/net/internal.h"
 #include "broker/node/publisher.h"
 #include "proto/field.h"
@@ -18,13 +18,14 @@ enum {
     PAGE_BYTES = 64 * 1024,
     PAGE_FIRST = 2 * 1024, /* later pages are larger */
     PAGE_LEFT = 4 * 1024,  /* begin the next page when less is left */
-    STEP_UNITS = 500, /* the units of work in one callback, once for small responses and once for a large one */
-    UNIT_BYTES = 32,  /* each piece costs one unit, plus one for this many bytes */
+    STEP_UNITS =
+        500, /* the units of work in one callback, once for small responses and once for a large one */
+    UNIT_BYTES = 32, /* each piece costs one unit, plus one for this many bytes */
     BEGIN_UNITS = 20,
     LISTED_MIN = 64, /* responses with fewer elements are encoded at once */
 };
 
-struct long_answer {
+struct long_response {
     struct net *net;
     int users; /* requests, while it is built or sent */
     bool kept;
@@ -55,7 +56,7 @@ struct long_answer {
 /* ---- pages ---- */
 
 /* Returns a page with free space for the next piece. */
-static struct bytes *page(struct long_answer *a)
+static struct bytes *page(struct long_response *a)
 {
     struct bytes *last = a->n_pages > 0 ? &a->pages[a->n_pages - 1] : NULL;
 
@@ -69,7 +70,7 @@ static struct bytes *page(struct long_answer *a)
     return last;
 }
 
-static void piece(struct long_answer *a, const struct proto_type *t, const void *msg, bool opens)
+static void piece(struct long_response *a, const struct proto_type *t, const void *msg, bool opens)
 {
     struct proto_cuts cuts = {.arena = opens ? &a->scratch : NULL, .max = a->max - a->len};
     struct bytes *to = page(a);
@@ -86,14 +87,14 @@ static void piece(struct long_answer *a, const struct proto_type *t, const void 
         a->err = E_NOMEM;
 }
 
-void long_add(struct long_answer *a, const struct proto_type *t, const void *msg)
+void long_add(struct long_response *a, const struct proto_type *t, const void *msg)
 {
     a->n += !a->open;
     if (!a->err)
         piece(a, t, msg, false);
 }
 
-void long_open(struct long_answer *a, const struct proto_type *t, const void *msg)
+void long_open(struct long_response *a, const struct proto_type *t, const void *msg)
 {
     ASSERT(!a->open);
     a->open = true;
@@ -102,7 +103,7 @@ void long_open(struct long_answer *a, const struct proto_type *t, const void *ms
         piece(a, t, msg, true);
 }
 
-void long_close(struct long_answer *a)
+void long_close(struct long_response *a)
 {
     ASSERT(a->open);
     a->open = false;
@@ -111,26 +112,27 @@ void long_close(struct long_answer *a)
     a->tail.len = 0;
 }
 
-void long_work(struct long_answer *a, int steps)
+void long_work(struct long_response *a, int steps)
 {
     a->work += steps;
 }
 
-struct arena *long_scratch(struct long_answer *a)
+struct arena *long_scratch(struct long_response *a)
 {
     return &a->scratch;
 }
 
-size_t long_bytes(const struct long_answer *a)
+size_t long_bytes(const struct long_response *a)
 {
     return a->len;
 }
 
 /* ---- one response ---- */
 
-static struct long_answer *response_new(struct net *net, const struct request *r, const struct long_plan *plan)
+static struct long_response *response_new(struct net *net, const struct request *r,
+                                          const struct long_plan *plan)
 {
-    struct long_answer *a = heap_alloc(net->heap, sizeof(*a));
+    struct long_response *a = heap_alloc(net->heap, sizeof(*a));
 
     a->net = net;
     a->users = 1;
@@ -150,7 +152,7 @@ static struct long_answer *response_new(struct net *net, const struct request *r
     return a;
 }
 
-static void response_free(struct long_answer *a)
+static void response_free(struct long_response *a)
 {
     for (int i = 0; i < a->n_pages; i++)
         bytes_drop(&a->pages[i]);
@@ -162,7 +164,7 @@ static void response_free(struct long_answer *a)
     heap_free(a->net->heap, a);
 }
 
-static bool is_same(const struct long_answer *a, const struct long_answer *b)
+static bool is_same(const struct long_response *a, const struct long_response *b)
 {
     return a->shared && b->shared && a->handler == b->handler && a->version == b->version &&
            a->listener == b->listener && a->flags == b->flags && a->image == b->image &&
@@ -171,7 +173,7 @@ static bool is_same(const struct long_answer *a, const struct long_answer *b)
 }
 
 /* Charges the new pages to the share. False: they exceed its limit. */
-static bool charge(struct long_answer *a)
+static bool charge(struct long_response *a)
 {
     int64_t more = (int64_t)a->len - a->charged;
 
@@ -181,7 +183,7 @@ static bool charge(struct long_answer *a)
     return share_count(a->share, more);
 }
 
-void long_response_unref(struct long_answer *a)
+void long_response_unref(struct long_response *a)
 {
     ASSERT(a->users > 0);
     if (--a->users > 0)
@@ -196,7 +198,7 @@ void long_response_unref(struct long_answer *a)
 
 void long_forget(struct net *net)
 {
-    struct long_answer *a = net->response_queue.kept;
+    struct long_response *a = net->response_queue.kept;
 
     net->response_queue.kept = NULL;
     if (!a)
@@ -206,7 +208,7 @@ void long_forget(struct net *net)
         response_free(a);
 }
 
-static void keep(struct net *net, struct long_answer *a)
+static void keep(struct net *net, struct long_response *a)
 {
     if (!a->shared || a->err || a->len > LONG_KEPT_BYTES || a->image != net->owner->image)
         return;
@@ -215,12 +217,12 @@ static void keep(struct net *net, struct long_answer *a)
     net->response_queue.kept = a;
 }
 
-int long_pages(const struct long_answer *a)
+int long_pages(const struct long_response *a)
 {
     return a->n_pages;
 }
 
-size_t long_part(const struct long_answer *a, int i, struct part *out)
+size_t long_part(const struct long_response *a, int i, struct part *out)
 {
     const struct bytes *b = &a->pages[i];
 
@@ -259,7 +261,7 @@ static void response_abandoned(struct request *r)
 
 static void response_complete(struct net_request *q)
 {
-    struct long_answer *a = q->response;
+    struct long_response *a = q->response;
     enum err err = a->err ? a->err : request_encode_long(q, a->n, a->len); /* uses the image once more */
 
     list_remove(&q->turn);
@@ -295,7 +297,7 @@ static void begin(struct response_queue *l, struct net_request *q)
 /* True: the response is complete. */
 static bool build(struct net_request *q, int *units)
 {
-    struct long_answer *a = q->response;
+    struct long_response *a = q->response;
     bool more = true;
 
     while (more && *units > 0) {
@@ -430,7 +432,7 @@ void long_next(struct conn *c)
         queue_post(l);
 }
 
-void request_reply_long(struct request *r, void (*begin_fn)(struct request *r, struct long_plan *plan))
+void request_respond_long(struct request *r, void (*begin_fn)(struct request *r, struct long_plan *plan))
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
@@ -441,7 +443,7 @@ void request_reply_long(struct request *r, void (*begin_fn)(struct request *r, s
     }
     request_count_waiting(q);
     q->begin = begin_fn;
-    r->gone = response_abandoned;
+    r->on_close = response_abandoned;
     conn_flush(r->conn);
 }
 
@@ -472,7 +474,7 @@ static const struct proto_field *long_array(const struct request *r)
     return longest;
 }
 
-static bool listed_step(struct long_answer *a, struct request *r, void *state)
+static bool listed_step(struct long_response *a, struct request *r, void *state)
 {
     struct listed *l = state;
 
@@ -492,11 +494,11 @@ static void listed_begin(struct request *r, struct long_plan *plan)
     *plan = (struct long_plan){.array = a, .step = listed_step, .state = l};
 }
 
-bool request_reply_listed(struct request *r)
+bool request_respond_listed(struct request *r)
 {
     if (r->ranges.n > 0 || !long_array(r))
         return false;
-    request_reply_long(r, listed_begin);
+    request_respond_long(r, listed_begin);
     return true;
 }
 

@@ -195,8 +195,8 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
     }
     ASSERT(range == q->r.ranges.n);
     if (q->encoded.len > at)
-        q->parts[n++] =
-            (struct part){.mem = slice_of(q->encoded.p + at, q->encoded.len - at), .len = q->encoded.len - at};
+        q->parts[n++] = (struct part){.mem = slice_of(q->encoded.p + at, q->encoded.len - at),
+                                      .len = q->encoded.len - at};
     q->n_parts = n;
     q->response_bytes = q->encoded.len + cuts->len;
 }
@@ -255,7 +255,7 @@ void request_encoded(struct net_request *q, enum err err)
         if (err == E_NOMEM)
             memory_exceeded_log(q->net, r->peer, proto_api(r->handler->key)->name);
         else
-            TRACE_CLIENT(q->net, r->peer, net_bad_reply, r->handler->out->name, r->version, err_name(err));
+            TRACE_CLIENT(q->net, r->peer, net_bad_response, r->handler->out->name, r->version, err_name(err));
         conn_close(r->conn);
         request_leave(q);
         return;
@@ -267,13 +267,13 @@ void request_encoded(struct net_request *q, enum err err)
     conn_flush(r->conn);
 }
 
-void request_reply(struct request *r)
+void request_respond(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended && r->out);
     if (q->outer_request)
-        request_embedded_reply(q);
+        request_respond_embedded(q);
     else if (q->local)
         request_respond_local(q);
     else if (!r->conn)
@@ -282,7 +282,7 @@ void request_reply(struct request *r)
         request_abort(r);
     else if (allowance_exceeded(&q->allowance))
         request_encoded(q, E_NOMEM);
-    else if (!request_reply_listed(r))
+    else if (!request_respond_listed(r))
         request_encoded(q, encode(q, 0));
 }
 
@@ -293,7 +293,7 @@ void request_skip(struct request *r)
     ASSERT(!r->ended);
     r->ended = r->silent = true;
     if (r->conn)
-        net_counts_request(&q->net->counts, r->handler->key, 0, loop_now(q->net->loop) - r->came);
+        net_counts_request(&q->net->counts, r->handler->key, 0, loop_now(q->net->loop) - r->received_at);
     if (r->conn && r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
     request_leave(q);

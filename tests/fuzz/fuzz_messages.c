@@ -81,8 +81,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     return 0;
 }
 
-/* Returns the length of a valid append, or 0 if it doesn't fit. Random bytes seldom become batches that continue each other. */
-static size_t write_valid_append(uint8_t *data, size_t max)
+/* Writes an append of valid batches, the last of which is then mutated. Returns its length, or 0 if it doesn't fit. */
+static size_t write_append(uint8_t *data, size_t max)
 {
     ProtobufCBinaryData entries[ENTRIES];
     Quorum__Message m =
@@ -100,6 +100,8 @@ static size_t write_valid_append(uint8_t *data, size_t max)
                      &b);
         entries[i] = (ProtobufCBinaryData){b.len, b.p};
     }
+    entries[ENTRIES - 1].len = LLVMFuzzerMutate(b.p, b.len, b.len);
+    fuzz_batches_mend(b.p, entries[ENTRIES - 1].len, 1);
     m.epoch = EPOCH;
     bytes_init(&b, h);
     protobuf_encode(&m.base, &b);
@@ -109,9 +111,22 @@ static size_t write_valid_append(uint8_t *data, size_t max)
     return len;
 }
 
+/* Writes a message of a known or unknown kind, whose fields 1 to 3 are 1. */
+static size_t write_kind(uint8_t *data, size_t max, unsigned kind)
+{
+    const uint8_t message[] = {1 << 3, EPOCH, (uint8_t)(kind << 3 | 2), 6, 1 << 3, 1, 2 << 3, 1, 3 << 3, 1};
+    const size_t len = sizeof(message) <= max ? sizeof(message) : 0;
+
+    memcpy(data, message, len);
+    return len;
+}
+
+/* protobuf-c isn't instrumented, so the fuzzer seldom finds its way through the encoding without these examples. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
-    size_t valid = seed % 64 == 0 ? write_valid_append(data, max) : 0;
+    size_t made = seed % 8 == 0    ? write_append(data, max)
+                  : seed % 64 == 1 ? write_kind(data, max, seed / 64 % 16)
+                                   : 0;
 
-    return valid ? valid : LLVMFuzzerMutate(data, len, max);
+    return made ? made : LLVMFuzzerMutate(data, len, max);
 }

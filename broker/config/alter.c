@@ -39,7 +39,8 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
         return E_OK;
     case CONFIG_CLIENT_METRICS:
         if (resource.len == 0)
-            return invalid(E_INVALID_REQUEST, why, why_size, "A client metrics subscription must have a name");
+            return invalid(E_INVALID_REQUEST, why, why_size,
+                           "A client metrics subscription must have a name");
         return E_OK;
     case CONFIG_GROUP:
         if (resource.len == 0)
@@ -49,7 +50,8 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
     case CONFIG_UNKNOWN:
         break;
     }
-    return invalid(E_INVALID_REQUEST, why, why_size, "The controller has no settings of resource type %d", type);
+    return invalid(E_INVALID_REQUEST, why, why_size, "The controller has no settings of resource type %d",
+                   type);
 }
 
 /* As in Kafka, the number of threads may at most double or halve in one step. */
@@ -84,7 +86,8 @@ static enum err check_own(const struct config *c, struct slice name, struct slic
     for (int i = 0; i < c->n_listeners; i++)
         if (slice_is_caseless(listener, c->listeners[i].name))
             return E_OK;
-    return invalid(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener", (int)name.len, name.p);
+    return invalid(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener", (int)name.len,
+                   name.p);
 }
 
 static enum err check_broker(const struct config *c, struct slice resource, struct slice name,
@@ -103,9 +106,11 @@ static enum err check_broker(const struct config *c, struct slice resource, stru
         return E_OK; /* unknown settings are kept, as in Kafka */
     row = config_row(id);
     if (row->update == CONFIG_READ_ONLY || config_at_start_only(id))
-        return invalid(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs", row->name);
+        return invalid(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
+                       row->name);
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_rate(id))
-        return invalid(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only", row->name);
+        return invalid(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
+                       row->name);
     if (!config_parse(row, value, a, &v, reason, sizeof(reason)))
         fault = reason;
     else if (row->later && !config_is_preset(row, &v, a))
@@ -209,7 +214,8 @@ static enum err check_group(const struct config *c, const struct config_entry *n
             return invalid(E_INVALID_CONFIG, why, why_size, "%s must be at least %s", name,
                            config_row(min)->name);
         if (v > config_int(c, max))
-            return invalid(E_INVALID_CONFIG, why, why_size, "%s must be at most %s", name, config_row(max)->name);
+            return invalid(E_INVALID_CONFIG, why, why_size, "%s must be at most %s", name,
+                           config_row(max)->name);
     }
     for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
         if (config_topic(c, now, n, beats[i][0], a).i <= config_topic(c, now, n, beats[i][1], a).i)

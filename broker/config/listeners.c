@@ -80,8 +80,8 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
         l->controller = is_controllers(c, l->name);
         l->protocol = protocol_of(c, l->name, a);
         if (!l->protocol)
-            return invalid(why, why_size, "listeners: listener.security.protocol.map names no protocol for %s",
-                           l->name);
+            return invalid(why, why_size,
+                           "listeners: listener.security.protocol.map names no protocol for %s", l->name);
         if (!is_protocol(l->protocol))
             return invalid(why, why_size,
                            "listeners: %s uses %s; it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
@@ -194,7 +194,8 @@ bool config_is_security(struct slice name)
     return false;
 }
 
-static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why, size_t why_size)
+static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why,
+                           size_t why_size)
 {
     enum config_id id = config_find(CONFIG_BROKER, setting);
     struct config_value v;
@@ -219,7 +220,8 @@ bool config_own_check(enum config_own what, struct slice name, struct slice valu
                               why_size);
 
     if (what == OWN_THREADS)
-        return invalid(why, why_size, "the same threads serve every listener; set num.network.threads itself");
+        return invalid(why, why_size,
+                       "the same threads serve every listener; set num.network.threads itself");
     if (what == OWN_OTHER)
         return invalid(why, why_size,
                        "only max.connections, max.connection.creation.rate, ssl.* and sasl.* can be set for "
@@ -338,8 +340,8 @@ static bool read_peers(struct config *c, char *why, size_t why_size)
         if (c->brokers.listener && strcmp(c->listeners[i].name, c->brokers.listener) == 0)
             c->brokers.protocol = c->listeners[i].protocol;
     if (!c->brokers.listener && config_serves(c))
-        return invalid(why, why_size, "security.inter.broker.protocol: no advertised listener has the name %s",
-                       protocol);
+        return invalid(why, why_size,
+                       "security.inter.broker.protocol: no advertised listener has the name %s", protocol);
     if (controllers.n > 0) {
         c->controllers.listener = upper(&c->arena, SLICE(controllers.v[0]));
         protocol = protocol_of(c, c->controllers.listener, &c->arena);
@@ -448,7 +450,8 @@ static bool quorum_agrees(const struct config *c, char *why, size_t why_size)
 static bool times_agree(const struct config *c, char *why, size_t why_size)
 {
     if (c->value[T_retention_ms].i == 0)
-        return invalid(why, why_size, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
+        return invalid(why, why_size,
+                       "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
     if (c->value[T_segment_ms].i < 1)
         return invalid(why, why_size, "log.roll.ms must be at least 1");
     if (c->value[T_segment_jitter_ms].i < 0)
@@ -503,8 +506,7 @@ bool config_agrees(const struct config *c, char *why, size_t why_size)
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)
-        return invalid(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
-                       between);
+        return invalid(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener", between);
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
         return invalid(why, why_size, "queued.max.request.bytes must be at least socket.request.max.bytes");
     if (config_int(c, C_max_connections_per_ip) == 0 && !*config_str(c, C_max_connections_per_ip_overrides))

@@ -393,7 +393,8 @@ const char *config_normalize(const struct config_row *row, struct slice text, st
     return config_parse(row, text, a, &v, why, why_size) ? config_print(row, &v, a) : NULL;
 }
 
-const char *config_client_value(const char *name, const char *text, struct arena *a, char *why, size_t why_size)
+const char *config_client_value(const char *name, const char *text, struct arena *a, char *why,
+                                size_t why_size)
 {
     static const struct config_row protocol = {.type = CONFIG_STRING,
                                                .words = "PLAINTEXT,SSL,SASL_PLAINTEXT,SASL_SSL"};

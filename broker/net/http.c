@@ -181,8 +181,8 @@ enum http_state http_response_parse(struct slice in, bool ended, struct bytes *b
                 status.len = i;
         if (status.len >= 12 && memcmp(status.p + 8, " 200", 4) == 0)
             status = SLICE("bytes that don't follow HTTP/1.1");
-        (void)snprintf(why, why_size, "the server responded with %.*s", status.len < 100 ? (int)status.len : 100,
-                       (const char *)status.p);
+        (void)snprintf(why, why_size, "the server responded with %.*s",
+                       status.len < 100 ? (int)status.len : 100, (const char *)status.p);
     }
     return state;
 }

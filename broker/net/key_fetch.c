@@ -241,8 +241,10 @@ static void server_closed(struct sock *s, enum err why)
     address_next(f);
 }
 
-static const struct sock_ops server_ops = {
-    .open = server_open, .get_buffer = server_get_buffer, .received = server_received, .closed = server_closed};
+static const struct sock_ops server_ops = {.open = server_open,
+                                           .get_buffer = server_get_buffer,
+                                           .received = server_received,
+                                           .closed = server_closed};
 
 /* Connects to the next address, unless the response is complete. */
 static void address_next(struct key_fetch *f)

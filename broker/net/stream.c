@@ -12,7 +12,7 @@
 #include "base/check.h"
 
 enum {
-    RECORD = 16 * 1024,          /* the most that one TLS record holds */
+    RECORD = 16 * 1024,                  /* the most that one TLS record holds */
     RECORD_BUFFER_BYTES = RECORD + 1024, /* with the record's header and authentication tag */
     READ_BUFFER_BYTES = 64 * 1024,
     CONTROL_BYTES_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */

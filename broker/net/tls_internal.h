@@ -14,7 +14,8 @@ bool tls_keys_parse(struct slice store, const char *store_password, const char *
                     struct tls_keys *out, char *why, size_t why_size);
 void tls_keys_drop(struct tls_keys *k);
 /* Adds the certificates of a trust store to `to`. */
-bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t why_size);
+bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why,
+                     size_t why_size);
 /* Writes the text of OpenSSL's newest error to `why`, and clears its list of errors. */
 void tls_error_take(char *why, size_t why_size);
 

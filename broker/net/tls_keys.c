@@ -68,7 +68,8 @@ static bool pem_certificates(struct slice store, STACK_OF(X509) * to)
     return n > 0;
 }
 
-static bool pem_parse(struct slice store, const char *password, struct tls_keys *out, char *why, size_t why_size)
+static bool pem_parse(struct slice store, const char *password, struct tls_keys *out, char *why,
+                      size_t why_size)
 {
     BIO *in = BIO_new_mem_buf(store.p, (int)store.len);
 
@@ -137,7 +138,8 @@ void tls_keys_drop(struct tls_keys *k)
     *k = (struct tls_keys){0};
 }
 
-bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why, size_t why_size)
+bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why,
+                     size_t why_size)
 {
     STACK_OF(X509) *others = NULL;
     EVP_PKEY *key = NULL;

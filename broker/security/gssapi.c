@@ -1,7 +1,10 @@
 #include "broker/security/gssapi.h"
 #include "base/check.h"
 
-enum { NO_LAYER = 1, CHOICE_BYTES = 4 }; /* the layer message: a bit mask of layers, and their largest message size */
+enum {
+    NO_LAYER = 1,
+    CHOICE_BYTES = 4
+}; /* the layer message: a bit mask of layers, and their largest message size */
 
 enum stage {
     KNOW,   /* Kerberos exchanges tokens until both sides are authenticated */

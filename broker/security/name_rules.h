@@ -23,7 +23,8 @@
 struct name_rules;
 
 /* NULL or "" is DEFAULT. E_INVALID_CONFIG. */
-enum err name_rules_new(struct heap *h, const char *text, char *why, size_t why_size, struct name_rules **out);
+enum err name_rules_new(struct heap *h, const char *text, char *why, size_t why_size,
+                        struct name_rules **out);
 void name_rules_drop(struct name_rules *r);
 /* False: no rule matches or one takes too much work, and the client must be refused. */
 bool name_rules_apply(const struct name_rules *r, struct slice name, struct bytes *to);

@@ -137,8 +137,8 @@ TEST(config, unknown_names_warn_with_the_nearest)
 
     small_world_init(&w);
     CHECK(small_load(&w, "\nnum.io.thread=4\nsomething.else.entirely.yes=1\n"));
-    CHECK(text_contains(&w.warned,
-                     "server.properties:2: there is no setting num.io.thread; did you mean num.io.threads?"));
+    CHECK(text_contains(
+        &w.warned, "server.properties:2: there is no setting num.io.thread; did you mean num.io.threads?"));
     CHECK(text_contains(&w.warned, "there is no setting something.else.entirely.yes\n"));
     heap_drop(w.heap);
 }
@@ -150,7 +150,8 @@ TEST(config, settings_without_effect_warn)
 
     small_world_init(&w);
     CHECK(small_load(&w, "queued.max.requests=500\nbackground.threads=20\n"));
-    CHECK(text_contains(&w.warned, "server.properties:2: background.threads=20 has no effect: disk threads do"));
+    CHECK(text_contains(&w.warned,
+                        "server.properties:2: background.threads=20 has no effect: disk threads do"));
     CHECK(!text_contains(&w.warned, "queued.max.requests"));
     heap_drop(w.heap);
 }

@@ -42,12 +42,12 @@ static bool up(const struct observer_world *w)
     return sim_up(w->voter.sim, OBSERVER_NODE);
 }
 
-static void told(struct observer_world *w)
+static void record_reported(struct observer_world *w)
 {
     int n = oworld_topics(w);
 
-    if (n > w->topics_told)
-        w->topics_told = n;
+    if (n > w->topics_reported)
+        w->topics_reported = n;
 }
 
 static void on_loaded(void *arg, struct image *image)
@@ -57,8 +57,8 @@ static void on_loaded(void *arg, struct image *image)
     CHECK_EQ(w->loaded++, 0);
     CHECK(image->sealed);
     w->committed = image;
-    CHECK(oworld_topics(w) >= w->topics_told);
-    told(w);
+    CHECK(oworld_topics(w) >= w->topics_reported);
+    record_reported(w);
 }
 
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
@@ -91,7 +91,7 @@ static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEX
     image_unref(w->committed, &w->free_list);
     w->committed = draft;
     arena_drop(&a);
-    told(w);
+    record_reported(w);
     return E_OK;
 }
 
@@ -103,14 +103,14 @@ static void on_installed(void *arg, struct image *image)
     image_unref(w->committed, &w->free_list);
     w->committed = image;
     w->installed++;
-    told(w);
+    record_reported(w);
 }
 
 static struct image *on_hold(void *arg)
 {
     struct observer_world *w = arg;
 
-    CHECK_EQ(w->held++, w->given_back);
+    CHECK_EQ(w->held++, w->released);
     return image_ref(w->committed);
 }
 
@@ -118,7 +118,7 @@ static void on_released(void *arg, struct image *image)
 {
     struct observer_world *w = arg;
 
-    w->given_back++;
+    w->released++;
     image_unref(image, &w->free_list);
 }
 
@@ -135,12 +135,12 @@ static void on_fetch(void *arg, int64_t offset, int32_t epoch)
 {
     struct observer_world *w = arg;
 
-    CHECK(!w->asked && !w->stopping && offset >= 0);
-    w->asked = true;
+    CHECK(!w->fetch_pending && !w->stopping && offset >= 0);
+    w->fetch_pending = true;
     w->offset = offset;
     w->last_epoch = epoch;
-    if (offset > w->asked_max)
-        w->asked_max = offset;
+    if (offset > w->fetched_max)
+        w->fetched_max = offset;
 }
 
 static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, int64_t at)
@@ -148,7 +148,7 @@ static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, in
     struct observer_world *w = arg;
 
     CHECK_EQ(node, WORLD_NODE_ID);
-    w->wanted = true;
+    w->piece_pending = true;
     w->piece = id;
     w->piece_at = at;
 }
@@ -175,14 +175,14 @@ static void start_run(struct loop *loop, void *arg)
 static bool opened(void *arg)
 {
     struct observer_world *w = arg;
-    return !up(w) || w->asked || w->failures;
+    return !up(w) || w->fetch_pending || w->failures;
 }
 
 bool oworld_start(struct observer_world *w)
 {
-    w->loaded = w->led = w->installed = w->failures = w->held = w->given_back = 0;
+    w->loaded = w->led = w->installed = w->failures = w->held = w->released = 0;
     w->failed = E_OK;
-    w->asked = w->wanted = w->stopping = w->is_stopped = false;
+    w->fetch_pending = w->piece_pending = w->stopping = w->is_stopped = false;
     w->committed = NULL;
     w->epoch = w->reported_leader = w->reported_epoch = -1;
     if (!sim_call(w->voter.sim, w->io, LOOP_DISK, start_run, w))
@@ -191,9 +191,9 @@ bool oworld_start(struct observer_world *w)
     return up(w);
 }
 
-/* ---- carrying ---- */
+/* ---- the simulated network ---- */
 
-struct carried {
+struct transfer {
     struct quorum_read read;
     struct observer_world *world;
     uint8_t *bytes;
@@ -203,12 +203,12 @@ struct carried {
 
 static void read_done(struct msg *call)
 {
-    container_of(call, struct carried, read.call)->done = true;
+    container_of(call, struct transfer, read.call)->done = true;
 }
 
 static void read_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
 
     call_begin(loop, &c->read.call, read_done);
     quorum_read(c->world->voter.quorum, &c->read);
@@ -216,12 +216,12 @@ static void read_run(struct loop *loop, void *arg)
 
 static bool was_read(void *arg)
 {
-    return ((struct carried *)arg)->done;
+    return ((struct transfer *)arg)->done;
 }
 
 static void bytes_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
 
     c->bytes = malloc(c->read.range.len + 1);
     if (c->read.range.len > 0)
@@ -229,7 +229,7 @@ static void bytes_run(struct loop *loop, void *arg)
     log_range_drop(&c->read.range);
 }
 
-static void carry(struct observer_world *w, struct carried *c)
+static void read_from_voter(struct observer_world *w, struct transfer *c)
 {
     struct quorum_world *v = &w->voter;
 
@@ -239,34 +239,34 @@ static void carry(struct observer_world *w, struct carried *c)
     CHECK(sim_call(v->sim, v->io, LOOP_DISK, bytes_run, c));
 }
 
-struct answer {
+struct response {
     struct observer_world *world;
     struct quorum_fetched f;
-    struct carried *piece;
+    struct transfer *piece;
 };
 
-static void answer_run(struct loop *loop, void *arg)
+static void response_run(struct loop *loop, void *arg)
 {
-    struct answer *a = arg;
+    struct response *a = arg;
     struct observer_world *w = a->world;
 
-    w->asked = false;
-    if (w->meddle)
-        w->meddle(w, &a->f);
+    w->fetch_pending = false;
+    if (w->tamper)
+        w->tamper(w, &a->f);
     quorum_fetched(w->quorum, &a->f);
     if (w->twice)
         quorum_fetched(w->quorum, &a->f);
 }
 
-/* false: nothing is to be told yet. */
+/* Returns false if there is nothing to respond with yet. */
 static bool carry_fetch(struct observer_world *w)
 {
-    struct carried c = {
+    struct transfer c = {
         .read = {.offset = w->offset, .last_epoch = w->last_epoch, .max_bytes = w->fetch_bytes}};
-    struct answer a = {.world = w};
+    struct response a = {.world = w};
     struct quorum_view view = quorum_view(w->voter.quorum);
 
-    carry(w, &c);
+    read_from_voter(w, &c);
     a.f = (struct quorum_fetched){.offset = w->offset,
                                   .node = WORLD_NODE_ID,
                                   .diverges = c.read.diverges,
@@ -287,14 +287,14 @@ static bool carry_fetch(struct observer_world *w)
     w->reported_leader = view.leader;
     w->reported_epoch = view.epoch;
     if (up(w))
-        (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, answer_run, &a);
+        (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, response_run, &a);
     free(c.bytes);
     return true;
 }
 
 static void piece_run(struct loop *loop, void *arg)
 {
-    struct answer *a = arg;
+    struct response *a = arg;
     struct quorum_read *r = &a->piece->read;
 
     quorum_snapshot_piece(a->world->quorum, r->snapshot, r->offset, r->size,
@@ -303,67 +303,67 @@ static void piece_run(struct loop *loop, void *arg)
 
 static void carry_piece(struct observer_world *w)
 {
-    struct carried c = {
+    struct transfer c = {
         .read = {
             .offset = w->piece_at, .max_bytes = w->piece_bytes, .is_snapshot = true, .snapshot = w->piece}};
-    struct answer a = {.world = w, .piece = &c};
+    struct response a = {.world = w, .piece = &c};
 
-    carry(w, &c);
-    w->wanted = false;
+    read_from_voter(w, &c);
+    w->piece_pending = false;
     if (up(w))
         (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, piece_run, &a);
     free(c.bytes);
 }
 
-static bool something(void *arg)
+static bool has_request(void *arg)
 {
     struct observer_world *w = arg;
-    return !up(w) || w->failures || w->asked || w->wanted;
+    return !up(w) || w->failures || w->fetch_pending || w->piece_pending;
 }
 
 bool oworld_follow(struct observer_world *w)
 {
     for (int i = 0; i < PIECES_MAX; i++) {
-        CHECK(sim_run(w->voter.sim, something, w, BOUND_NS));
+        CHECK(sim_run(w->voter.sim, has_request, w, BOUND_NS));
         if (!up(w) || w->failures)
             return false;
-        if (w->wanted)
+        if (w->piece_pending)
             carry_piece(w);
         else if (!carry_fetch(w))
             return true;
         if (!up(w) || w->failures)
             return false;
     }
-    CHECK(!"it gets there");
+    CHECK(!"the observer catches up");
     return false;
 }
 
-static bool told_more(void *arg)
+static bool reported_more(void *arg)
 {
     const struct observer_world *w = arg;
-    return w->topics_told > w->told_before;
+    return w->topics_reported > w->reported_before;
 }
 
-void oworld_answer_some(struct observer_world *w)
+void oworld_report_partly(struct observer_world *w)
 {
-    CHECK(sim_run(w->voter.sim, something, w, BOUND_NS));
-    w->told_before = w->topics_told;
+    CHECK(sim_run(w->voter.sim, has_request, w, BOUND_NS));
+    w->reported_before = w->topics_reported;
     CHECK(carry_fetch(w));
-    CHECK(sim_run(w->voter.sim, told_more, w, BOUND_NS));
-    CHECK(w->topics_told < w->voter.promised && !w->asked);
+    CHECK(sim_run(w->voter.sim, reported_more, w, BOUND_NS));
+    CHECK(w->topics_reported < w->voter.acknowledged && !w->fetch_pending);
 }
 
-/* ---- the end ---- */
+/* ---- stopping ---- */
 
-static bool rested(void *arg)
+static bool snapshot_done(void *arg)
 {
     struct observer_world *w = arg;
-    return !up(w) || w->held == w->given_back;
+    return !up(w) || w->held == w->released;
 }
 
-bool oworld_rest(struct observer_world *w)
+bool oworld_await_snapshot(struct observer_world *w)
 {
-    CHECK(sim_run(w->voter.sim, rested, w, BOUND_NS));
+    CHECK(sim_run(w->voter.sim, snapshot_done, w, BOUND_NS));
     return up(w);
 }
 
@@ -393,7 +393,7 @@ static void free_run(struct loop *loop, void *arg)
     if (w->committed)
         image_unref(w->committed, &w->free_list);
     free_list_drain(&w->free_list);
-    CHECK_EQ(w->held, w->given_back);
+    CHECK_EQ(w->held, w->released);
     CHECK_EQ(sim_files_open(w->voter.sim, OBSERVER_NODE), 0);
     loop_stop(loop, NULL);
 }

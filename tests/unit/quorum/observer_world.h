@@ -1,5 +1,5 @@
-/* A quorum of one on node 1 (quorum_world.h), and a node outside that follows it. What would go over the network is carried
- * by hand: a question waits until there is something to tell. */
+/* A single voter on node 1 (quorum_world.h) and an observer that follows it. The test passes requests and responses between them. A
+ * fetch waits until there is something new. */
 #pragma once
 #include "tests/unit/quorum/quorum_world.h"
 
@@ -12,43 +12,45 @@ struct observer_world {
     struct io *io;
     struct loop *control;
     struct quorum_settings settings;
-    /* one start */
+    /* reset at each start */
     struct quorum *quorum;
     struct free_list free_list;
     struct image *committed;
-    int loaded, led, installed, failures, held, given_back;
+    int loaded, led, installed, failures, held, released;
     int32_t leader, epoch;
     enum err failed;
-    bool asked; /* ops.fetch */
+    bool fetch_pending; /* ops.fetch */
     int64_t offset;
     int32_t last_epoch;
-    bool wanted; /* ops.fetch_snapshot */
+    bool piece_pending; /* ops.fetch_snapshot */
     struct snapshot_id piece;
     int64_t piece_at;
-    int32_t reported_leader, reported_epoch; /* what answers said */
+    int32_t reported_leader, reported_epoch; /* from the last response */
     struct msg stopped;
     bool stopping, is_stopped;
-    /* what outlives crashes */
-    int topics_told; /* most that the broker here was told of */
-    int told_before;
-    int64_t asked_max; /* highest offset asked for: it is on disk */
+    /* kept across crashes */
+    int topics_reported; /* the most topics ever reported to the observer's broker */
+    int reported_before;
+    int64_t fetched_max; /* the highest offset fetched; the log before it is on disk */
     size_t fetch_bytes, piece_bytes;
-    bool twice; /* each answer comes twice, one right behind the other */
-    /* a hand that changes an answer; NULL: as it is */
-    void (*meddle)(struct observer_world *w, struct quorum_fetched *f);
+    bool twice; /* deliver each response twice in a row */
+    /* If set, modifies each response before it is delivered. */
+    void (*tamper)(struct observer_world *w, struct quorum_fetched *f);
 };
 
 void oworld_init(struct observer_world *w, uint64_t seed);                             /* the voter leads */
 void oworld_init_with(struct observer_world *w, uint64_t seed, int64_t segment_bytes); /* of the voter */
 bool oworld_start(struct observer_world *w); /* false: the node crashed */
-/* Carries until the observer has all that the voter has committed and told it; false: it crashed or failed. */
+/* Serves fetches until the observer has reported all that the voter has committed. Returns false if the observer crashed or failed. */
 bool oworld_follow(struct observer_world *w);
-bool oworld_rest(struct observer_world *w); /* until no snapshot is under way; false: crashed */
+bool oworld_await_snapshot(
+    struct observer_world *w); /* waits until no snapshot is being written; false: crashed */
 bool oworld_stop(struct observer_world *w);
-void oworld_begin(struct observer_world *w); /* a new process: after a crash, or a stop, which it does */
-/* All that is to be told in one answer is on its way, and some of it, but not all, was told to the broker here. */
-void oworld_answer_some(struct observer_world *w);
+void oworld_begin(struct observer_world *w); /* stops the node if it runs, and creates a new process */
+/* Delivers one response with all new batches, and returns when the observer has reported only some of them. */
+void oworld_report_partly(struct observer_world *w);
 void oworld_restart(struct observer_world *w);
-int oworld_topics(const struct observer_world *w);       /* those told, all of 0 … n - 1 */
-void oworld_write(struct observer_world *w, int topics); /* by the voter, committed */
+int oworld_topics(
+    const struct observer_world *w); /* counts the reported topics and checks that none is missing */
+void oworld_write(struct observer_world *w, int topics); /* the voter commits that many topics */
 void oworld_drop(struct observer_world *w);

@@ -53,7 +53,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     w->next = w->last_next = next_offset;
 }
 
-/* Nobody else leads: only what the quorum writes itself. */
+/* A single voter reports only the control batches that the quorum writes itself. */
 static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct batch_view v;
@@ -68,14 +68,14 @@ static void on_skipped(void *arg, int64_t next_offset)
     struct quorum_world *w = arg;
 
     CHECK(next_offset > w->next);
-    w->next = next_offset; /* it may not outlive a crash */
+    w->next = next_offset; /* a crash may undo this */
 }
 
 static struct image *on_hold(void *arg)
 {
     struct quorum_world *w = arg;
 
-    CHECK_EQ(w->held++, w->given_back);
+    CHECK_EQ(w->held++, w->released);
     return image_ref(w->committed);
 }
 
@@ -83,7 +83,7 @@ static void on_released(void *arg, struct image *image)
 {
     struct quorum_world *w = arg;
 
-    w->given_back++;
+    w->released++;
     image_unref(image, &w->free_list);
 }
 
@@ -121,7 +121,7 @@ static bool opened(void *arg)
 
 bool qworld_start(struct quorum_world *w)
 {
-    w->loaded = w->led = w->held = w->given_back = w->failures = w->errors = w->in_flight = 0;
+    w->loaded = w->led = w->held = w->released = w->failures = w->errors = w->in_flight = 0;
     w->failed = E_OK;
     w->is_stopped = false;
     w->committed = NULL;
@@ -165,7 +165,7 @@ static void submitted_done(struct quorum_entry *e, enum err err)
     CHECK_EQ(w->errors, 0);
     struct image *draft = image_draft(w->committed, &w->free_list);
 
-    topic_record(&r, w->promised++, name);
+    topic_record(&r, w->acknowledged++, name);
     image_replay(draft, &w->free_list, &r);
     CHECK(e->last_offset > draft->offset);
     draft->offset = e->last_offset;
@@ -225,13 +225,13 @@ static void submit_run(struct loop *loop, void *arg)
 void qworld_submit(struct quorum_world *w, int n)
 {
     struct submission s = {w, n};
-    (void)!sim_call(w->sim, w->io, LOOP_DISK, submit_run, &s); /* a crash shows when it is waited for */
+    (void)!sim_call(w->sim, w->io, LOOP_DISK, submit_run, &s); /* qworld_settle() notices a crash */
 }
 
 static bool settled(void *arg)
 {
     struct quorum_world *w = arg;
-    return !sim_up(w->sim, WORLD_NODE) || (w->in_flight == 0 && w->held == w->given_back);
+    return !sim_up(w->sim, WORLD_NODE) || (w->in_flight == 0 && w->held == w->released);
 }
 
 bool qworld_settle(struct quorum_world *w)
@@ -255,7 +255,7 @@ static bool held(void *arg)
 
 void qworld_snapshot_begin(struct quorum_world *w)
 {
-    w->held = w->given_back = 0;
+    w->held = w->released = 0;
     (void)!sim_call(w->sim, w->io, LOOP_DISK, snapshot_run, w);
 }
 
@@ -266,7 +266,7 @@ bool qworld_snapshot(struct quorum_world *w)
     return qworld_settle(w);
 }
 
-/* ---- the end ---- */
+/* ---- stopping ---- */
 
 static void stopped_run(struct msg *msg)
 {
@@ -294,7 +294,7 @@ static void free_run(struct loop *loop, void *arg)
         image_unref(w->committed, &w->free_list);
     free_list_drain(&w->free_list);
     CHECK_EQ(w->in_flight, 0);
-    CHECK_EQ(w->held, w->given_back);
+    CHECK_EQ(w->held, w->released);
     CHECK_EQ(sim_files_open(w->sim, WORLD_NODE), 0);
     loop_stop(loop, NULL);
 }
@@ -338,8 +338,8 @@ void qworld_verify(struct quorum_world *w)
         topic_record(&r, n++, name);
         CHECK(slice_eq(t->name, r.topic.name) && uuid_eq(t->id, r.topic.topic_id));
     }
-    CHECK(n >= w->promised && n <= w->attempted);
-    w->promised = w->attempted = n;
+    CHECK(n >= w->acknowledged && n <= w->attempted);
+    w->acknowledged = w->attempted = n;
 }
 
 void qworld_drop(struct quorum_world *w)

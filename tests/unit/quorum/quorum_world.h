@@ -24,7 +24,7 @@ struct quorum_world {
     struct io *io;
     struct loop *control;
     struct quorum_settings settings;
-    /* one start */
+    /* reset at each start */
     struct quorum *quorum;
     struct free_list free_list;
     struct image *committed;
@@ -32,28 +32,28 @@ struct quorum_world {
     int in_flight;
     int32_t epoch;
     int64_t next;
-    int loaded, led, held, given_back, failures, errors;
+    int loaded, led, held, released, failures, errors;
     enum err failed;
     struct msg stopped;
     bool is_stopped;
-    /* what outlives crashes */
-    int attempted; /* topics that were submitted, by number */
-    int promised;  /* told committed: all of 0 .. promised - 1 */
+    /* kept across crashes */
+    int attempted;    /* the number of topics submitted */
+    int acknowledged; /* topics 0 .. acknowledged - 1 were reported as committed */
     int32_t last_epoch;
     int64_t last_next;
 };
 
 void qworld_init(struct quorum_world *w, uint64_t seed);
-/* All on the control loop or through it. qworld_start() starts and waits; false: the node crashed. */
+/* Starts the quorum and waits until it leads or fails. Returns false if the node crashed. */
 bool qworld_start(struct quorum_world *w);
 bool qworld_up(struct quorum_world *w);            /* opened, no failure */
 void qworld_submit(struct quorum_world *w, int n); /* n batches of one topic each, at once */
-bool qworld_settle(struct quorum_world *w);        /* until nothing is in flight; false: crashed */
+bool qworld_settle(struct quorum_world *w);        /* waits until nothing is in flight; false: crashed */
 void qworld_snapshot_begin(struct quorum_world *w);
 bool qworld_snapshot(struct quorum_world *w);
-bool qworld_stop(struct quorum_world *w);    /* and checks that all memory came back */
-void qworld_begin(struct quorum_world *w);   /* a new process: after a crash, or a stop, which it does */
-void qworld_restart(struct quorum_world *w); /* and the quorum is well */
-/* Topics 0 .. n-1 are there and no other; n lies in promised .. attempted, which it becomes. */
+bool qworld_stop(struct quorum_world *w);    /* also checks that all memory was freed */
+void qworld_begin(struct quorum_world *w);   /* stops the node if it runs, and creates a new process */
+void qworld_restart(struct quorum_world *w); /* also checks that the start succeeds */
+/* Checks that exactly topics 0 .. n-1 exist, with acknowledged <= n <= attempted. Then sets both to n. */
 void qworld_verify(struct quorum_world *w);
 void qworld_drop(struct quorum_world *w);

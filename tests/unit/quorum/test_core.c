@@ -1,4 +1,4 @@
-/* The core alone, without files and other servers: what it gives the raft library, and what it doesn't (the rules at the top of core.c). */
+/* Tests of the core without files or other servers: which events it passes to the raft library (the rules at the top of core.c). */
 #include "base/check.h"
 #include "quorum/core.h"
 #include "tests/check.h"
@@ -14,8 +14,8 @@ struct core_world {
     bool called; /* the library had something to do */
 };
 
-/* Gives an event, and says that what it wrote is on disk. */
-static void give(struct core_world *w, const struct core_event *e)
+/* Passes an event to the core, and then reports the resulting writes as stored. */
+static void run_event(struct core_world *w, const struct core_event *e)
 {
     struct core_event stored = {.type = CORE_STORED};
     struct core_effects fx;
@@ -31,14 +31,14 @@ static void give(struct core_world *w, const struct core_event *e)
         }
     }
     if (stored.write > 0)
-        give(w, &stored);
+        run_event(w, &stored);
 }
 
-static void say(struct core_world *w, struct raft_message m)
+static void receive(struct core_world *w, struct raft_message m)
 {
     w->n = 0;
     w->called = false;
-    give(w, &(struct core_event){.type = CORE_MESSAGE, .message = &m});
+    run_event(w, &(struct core_event){.type = CORE_MESSAGE, .message = &m});
 }
 
 /* Three voters whose log has only their configuration. */
@@ -64,7 +64,7 @@ static void begin(struct core_world *w)
     bytes_drop(&batch);
     core_load(&w->core, &disk);
     core_start(&w->core, &s, &disk, w->now);
-    give(w, NULL);
+    run_event(w, NULL);
 }
 
 static void end(struct core_world *w)
@@ -82,7 +82,7 @@ static struct raft_message vote(bool pre_vote, raft_term term)
         .request_vote_result = {.version = 2, .term = term, .vote_granted = true, .pre_vote = pre_vote}};
 }
 
-static struct raft_message answer(int32_t server, raft_term term, raft_index rejected, raft_index last)
+static struct raft_message append_result(int32_t server, raft_term term, raft_index rejected, raft_index last)
 {
     return (struct raft_message){
         .type = RAFT_APPEND_ENTRIES_RESULT,
@@ -98,15 +98,15 @@ static struct raft_message heartbeat(int32_t server, raft_term term)
         .append_entries = {.term = term, .prev_log_index = 1, .prev_log_term = 1, .leader_commit = 1}};
 }
 
-/* Rule 1: an answer to a leader of an older epoch acknowledges nothing. */
-TEST(core, an_old_leader_is_told_no_index)
+/* Rule 1: a response to a leader of an older epoch acknowledges no entries. */
+TEST(core, a_response_to_an_old_leader_has_no_index)
 {
     struct core_world w;
 
     begin(&w);
-    say(&w, heartbeat(OTHER, 5));
+    receive(&w, heartbeat(OTHER, 5));
     CHECK(w.n == 1 && w.sent[0].append_entries_result.last_log_index == 1);
-    say(&w, heartbeat(THIRD, 3));
+    receive(&w, heartbeat(THIRD, 3));
     CHECK(w.n == 1 && w.sent[0].server_id == THIRD && w.sent[0].append_entries_result.term == 5);
     CHECK_EQ(w.sent[0].append_entries_result.last_log_index, 0);
     end(&w);
@@ -120,25 +120,25 @@ TEST(core, a_late_refusal_is_ignored)
 
     begin(&w);
     w.now.ms = core_deadline(&w.core);
-    give(&w, &(struct core_event){.type = CORE_TIMEOUT});
-    say(&w, vote(true, (raft_term)core_epoch(&w.core) + 1));
-    say(&w, vote(false, (raft_term)core_epoch(&w.core)));
+    run_event(&w, &(struct core_event){.type = CORE_TIMEOUT});
+    receive(&w, vote(true, (raft_term)core_epoch(&w.core) + 1));
+    receive(&w, vote(false, (raft_term)core_epoch(&w.core)));
     CHECK(core_leads(&w.core));
     term = (raft_term)core_epoch(&w.core);
-    say(&w, answer(OTHER, term, 0, 2)); /* the barrier */
+    receive(&w, append_result(OTHER, term, 0, 2)); /* the barrier */
     CHECK_EQ(core_match(&w.core, OTHER), 2);
-    say(&w, answer(OTHER, term, 1, 0));
+    receive(&w, append_result(OTHER, term, 1, 0));
     CHECK(!w.called);
     end(&w);
 }
 
 /* Rule 7: the library gets the results of votes only while this server is a candidate. */
-TEST(core, a_vote_for_nobody_is_ignored)
+TEST(core, only_a_candidate_counts_votes)
 {
     struct core_world w;
 
     begin(&w);
-    say(&w, vote(false, 1));
+    receive(&w, vote(false, 1));
     CHECK(!w.called && !core_leads(&w.core));
     end(&w);
 }

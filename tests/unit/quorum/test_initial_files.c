@@ -1,5 +1,5 @@
-/* The files of a node that was founded today: tests/wire/quorum_fresh.def keeps them, byte for byte, for
- * whatever reads them later, raft above all. */
+/* The files that a node writes at its first start. tests/wire/quorum_fresh.def keeps a reference copy, which later versions must be able
+ * to read. */
 #include "metadata/voters.h"
 #include "proto/batch.h"
 #include "quorum/quorum_state.h"
@@ -18,7 +18,7 @@ static const struct fresh_file fresh[] = {
 };
 enum { FRESH_N = sizeof(fresh) / sizeof(fresh[0]) };
 
-static size_t unhex(const char *hex, uint8_t *out, size_t room)
+static size_t unhex(const char *hex, uint8_t *out, size_t capacity)
 {
     size_t n = 0;
 
@@ -27,13 +27,13 @@ static size_t unhex(const char *hex, uint8_t *out, size_t room)
 
         if (*hex == ' ')
             continue;
-        CHECK(n < room);
+        CHECK(n < capacity);
         out[n++] = (uint8_t)strtoul(pair, NULL, 16);
     }
     return n;
 }
 
-/* Time isn't part of the format: it is 0 here, and so is the CRC over it, and which of the batches was the latest one. */
+/* Zeroes all that depends on the clock: the timestamps, the CRCs that cover them, and the time index. */
 static void without_time(const char *name, uint8_t *p, size_t len)
 {
     struct slice rest = slice_of(p, len);
@@ -63,7 +63,7 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     uint8_t got[4096], want[4096];
     size_t len = 0, n = 0;
 
-    if (strcmp(name, "weir-quorum-state.next") == 0) /* room, and nothing to read */
+    if (strcmp(name, "weir-quorum-state.next") == 0) /* only reserves space */
         return;
     CHECK(!is_dir && size <= (int64_t)sizeof(got));
     CHECK_OK(sim_file_read(c->w->sim, WORLD_NODE, path, 0, got, (size_t)size, &len));
@@ -76,8 +76,8 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     c->n++;
 }
 
-/* A directory founded now has the files and the bytes of the one that is kept. */
-TEST(fresh, a_new_directory_is_the_kept_one)
+/* A first start writes the same files and bytes as the reference copy has. */
+TEST(fresh, a_new_directory_matches_the_reference_copy)
 {
     struct comparison c = {0};
     struct quorum_world w;
@@ -90,8 +90,8 @@ TEST(fresh, a_new_directory_is_the_kept_one)
     qworld_drop(&w);
 }
 
-/* The kept directory starts, in the epoch after its own, behind its three records. */
-TEST(fresh, the_kept_directory_starts)
+/* A node starts on the reference copy. It leads in the next epoch and appends after the three existing records. */
+TEST(fresh, a_node_starts_on_the_reference_copy)
 {
     struct quorum_world w;
 
@@ -107,12 +107,14 @@ TEST(fresh, the_kept_directory_starts)
     CHECK(qworld_start(&w) && qworld_up(&w));
     CHECK_EQ(w.epoch, 3);
     CHECK_EQ(w.next, 4);
-    CHECK(w.committed->offset >= 2); /* raft tells with the first state that its barrier, 3, has committed */
+    CHECK(w.committed->offset >=
+          2); /* raft reports the commit of its barrier, entry 3, with its first state */
     CHECK(qworld_stop(&w));
     qworld_drop(&w);
 }
 
-/* Its first batch is the configuration at epoch 1: one voter, server node.id + 1, in this directory. */
+/* The first batch of the reference log is the configuration of epoch 1. It names one voter, with server id node.id + 1 and its directory
+ * id. */
 TEST(fresh, the_first_batch_is_the_configuration)
 {
     struct heap *h = heap_new(false);

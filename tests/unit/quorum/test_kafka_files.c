@@ -74,12 +74,12 @@ TEST(kafka_files, a_broker_keeps_its_own_copy_beside_them)
     w.settings.snapshot_bytes = 1000;
     put_kafka_files(w.voter.sim, OBSERVER_NODE, OBSERVER_LOG);
     oworld_write(&w, 30);
-    CHECK(oworld_start(&w) && oworld_follow(&w) && oworld_rest(&w));
+    CHECK(oworld_start(&w) && oworld_follow(&w) && oworld_await_snapshot(&w));
     CHECK_EQ(oworld_topics(&w), 30);
     oworld_begin(&w);
     CHECK(oworld_start(&w));
     (void)!sim_run(w.voter.sim, NULL, NULL, NS_PER_S);
-    CHECK(w.asked && w.offset > 30);
+    CHECK(w.fetch_pending && w.offset > 30);
     CHECK(check_kafka_files(w.voter.sim, OBSERVER_NODE, OBSERVER_LOG) > 0);
     oworld_drop(&w);
 }

@@ -1,17 +1,17 @@
-/* A metadata log that has lost some of what it had. */
+/* A metadata log that has lost segments, or the end of one. */
 #include "base/trace.h"
 #include "quorum/recover.h"
 #include "tests/unit/quorum/quorum_world.h"
 #include "tests/unit/quorum/voters_world.h"
 
-enum { PATHS_MAX = 64, PATH_ROOM = 128 };
+enum { PATHS_MAX = 64, PATH_CAPACITY = 128 };
 
-/* Segments, in order, and what becomes of them. */
+/* The segment files in order, and which of them to remove or restore. */
 struct segments {
     struct io *io;
-    char v[PATHS_MAX][PATH_ROOM];
+    char v[PATHS_MAX][PATH_CAPACITY];
     int n;
-    enum loss { CUT, LAST, MIDDLE, ALL } what;
+    enum loss { TRUNCATED, LAST, MIDDLE, ALL } what;
     bool back;
 };
 
@@ -21,7 +21,7 @@ static void segment_seen(void *arg, const char *path, bool is_dir, int64_t size)
     size_t len = strlen(path);
 
     if (!is_dir && size > 0 && len > 4 && strcmp(path + len - 4, ".log") == 0)
-        snprintf(s->v[s->n++], PATH_ROOM, "%s", path);
+        snprintf(s->v[s->n++], PATH_CAPACITY, "%s", path);
 }
 
 static int segments_of(struct sim *sim, int node, const char *dir)
@@ -32,7 +32,7 @@ static int segments_of(struct sim *sim, int node, const char *dir)
     return s.n;
 }
 
-/* The first half of the file takes its place. */
+/* Writes the first half of the file `away` to `path`. */
 static void halve(struct io *io, const char *away, const char *path)
 {
     struct file *from, *to;
@@ -57,16 +57,16 @@ static void lose_run(struct loop *loop, void *arg)
 
     (void)loop;
     for (int i = first; i < end; i++) {
-        char away[PATH_ROOM + 8];
+        char away[PATH_CAPACITY + 8];
 
         snprintf(away, sizeof(away), "%s.away", s->v[i]);
         CHECK_OK(path_move(s->io, s->back ? away : s->v[i], s->back ? s->v[i] : away));
-        if (s->what == CUT && !s->back)
+        if (s->what == TRUNCATED && !s->back)
             halve(s->io, away, s->v[i]);
     }
 }
 
-/* As somebody does it while the node is down. */
+/* Removes or restores segments while the node is down. */
 static void lose(struct sim *sim, int node, struct segments *s)
 {
     s->io = sim_node(sim, node);
@@ -77,8 +77,8 @@ static void lose(struct sim *sim, int node, struct segments *s)
 static const struct loss_row {
     enum loss what;
     bool stopped; /* else killed */
-} losses[] = {{CUT, true},  {LAST, true},  {MIDDLE, true}, {ALL, true},
-              {CUT, false}, {LAST, false}, {ALL, false}};
+} losses[] = {{TRUNCATED, true},  {LAST, true},  {MIDDLE, true}, {ALL, true},
+              {TRUNCATED, false}, {LAST, false}, {ALL, false}};
 
 static void two_snapshots(struct quorum_world *w)
 {
@@ -102,8 +102,8 @@ static void end(struct quorum_world *w, bool stopped)
         sim_crash(w->sim, WORLD_NODE, SIM_PROCESS);
 }
 
-/* A voter that lacks anything behind its newest snapshot, however it ended, doesn't start and removes nothing; with the files
- * back it has all that it had. */
+/* A voter whose log lacks entries after its newest snapshot refuses to start and deletes nothing, whether it was stopped or killed. Once
+ * the files are restored, it starts with all its data. */
 TEST_EACH(lost_end, a_voter_does_not_start_without_its_end, losses)
 {
     struct segments s = {.what = row->what};
@@ -127,7 +127,7 @@ TEST_EACH(lost_end, a_voter_does_not_start_without_its_end, losses)
     qworld_begin(&w);
     CHECK(qworld_start(&w) && qworld_up(&w));
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 180);
+    CHECK_EQ(w.acknowledged, 180);
     CHECK(qworld_stop(&w));
     qworld_drop(&w);
 }
@@ -157,7 +157,7 @@ static struct recovering recovered(struct quorum_world *w, int gives_up)
     return x;
 }
 
-/* The only voter goes on without what it has lost once that is given up by name, and with all of the newest snapshot. */
+/* If the operator explicitly gives up the lost end of the log, a single voter starts again with the contents of its newest snapshot. */
 TEST(lost_end, the_only_voter_may_give_up_the_lost_end)
 {
     struct segments s = {.what = ALL};
@@ -176,20 +176,20 @@ TEST(lost_end, the_only_voter_may_give_up_the_lost_end)
     x = recovered(&w, RECOVER_END);
     CHECK_OK(x.err);
     CHECK(x.r.lacked && x.r.alone && x.r.end < x.r.reached);
-    w.promised = 120;
+    w.acknowledged = 120;
     w.last_next = 0;
     qworld_begin(&w);
     CHECK(qworld_start(&w) && qworld_up(&w));
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 120);
+    CHECK_EQ(w.acknowledged, 120);
     CHECK(qworld_stop(&w));
     qworld_drop(&w);
 }
 
-/* A node that follows copies again what its log lacks. */
+/* An observer whose log has lost its end fetches that part again. */
 TEST(lost_end, an_observer_copies_the_lost_end_again)
 {
-    struct segments s = {.what = CUT};
+    struct segments s = {.what = TRUNCATED};
     struct vworld w;
 
     vworld_init(&w, 3, 51);
@@ -218,14 +218,14 @@ static void repeating_run(struct loop *loop, void *arg)
     x->err = recover(x->node->io, &x->node->settings, RECOVER_END, &x->r);
 }
 
-/* Where the process is killed while the last voter is recovered without its end, it either is the only voter, or still doesn't start: it
- * never votes in the old quorum without what it has acknowledged. */
-TEST(lost_end, an_interrupted_recovery_keeps_the_voter_away)
+/* If the recovery of a voter with an incomplete log is killed at any step, the node afterwards is the only voter or still refuses to
+ * start. It never votes in the old quorum without the entries that it acknowledged. */
+TEST(lost_end, an_interrupted_recovery_never_rejoins_the_old_quorum)
 {
     bool whole = false;
 
     for (int at = 1; !whole; at++) {
-        struct segments s = {.what = CUT};
+        struct segments s = {.what = TRUNCATED};
         struct repeating x;
         struct vworld w;
 
@@ -242,7 +242,7 @@ TEST(lost_end, an_interrupted_recovery_keeps_the_voter_away)
         whole = sim_call(w.sim, x.node->io, LOOP_DISK, repeating_run, &x);
         vworld_crash(&w, 1, SIM_PROCESS);
         vworld_start(&w, 1);
-        vworld_carry(&w, 5000000000);
+        vworld_run(&w, 5000000000);
         CHECK(w.nodes[1].leads || w.nodes[1].failed == E_OFFSET_OUT_OF_RANGE);
         CHECK(!whole || w.nodes[1].leads);
         if (!w.nodes[1].leads)

@@ -121,8 +121,8 @@ enum { NEWER = 1 }; /* the node that speaks newer.proto */
 static int newer_sent[NEWER__MESSAGE__KIND_EMPTY_DISK + 1],
     newer_received[NEWER__MESSAGE__KIND_EMPTY_DISK + 1]; /* by kind */
 
-/* Node NEWER decodes each message with newer.proto. It adds the new field to each message that it sends, and sends one of the new kind
- * before it. That one names a later epoch, which would start an election if the receiver acted on it. */
+/* Node NEWER decodes each message with newer.proto. It adds the new field to each message that it sends, and first sends a message of
+ * the new kind. That message has a later epoch, which would start an election if the receiver acted on it. */
 static bool speaks_newer(struct vworld *w, int from, int to, struct slice bytes)
 {
     Newer__Message *m = protobuf_decode(&newer__message__descriptor, bytes, &w->decoded), new_kind;
@@ -163,12 +163,12 @@ TEST(message_format, a_newer_voter_works_with_an_older_one)
 
         vworld_init(&w, 3, seed);
         w.loses = speaks_newer;
-        w.cut[3] = true; /* so every election and every commit needs both */
+        w.isolated[3] = true; /* so every election and every commit needs both */
         vworld_restart_all(&w);
         epoch = vworld_leader(&w)->epoch;
         vworld_write(&w, 20);
         CHECK_EQ(vworld_leader(&w)->epoch, epoch);
-        w.cut[3] = false;
+        w.isolated[3] = false;
         vworld_agree(&w);
         CHECK_EQ(trace_count(io_trace(w.nodes[OLDER].io), TR_quorum_message_bad), 0);
         vworld_drop(&w);

@@ -6,7 +6,7 @@ struct file_world {
     struct heap *heap;
     struct free_list free_list;
     struct image *image;
-    struct bytes bytes; /* as a checkpoint's file has them */
+    struct bytes bytes; /* the contents of a snapshot file */
 };
 
 static void world_start(struct file_world *w)
@@ -71,7 +71,7 @@ static void load_run(struct loop *loop, void *arg)
     free_list_drain(&g);
 }
 
-/* What a file of that length gives. */
+/* Loads a snapshot file that has only the first `len` bytes. */
 static struct loading load(struct sim *s, const struct file_world *w, size_t len)
 {
     struct loading l = {.io = sim_node(s, 1), .w = w};
@@ -82,8 +82,8 @@ static struct loading load(struct sim *s, const struct file_world *w, size_t len
     return l;
 }
 
-/* A checkpoint is the image and the configuration that were written. One that was cut off, or whose bytes rotted, anywhere, is no
- * image, and leaves nothing behind. */
+/* Loading a snapshot returns the image and the voters that were written. A truncated or corrupt file yields no image and leaks no
+ * memory. */
 TEST(metadata_snapshot, a_damaged_file_is_refused)
 {
     struct sim *s = sim_new(1);
@@ -98,14 +98,14 @@ TEST(metadata_snapshot, a_damaged_file_is_refused)
         CHECK(load(s, &w, len).err);
     for (size_t at = 0; at < w.bytes.len; at += 50) {
         w.bytes.p[at] ^= 0x10;
-        (void)load(s, &w, w.bytes.len); /* well only where no checksum covers the byte: offset, epoch */
+        (void)load(s, &w, w.bytes.len); /* succeeds only if no checksum covers the byte (offset, epoch) */
         w.bytes.p[at] ^= 0x10;
     }
     world_end(&w);
     sim_drop(s);
 }
 
-/* Kafka refuses a batch that is shorter than one of its records. So many short records are compressed, but one long one isn't. */
+/* Kafka refuses a batch that is shorter than one of its records. So weir compresses many short records, but not a single long one. */
 TEST(metadata_snapshot, no_batch_is_shorter_than_one_of_its_records)
 {
     static const uint8_t zeros[10000];

@@ -1,5 +1,5 @@
-/* What a node outside the quorum promises: the same records in the same order as the voters', from its own copy at once,
- * and never a state that is older than what it has acted on. */
+/* An observer reports the same records in the same order as the voters, starting from its local copy of the log. It never reports a
+ * state older than one that it has reported before. */
 #include "base/trace.h"
 #include "tests/unit/quorum/observer_world.h"
 #include <stdlib.h>
@@ -8,13 +8,13 @@ static void caught_up(struct observer_world *w)
 {
     CHECK(oworld_follow(w));
     CHECK_EQ(w->loaded, 1);
-    CHECK_EQ(oworld_topics(w), w->voter.promised);
+    CHECK_EQ(oworld_topics(w), w->voter.acknowledged);
     CHECK_EQ(w->leader, WORLD_NODE_ID);
 }
 
 static int checkpoints(struct observer_world *w, char newest[256]);
 
-/* An empty node gets the whole log, batch by batch, and hears who leads. */
+/* An observer with an empty disk fetches the whole log and learns which node leads. */
 TEST(observer, an_empty_observer_copies_from_the_first_batch)
 {
     struct observer_world w;
@@ -41,11 +41,11 @@ static void from_a_removed_voter(struct observer_world *w, struct quorum_fetched
 {
     f->leader = -1;
     f->epoch += 5;
-    w->meddle = NULL;
+    w->tamper = NULL;
 }
 
-/* A voter that was removed while it was isolated names an epoch which has no leader: the observer follows the leader that there is as
- * soon as it hears of it again. */
+/* A voter that was removed while it was isolated may report a high epoch that has no leader. The observer still follows the real leader
+ * as soon as that leader responds again. */
 TEST(observer, an_epoch_without_a_leader_is_ignored)
 {
     struct observer_world w;
@@ -54,7 +54,7 @@ TEST(observer, an_epoch_without_a_leader_is_ignored)
     oworld_write(&w, 5);
     CHECK(oworld_start(&w));
     caught_up(&w);
-    w.meddle = from_a_removed_voter;
+    w.tamper = from_a_removed_voter;
     oworld_write(&w, 5);
     CHECK(oworld_follow(&w));
     CHECK_EQ(w.leader, -1);
@@ -63,7 +63,7 @@ TEST(observer, an_epoch_without_a_leader_is_ignored)
     oworld_drop(&w);
 }
 
-/* The copy has the very bytes of the voters' log. */
+/* The observer's log is identical to the voter's, byte for byte. */
 TEST(observer, the_copy_is_the_same_bytes)
 {
     struct observer_world w;
@@ -83,7 +83,7 @@ TEST(observer, the_copy_is_the_same_bytes)
     oworld_drop(&w);
 }
 
-/* Nothing is told before a leader has been heard of: the copy may be old. */
+/* After a restart, an observer reports nothing until a leader has responded, because its copy may be stale. */
 TEST(observer, its_copy_is_reported_only_when_it_has_caught_up)
 {
     struct observer_world w;
@@ -97,13 +97,13 @@ TEST(observer, its_copy_is_reported_only_when_it_has_caught_up)
     CHECK(oworld_start(&w));
     (void)!sim_run(w.voter.sim, NULL, NULL, 1000000000);
     CHECK_EQ(w.loaded, 0);
-    CHECK(w.offset > 20); /* what it had it doesn't ask for */
+    CHECK(w.offset > 20); /* it doesn't fetch again what it has */
     caught_up(&w);
     CHECK_EQ(oworld_topics(&w), 40);
     oworld_drop(&w);
 }
 
-/* A leader that has just been elected is told of; until its barrier is here nothing is loaded. */
+/* Makes the response name a new leader epoch. The observer reports no image until it has the first batch (the barrier) of that epoch. */
 static void newer_epoch(struct observer_world *w, struct quorum_fetched *f)
 {
     f->epoch++;
@@ -116,10 +116,10 @@ TEST(observer, it_catches_up_only_when_the_barrier_is_there)
     oworld_init(&w, 4);
     oworld_write(&w, 5);
     CHECK(oworld_start(&w));
-    w.meddle = newer_epoch;
+    w.tamper = newer_epoch;
     CHECK(oworld_follow(&w));
     CHECK_EQ(w.loaded, 0);
-    w.meddle = NULL;
+    w.tamper = NULL;
     qworld_restart(&w.voter); /* a new epoch */
     caught_up(&w);
     oworld_drop(&w);
@@ -133,7 +133,7 @@ static void three_snapshots(struct observer_world *w)
     }
 }
 
-/* Where the log's begin is gone, a snapshot comes first, in pieces, and the log behind it. */
+/* If the start of the leader's log was deleted, an empty observer fetches a snapshot in pieces, and then the log after it. */
 TEST(observer, an_empty_observer_begins_with_a_snapshot)
 {
     struct observer_world w;
@@ -146,7 +146,7 @@ TEST(observer, an_empty_observer_begins_with_a_snapshot)
     CHECK(oworld_start(&w));
     caught_up(&w);
     CHECK_EQ(oworld_topics(&w), 190);
-    CHECK_EQ(w.installed, 0); /* before `loaded` nobody needs to know */
+    CHECK_EQ(w.installed, 0); /* `installed` isn't called before `loaded` */
     CHECK_EQ(checkpoints(&w, newest), 1);
     oworld_restart(&w);
     caught_up(&w);
@@ -154,8 +154,8 @@ TEST(observer, an_empty_observer_begins_with_a_snapshot)
     oworld_drop(&w);
 }
 
-/* One that was away for a week of changes is brought up by a snapshot; what it had goes. */
-TEST(observer, a_week_away_ends_with_a_snapshot)
+/* If the leader has deleted the entries that a restarted observer needs, the observer replaces its log with the leader's snapshot. */
+TEST(observer, an_observer_that_was_down_for_long_fetches_a_snapshot)
 {
     struct observer_world w;
 
@@ -173,7 +173,7 @@ TEST(observer, a_week_away_ends_with_a_snapshot)
     oworld_drop(&w);
 }
 
-/* So is one that was only not served for a while: the broker gets the newer image in place of its own. */
+/* A running observer that falls behind the start of the leader's log also fetches a snapshot. Its broker gets the new image. */
 TEST(observer, a_running_observer_gets_a_snapshot_too)
 {
     struct observer_world w;
@@ -192,14 +192,14 @@ TEST(observer, a_running_observer_gets_a_snapshot_too)
 
 /* ---- its own snapshots ---- */
 
-struct ckpts {
+struct snapshot_files {
     int n;
     char newest[256];
 };
 
 static void found(void *arg, const char *path, bool is_dir, int64_t size)
 {
-    struct ckpts *c = arg;
+    struct snapshot_files *c = arg;
     size_t len = strlen(path);
 
     if (len < 11 || strcmp(path + len - 11, ".checkpoint") != 0)
@@ -210,7 +210,7 @@ static void found(void *arg, const char *path, bool is_dir, int64_t size)
 
 static int checkpoints(struct observer_world *w, char newest[256])
 {
-    struct ckpts c = {0};
+    struct snapshot_files c = {0};
 
     sim_files(w->voter.sim, OBSERVER_NODE, OBSERVER_LOG, found, &c);
     memcpy(newest, c.newest, 256);
@@ -224,11 +224,11 @@ static void snapshots_written(struct observer_world *w)
     for (int i = 0; i < 8; i++) {
         oworld_write(w, 20);
         caught_up(w);
-        CHECK(oworld_rest(w));
+        CHECK(oworld_await_snapshot(w));
     }
 }
 
-/* It writes snapshots of its own by the same settings, keeps two, and its log gives way behind them. */
+/* An observer writes its own snapshots, keeps two of them, and deletes the log that they cover. */
 TEST(observer, it_makes_its_own_snapshots)
 {
     struct observer_world w;
@@ -243,7 +243,7 @@ TEST(observer, it_makes_its_own_snapshots)
     oworld_drop(&w);
 }
 
-/* A damaged newest snapshot is passed over and said; the one before and the log behind it give the same. */
+/* If its newest snapshot is damaged, an observer logs that and loads the previous snapshot and the log after it. */
 TEST(observer, a_damaged_snapshot_is_skipped)
 {
     struct observer_world w;
@@ -264,7 +264,7 @@ TEST(observer, a_damaged_snapshot_is_skipped)
 
 /* ---- what it refuses ---- */
 
-/* A batch in its own log that rotted stops it, by file and position: it is never cut and fetched anew in silence. */
+/* A corrupt batch in its own log stops an observer, which logs the file and position. It never silently truncates and fetches again. */
 TEST(observer, a_damaged_batch_stops_it)
 {
     static const char path[] = OBSERVER_LOG "/00000000000000000000.log";
@@ -296,12 +296,12 @@ static void too_short(struct observer_world *w, struct quorum_fetched *f)
 }
 
 static const struct refused_row {
-    void (*meddle)(struct observer_world *w, struct quorum_fetched *f);
-    int said;
+    void (*tamper)(struct observer_world *w, struct quorum_fetched *f);
+    int logged;
 } refusals[] = {{other_history, 0}, {too_short, 0}};
 
-/* A leader whose log is of another history, or ends before what this node knows to have committed, stops it. */
-TEST_EACH(observer, another_history_stops_it, refusals)
+/* An observer fails if the leader's log diverges from its own, or ends before an offset that the observer knows to be committed. */
+TEST_EACH(observer, a_diverging_leader_log_stops_it, refusals)
 {
     struct observer_world w;
 
@@ -309,12 +309,12 @@ TEST_EACH(observer, another_history_stops_it, refusals)
     oworld_write(&w, 5);
     CHECK(oworld_start(&w));
     caught_up(&w);
-    w.meddle = row->meddle;
+    w.tamper = row->tamper;
     oworld_write(&w, 5);
     CHECK(!oworld_follow(&w));
     CHECK_EQ(w.failed, E_OFFSET_OUT_OF_RANGE);
     CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_diverged), 1);
-    CHECK_EQ(w.topics_told, 5);
+    CHECK_EQ(w.topics_reported, 5);
     oworld_drop(&w);
 }
 
@@ -322,7 +322,7 @@ static void older(struct quorum_fetched *f, struct observer_world *w)
 {
     f->epoch--;
     f->batches = SLICE_NULL;
-    w->meddle = NULL;
+    w->tamper = NULL;
 }
 
 static void older_history(struct observer_world *w, struct quorum_fetched *f)
@@ -339,9 +339,9 @@ static void older_and_short(struct observer_world *w, struct quorum_fetched *f)
 
 static const struct refused_row stale[] = {{older_history, 0}, {older_and_short, 0}};
 
-/* One that led in an older epoch, and hasn't heard yet that it doesn't any more, may lack what has committed since: somebody
- * else is asked. Nor does it say who leads. Also when this start hasn't heard of the newer epoch, but has a batch of it. */
-TEST_EACH(observer, a_leader_of_an_older_epoch_contradicts_nothing, stale)
+/* A deposed leader may lack entries that have committed since. The observer ignores its response and fetches again. This also holds
+ * after a restart, when the observer knows the newer epoch only from its log. */
+TEST_EACH(observer, a_deposed_leader_is_ignored, stale)
 {
     for (int again = 0; again < 2; again++) {
         struct observer_world w;
@@ -355,10 +355,10 @@ TEST_EACH(observer, a_leader_of_an_older_epoch_contradicts_nothing, stale)
             w.io = sim_node(w.voter.sim, OBSERVER_NODE);
             CHECK(oworld_start(&w));
         }
-        w.meddle = row->meddle;
+        w.tamper = row->tamper;
         oworld_write(&w, 5);
         caught_up(&w);
-        CHECK(!w.failed && !w.meddle);
+        CHECK(!w.failed && !w.tamper);
         CHECK_EQ(oworld_topics(&w), 10);
         oworld_drop(&w);
     }
@@ -367,25 +367,25 @@ TEST_EACH(observer, a_leader_of_an_older_epoch_contradicts_nothing, stale)
 static void last_offset_of_all(struct observer_world *w, struct quorum_fetched *f)
 {
     f->snapshot = (struct snapshot_id){INT64_MAX, f->epoch};
-    w->meddle = NULL;
+    w->tamper = NULL;
 }
 
-/* A snapshot that leaves no offsets for the log behind it isn't fetched. */
+/* An observer doesn't fetch a snapshot at the largest offset, because no log could follow it. */
 TEST(observer, a_snapshot_at_the_largest_offset_is_ignored)
 {
     struct observer_world w;
 
     oworld_init(&w, 10);
     oworld_write(&w, 5);
-    w.meddle = last_offset_of_all;
+    w.tamper = last_offset_of_all;
     CHECK(oworld_start(&w));
     caught_up(&w);
-    CHECK(!w.meddle);
+    CHECK(!w.tamper);
     CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_install), 0);
     oworld_drop(&w);
 }
 
-/* The voter itself finds the difference: another epoch lies before that offset in its log. */
+/* A voter detects that an observer's log diverges if the epoch in the fetch differs from its own epoch before that offset. */
 TEST(observer, a_voter_sees_that_a_copy_diverges)
 {
     struct observer_world w;
@@ -406,20 +406,20 @@ static void one_bit(struct observer_world *w, struct quorum_fetched *f)
     if (f->batches.len == 0)
         return;
     f->batches.p[f->batches.len / 2] ^= 4;
-    w->meddle = NULL;
+    w->tamper = NULL;
 }
 
 static void cut_short(struct observer_world *w, struct quorum_fetched *f)
 {
     if (f->batches.len == 0)
         return;
-    f->batches.len = 70; /* not even one */
-    w->meddle = NULL;
+    f->batches.len = 70; /* less than one batch */
+    w->tamper = NULL;
 }
 
 static const struct refused_row bad_bytes[] = {{one_bit, 0}, {cut_short, 1}};
 
-/* Bytes that were damaged on their way, or cut, are asked for again; nothing of them is kept. */
+/* An observer discards a corrupt or truncated response and fetches again. */
 TEST_EACH(observer, damaged_bytes_are_fetched_again, bad_bytes)
 {
     struct observer_world w;
@@ -427,15 +427,15 @@ TEST_EACH(observer, damaged_bytes_are_fetched_again, bad_bytes)
     oworld_init(&w, 12);
     oworld_write(&w, 12);
     CHECK(oworld_start(&w));
-    w.meddle = row->meddle;
+    w.tamper = row->tamper;
     caught_up(&w);
     CHECK_EQ(oworld_topics(&w), 12);
-    CHECK(!w.meddle);
-    CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_fetch_bad), row->said);
+    CHECK(!w.tamper);
+    CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_fetch_bad), row->logged);
     oworld_drop(&w);
 }
 
-/* It can't be asked to write, nor to confirm that it leads. */
+/* An observer refuses a submitted entry with NOT_CONTROLLER. */
 static void refused(struct quorum_entry *e, enum err err)
 {
     CHECK_EQ(err, E_NOT_CONTROLLER);
@@ -472,12 +472,12 @@ TEST(observer, it_takes_no_entries)
 }
 
 struct stop_row {
-    int topics; /* in the answer that is being told */
+    int topics; /* in the response that is being reported */
 };
 
 static const struct stop_row stops[] = {{180}, {200}, {220}, {240}};
 
-/* It asks for nothing any more once its stop has begun, also when the last step of an answer is told after that. */
+/* An observer sends no fetch once its stop has begun, even if it finishes reporting a response after that. */
 TEST_EACH(observer, it_fetches_nothing_while_it_stops, stops)
 {
     struct observer_world w;
@@ -487,13 +487,13 @@ TEST_EACH(observer, it_fetches_nothing_while_it_stops, stops)
     CHECK(oworld_start(&w));
     caught_up(&w);
     oworld_write(&w, row->topics);
-    oworld_answer_some(&w);
+    oworld_report_partly(&w);
     CHECK(oworld_stop(&w));
     oworld_drop(&w);
 }
 
-/* One question at a time, and one answer to each: a second one finds the first on its way to the disk, or told in part. */
-TEST(observer, an_answer_that_comes_twice_is_taken_once)
+/* An observer ignores a duplicate response, whether the first one is still being written or is partly reported. */
+TEST(observer, a_duplicate_response_is_ignored)
 {
     struct observer_world w;
 
@@ -504,14 +504,14 @@ TEST(observer, an_answer_that_comes_twice_is_taken_once)
     CHECK(oworld_start(&w));
     caught_up(&w);
     oworld_write(&w, 600);
-    oworld_answer_some(&w);
+    oworld_report_partly(&w);
     caught_up(&w);
     CHECK_EQ(trace_count(io_trace(w.io), TR_quorum_fetch_bad), 0);
     oworld_drop(&w);
 }
 
-/* It ends while it waits for a leader, with nothing to show. */
-TEST(observer, it_stops_while_nobody_answers)
+/* An observer can be stopped while it still waits for its first response. */
+TEST(observer, it_stops_while_no_leader_responds)
 {
     struct observer_world w;
 

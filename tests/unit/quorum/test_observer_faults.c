@@ -1,6 +1,5 @@
-/* Crashes of the process and of the power, EIO and a full disk at each file call of each thing that an observer does, then
- * a restart: what it has once asked the end of is on its disk, nothing of its log contradicts the voters', and it catches
- * up. */
+/* Injects a process crash, a power cut, EIO or a full disk at each file call of each operation of an observer, and then restarts it. The
+ * log before its last fetch offset must be on disk and must match the voter's, and the observer must catch up. */
 #include "tests/unit/quorum/observer_world.h"
 
 enum op { OP_EMPTY, OP_START, OP_APPEND, OP_SNAPSHOT, OP_EMPTY_INSTALL, OP_INSTALL, OP_STOP };
@@ -8,7 +7,7 @@ enum op { OP_EMPTY, OP_START, OP_APPEND, OP_SNAPSHOT, OP_EMPTY_INSTALL, OP_INSTA
 struct sweep_row {
     enum op op;
     enum sim_fault fault;
-    int least; /* file calls that the operation makes at least */
+    int min_calls; /* the minimum number of file calls that the operation makes */
 };
 
 static void snapshots(struct observer_world *w, int n)
@@ -19,7 +18,7 @@ static void snapshots(struct observer_world *w, int n)
     }
 }
 
-static void before(struct observer_world *w, enum op op)
+static void prepare(struct observer_world *w, enum op op)
 {
     w->fetch_bytes = 700;
     w->piece_bytes = 3000;
@@ -42,8 +41,8 @@ static void snapshot_run(struct loop *loop, void *arg)
     quorum_snapshot(((struct observer_world *)arg)->quorum);
 }
 
-/* false: the node crashed inside, or failed. */
-static bool act(struct observer_world *w, enum op op)
+/* Runs the operation. Returns false if the node crashed or failed during it. */
+static bool run_operation(struct observer_world *w, enum op op)
 {
     switch (op) {
     case OP_EMPTY:
@@ -55,57 +54,57 @@ static bool act(struct observer_world *w, enum op op)
         return oworld_follow(w);
     case OP_SNAPSHOT:
         return oworld_follow(w) && sim_call(w->voter.sim, w->io, LOOP_DISK, snapshot_run, w) &&
-               oworld_rest(w);
+               oworld_await_snapshot(w);
     case OP_STOP:
         return oworld_stop(w);
     }
     return false;
 }
 
-/* false: the operation was over before the fault. */
-static bool one(const struct sweep_row *row, int64_t nth)
+/* Injects the fault at the nth file call. Returns false if the operation made fewer calls. */
+static bool run_with_fault(const struct sweep_row *row, int64_t nth)
 {
     struct observer_world w;
     struct sim *sim;
     int64_t calls;
-    bool met;
+    bool injected;
 
     oworld_init(&w, (uint64_t)nth * 7 + row->op);
     sim = w.voter.sim;
-    before(&w, row->op);
+    prepare(&w, row->op);
     calls = sim_file_calls(sim, OBSERVER_NODE);
     sim_fail_at(sim, OBSERVER_NODE, nth, row->fault);
-    met = !act(&w, row->op) || sim_file_calls(sim, OBSERVER_NODE) - calls >= nth;
+    injected = !run_operation(&w, row->op) || sim_file_calls(sim, OBSERVER_NODE) - calls >= nth;
     sim_fail_at(sim, OBSERVER_NODE, 0, row->fault);
     oworld_restart(&w);
-    CHECK(w.asked && w.offset >= w.asked_max);
+    CHECK(w.fetch_pending && w.offset >= w.fetched_max);
     CHECK(oworld_follow(&w));
-    CHECK_EQ(oworld_topics(&w), w.voter.promised);
+    CHECK_EQ(oworld_topics(&w), w.voter.acknowledged);
     oworld_write(&w, 5);
     CHECK(oworld_follow(&w));
     oworld_restart(&w);
     CHECK(oworld_follow(&w));
-    CHECK_EQ(oworld_topics(&w), w.voter.promised);
+    CHECK_EQ(oworld_topics(&w), w.voter.acknowledged);
     oworld_drop(&w);
-    return met;
+    return injected;
 }
 
 static const struct sweep_row rows[] = {
-#define FAULTS(op, least)                                                                                    \
-    {op, SIM_CRASH_PROCESS, least}, {op, SIM_CRASH_POWER, least}, {op, SIM_EIO, least},                      \
+#define FAULTS(op, min_calls)                                                                                \
+    {op, SIM_CRASH_PROCESS, min_calls}, {op, SIM_CRASH_POWER, min_calls}, {op, SIM_EIO, min_calls},          \
     {                                                                                                        \
-        op, SIM_FULL, least                                                                                  \
+        op, SIM_FULL, min_calls                                                                              \
     }
     FAULTS(OP_EMPTY, 10),         FAULTS(OP_START, 10),   FAULTS(OP_APPEND, 10), FAULTS(OP_SNAPSHOT, 10),
     FAULTS(OP_EMPTY_INSTALL, 15), FAULTS(OP_INSTALL, 15), FAULTS(OP_STOP, 2),
 };
 
-/* Nothing that the broker was told of is lost by any one fault. */
+/* No single fault loses an entry that was reported to the broker. */
 TEST_EACH(observer_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;
 
-    while (one(row, nth))
+    while (run_with_fault(row, nth))
         nth++;
-    CHECK(nth > row->least);
+    CHECK(nth > row->min_calls);
 }

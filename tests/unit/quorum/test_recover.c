@@ -1,4 +1,4 @@
-/* One voter that is left becomes the whole quorum. */
+/* `weir quorum recover`: the last remaining voter becomes the whole quorum. */
 #include "quorum/quorum_state.h"
 #include "quorum/recover.h"
 #include "tests/unit/quorum/voters_world.h"
@@ -21,7 +21,7 @@ static void recover_run(struct loop *loop, void *arg)
     x->err = recover(x->node->io, &x->node->settings, x->write, &x->r);
 }
 
-/* As a process of its own does it; the power fails behind it. */
+/* Runs the recovery in its own process, and cuts the power afterwards. */
 static struct recovering run(struct vworld *w, int i, bool write)
 {
     struct recovering x = {.node = &w->nodes[i], .write = write};
@@ -43,10 +43,10 @@ static bool all_there(struct vworld *w, void *arg)
         return false;
     for (it = image_topics_from(n->committed, SLICE_NULL); image_topics_next(&it);)
         count++;
-    return count >= w->promised;
+    return count >= w->acknowledged;
 }
 
-/* Three voters with 20 topics everywhere; 2 and 3 die, 1 is stopped. */
+/* Writes 20 topics to three voters, crashes voters 2 and 3, and stops voter 1. */
 static void survivor(struct vworld *w, uint64_t seed)
 {
     vworld_init(w, 3, seed);
@@ -58,8 +58,8 @@ static void survivor(struct vworld *w, uint64_t seed)
     vworld_stop(w, 1);
 }
 
-/* A look writes nothing; recovered, the survivor leads alone, in an epoch far beyond, with all that it had, also after the power
- * failed; it takes more, and another voter by a new disk. */
+/* A dry run writes nothing. After a recovery and a power cut, the remaining voter leads alone, in a much higher epoch and with all its
+ * data. It accepts writes and a new voter. */
 TEST(recover, the_remaining_voter_continues_with_its_log)
 {
     struct vworld w;
@@ -89,8 +89,8 @@ TEST(recover, the_remaining_voter_continues_with_its_log)
     vworld_drop(&w);
 }
 
-/* An old voter that comes back with its old disk changes nothing: the survivor leads on, in the same epoch, and takes more. A
- * second run finds nothing to recover. */
+/* A former voter that returns with its old disk doesn't disturb the recovered voter, which keeps leading in the same epoch. A second
+ * recovery is refused. */
 TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
 {
     struct vworld w;
@@ -104,7 +104,7 @@ TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
     epoch = w.nodes[1].epoch;
     vworld_write(&w, 10);
     vworld_start(&w, 2);
-    vworld_carry(&w, 10000000000);
+    vworld_run(&w, 10000000000);
     CHECK(w.nodes[1].leads && w.nodes[1].epoch == epoch && !w.nodes[2].leads &&
           quorum_view(w.nodes[2].quorum).observes);
     vworld_write(&w, 10);
@@ -115,29 +115,29 @@ TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
     vworld_drop(&w);
 }
 
-/* Two old voters that come back have a majority of their own, under the old history. What they say isn't taken by the survivor:
- * nothing of its log is cut, and its epochs stay its own. */
+/* Two former voters that return form a majority of their own on the old log. The recovered voter ignores them: it doesn't truncate its
+ * log or adopt their epochs. */
 TEST(recover, an_old_majority_is_ignored)
 {
     struct vworld w;
-    int promised;
+    int acknowledged;
 
     survivor(&w, 3);
     CHECK_OK(run(&w, 1, true).err);
     vworld_start(&w, 1);
     CHECK(vworld_leader(&w) == &w.nodes[1]);
     vworld_write(&w, 10);
-    promised = w.promised;
+    acknowledged = w.acknowledged;
     vworld_start(&w, 2);
     vworld_start(&w, 3);
-    vworld_carry(&w, 10000000000);
+    vworld_run(&w, 10000000000);
     CHECK(w.nodes[1].leads && (w.nodes[2].leads || w.nodes[3].leads));
-    CHECK(all_there(&w, &w.nodes[1]) && w.promised == promised);
+    CHECK(all_there(&w, &w.nodes[1]) && w.acknowledged == acknowledged);
     CHECK(w.nodes[2].epoch < RECOVER_EPOCHS && w.nodes[1].epoch > RECOVER_EPOCHS);
     vworld_drop(&w);
 }
 
-/* A log with a byte that rotted isn't recovered, and nothing is written. */
+/* Recovery refuses a log with a corrupt byte, and writes nothing. */
 TEST(recover, refuses_a_damaged_log)
 {
     struct vworld w;
@@ -164,8 +164,7 @@ static void state_replace(struct loop *loop, void *arg)
     CHECK_OK(quorum_state_write(x->node->io, LOG, &s));
 }
 
-/* Epochs end at 2^31: near that a quorum isn't recovered, nor said to be recoverable, and nothing is written; up to the last epoch
- * that leaves some it is. */
+/* Epochs end at 2^31. Above RECOVER_EPOCH_MAX, both a recovery and a dry run fail and write nothing. At that epoch they still succeed. */
 TEST(recover, an_epoch_near_its_end_is_refused)
 {
     static const int32_t over[] = {INT32_MAX, INT32_MAX - 1, RECOVER_EPOCH_MAX + 1};
@@ -192,7 +191,7 @@ TEST(recover, an_epoch_near_its_end_is_refused)
     vworld_drop(&w);
 }
 
-/* Where the power fails at any file call, the survivor is what it was or is recovered, and recovering goes on from there. */
+/* If the power fails at any file call of a recovery, the voter is either unchanged or recovered, and the recovery can be repeated. */
 TEST(recover, may_crash_at_any_step)
 {
     for (int at = 1;; at++) {

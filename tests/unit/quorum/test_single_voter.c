@@ -1,4 +1,4 @@
-/* A quorum of one: what it says committed is there afterwards, whatever ends it. */
+/* A quorum of one voter: entries that it reported as committed survive every stop and crash. */
 #include "base/trace.h"
 #include "tests/unit/quorum/quorum_world.h"
 #include <stdlib.h>
@@ -15,7 +15,7 @@ static void world_end(struct quorum_world *w)
     qworld_drop(w);
 }
 
-/* A fresh directory is founded at epoch 1 and led at epoch 2: two configuration records, then the barrier. */
+/* The first start writes two configuration records in epoch 1. The node then leads in epoch 2, which begins with a barrier entry. */
 TEST(alone, the_first_start_begins_a_log_and_leads)
 {
     struct quorum_world w;
@@ -33,7 +33,7 @@ TEST(alone, the_first_start_begins_a_log_and_leads)
     qworld_drop(&w);
 }
 
-/* Each start leads in an epoch of its own and begins with the image that the log holds. */
+/* After each restart, the voter leads in a new epoch and has all committed topics. */
 TEST(alone, restarts_keep_everything)
 {
     struct quorum_world w;
@@ -45,14 +45,14 @@ TEST(alone, restarts_keep_everything)
         CHECK(qworld_settle(&w));
         qworld_restart(&w);
         qworld_verify(&w);
-        CHECK_EQ(w.promised, 40 * (i + 1));
+        CHECK_EQ(w.acknowledged, 40 * (i + 1));
         CHECK_EQ(w.epoch, 3 + i);
     }
     CHECK(qworld_stop(&w));
     qworld_drop(&w);
 }
 
-/* A start asks the disk for no more than the one before it did, however many there have been. */
+/* The number of file calls in a start doesn't grow with the number of earlier starts. */
 TEST(alone, restarts_cost_the_same)
 {
     struct quorum_world w;
@@ -69,7 +69,7 @@ TEST(alone, restarts_cost_the_same)
     world_end(&w);
 }
 
-/* Proposals that come together are written one by one and synced once. */
+/* Entries that are submitted together are written one by one and share an fsync. */
 TEST(alone, proposals_share_a_sync)
 {
     struct quorum_world w;
@@ -79,7 +79,7 @@ TEST(alone, proposals_share_a_sync)
     calls = sim_file_calls(w.sim, WORLD_NODE);
     qworld_submit(&w, 60);
     CHECK(qworld_settle(&w));
-    CHECK_EQ(w.promised, 60);
+    CHECK_EQ(w.acknowledged, 60);
     CHECK(sim_file_calls(w.sim, WORLD_NODE) - calls < 60 + 60 / 2);
     world_end(&w);
 }
@@ -125,7 +125,7 @@ static void three_snapshots(struct quorum_world *w)
     CHECK(quorum_view(w->quorum).snapshot > w->committed->offset);
 }
 
-/* A start from a snapshot and the log behind it gives what replaying everything gives. */
+/* A restart from a snapshot and the log after it restores all topics. */
 TEST(alone, snapshot_and_log_give_the_image)
 {
     struct quorum_world w;
@@ -136,12 +136,12 @@ TEST(alone, snapshot_and_log_give_the_image)
     CHECK(qworld_settle(&w));
     qworld_restart(&w);
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 193);
+    CHECK_EQ(w.acknowledged, 193);
     CHECK_EQ(files(&w).temporary, 0);
     world_end(&w);
 }
 
-/* A snapshot of what the newest one holds already isn't written. */
+/* No snapshot is written if nothing has committed since the last one. */
 TEST(alone, no_snapshot_without_new_entries)
 {
     struct quorum_world w;
@@ -157,7 +157,7 @@ TEST(alone, no_snapshot_without_new_entries)
     world_end(&w);
 }
 
-/* So many bytes after the last one, a snapshot is written by itself. */
+/* A snapshot is written automatically once the log has grown by `snapshot_bytes`. */
 TEST(alone, a_snapshot_is_due_after_so_many_bytes)
 {
     struct quorum_world w;
@@ -173,7 +173,7 @@ TEST(alone, a_snapshot_is_due_after_so_many_bytes)
     CHECK_EQ(files(&w).checkpoints, 2);
     qworld_restart(&w);
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 40);
+    CHECK_EQ(w.acknowledged, 40);
     world_end(&w);
 }
 
@@ -183,7 +183,7 @@ static bool was_held(void *arg)
     return w->held > 0;
 }
 
-/* A change that no snapshot holds is in one after metadata.log.max.snapshot.interval.ms. */
+/* A change is written to a snapshot after metadata.log.max.snapshot.interval.ms. */
 TEST(alone, a_snapshot_is_due_after_some_time)
 {
     struct quorum_world w;
@@ -202,7 +202,7 @@ TEST(alone, a_snapshot_is_due_after_some_time)
     world_end(&w);
 }
 
-/* Two snapshots stay, and of the log only what the older one needs, if retention wants no more. */
+/* With a small retention size, the voter keeps two snapshots and only the log that the older one needs. */
 TEST(alone, old_snapshots_and_segments_are_deleted)
 {
     struct quorum_world w;
@@ -220,12 +220,12 @@ TEST(alone, old_snapshots_and_segments_are_deleted)
     CHECK(v.log_start > 3 && v.log_start <= strtoll(strrchr(f.second, '/') + 1, NULL, 10));
     qworld_restart(&w);
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 180);
+    CHECK_EQ(w.acknowledged, 180);
     world_end(&w);
 }
 
-/* Without a limit the log stays from its first offset on, whatever snapshots hold; with metadata.max.retention.ms it goes
- * when it is that old and a snapshot is written. */
+/* Without a size limit, snapshots don't cause the log to be deleted. Segments older than metadata.max.retention.ms are deleted when the
+ * next snapshot is written. */
 TEST(alone, history_stays_as_long_as_retention_says)
 {
     struct quorum_world w;
@@ -244,11 +244,11 @@ TEST(alone, history_stays_as_long_as_retention_says)
     CHECK(quorum_view(w.quorum).log_start > 60);
     qworld_restart(&w);
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 181);
+    CHECK_EQ(w.acknowledged, 181);
     world_end(&w);
 }
 
-/* The log is in raft's memory: some 50,000 entries after the last snapshot there is another, however small they are. */
+/* Raft keeps the log in memory, so a snapshot is written after about 50,000 entries, however small they are. */
 TEST(alone, a_snapshot_is_due_after_so_many_entries)
 {
     struct quorum_world w;
@@ -264,7 +264,7 @@ TEST(alone, a_snapshot_is_due_after_so_many_entries)
     world_end(&w);
 }
 
-/* A damaged snapshot is passed over and put aside; the one before it and the log behind it give the same. */
+/* If the newest snapshot is damaged, the voter sets it aside and loads the previous snapshot and the log after it. */
 TEST(alone, a_damaged_snapshot_is_skipped)
 {
     struct quorum_world w;
@@ -281,7 +281,7 @@ TEST(alone, a_damaged_snapshot_is_skipped)
     w.io = sim_node(w.sim, WORLD_NODE);
     CHECK(qworld_start(&w) && qworld_up(&w));
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 180);
+    CHECK_EQ(w.acknowledged, 180);
     CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_snapshot_damaged), 1);
     CHECK_EQ(files(&w).checkpoints, 1);
     world_end(&w);
@@ -298,7 +298,7 @@ static void refused(struct quorum_world *w, enum err err)
     world_end(w);
 }
 
-/* Where no good snapshot reaches the log's start, nothing is served. */
+/* The start fails if no intact snapshot covers the deleted part of the log. */
 TEST(alone, a_gap_is_refused)
 {
     struct quorum_world w;
@@ -317,17 +317,17 @@ TEST(alone, a_gap_is_refused)
     refused(&w, E_OFFSET_OUT_OF_RANGE);
 }
 
-/* ---- a committed batch that rotted ---- */
+/* ---- a corrupt committed batch ---- */
 
-enum { ROT_FIRST = 700, ROT_LAST = -30 };
-static const struct rot_row {
+enum { FLIP_FIRST = 700, FLIP_LAST = -30 };
+static const struct flip_row {
     int64_t at; /* in the log; from its end if negative */
     uint8_t bits;
-} rots[] = {{ROT_FIRST, 4}, {ROT_FIRST, 0x80}, {ROT_LAST, 1}};
+} flips[] = {{FLIP_FIRST, 4}, {FLIP_FIRST, 0x80}, {FLIP_LAST, 1}};
 
-/* An acknowledged batch that rotted on the disk is never cut, the last one neither: the start ends, file and position are
- * said, and the file stays as it is. */
-TEST_EACH(alone, a_damaged_committed_batch_stops_it, rots)
+/* A corrupt committed batch is never truncated, even if it is the last one. The start fails, logs the file and position, and leaves the
+ * file unchanged. */
+TEST_EACH(alone, a_damaged_committed_batch_stops_it, flips)
 {
     static const char path[] = WORLD_LOG "/00000000000000000000.log";
 
@@ -349,7 +349,7 @@ TEST_EACH(alone, a_damaged_committed_batch_stops_it, rots)
     world_end(&w);
 }
 
-/* A vote that can't be read is never guessed. */
+/* The start fails if weir-quorum-state is corrupt, because a vote must never be guessed. */
 TEST(alone, a_damaged_quorum_state_is_refused)
 {
     struct quorum_world w;
@@ -361,7 +361,7 @@ TEST(alone, a_damaged_quorum_state_is_refused)
     refused(&w, E_CORRUPT_MESSAGE);
 }
 
-/* The files of another directory are not this node's. */
+/* The start fails if the log belongs to another directory id. */
 TEST(alone, another_directory_is_refused)
 {
     struct quorum_world w;
@@ -386,7 +386,7 @@ static void fill_disk(struct quorum_world *w)
     CHECK_EQ(trace_count(io_trace(w->io), TR_metadata_disk_full), 1);
 }
 
-/* On a full disk entries wait in their order, and go on by themselves when there is room again. */
+/* On a full disk, submitted entries wait. They commit in order as soon as there is free space. */
 TEST(alone, a_full_disk_makes_entries_wait)
 {
     struct quorum_world w;
@@ -398,38 +398,38 @@ TEST(alone, a_full_disk_makes_entries_wait)
         CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_disk_has_space), 0);
         sim_disk_limit(w.sim, WORLD_NODE, -1);
         CHECK(qworld_settle(&w));
-        CHECK_EQ(w.promised, 60);
+        CHECK_EQ(w.acknowledged, 60);
         CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_disk_has_space), 1);
         qworld_submit(&w, 5);
         CHECK(qworld_settle(&w));
         qworld_restart(&w);
         qworld_verify(&w);
-        CHECK_EQ(w.promised, 65);
+        CHECK_EQ(w.acknowledged, 65);
         world_end(&w);
     }
 }
 
-/* What waits for room is lost with the process, and nothing else is. */
+/* A crash on a full disk loses only the entries that were waiting for space. */
 TEST(alone, a_crash_on_a_full_disk_keeps_what_was_reported)
 {
     static const enum sim_crash how[] = {SIM_PROCESS, SIM_POWER};
 
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct quorum_world w;
-        int promised;
+        int acknowledged;
 
         world_one(&w, seed + 100);
         qworld_submit(&w, 20);
         CHECK(qworld_settle(&w));
         fill_disk(&w);
-        promised = w.promised;
-        CHECK(promised >= 20);
+        acknowledged = w.acknowledged;
+        CHECK(acknowledged >= 20);
         sim_crash(w.sim, WORLD_NODE, how[seed % 2]);
         sim_disk_limit(w.sim, WORLD_NODE, -1);
         qworld_begin(&w);
         CHECK(qworld_start(&w) && qworld_up(&w));
         qworld_verify(&w);
-        CHECK(w.promised >= promised);
+        CHECK(w.acknowledged >= acknowledged);
         world_end(&w);
     }
 }
@@ -441,17 +441,17 @@ static void end_waits_run(struct loop *loop, void *arg)
     quorum_end_waits(w->quorum);
 }
 
-/* Once a stop is near, what waits for room ends with the error, by name; without that, the stop itself ends it. */
+/* Entries that wait for disk space fail with E_FULL when quorum_end_waits() is called, or else when the quorum stops. */
 TEST(alone, a_stop_does_not_wait_for_disk_space)
 {
-    for (int told = 0; told < 2; told++) {
+    for (int end_waits = 0; end_waits < 2; end_waits++) {
         struct quorum_world w;
         int waiting;
 
         world_one(&w, 19);
         fill_disk(&w);
         waiting = w.in_flight;
-        if (told) {
+        if (end_waits) {
             CHECK(sim_call(w.sim, w.io, LOOP_DISK, end_waits_run, &w));
             CHECK(qworld_settle(&w));
             (void)!sim_run(w.sim, NULL, NULL, 1000000);
@@ -470,7 +470,7 @@ TEST(alone, a_stop_does_not_wait_for_disk_space)
     }
 }
 
-/* A snapshot that finds no room is dropped, and there a minute after there is some. */
+/* A snapshot that doesn't fit on the disk is abandoned. It is written within a minute after space is freed. */
 TEST(alone, a_postponed_snapshot_is_written_later)
 {
     struct quorum_world w;
@@ -479,7 +479,7 @@ TEST(alone, a_postponed_snapshot_is_written_later)
     qworld_submit(&w, 60);
     CHECK(qworld_settle(&w));
     sim_disk_limit(w.sim, WORLD_NODE, sim_disk_used(w.sim, WORLD_NODE));
-    for (int i = 0; i < 20; i++) { /* until entries live on the reserve */
+    for (int i = 0; i < 20; i++) { /* until entries use the reserved space */
         qworld_submit(&w, 60);
         CHECK(qworld_settle(&w));
     }
@@ -495,7 +495,7 @@ TEST(alone, a_postponed_snapshot_is_written_later)
 
 /* ---- stopping ---- */
 
-/* A stop waits for what was submitted and gives back the image of a snapshot that it breaks off. */
+/* A stop waits until submitted entries have committed. It aborts a snapshot in progress and releases its image. */
 TEST(alone, a_stop_waits_for_submitted_entries)
 {
     for (uint64_t seed = 20; seed < 40; seed++) {
@@ -508,17 +508,17 @@ TEST(alone, a_stop_waits_for_submitted_entries)
         (void)!sim_run(w.sim, NULL, NULL, (int64_t)(seed - 20) * 5000);
         qworld_submit(&w, 30);
         CHECK(qworld_stop(&w));
-        CHECK_EQ(w.promised, 60);
+        CHECK_EQ(w.acknowledged, 60);
         CHECK_EQ(w.errors, 0);
         w.io = sim_node(w.sim, WORLD_NODE);
         CHECK(qworld_start(&w) && qworld_up(&w));
         qworld_verify(&w);
-        CHECK_EQ(w.promised, 60);
+        CHECK_EQ(w.acknowledged, 60);
         world_end(&w);
     }
 }
 
-/* A stop behind which the next start would read much keeps a snapshot, and that start reads only what is behind it. */
+/* If the log since the last snapshot is long, a stop writes a snapshot, so that the next start has little to read. */
 TEST(alone, a_stop_writes_a_snapshot_of_a_long_log)
 {
     struct quorum_world w;
@@ -532,9 +532,9 @@ TEST(alone, a_stop_writes_a_snapshot_of_a_long_log)
     qworld_restart(&w);
     CHECK_EQ(files(&w).checkpoints, 1);
     qworld_verify(&w);
-    CHECK_EQ(w.promised, 900);
+    CHECK_EQ(w.acknowledged, 900);
     CHECK(quorum_view(w.quorum).snapshot >= w.committed->offset);
     qworld_restart(&w);
-    CHECK_EQ(files(&w).checkpoints, 1); /* next to nothing has come */
+    CHECK_EQ(files(&w).checkpoints, 1); /* too little was appended for another snapshot */
     world_end(&w);
 }

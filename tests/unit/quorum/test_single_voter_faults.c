@@ -1,21 +1,20 @@
-/* Crashes of the process and of the power, EIO and a full disk at each file call of each thing that a quorum
- * of one does, then a restart: what was told committed is there, what was never submitted isn't, offsets go
- * on. */
+/* Injects a process crash, a power cut, EIO or a full disk at each file call of each operation of a single voter, and then restarts it.
+ * All entries reported as committed must exist, no others than those submitted may exist, and offsets must continue. */
 #include "tests/unit/quorum/quorum_world.h"
 
-enum op { OP_FOUND, OP_START, OP_APPEND, OP_SNAPSHOT, OP_STOP };
+enum op { OP_FIRST_START, OP_START, OP_APPEND, OP_SNAPSHOT, OP_STOP };
 
 struct sweep_row {
     enum op op;
     enum sim_fault fault;
-    int least; /* file calls that the operation makes at least */
+    int min_calls; /* the minimum number of file calls that the operation makes */
 };
 
-static void before(struct quorum_world *w, enum op op)
+static void prepare(struct quorum_world *w, enum op op)
 {
     w->settings.retention_bytes = 1000;
     w->settings.segment_bytes = 1500;
-    if (op == OP_FOUND)
+    if (op == OP_FIRST_START)
         return;
     CHECK(qworld_start(w) && qworld_up(w));
     for (int i = 0; i < 3; i++) {
@@ -29,11 +28,11 @@ static void before(struct quorum_world *w, enum op op)
         qworld_begin(w);
 }
 
-/* false: the node crashed inside. */
-static bool act(struct quorum_world *w, enum op op)
+/* Runs the operation. Returns false if the node crashed during it. */
+static bool run_operation(struct quorum_world *w, enum op op)
 {
     switch (op) {
-    case OP_FOUND:
+    case OP_FIRST_START:
     case OP_START:
         return qworld_start(w);
     case OP_APPEND:
@@ -54,20 +53,20 @@ static bool act(struct quorum_world *w, enum op op)
     return false;
 }
 
-/* false: the operation was over before the fault. */
-static bool one(const struct sweep_row *row, int64_t nth)
+/* Injects the fault at the nth file call. Returns false if the operation made fewer calls. */
+static bool run_with_fault(const struct sweep_row *row, int64_t nth)
 {
     struct quorum_world w;
     int64_t calls;
-    bool met;
+    bool injected;
 
     qworld_init(&w, (uint64_t)nth * 7 + row->op);
-    before(&w, row->op);
+    prepare(&w, row->op);
     calls = sim_file_calls(w.sim, WORLD_NODE);
     sim_fail_at(w.sim, WORLD_NODE, nth, row->fault);
-    met = !act(&w, row->op) || sim_file_calls(w.sim, WORLD_NODE) - calls >= nth;
+    injected = !run_operation(&w, row->op) || sim_file_calls(w.sim, WORLD_NODE) - calls >= nth;
     if (sim_up(w.sim, WORLD_NODE)) {
-        (void)!sim_run(w.sim, NULL, NULL, 1000000); /* `failed` comes behind what committed */
+        (void)!sim_run(w.sim, NULL, NULL, 1000000); /* `failed` is called after the commits are reported */
         CHECK(w.errors == 0 || w.failures == 1);
     }
     sim_fail_at(w.sim, WORLD_NODE, 0, row->fault);
@@ -79,14 +78,14 @@ static bool one(const struct sweep_row *row, int64_t nth)
     qworld_verify(&w);
     CHECK(qworld_stop(&w));
     qworld_drop(&w);
-    return met;
+    return injected;
 }
 
 static const struct sweep_row rows[] = {
-    {OP_FOUND, SIM_CRASH_PROCESS, 20},
-    {OP_FOUND, SIM_CRASH_POWER, 20},
-    {OP_FOUND, SIM_EIO, 20},
-    {OP_FOUND, SIM_FULL, 20},
+    {OP_FIRST_START, SIM_CRASH_PROCESS, 20},
+    {OP_FIRST_START, SIM_CRASH_POWER, 20},
+    {OP_FIRST_START, SIM_EIO, 20},
+    {OP_FIRST_START, SIM_FULL, 20},
     {OP_START, SIM_CRASH_PROCESS, 20},
     {OP_START, SIM_CRASH_POWER, 20},
     {OP_START, SIM_EIO, 20},
@@ -105,12 +104,12 @@ static const struct sweep_row rows[] = {
     {OP_STOP, SIM_FULL, 5},
 };
 
-/* Nothing that was told committed is lost by any one fault. */
+/* No single fault loses an entry that was reported as committed. */
 TEST_EACH(alone_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;
 
-    while (one(row, nth))
+    while (run_with_fault(row, nth))
         nth++;
-    CHECK(nth > row->least);
+    CHECK(nth > row->min_calls);
 }

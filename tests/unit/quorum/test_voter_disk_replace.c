@@ -1,5 +1,5 @@
-/* Fixed voters: they begin a log together, their directories are noted, and one that comes with an empty disk is replaced, while
- * it never has a word in what it has forgotten. */
+/* Fixed voters begin a log together and record their directory ids. A voter that returns with an empty disk is replaced, and doesn't
+ * vote until then. */
 #include "base/trace.h"
 #include "tests/unit/quorum/voters_world.h"
 
@@ -21,8 +21,8 @@ static bool all_vote(struct vworld *w, void *arg)
     return v.n_voters == *voters;
 }
 
-/* Every voter of the setting votes, from the directory that its node has now. */
-static void healed(struct vworld *w, int voters)
+/* Waits until every configured voter votes with its current directory. */
+static void await_all_voters(struct vworld *w, int voters)
 {
     CHECK(vworld_until(w, all_vote, &voters));
     vworld_agree(w);
@@ -35,7 +35,7 @@ static void begin(struct vworld *w, int voters, uint64_t seed)
     vworld_init_fixed(w, voters, seed);
     start_all(w, voters);
     vworld_write(w, 20);
-    healed(w, voters);
+    await_all_voters(w, voters);
 }
 
 static bool anybody_leads(const struct vworld *w)
@@ -47,11 +47,11 @@ static bool anybody_leads(const struct vworld *w)
     return leads;
 }
 
-/* Nobody leads for so long. */
-static void nobody(struct vworld *w, int64_t ns)
+/* Checks that no node leads for `ns` nanoseconds. */
+static void check_no_leader(struct vworld *w, int64_t ns)
 {
     for (int64_t end = sim_now(w->sim) + ns; sim_now(w->sim) < end;) {
-        vworld_carry(w, 50000000);
+        vworld_run(w, 50000000);
         CHECK(!anybody_leads(w));
     }
 }
@@ -61,13 +61,13 @@ static int follower(struct vworld *w, int voters, int which)
     return (vworld_leader(w)->id - 1 + which) % voters + 1;
 }
 
-static void emptied(struct vworld *w, int i, enum sim_crash how)
+static void crash_and_empty_disk(struct vworld *w, int i, enum sim_crash how)
 {
     vworld_crash(w, i, how);
     vworld_new_disk(w, i);
 }
 
-/* All are needed for the very first start, in whatever order they come, and a majority from then on. */
+/* The first start needs all fixed voters, in any order. Later starts need only a majority. */
 TEST(voter_disk_replace, fixed_voters_begin_together)
 {
     struct vworld w;
@@ -75,10 +75,10 @@ TEST(voter_disk_replace, fixed_voters_begin_together)
     vworld_init_fixed(&w, 3, 21);
     vworld_start(&w, 3);
     vworld_start(&w, 1);
-    nobody(&w, 5000000000);
+    check_no_leader(&w, 5000000000);
     vworld_start(&w, 2);
     vworld_write(&w, 20);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     for (int i = 1; i <= 3; i++)
         vworld_stop(&w, i);
     vworld_start(&w, 2);
@@ -87,7 +87,7 @@ TEST(voter_disk_replace, fixed_voters_begin_together)
     vworld_drop(&w);
 }
 
-/* A crash of one of them while they begin, whatever file call it is at: they begin all the same. */
+/* If one voter crashes at any file call of the first start, the quorum still forms after that voter restarts. */
 TEST(voter_disk_replace, a_crash_during_the_first_start)
 {
     for (int call = 1; call < 60; call++) {
@@ -96,35 +96,35 @@ TEST(voter_disk_replace, a_crash_during_the_first_start)
         vworld_init_fixed(&w, 3, 22 + (uint64_t)call);
         start_all(&w, 3);
         sim_fail_at(w.sim, 1 + call % 3, call, call % 2 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
-        vworld_carry(&w, 1500000000);
+        vworld_run(&w, 1500000000);
         vworld_crash(&w, 1 + call % 3, SIM_PROCESS);
         vworld_start(&w, 1 + call % 3);
         vworld_write(&w, 5);
-        healed(&w, 3);
+        await_all_voters(&w, 3);
         vworld_drop(&w);
     }
 }
 
-/* The disk of one of them is full while they begin: it joins the others when there is space. */
+/* If the disk of one voter is full during the first start, that voter joins the others once it has space. */
 TEST(voter_disk_replace, a_full_disk_during_the_first_start)
 {
     struct vworld w;
 
     vworld_init_fixed(&w, 3, 300);
     vworld_start(&w, 1); /* makes its directory */
-    vworld_carry(&w, 100000000);
+    vworld_run(&w, 100000000);
     vworld_crash(&w, 1, SIM_PROCESS);
     sim_disk_limit(w.sim, 1, 0);
     start_all(&w, 3);
-    vworld_carry(&w, 3000000000);
+    vworld_run(&w, 3000000000);
     sim_disk_limit(w.sim, 1, -1);
     vworld_write(&w, 5);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_drop(&w);
 }
 
-/* A voter's disk is emptied: it is taken out, brought up and votes again, by itself; the quorum bears the loss of another one then,
- * and a new start of all. */
+/* A voter with an emptied disk is automatically removed, catches up, and votes again. The quorum then survives the loss of another voter
+ * and a restart of all. */
 TEST(voter_disk_replace, an_emptied_voter_is_replaced)
 {
     for (int leads = 0; leads <= 1; leads++) {
@@ -133,24 +133,24 @@ TEST(voter_disk_replace, an_emptied_voter_is_replaced)
 
         begin(&w, 3, 100 + (uint64_t)leads);
         gone = leads ? vworld_leader(&w)->id : follower(&w, 3, 1);
-        emptied(&w, gone, SIM_POWER);
+        crash_and_empty_disk(&w, gone, SIM_POWER);
         vworld_write(&w, 20);
         vworld_start(&w, gone);
-        healed(&w, 3);
+        await_all_voters(&w, 3);
         other = vworld_leader(&w)->id;
         vworld_crash(&w, other, SIM_POWER);
         vworld_write(&w, 20);
         CHECK(vworld_leader(&w)->id != other);
         vworld_start(&w, other);
-        healed(&w, 3);
+        await_all_voters(&w, 3);
         vworld_restart_all(&w);
-        healed(&w, 3);
-        CHECK_EQ(w.promised, 60);
+        await_all_voters(&w, 3);
+        CHECK_EQ(w.acknowledged, 60);
         vworld_drop(&w);
     }
 }
 
-/* It is replaced when the log before it is gone, too: by a snapshot. */
+/* If the start of the leader's log was deleted, a voter with an emptied disk catches up from a snapshot. */
 TEST(voter_disk_replace, an_emptied_voter_begins_with_a_snapshot)
 {
     struct vworld w;
@@ -164,18 +164,18 @@ TEST(voter_disk_replace, an_emptied_voter_begins_with_a_snapshot)
     start_all(&w, 3);
     vworld_write(&w, 200);
     gone = follower(&w, 3, 1);
-    emptied(&w, gone, SIM_PROCESS);
+    crash_and_empty_disk(&w, gone, SIM_PROCESS);
     vworld_write(&w, 200);
     CHECK(quorum_view(vworld_leader(&w)->quorum).log_start > 0);
     vworld_start(&w, gone);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_restart_all(&w);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_drop(&w);
 }
 
-/* Two of three are emptied: they don't elect each other, whether the third runs or not, and nothing is replaced; what was
- * acknowledged is there when one of the old disks comes back, and the other one is replaced then. */
+/* If two of three disks are emptied, no leader is elected and no voter is replaced, whether or not the third voter runs. When one old
+ * disk returns, all acknowledged entries are there and the other voter is replaced. */
 TEST(voter_disk_replace, two_emptied_voters_of_three_wait)
 {
     for (int runs = 0; runs <= 1; runs++) {
@@ -192,106 +192,106 @@ TEST(voter_disk_replace, two_emptied_voters_of_three_wait)
         for (int i = 1; i <= 3; i++)
             if (runs || i != left)
                 vworld_start(&w, i);
-        nobody(&w, 10000000000);
+        check_no_leader(&w, 10000000000);
         vworld_start(&w, left);
-        nobody(&w, 10000000000);
+        check_no_leader(&w, 10000000000);
         vworld_crash(&w, left % 3 + 1, SIM_PROCESS);
         vworld_old_disk(&w, left % 3 + 1);
         vworld_start(&w, left % 3 + 1);
         vworld_write(&w, 10);
-        healed(&w, 3);
-        CHECK_EQ(w.promised, 30);
+        await_all_voters(&w, 3);
+        CHECK_EQ(w.acknowledged, 30);
         vworld_drop(&w);
     }
 }
 
-/* The others of three fall at once, and one comes back empty before the leader can know of the other's end: it isn't taken for
- * present, nothing is begun that can't be ended, and the old disk alone is enough to go on. */
+/* Both followers crash, and one returns with an empty disk before the leader notices that the other is down. The leader doesn't begin a
+ * replacement that it couldn't finish, so restoring the old disk is enough to continue. */
 TEST(voter_disk_replace, a_voter_that_has_just_crashed_is_not_present)
 {
     struct vworld w;
     int a, b;
 
     begin(&w, 3, 125);
-    vworld_carry(&w, 1000000000);
+    vworld_run(&w, 1000000000);
     a = follower(&w, 3, 1);
     b = follower(&w, 3, 2);
     vworld_crash(&w, b, SIM_POWER);
-    emptied(&w, a, SIM_POWER);
+    crash_and_empty_disk(&w, a, SIM_POWER);
     vworld_start(&w, a);
-    vworld_carry(&w, 5000000000);
+    vworld_run(&w, 5000000000);
     vworld_crash(&w, a, SIM_PROCESS);
     vworld_old_disk(&w, a);
     vworld_start(&w, a);
     vworld_write(&w, 10);
-    CHECK_EQ(w.promised, 30);
+    CHECK_EQ(w.acknowledged, 30);
     vworld_drop(&w);
 }
 
-/* All three are emptied: there is nothing left to lose, and a new cluster begins. */
+/* If all three disks are emptied, the voters begin a new log. */
 TEST(voter_disk_replace, all_emptied_voters_begin_a_new_log)
 {
     struct vworld w;
 
     begin(&w, 3, 130);
     for (int i = 1; i <= 3; i++)
-        emptied(&w, i, SIM_PROCESS);
-    w.promised = 0;
+        crash_and_empty_disk(&w, i, SIM_PROCESS);
+    w.acknowledged = 0;
     start_all(&w, 3);
     vworld_write(&w, 10);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_drop(&w);
 }
 
-/* Nobody had noted its directory when a voter was emptied, and the other one that runs lacks what the two had acknowledged: it gets
- * no vote, and the leader's return brings all back. */
+/* A voter's disk is emptied before its directory id was recorded. It doesn't vote for a follower that lacks acknowledged entries, so
+ * nothing is lost when the old leader returns. */
 TEST(voter_disk_replace, an_emptied_voter_without_a_recorded_directory_does_not_vote)
 {
     struct vworld w;
     int led, lags, gone;
 
     vworld_init_fixed(&w, 3, 140);
-    w.mute = true;
+    w.no_hellos = true;
     start_all(&w, 3);
     led = vworld_leader(&w)->id;
     lags = led % 3 + 1;
     gone = lags % 3 + 1;
-    w.cut[lags] = true;
+    w.isolated[lags] = true;
     vworld_write(&w, 20);
-    emptied(&w, gone, SIM_POWER);
+    crash_and_empty_disk(&w, gone, SIM_POWER);
     vworld_crash(&w, led, SIM_PROCESS);
-    w.cut[lags] = false;
+    w.isolated[lags] = false;
     vworld_start(&w, gone);
-    nobody(&w, 10000000000);
-    w.mute = false;
+    check_no_leader(&w, 10000000000);
+    w.no_hellos = false;
     vworld_start(&w, led);
     vworld_write(&w, 5);
-    healed(&w, 3);
-    CHECK_EQ(w.promised, 25);
+    await_all_voters(&w, 3);
+    CHECK_EQ(w.acknowledged, 25);
     vworld_drop(&w);
 }
 
-/* Nobody notes its directory: an emptied voter follows for ever, started anew or not; noted, it votes. */
+/* A voter with an emptied disk stays an observer, also across restarts, until its new directory id is recorded. Then it votes. */
 TEST(voter_disk_replace, an_emptied_voter_waits_until_its_directory_is_recorded)
 {
     struct vworld w;
     int gone;
 
     vworld_init_fixed(&w, 3, 145);
-    w.mute = true;
+    w.no_hellos = true;
     start_all(&w, 3);
     vworld_write(&w, 20);
     gone = follower(&w, 3, 1);
-    emptied(&w, gone, SIM_POWER);
+    crash_and_empty_disk(&w, gone, SIM_POWER);
     for (int i = 0; i < 3; i++) {
         vworld_start(&w, gone);
-        vworld_carry(&w, 2000000000);
+        vworld_run(&w, 2000000000);
         CHECK(quorum_view(w.nodes[gone].quorum).observes && w.nodes[gone].committed);
         vworld_stop(&w, gone);
     }
-    w.mute = false;
+    w.no_hellos = false;
     vworld_start(&w, gone);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_drop(&w);
 }
 
@@ -318,7 +318,7 @@ static bool at_stage(struct vworld *w, void *arg)
     return there && all == s->all_vote;
 }
 
-/* A leader, or all of them, that fall between the steps: the next leader goes on, also one that has been started anew. */
+/* If the leader or all voters crash during a disk replacement, the next leader finishes it. */
 TEST(voter_disk_replace, the_leader_crashes_between_the_steps)
 {
     static const struct stage stages[] = {{2, true}, {3, false}};
@@ -331,25 +331,25 @@ TEST(voter_disk_replace, the_leader_crashes_between_the_steps)
         begin(&w, 3, 150 + (uint64_t)variant);
         led = vworld_leader(&w)->id;
         gone = follower(&w, 3, 1);
-        emptied(&w, gone, SIM_POWER);
+        crash_and_empty_disk(&w, gone, SIM_POWER);
         vworld_start(&w, gone);
         CHECK(vworld_until(&w, at_stage, (void *)stage));
         for (int i = 1; i <= 3; i++)
             if (variant >= 4 || i == led)
                 vworld_crash(&w, i, variant >= 2 ? SIM_POWER : SIM_PROCESS);
-        vworld_carry(&w, 500000000);
+        vworld_run(&w, 500000000);
         start_all(&w, 3);
         vworld_write(&w, 10);
-        healed(&w, 3);
+        await_all_voters(&w, 3);
         vworld_restart_all(&w);
-        healed(&w, 3);
-        CHECK_EQ(w.promised, 30);
+        await_all_voters(&w, 3);
+        CHECK_EQ(w.acknowledged, 30);
         vworld_drop(&w);
     }
 }
 
-/* With two of four directories gone nobody is brought in, though two of the three that are left lead; with the third one back it
- * goes on. */
+/* One of four voters was removed for a disk replacement, and another is down. The leader doesn't add the new disk until the voter that
+ * is down returns. */
 TEST(voter_disk_replace, a_majority_of_recorded_directories_is_needed)
 {
     static const struct stage out = {3, true};
@@ -359,23 +359,23 @@ TEST(voter_disk_replace, a_majority_of_recorded_directories_is_needed)
     begin(&w, 4, 157);
     gone = follower(&w, 4, 1);
     down = follower(&w, 4, 2);
-    emptied(&w, gone, SIM_POWER);
+    crash_and_empty_disk(&w, gone, SIM_POWER);
     vworld_start(&w, gone);
     CHECK(vworld_until(&w, at_stage, (void *)&out));
     vworld_crash(&w, gone, SIM_POWER);
-    vworld_carry(&w, 3000000000);
+    vworld_run(&w, 3000000000);
     vworld_crash(&w, down, SIM_POWER);
-    vworld_carry(&w, 3000000000);
+    vworld_run(&w, 3000000000);
     vworld_start(&w, gone);
-    vworld_carry(&w, 10000000000);
+    vworld_run(&w, 10000000000);
     CHECK_EQ(quorum_view(vworld_leader(&w)->quorum).n_voters, 3);
     vworld_write(&w, 5);
     vworld_start(&w, down);
-    healed(&w, 4);
+    await_all_voters(&w, 4);
     vworld_drop(&w);
 }
 
-/* Two of five are emptied at once: both are replaced, one after the other. */
+/* If two of five disks are emptied at once, the voters are replaced one after the other. */
 TEST(voter_disk_replace, one_voter_is_replaced_at_a_time)
 {
     struct vworld w;
@@ -384,21 +384,21 @@ TEST(voter_disk_replace, one_voter_is_replaced_at_a_time)
     begin(&w, 5, 160);
     a = follower(&w, 5, 1);
     b = follower(&w, 5, 2);
-    emptied(&w, a, SIM_POWER);
-    emptied(&w, b, SIM_POWER);
+    crash_and_empty_disk(&w, a, SIM_POWER);
+    crash_and_empty_disk(&w, b, SIM_POWER);
     vworld_start(&w, a);
     vworld_start(&w, b);
     while (!all_vote(&w, &voters)) {
         CHECK(quorum_view(vworld_leader(&w)->quorum).n_voters >= 4);
-        vworld_carry(&w, 10000000);
+        vworld_run(&w, 10000000);
     }
-    healed(&w, 5);
+    await_all_voters(&w, 5);
     vworld_write(&w, 10);
     vworld_drop(&w);
 }
 
-/* One that was removed while it was down doesn't say that its disk is empty, though nothing is left of its log but the first
- * batch: if all of the setting were removed so, they would begin another log. */
+/* A voter that was removed while it was down doesn't report an empty disk, even if its log has only the first batch. Otherwise the
+ * initial voters could begin a second log after all of them were removed. */
 TEST(voter_disk_replace, a_removed_voter_does_not_count_as_emptied)
 {
     struct vworld w;
@@ -416,7 +416,7 @@ TEST(voter_disk_replace, a_removed_voter_does_not_count_as_emptied)
     vworld_drop(&w);
 }
 
-/* Once kraft.version is 1 nobody is replaced: an emptied voter follows, and waits for the operator. */
+/* With kraft.version 1, a voter with an emptied disk isn't replaced automatically. It observes until the operator acts. */
 TEST(voter_disk_replace, a_dynamic_quorum_waits_for_the_operator)
 {
     struct vworld w;
@@ -425,16 +425,16 @@ TEST(voter_disk_replace, a_dynamic_quorum_waits_for_the_operator)
     begin(&w, 3, 170);
     CHECK_OK(vworld_change(&w, QUORUM_UPGRADE, 1, 3, NULL));
     gone = follower(&w, 3, 1);
-    emptied(&w, gone, SIM_PROCESS);
+    crash_and_empty_disk(&w, gone, SIM_PROCESS);
     vworld_start(&w, gone);
-    vworld_carry(&w, 10000000000);
+    vworld_run(&w, 10000000000);
     CHECK(quorum_view(w.nodes[gone].quorum).observes);
     CHECK_EQ(vworld_voters(&w), 1 << 1 | 1 << 2 | 1 << 3);
     CHECK_EQ(vworld_change(&w, QUORUM_ADD, gone, 1, NULL), E_DUPLICATE_VOTER);
     vworld_drop(&w);
 }
 
-/* A voter that couldn't hear of another one's new disk leads, and leaves it alone. */
+/* A voter that was disconnected from another voter during its disk replacement doesn't replace it again after becoming leader. */
 TEST(voter_disk_replace, a_replaced_disk_is_not_replaced_again)
 {
     struct vworld w;
@@ -444,26 +444,26 @@ TEST(voter_disk_replace, a_replaced_disk_is_not_replaced_again)
     leads = vworld_leader(&w)->id;
     gone = leads % 3 + 1;
     other = gone % 3 + 1;
-    emptied(&w, gone, SIM_POWER);
+    crash_and_empty_disk(&w, gone, SIM_POWER);
     w.apart[0] = gone;
     w.apart[1] = other;
     vworld_start(&w, gone);
-    healed(&w, 3);
+    await_all_voters(&w, 3);
     vworld_stop(&w, leads);
     vworld_start(&w, leads);
     while (vworld_leader(&w)->id != other) {
         int now = vworld_leader(&w)->id;
 
         vworld_stop(&w, now);
-        vworld_carry(&w, 2000000000);
+        vworld_run(&w, 2000000000);
         vworld_start(&w, now);
     }
-    vworld_carry(&w, 10000000000);
+    vworld_run(&w, 10000000000);
     CHECK_EQ(trace_count(io_trace(w.nodes[other].io), TR_voter_disk_removed), 0);
     vworld_drop(&w);
 }
 
-/* A new voter may have the whole log when another leader takes over. If nothing is written then, it becomes a voter all the same. */
+/* If the leader changes when a new voter has already caught up, the next leader promotes it even though nothing more is written. */
 TEST(voter_disk_replace, the_next_leader_has_nothing_to_write)
 {
     static const struct stage half = {4, false};
@@ -474,12 +474,12 @@ TEST(voter_disk_replace, the_next_leader_has_nothing_to_write)
 
         begin(&w, 4, 400 + (uint64_t)seed);
         gone = follower(&w, 4, 1);
-        emptied(&w, gone, SIM_POWER);
+        crash_and_empty_disk(&w, gone, SIM_POWER);
         vworld_start(&w, gone);
         CHECK(vworld_until(&w, at_stage, (void *)&half));
-        vworld_carry(&w, seed * 1000000);
+        vworld_run(&w, seed * 1000000);
         vworld_crash(&w, vworld_leader(&w)->id, SIM_PROCESS);
-        vworld_carry(&w, 10000000000);
+        vworld_run(&w, 10000000000);
         for (int i = 1; i <= 4; i++)
             if (w.nodes[i].io)
                 CHECK_EQ(trace_count(io_trace(w.nodes[i].io), TR_voter_late), 0);

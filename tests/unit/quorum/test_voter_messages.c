@@ -1,10 +1,10 @@
-/* What voters tell each other, message by message: how much at once, how often, and that nobody waits for an answer for good. */
+/* The messages between voters: their validation, their size and their frequency. */
 #include "base/time.h"
 #include "base/trace.h"
 #include "quorum/messages.h"
 #include "tests/unit/quorum/voters_world.h"
 
-/* The last offer of a snapshot. */
+/* The last InstallSnapshot message that was sent. */
 static struct {
     const Quorum__Message *m;
     int from, to;
@@ -22,7 +22,7 @@ static bool offers(struct vworld *w, int from, int to, struct slice bytes)
     return false;
 }
 
-/* A voter that was away for long gets a snapshot, and then what follows it. An offer that comes late changes nothing. */
+/* A voter that was down for long gets a snapshot and then the log after it. It ignores a late duplicate of the snapshot offer. */
 TEST(voters, a_snapshot_is_installed_once)
 {
     struct vworld w;
@@ -37,7 +37,8 @@ TEST(voters, a_snapshot_is_installed_once)
     away = vworld_leader(&w)->id % 3 + 1;
     vworld_crash(&w, away, SIM_PROCESS);
     vworld_write(&w, 400);
-    for (int i = 1; i <= 3; i++) /* who has just begun has no entry in memory from before its snapshot */
+    for (int i = 1; i <= 3;
+         i++) /* after a restart, a voter has no entries from before its snapshot in memory */
         if (i != away) {
             vworld_crash(&w, i, SIM_PROCESS);
             vworld_start(&w, i);
@@ -57,10 +58,10 @@ TEST(voters, a_snapshot_is_installed_once)
     vworld_drop(&w);
 }
 
-/* Each is wrong in one way. */
+/* Each message is invalid in one way. */
 static const struct {
     Quorum__Message message;
-    int32_t epochs_ahead; /* of the cluster */
+    int32_t epochs_ahead; /* relative to the cluster's epoch */
 } invalid[] = {
     {.message = QUORUM__MESSAGE__INIT},
     {.message = MESSAGE_APPEND(), .epochs_ahead = 1 << 21},
@@ -86,7 +87,7 @@ static const struct {
     {.message = MESSAGE_REMOVED()},
 };
 
-/* A voter drops invalid messages of another voter, and goes on. */
+/* A voter drops an invalid message from another voter and keeps working. */
 TEST_EACH(voters, an_invalid_message_is_dropped, invalid)
 {
     Quorum__Message m = row->message;
@@ -178,7 +179,7 @@ TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
     vworld_write(&w, 1);
     leader = vworld_leader(&w)->id;
     w.loses = keeps_heartbeat;
-    vworld_carry(&w, 500 * NS_PER_MS);
+    vworld_run(&w, 500 * NS_PER_MS);
     w.loses = NULL;
     to = heartbeat->receiver - 1;
     end = quorum_view(w.nodes[to].quorum).end;
@@ -191,7 +192,7 @@ TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
     heartbeat->append->entries = entries;
     heartbeat->append->n_entries = 2;
     vworld_send(&w, leader, to, &heartbeat->base);
-    vworld_carry(&w, 20 * NS_PER_MS);
+    vworld_run(&w, 20 * NS_PER_MS);
     CHECK_EQ(trace_count(io_trace(w.nodes[to].io), TR_quorum_message_bad), *row != VALID);
     CHECK_EQ(quorum_view(w.nodes[to].quorum).end, *row == VALID ? end + 2 : end);
     for (int i = 1; i <= 3; i++)
@@ -199,7 +200,8 @@ TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
     vworld_drop(&w);
 }
 
-/* The last entry here has two records. A faulty leader says that it has one, and sends the next entry with the offset of the second. */
+/* A voter fails if a faulty leader sends entries that overlap its last entry. That entry has two records, but the leader sends two
+ * entries of one record each for the same offsets. */
 TEST(voters, entries_that_overlap_stop_the_quorum)
 {
     ProtobufCBinaryData entries[2];
@@ -212,7 +214,7 @@ TEST(voters, entries_that_overlap_stop_the_quorum)
     to = leader % 3 + 1;
     CHECK_OK(vworld_change(&w, QUORUM_REMOVE, to % 3 + 1, 1, NULL)); /* a configuration is the last entry */
     w.loses = keeps_heartbeat;
-    vworld_carry(&w, 500000000);
+    vworld_run(&w, 500000000);
     w.loses = NULL;
     CHECK(heartbeat->receiver == to + 1 && heartbeat->epoch == w.nodes[leader].epoch);
     for (int i = 0; i < 2; i++)
@@ -222,18 +224,23 @@ TEST(voters, entries_that_overlap_stop_the_quorum)
     heartbeat->append->entries = entries;
     heartbeat->append->n_entries = 2;
     vworld_send(&w, leader, to, &heartbeat->base);
-    vworld_carry(&w, 500000000);
+    vworld_run(&w, 500000000);
     CHECK_EQ(w.nodes[to].failed, E_CORRUPT_MESSAGE);
     vworld_crash(&w, to, SIM_PROCESS);
     vworld_drop(&w);
 }
 
-/* ---- much at once ---- */
+/* ---- large amounts of entries ---- */
 
-enum { OUTSIDE = 4, MUCH = 800, STEP = 1 << 14, ONE = 1000 /* of these batches none is longer */ };
+enum {
+    OBSERVER = 4,
+    MISSED_ENTRIES = 800,
+    STEP = 1 << 14,
+    BATCH_BYTES = 1000 /* no batch in these tests is longer */
+};
 
-/* What a follower missed comes in few messages, or in the very one that makes it leader: it is told in steps, in order, and
- * nobody is told to lead before. A node outside is told its answers so, too. */
+/* A follower or observer that catches up on many entries reports them to its broker in order and in steps of limited size. If the
+ * follower becomes leader meanwhile, it reports that only after the entries. */
 TEST(voters, a_long_log_is_reported_in_steps)
 {
     for (uint64_t seed = 60; seed < 66; seed++) {
@@ -241,48 +248,47 @@ TEST(voters, a_long_log_is_reported_in_steps)
         int away, leads;
 
         vworld_init(&w, 3, seed);
-        for (int i = 1; i <= OUTSIDE; i++)
-            w.nodes[i].settings.segment_bytes = 1 << 20; /* an answer is of one */
-        vworld_start(&w, OUTSIDE);
+        for (int i = 1; i <= OBSERVER; i++)
+            w.nodes[i].settings.segment_bytes = 1 << 20; /* a fetch reads from only one segment */
+        vworld_start(&w, OBSERVER);
         vworld_restart_all(&w);
         vworld_write(&w, 20);
         vworld_agree(&w);
         leads = vworld_leader(&w)->id;
         away = leads % 3 + 1;
-        w.cut[away] = w.cut[OUTSIDE] = true;
-        for (int n = 0; n < MUCH; n += 100)
+        w.isolated[away] = w.isolated[OBSERVER] = true;
+        for (int n = 0; n < MISSED_ENTRIES; n += 100)
             vworld_write(&w, 100);
-        w.nodes[away].told_max = w.nodes[OUTSIDE].told_max = 0;
-        w.cut[away] = w.cut[OUTSIDE] = false;
-        vworld_carry(&w, (int64_t)sim_below(w.sim, 100000000));
-        if (seed % 2) { /* one that is on its way may have to lead */
+        w.nodes[away].reported_max = w.nodes[OBSERVER].reported_max = 0;
+        w.isolated[away] = w.isolated[OBSERVER] = false;
+        vworld_run(&w, (int64_t)sim_below(w.sim, 100000000));
+        if (seed % 2) { /* a follower that is still catching up may have to lead */
             vworld_stop(&w, leads);
             vworld_write(&w, 20);
             vworld_start(&w, leads);
         }
         vworld_write(&w, 20);
         vworld_agree(&w);
-        CHECK(w.nodes[away].told_max > 0 && w.nodes[away].told_max < STEP + ONE);
-        CHECK(w.nodes[OUTSIDE].told_max > STEP && w.nodes[OUTSIDE].told_max < STEP + ONE);
+        CHECK(w.nodes[away].reported_max > 0 && w.nodes[away].reported_max < STEP + BATCH_BYTES);
+        CHECK(w.nodes[OBSERVER].reported_max > STEP && w.nodes[OBSERVER].reported_max < STEP + BATCH_BYTES);
         vworld_drop(&w);
     }
 }
 
-/* What goes to one node, whose answers get lost but for the first, which refuses. */
+/* Counts the bytes sent to one follower. All its responses are dropped except the first, which is a rejection. */
 static struct {
-    int node, answers;
+    int node, responses;
     size_t bytes;
-} searched;
+} probed;
 
-static bool answers_of_the_searched(struct vworld *w, int from, int to, struct slice bytes)
+static bool loses_probe_responses(struct vworld *w, int from, int to, struct slice bytes)
 {
-    if (to == searched.node)
-        searched.bytes += bytes.len;
-    return from == searched.node && searched.answers++ > 0;
+    if (to == probed.node)
+        probed.bytes += bytes.len;
+    return from == probed.node && probed.responses++ > 0;
 }
 
-/* Where the log of a voter fits isn't known to a new leader before the voter says so: until then a heartbeat asks with one entry,
- * not with all that it might lack, on a way that may be narrow. */
+/* Until a new leader knows where a follower's log matches its own, it sends only one entry at a time, to save bandwidth. */
 TEST(voters, a_lagging_follower_is_probed_with_one_entry)
 {
     enum { ENTRIES = 150 };
@@ -291,36 +297,36 @@ TEST(voters, a_lagging_follower_is_probed_with_one_entry)
 
     vworld_init(&w, 3, 1);
     leader = vworld_leader(&w);
-    memset(&searched, 0, sizeof(searched));
-    searched.node = leader->id % 3 + 1;
+    memset(&probed, 0, sizeof(probed));
+    probed.node = leader->id % 3 + 1;
     vworld_write(&w, 1);
-    vworld_crash(&w, searched.node, SIM_PROCESS);
+    vworld_crash(&w, probed.node, SIM_PROCESS);
     for (int i = 0; i < ENTRIES; i++)
         vworld_write(&w, 1);
     vworld_crash(&w, leader->id, SIM_PROCESS);
     vworld_start(&w, leader->id);
     leader = vworld_leader(&w);
-    w.loses = answers_of_the_searched;
-    vworld_start(&w, searched.node);
-    vworld_carry(&w, 300000000);
-    CHECK(searched.bytes > 0 && searched.bytes < 3000);
+    w.loses = loses_probe_responses;
+    vworld_start(&w, probed.node);
+    vworld_run(&w, 300000000);
+    CHECK(probed.bytes > 0 && probed.bytes < 3000);
     w.loses = NULL;
     vworld_write(&w, 1);
     CHECK(vworld_leader(&w) == leader);
     vworld_drop(&w);
 }
 
-static int empties;
+static int heartbeats;
 
-static bool counts_empties(struct vworld *w, int from, int to, struct slice bytes)
+static bool counts_heartbeats(struct vworld *w, int from, int to, struct slice bytes)
 {
     Quorum__Message *m = vworld_read(w, bytes);
 
-    empties += is_heartbeat(m);
+    heartbeats += is_heartbeat(m);
     return false;
 }
 
-/* Voters hear at once of what has committed. What commits while more is under way gets no message of its own. */
+/* Followers learn of commits at once. But while more entries are in flight, the leader sends no extra message for each commit. */
 TEST(voters, many_commits_share_a_heartbeat)
 {
     enum { WRITES = 10 * VWORLD_FLIGHT, BEAT_NS = 40000000, SOON_NS = 5000000 };
@@ -329,13 +335,13 @@ TEST(voters, many_commits_share_a_heartbeat)
 
     vworld_init(&w, 3, 1);
     vworld_write(&w, 1);
-    empties = 0;
-    w.loses = counts_empties;
+    heartbeats = 0;
+    w.loses = counts_heartbeats;
     began = sim_now(w.sim);
     vworld_write(&w, WRITES);
-    vworld_carry(&w, SOON_NS);
+    vworld_run(&w, SOON_NS);
     most = WRITES / VWORLD_FLIGHT + (sim_now(w.sim) - began) / BEAT_NS + 2;
-    CHECK(empties <= 2 * most);
+    CHECK(heartbeats <= 2 * most);
     for (int i = 1; i <= 3; i++)
         CHECK_EQ(w.nodes[i].committed->offset, vworld_leader(&w)->committed->offset);
     vworld_drop(&w);
@@ -343,33 +349,32 @@ TEST(voters, many_commits_share_a_heartbeat)
 
 static struct {
     int all, refused;
-} answers;
+} responses;
 
-static bool counts_answers(struct vworld *w, int from, int to, struct slice bytes)
+static bool counts_responses(struct vworld *w, int from, int to, struct slice bytes)
 {
     Quorum__Message *m = vworld_read(w, bytes);
 
     if (m->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT) {
-        answers.all++;
-        answers.refused += m->append_result->rejected_index != 0;
+        responses.all++;
+        responses.refused += m->append_result->rejected_index != 0;
     }
     return false;
 }
 
-/* Long appends that follow one another aren't held back until the one before is answered: what comes next wouldn't fit, and be
- * refused. */
+/* The leader sends large appends without waiting for the previous response. Holding one back would make the follower reject the next. */
 TEST(voters, long_appends_are_sent_at_once)
 {
-    enum { FAT = 100000, WRITES = 64 };
+    enum { PADDING = 100000, WRITES = 64 };
     struct vworld w;
 
     vworld_init(&w, 3, 1);
     vworld_write(&w, 1);
-    w.fat = FAT;
-    w.loses = counts_answers;
+    w.padding = PADDING;
+    w.loses = counts_responses;
     vworld_write(&w, WRITES);
-    w.fat = 0;
-    CHECK(answers.all >= WRITES && answers.refused == 0);
+    w.padding = 0;
+    CHECK(responses.all >= WRITES && responses.refused == 0);
     vworld_agree(&w);
     vworld_drop(&w);
 }
@@ -397,11 +402,11 @@ TEST(voters, many_entries_are_split_into_several_appends)
     vworld_restart_all(&w);
     vworld_write(&w, 1);
     follower = vworld_leader(&w)->id % 3 + 1;
-    w.cut[follower] = true;
+    w.isolated[follower] = true;
     vworld_write(&w, APPEND_ENTRIES_MAX + 100);
     most_entries = 0;
     w.loses = counts_entries;
-    w.cut[follower] = false;
+    w.isolated[follower] = false;
     vworld_agree(&w);
     CHECK_EQ(most_entries, APPEND_ENTRIES_MAX);
     CHECK_EQ(trace_count(io_trace(w.nodes[follower].io), TR_quorum_message_bad), 0);

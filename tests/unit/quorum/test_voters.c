@@ -1,29 +1,29 @@
-/* Voters that are added and removed, while nodes stop and crash: what was acknowledged stays, and one thing is decided. */
+/* Voters are added and removed while nodes stop and crash. Acknowledged entries must survive, and all nodes must agree on the voters. */
 #include "proto_gen.h"
 #include "tests/unit/quorum/voters_world.h"
 
-static void added(struct vworld *w, int node)
+static void add_voter(struct vworld *w, int node)
 {
     vworld_start(w, node);
     CHECK_OK(vworld_change(w, QUORUM_ADD, node, 1, NULL));
     vworld_agree(w);
 }
 
-/* One voter becomes two, and three; each step outlives a restart of all; the first one dies, and the others go on with all
- * that was acknowledged. */
-TEST(voters, one_voter_grows_to_three_and_the_first_is_removed)
+/* A quorum grows from one voter to three, and each step survives a restart of all nodes. When the first voter crashes, the others
+ * continue with all acknowledged entries. */
+TEST(voters, one_voter_grows_to_three_and_the_first_crashes)
 {
     struct vworld w;
 
     vworld_init(&w, 1, 1);
     vworld_write(&w, 20);
-    added(&w, 2);
+    add_voter(&w, 2);
     CHECK_EQ(vworld_voters(&w), 1 << 1 | 1 << 2);
     vworld_write(&w, 20);
     vworld_restart_all(&w);
     vworld_agree(&w);
     CHECK_EQ(vworld_voters(&w), 1 << 1 | 1 << 2);
-    added(&w, 3);
+    add_voter(&w, 3);
     vworld_restart_all(&w);
     vworld_agree(&w);
     vworld_write(&w, 20);
@@ -34,11 +34,11 @@ TEST(voters, one_voter_grows_to_three_and_the_first_is_removed)
     CHECK(vworld_leader(&w)->id != 1);
     vworld_start(&w, 1);
     vworld_agree(&w);
-    CHECK_EQ(w.promised, 80);
+    CHECK_EQ(w.acknowledged, 80);
     vworld_drop(&w);
 }
 
-/* A follower is removed, learns it, and follows from then on; it can come back. */
+/* A removed follower becomes an observer, and can be added again. */
 TEST(voters, a_follower_is_removed_and_added_again)
 {
     struct vworld w;
@@ -63,8 +63,7 @@ TEST(voters, a_follower_is_removed_and_added_again)
     vworld_drop(&w);
 }
 
-/* The leader isn't removed while it leads: it gives its leadership away, and the next one does it. What was in flight is told
- * as not its own, and nothing acknowledged is lost. */
+/* A leader that is asked to remove itself hands over its leadership, and the next leader removes it. No acknowledged entry is lost. */
 TEST(voters, a_leader_is_removed_by_the_next)
 {
     struct vworld w;
@@ -85,7 +84,7 @@ TEST(voters, a_leader_is_removed_by_the_next)
     vworld_drop(&w);
 }
 
-/* Who was removed while it was down follows when it comes back, with what it had written cut to what has committed. */
+/* A voter that was removed while it was down returns as an observer, and truncates its uncommitted entries. */
 TEST(voters, a_voter_removed_while_down_learns_it)
 {
     struct vworld w;
@@ -95,12 +94,12 @@ TEST(voters, a_voter_removed_while_down_learns_it)
     vworld_write(&w, 20);
     gone = vworld_leader(&w)->id;
     for (int i = 1; i <= 3; i++)
-        w.cut[i] = i != gone;
+        w.isolated[i] = i != gone;
     vworld_submit(&w, &w.nodes[gone], 3);
-    vworld_carry(&w, 100000000);
+    vworld_run(&w, 100000000);
     vworld_crash(&w, gone, SIM_PROCESS);
     for (int i = 1; i <= 3; i++)
-        w.cut[i] = false;
+        w.isolated[i] = false;
     vworld_write(&w, 20);
     CHECK_OK(vworld_change(&w, QUORUM_REMOVE, gone, 5, NULL));
     vworld_write(&w, 20);
@@ -113,7 +112,7 @@ TEST(voters, a_voter_removed_while_down_learns_it)
     vworld_drop(&w);
 }
 
-/* Who was removed while it was down, and knows nobody that votes now, learns it from those that follow. */
+/* A voter that was removed while it was down, and knows none of the current voters, learns of its removal from observers. */
 TEST(voters, a_removed_voter_learns_it_from_observers)
 {
     struct vworld w;
@@ -121,8 +120,8 @@ TEST(voters, a_removed_voter_learns_it_from_observers)
     vworld_init(&w, 3, 20);
     vworld_write(&w, 20);
     vworld_crash(&w, 3, SIM_PROCESS);
-    added(&w, 4);
-    added(&w, 5);
+    add_voter(&w, 4);
+    add_voter(&w, 5);
     for (int i = 1; i <= 3; i++)
         CHECK_OK(vworld_change(&w, QUORUM_REMOVE, i, 5, NULL));
     vworld_write(&w, 5);
@@ -133,7 +132,7 @@ TEST(voters, a_removed_voter_learns_it_from_observers)
     vworld_drop(&w);
 }
 
-/* Nobody is added who doesn't come: the change ends, and leaves no trace among the voters. */
+/* Adding a node that is down times out and leaves the voters unchanged. */
 TEST(voters, a_node_that_is_down_is_not_added)
 {
     struct vworld w;
@@ -152,7 +151,7 @@ TEST(voters, a_node_that_is_down_is_not_added)
     vworld_drop(&w);
 }
 
-/* What contradicts the voters that there are is refused, with the reason. */
+/* A change that is impossible with the current voters is refused with a reason. */
 TEST(voters, impossible_changes_are_refused)
 {
     struct vworld w;
@@ -166,7 +165,7 @@ TEST(voters, impossible_changes_are_refused)
     CHECK_EQ(vworld_change(&w, QUORUM_REMOVE, 4, 1, why), E_VOTER_NOT_FOUND);
     CHECK_EQ(vworld_change(&w, QUORUM_UPGRADE, 1, 1, why), E_UNSUPPORTED_VERSION);
     vworld_crash(&w, other % 3 + 1 == lead ? lead % 3 + 1 : other % 3 + 1, SIM_PROCESS);
-    vworld_carry(&w, 2000000000);
+    vworld_run(&w, 2000000000);
     lead = vworld_leader(&w)->id;
     for (int i = 1; i <= 3; i++)
         if (i != lead && w.nodes[i].io)
@@ -226,7 +225,7 @@ static void post(struct vworld *w, struct posted *p, struct vnode *n, enum quoru
     CHECK(sim_call(w->sim, n->io, LOOP_DISK, post_run, p));
 }
 
-/* One change at a time. */
+/* While one change of the voters is in progress, a second one is refused. */
 TEST(voters, a_change_under_way_refuses_the_next)
 {
     struct posted first, second;
@@ -237,15 +236,15 @@ TEST(voters, a_change_under_way_refuses_the_next)
     n = vworld_leader(&w);
     post(&w, &first, n, QUORUM_ADD, 4);
     post(&w, &second, n, QUORUM_REMOVE, n->id % 3 + 1);
-    vworld_carry(&w, 1000000000);
+    vworld_run(&w, 1000000000);
     CHECK(!first.done && second.done && second.err == E_REQUEST_TIMED_OUT);
-    vworld_carry(&w, 8000000000);
+    vworld_run(&w, 8000000000);
     CHECK(first.done && first.err == E_REQUEST_TIMED_OUT);
     vworld_drop(&w);
 }
 
-/* If a leader dies between the two steps of an addition, the next one goes on, and removes the new voter if it doesn't come. So does
- * a single voter that dies there, when it comes back. */
+/* If the leader crashes between the two steps of an addition, the next leader continues it, and removes the new voter if that stays
+ * down. A single voter does the same after its restart. */
 TEST(voters, a_half_added_voter_that_is_down_is_removed)
 {
     for (int voters = 1; voters <= 3; voters += 2) {
@@ -258,13 +257,13 @@ TEST(voters, a_half_added_voter_that_is_down_is_removed)
         lead = vworld_leader(&w)->id;
         post(&w, &p, &w.nodes[lead], QUORUM_ADD, 5); /* which is down */
         CHECK(vworld_until(&w, not_voting_yet, &lead));
-        vworld_carry(&w, 300000000);
+        vworld_run(&w, 300000000);
         vworld_crash(&w, lead, SIM_POWER);
         if (voters == 1)
             vworld_start(&w, lead);
         vworld_write(&w, 10);
         vworld_start(&w, lead);
-        vworld_carry(&w, 8000000000);
+        vworld_run(&w, 8000000000);
         vworld_agree(&w);
         CHECK_EQ(vworld_voters(&w), voters == 1 ? 1 << 1 : 1 << 1 | 1 << 2 | 1 << 3);
         vworld_start(&w, 5);
@@ -274,8 +273,8 @@ TEST(voters, a_half_added_voter_that_is_down_is_removed)
     }
 }
 
-/* A configuration that only a cut-off leader has goes with its entries: that voter counts the voters as the others do. Also when
- * it was started anew with it in its log, and when a snapshot took the place of the configuration before it. */
+/* When an isolated leader's uncommitted configuration is truncated, that node returns to the previous voters. This also holds after a
+ * restart, and if the previous configuration is only in a snapshot. */
 TEST(voters, an_uncommitted_configuration_is_undone)
 {
     for (int variant = 0; variant < 4; variant++) {
@@ -290,7 +289,7 @@ TEST(voters, an_uncommitted_configuration_is_undone)
             vworld_restart_all(&w);
         vworld_write(&w, 30);
         lead = vworld_leader(&w)->id;
-        w.cut[lead] = true;
+        w.isolated[lead] = true;
         post(&w, &p, &w.nodes[lead], QUORUM_ADD, 5);
         CHECK(vworld_until(&w, not_voting_yet, &lead));
         CHECK_EQ(quorum_view(w.nodes[lead].quorum).n_voters, 4);
@@ -299,7 +298,7 @@ TEST(voters, an_uncommitted_configuration_is_undone)
             vworld_start(&w, lead);
         }
         vworld_write(&w, 10);
-        w.cut[lead] = false;
+        w.isolated[lead] = false;
         vworld_agree(&w);
         CHECK_EQ(quorum_view(w.nodes[lead].quorum).n_voters, 3);
         vworld_write(&w, 10);
@@ -308,8 +307,8 @@ TEST(voters, an_uncommitted_configuration_is_undone)
     }
 }
 
-/* A new voter begins with the leader's snapshot where the log before it is gone, and the voters in it are right; it is there well
- * within a second, also when the snapshot has all that there is. */
+/* If the start of the log was deleted, a new voter gets the leader's snapshot with the right voters in it. It joins in less than a
+ * second, even if no entries follow the snapshot. */
 static void begins_with_a_snapshot(uint64_t seed)
 {
     struct vworld w;
@@ -322,10 +321,10 @@ static void begins_with_a_snapshot(uint64_t seed)
     vworld_restart_all(&w);
     vworld_write(&w, 200);
     CHECK(quorum_view(vworld_leader(&w)->quorum).log_start > 0);
-    added(&w, 2);
+    add_voter(&w, 2);
     vworld_write(&w, 200);
     began = sim_now(w.sim);
-    added(&w, 3);
+    add_voter(&w, 3);
     CHECK(sim_now(w.sim) - began < 700000000);
     vworld_restart_all(&w);
     vworld_agree(&w);
@@ -351,7 +350,7 @@ static bool both_vote(struct vworld *w, void *arg)
     return n->leads && v.n_voters == 2 && v.progress[0].votes && v.progress[1].votes;
 }
 
-/* A single voter that was started anew has its whole log for a new voter, and needs no snapshot for that. */
+/* After a restart, a single voter can send its whole log to a new voter and needs no snapshot for that. */
 TEST(voters, a_new_voter_gets_entries_from_before_a_restart)
 {
     struct posted p;
@@ -362,7 +361,7 @@ TEST(voters, a_new_voter_gets_entries_from_before_a_restart)
     vworld_write(&w, 10);
     post(&w, &p, vworld_leader(&w), QUORUM_ADD, 2); /* which is down */
     CHECK(vworld_until(&w, not_voting_yet, &lead));
-    vworld_write(&w, 2500); /* more than a few answers to a follower hold */
+    vworld_write(&w, 2500); /* more than fit in a few messages */
     vworld_crash(&w, 1, SIM_PROCESS);
     vworld_start(&w, 1);
     CHECK_EQ(quorum_view(vworld_leader(&w)->quorum).snapshot, 0);
@@ -373,8 +372,7 @@ TEST(voters, a_new_voter_gets_entries_from_before_a_restart)
     vworld_drop(&w);
 }
 
-/* Who votes from another directory than its node did is told from it: an emptied disk follows, and may be added when the old
- * one was removed. */
+/* A voter that returns with another directory id becomes an observer. It can't be added while its old directory is still a voter. */
 TEST(voters, a_node_with_an_emptied_disk_observes)
 {
     struct vworld w;
@@ -388,13 +386,13 @@ TEST(voters, a_node_with_an_emptied_disk_observes)
     w.nodes[node].settings.joins = true;
     w.nodes[node].settings.dir = VOTERS_EMPTY;
     vworld_start(&w, node);
-    vworld_carry(&w, 3000000000);
+    vworld_run(&w, 3000000000);
     CHECK(quorum_view(w.nodes[node].quorum).observes);
     CHECK_EQ(vworld_change(&w, QUORUM_ADD, node, 1, NULL), E_DUPLICATE_VOTER);
     vworld_drop(&w);
 }
 
-/* kraft.version 0: voters stay as they are until it is raised, which is an entry as any other. */
+/* With kraft.version 0, adding a voter is refused. It succeeds after the upgrade to version 1, which survives a restart. */
 TEST(voters, a_fixed_quorum_is_upgraded)
 {
     struct vworld w;
@@ -416,7 +414,7 @@ TEST(voters, a_fixed_quorum_is_upgraded)
     vworld_drop(&w);
 }
 
-/* Once it is decided that kraft.version is to be raised, whoever leads does it, though nobody asks any more. */
+/* After quorum_upgrade_kraft_version(), the current leader raises kraft.version without a further request. */
 TEST(voters, the_leader_raises_kraft_version)
 {
     struct vworld w;
@@ -439,15 +437,15 @@ TEST(voters, the_leader_raises_kraft_version)
     vworld_drop(&w);
 }
 
-/* A first voter whose disk is lost before its directory was noted is named by its node alone: its empty disk follows, and isn't
- * taken for the one before. */
+/* An initial voter whose directory id was never recorded is known only by its node id. If it returns with an empty disk, it observes and
+ * doesn't vote. */
 TEST(voters, an_empty_disk_does_not_vote)
 {
     struct vworld w;
     int node;
 
     vworld_init_fixed(&w, 3, 18);
-    w.mute = true;
+    w.no_hellos = true;
     for (int i = 1; i <= 3; i++)
         vworld_start(&w, i);
     CHECK_OK(vworld_change(&w, QUORUM_UPGRADE, 1, 3, NULL));
@@ -457,22 +455,22 @@ TEST(voters, an_empty_disk_does_not_vote)
     vworld_new_disk(&w, node);
     w.nodes[node].settings.joins = true;
     vworld_start(&w, node);
-    vworld_carry(&w, 3000000000);
+    vworld_run(&w, 3000000000);
     for (int again = 0; again < 2; again++) {
         CHECK(quorum_view(w.nodes[node].quorum).observes);
         vworld_crash(&w, node, SIM_PROCESS);
         vworld_start(&w, node);
-        vworld_carry(&w, 1000000000);
+        vworld_run(&w, 1000000000);
     }
     vworld_drop(&w);
 }
 
-/* ---- strangers ---- */
+/* ---- unknown servers ---- */
 
-/* Every kind of message, from a server that no configuration names. */
-static void talk(struct vworld *w, int from, int to, int32_t term)
+/* Sends every kind of message from a server that is in no configuration. */
+static void send_every_kind(struct vworld *w, int from, int to, int32_t term)
 {
-    enum { STRANGER = 99, FAR = 1 << 30 };
+    enum { UNKNOWN_SERVER = 99, FAR = 1 << 30 };
 
     for (int flags = 0; flags < 4; flags++) {
         const bool flag = flags & 1, pre_vote = flags & 2;
@@ -488,16 +486,16 @@ static void talk(struct vworld *w, int from, int to, int32_t term)
 
         for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
             all[i].epoch = term;
-            all[i].sender = STRANGER;
+            all[i].sender = UNKNOWN_SERVER;
             all[i].receiver = to + 1;
             vworld_send(w, from, to, &all[i].base);
         }
     }
 }
 
-/* While a leader lives, nothing that a server says moves anything which no configuration names: no term, also with the flag that
- * may disrupt leaders, no leader, no voter. */
-TEST(voters, a_stranger_is_not_believed)
+/* While there is a leader, messages from a server that is in no configuration change neither the epoch, the leader nor the voters. This
+ * includes vote requests with disrupt_leader. */
+TEST(voters, an_unknown_server_is_ignored)
 {
     struct vworld w;
     int32_t leader, epoch;
@@ -510,8 +508,8 @@ TEST(voters, a_stranger_is_not_believed)
     epoch = w.nodes[leader].epoch;
     for (int round = 0; round < 30; round++) {
         for (int i = 1; i <= 3; i++)
-            talk(&w, 4, i, epoch + round % 3);
-        vworld_carry(&w, 100000000);
+            send_every_kind(&w, 4, i, epoch + round % 3);
+        vworld_run(&w, 100000000);
     }
     vworld_write(&w, 10);
     vworld_agree(&w);
@@ -522,9 +520,8 @@ TEST(voters, a_stranger_is_not_believed)
     vworld_drop(&w);
 }
 
-/* A voter whose configuration hasn't come to another one is believed by that one when no leader is left: here nobody else can
- * be elected. */
-TEST(voters, a_newer_voter_is_believed_in_the_end)
+/* A voter that missed the addition of a new voter still votes for it once there is no leader. Here only the new voter can win. */
+TEST(voters, an_unknown_voter_gets_votes_when_there_is_no_leader)
 {
     struct vworld w;
     int lead, other, late;
@@ -534,13 +531,13 @@ TEST(voters, a_newer_voter_is_believed_in_the_end)
     lead = vworld_leader(&w)->id;
     late = lead % 3 + 1;
     other = late % 3 + 1;
-    w.cut[late] = true;
-    added(&w, 4);
-    w.cut[other] = true;
-    vworld_submit(&w, &w.nodes[lead], 3); /* only 4 gets these, besides */
-    vworld_carry(&w, 100000000);
+    w.isolated[late] = true;
+    add_voter(&w, 4);
+    w.isolated[other] = true;
+    vworld_submit(&w, &w.nodes[lead], 3); /* only the leader and node 4 have these */
+    vworld_run(&w, 100000000);
     vworld_crash(&w, lead, SIM_PROCESS);
-    w.cut[late] = w.cut[other] = false;
+    w.isolated[late] = w.isolated[other] = false;
     CHECK_EQ(vworld_leader(&w)->id, 4);
     vworld_write(&w, 10);
     vworld_start(&w, lead);
@@ -555,7 +552,7 @@ static bool votes_by_the_first(struct vworld *w, void *arg)
     return v.n_voters == 2 && v.progress[0].votes && v.progress[1].votes;
 }
 
-/* Entries that would tell the second one that it votes. */
+/* Drops the entries from which node 2 would learn that it is a voter. */
 static bool entries_for_the_second(struct vworld *w, int from, int to, struct slice bytes)
 {
     const Quorum__Message *m = vworld_read(w, bytes);
@@ -564,7 +561,7 @@ static bool entries_for_the_second(struct vworld *w, int from, int to, struct sl
            votes_by_the_first(w, NULL);
 }
 
-/* `arg`: the epoch that was. */
+/* `arg` points to the previous epoch. */
 static bool second_follows(struct vworld *w, void *arg)
 {
     struct quorum_view v = quorum_view(w->nodes[2].quorum);
@@ -572,8 +569,8 @@ static bool second_follows(struct vworld *w, void *arg)
     return v.leader == 1 && v.epoch > *(int *)arg;
 }
 
-/* The second voter votes before it has been told that it may, again and again; a leader that it has heard, and that has been
- * silent since, doesn't keep it from that. */
+/* A new voter grants votes before it has received the entry that promotes it. It does so in each election, even though it had a leader
+ * before. */
 TEST(voters, a_new_voter_votes_before_it_knows)
 {
     struct posted p;
@@ -589,7 +586,7 @@ TEST(voters, a_new_voter_votes_before_it_knows)
     for (int round = 0; round < 3; round++) {
         int epoch;
 
-        vworld_carry(&w, 1000000000);
+        vworld_run(&w, 1000000000);
         epoch = quorum_view(w.nodes[2].quorum).epoch;
         vworld_crash(&w, 1, SIM_PROCESS);
         vworld_start(&w, 1);
@@ -626,8 +623,8 @@ static bool was_removed(struct vworld *w, void *arg)
     return v.removed && v.observes;
 }
 
-/* A voter gets the entry that removes it only when it is being added again, and is cut off before it gets more. The addition fails, and
- * nobody sends it anything any more. It asks the others, and follows them. */
+/* A voter receives the entry that removes it only while it is being added again, and is then isolated. The addition fails, so the leader
+ * sends it nothing more. It learns of its removal by asking the others, and becomes an observer. */
 TEST(voters, a_voter_that_is_removed_twice_learns_it)
 {
     struct posted p;
@@ -638,17 +635,17 @@ TEST(voters, a_voter_that_is_removed_twice_learns_it)
     CHECK_OK(vworld_change(&w, QUORUM_ADD, ADDED, 1, NULL));
     vworld_write(&w, 10);
     vworld_agree(&w);
-    w.cut[ADDED] = true;
+    w.isolated[ADDED] = true;
     CHECK_OK(vworld_change(&w, QUORUM_REMOVE, ADDED, 1, NULL));
     w.loses = loses_its_votes;
     post(&w, &p, vworld_leader(&w), QUORUM_ADD, ADDED);
-    w.cut[ADDED] = false;
+    w.isolated[ADDED] = false;
     CHECK(vworld_until(&w, knows_its_removal, NULL));
-    w.cut[ADDED] = true;
+    w.isolated[ADDED] = true;
     CHECK(vworld_until(&w, change_ended, &p));
     CHECK_EQ(p.err, E_REQUEST_TIMED_OUT);
     CHECK(!was_removed(&w, NULL));
-    w.cut[ADDED] = false;
+    w.isolated[ADDED] = false;
     w.loses = NULL;
     CHECK(vworld_until(&w, was_removed, NULL));
     vworld_write(&w, 10);

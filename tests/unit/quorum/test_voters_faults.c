@@ -1,36 +1,36 @@
-/* Crashes of the process and of the power, and EIO, at the file calls of each voter while one is added or removed, then a new
- * start of all: what was acknowledged is there, and the change is asked again until it is so. */
+/* Injects a process crash, a power cut or EIO at the file calls of each node while a voter is added or removed, and then restarts all
+ * nodes. Acknowledged entries must survive, and a retry must complete the change. */
 #include "tests/unit/quorum/voters_world.h"
 
 struct sweep_row {
     enum quorum_change_kind kind;
-    int node; /* whose file calls */
+    int node; /* the node that gets the fault */
     enum sim_fault fault;
-    int least; /* file calls that it makes at least */
+    int min_calls; /* the minimum number of file calls that the node makes */
 };
 
-struct under_way {
+struct pending_change {
     struct quorum_change change;
     struct vnode *node;
     bool done;
 };
 
-static void under_way_done(struct quorum_change *c, enum err err)
+static void pending_change_done(struct quorum_change *c, enum err err)
 {
-    container_of(c, struct under_way, change)->done = true;
+    container_of(c, struct pending_change, change)->done = true;
 }
 
 static void change_run(struct loop *loop, void *arg)
 {
-    struct under_way *u = arg;
+    struct pending_change *u = arg;
 
-    u->change.done = under_way_done;
+    u->change.done = pending_change_done;
     quorum_change(u->node->quorum, &u->change);
 }
 
 static bool is_over(struct vworld *w, void *arg)
 {
-    const struct under_way *u = arg;
+    const struct pending_change *u = arg;
     const struct vnode *other = &w->nodes[2];
     struct quorum_view v;
 
@@ -38,11 +38,11 @@ static bool is_over(struct vworld *w, void *arg)
         return true;
     if (!u->done || !other->quorum)
         return false;
-    v = quorum_view(other->quorum); /* it is what it was made */
+    v = quorum_view(other->quorum); /* node 2 must have taken on its new role */
     return v.observes == (u->change.kind == QUORUM_REMOVE) && v.leader > 0;
 }
 
-static void again(struct vworld *w, const struct sweep_row *row)
+static void restart_and_retry(struct vworld *w, const struct sweep_row *row)
 {
     bool add = row->kind == QUORUM_ADD;
     enum err err;
@@ -60,13 +60,13 @@ static void again(struct vworld *w, const struct sweep_row *row)
     vworld_agree(w);
 }
 
-/* false: the change was over before the fault. */
-static bool one(const struct sweep_row *row, int64_t nth)
+/* Injects the fault at the nth file call. Returns false if the change made fewer calls. */
+static bool run_with_fault(const struct sweep_row *row, int64_t nth)
 {
-    struct under_way u = {.change = {.kind = row->kind, .node = 2}};
+    struct pending_change u = {.change = {.kind = row->kind, .node = 2}};
     struct vworld w;
     int64_t calls;
-    bool met;
+    bool injected;
 
     vworld_init(&w, 1, (uint64_t)nth * 5 + row->node);
     vworld_write(&w, 10);
@@ -74,7 +74,8 @@ static bool one(const struct sweep_row *row, int64_t nth)
     if (row->kind == QUORUM_REMOVE) {
         CHECK_OK(vworld_change(&w, QUORUM_ADD, 2, 1, NULL));
         vworld_agree(&w);
-        for (int i = 0; i < 10 && vworld_leader(&w)->id != 1; i++) { /* node 2 is to go */
+        for (int i = 0; i < 10 && vworld_leader(&w)->id != 1;
+             i++) { /* node 2 will be removed, so it must not lead */
             vworld_restart_all(&w);
             vworld_agree(&w);
         }
@@ -90,18 +91,18 @@ static bool one(const struct sweep_row *row, int64_t nth)
     sim_fail_at(w.sim, row->node, nth, row->fault);
     (void)!sim_call(w.sim, w.nodes[1].io, LOOP_DISK, change_run, &u);
     (void)vworld_until(&w, is_over, &u);
-    met = sim_file_calls(w.sim, row->node) - calls >= nth;
+    injected = sim_file_calls(w.sim, row->node) - calls >= nth;
     sim_fail_at(w.sim, row->node, 0, row->fault);
-    again(&w, row);
+    restart_and_retry(&w, row);
     vworld_drop(&w);
-    return met;
+    return injected;
 }
 
 static const struct sweep_row rows[] = {
-#define FAULTS(kind, node, least)                                                                            \
-    {kind, node, SIM_CRASH_PROCESS, least}, {kind, node, SIM_CRASH_POWER, least},                            \
+#define FAULTS(kind, node, min_calls)                                                                        \
+    {kind, node, SIM_CRASH_PROCESS, min_calls}, {kind, node, SIM_CRASH_POWER, min_calls},                    \
     {                                                                                                        \
-        kind, node, SIM_EIO, least                                                                           \
+        kind, node, SIM_EIO, min_calls                                                                       \
     }
     FAULTS(QUORUM_ADD, 1, 4),
     FAULTS(QUORUM_ADD, 2, 20),
@@ -109,17 +110,17 @@ static const struct sweep_row rows[] = {
     FAULTS(QUORUM_REMOVE, 2, 20),
 };
 
-/* No one fault loses what was acknowledged, or leaves a voter behind that isn't one. */
+/* No single fault during a change of the voters loses acknowledged entries or leaves the voters inconsistent. */
 TEST_EACH(voters_faults, a_change_survives, rows)
 {
     int64_t nth = 1;
 
-    while (one(row, nth))
+    while (run_with_fault(row, nth))
         nth += nth < 12 ? 1 : 3;
-    CHECK(nth > row->least);
+    CHECK(nth > row->min_calls);
 }
 
-/* A voter that is told to stop while it starts, at whatever moment, stops. */
+/* A voter can be stopped at any moment of its start. */
 TEST(voters_faults, a_stop_during_a_start)
 {
     enum { STEP_NS = 10000, STEPS = 400 };
@@ -171,8 +172,8 @@ static bool was_read(struct vworld *w, void *arg)
     return ((struct reading *)arg)->done;
 }
 
-/* A disk from which a follower's answer can't be read has failed, although nothing is written just now: the node doesn't go on
- * to lead with a log that nobody can follow. */
+/* A read error while serving a fetch stops the quorum, even if nothing is being written. Otherwise the node would keep leading with a
+ * log that no other node can copy. */
 TEST(voters_faults, a_log_that_cannot_be_read_has_failed)
 {
     struct reading x = {0};
@@ -181,13 +182,13 @@ TEST(voters_faults, a_log_that_cannot_be_read_has_failed)
     vworld_init(&w, 1, 1);
     vworld_write(&w, 3);
     vworld_stop(&w, 1);
-    vworld_start(&w, 1); /* no file of it is open for reading */
+    vworld_start(&w, 1); /* now no segment is open for reading */
     x.node = vworld_leader(&w);
     sim_disk_errors(w.sim, 1000000);
     CHECK(sim_call(w.sim, x.node->io, LOOP_DISK, read_run, &x));
     CHECK(vworld_until(&w, was_read, &x));
     sim_disk_errors(w.sim, 0);
-    vworld_carry(&w, 1000000);
+    vworld_run(&w, 1000000);
     CHECK_EQ(x.err, E_KAFKA_STORAGE_ERROR);
     CHECK_EQ(x.node->failed, E_IO);
     vworld_crash(&w, 1, SIM_PROCESS);

@@ -1,4 +1,4 @@
-/* voters_world.h: the voters, and changes of them. */
+/* The functions of voters_world.h that list and change the voters. */
 #include "tests/unit/quorum/voters_world.h"
 #include <stdlib.h>
 
@@ -34,7 +34,8 @@ static bool change_over(struct vworld *w, void *arg)
 
 enum err vworld_change(struct vworld *w, enum quorum_change_kind kind, int node, int tries, char *why)
 {
-    struct asked_change *a = calloc(1, sizeof(*a)); /* a node that crashes keeps it */
+    struct asked_change *a =
+        calloc(1, sizeof(*a)); /* on the heap, because a crashed node never completes it */
     enum err err;
 
     a->node = vworld_leader(w);
@@ -48,7 +49,7 @@ enum err vworld_change(struct vworld *w, enum quorum_change_kind kind, int node,
         memcpy(why, a->change.why, QUORUM_WHY_MAX);
     free(a);
     if ((err == E_NOT_CONTROLLER || err == E_REQUEST_TIMED_OUT) && tries > 1) {
-        vworld_carry(w, 500000000);
+        vworld_run(w, 500000000);
         return vworld_change(w, kind, node, tries - 1, why);
     }
     return err;

@@ -140,7 +140,7 @@ static void on_committed(void *arg, struct slice batch)
 
 static enum err on_followed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
-    vnode_told(arg, batch.len);
+    vnode_count_reported(arg, batch.len);
     on_committed(arg, batch);
     return E_OK;
 }
@@ -183,7 +183,7 @@ static void on_voters(void *arg)
     ((struct vnode *)arg)->voters_reported++;
 }
 
-struct letter {
+struct queued_message {
     struct list link;
     int from, to;
     size_t len;
@@ -194,15 +194,15 @@ static bool on_send(void *arg, int32_t node, struct slice bytes)
 {
     struct vnode *n = arg;
     struct vworld *w = n->world;
-    struct letter *l;
+    struct queued_message *l;
 
     CHECK(node >= 1 && node <= VWORLD_NODES && node != n->id);
-    if (w->cut[n->id] || w->cut[node] || !vnode_up(&w->nodes[node]))
+    if (w->isolated[n->id] || w->isolated[node] || !vnode_up(&w->nodes[node]))
         return false;
     if (w->loses && w->loses(w, n->id, node, bytes))
         return true;
     l = malloc(sizeof(*l) + bytes.len);
-    *l = (struct letter){.from = n->id, .to = node, .len = bytes.len};
+    *l = (struct queued_message){.from = n->id, .to = node, .len = bytes.len};
     memcpy(l->bytes, bytes.p, bytes.len);
     list_add(&w->queue, &l->link);
     return true;
@@ -231,8 +231,8 @@ static void on_fetch(void *arg, int64_t offset, int32_t epoch)
 {
     struct vnode *n = arg;
 
-    CHECK(!n->asked);
-    n->asked = true;
+    CHECK(!n->fetch_pending);
+    n->fetch_pending = true;
     n->offset = offset;
     n->last_epoch = epoch;
 }
@@ -241,7 +241,7 @@ static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, in
 {
     struct vnode *n = arg;
 
-    n->wanted = true;
+    n->piece_pending = true;
     n->piece_of = node;
     n->piece = id;
     n->piece_at = at;
@@ -277,17 +277,17 @@ void vworld_start(struct vworld *w, int i)
     if (vnode_up(n) && n->quorum)
         return;
     fresh.io = vnode_up(n) ? n->io : sim_node(w->sim, i);
-    fresh.life = ++w->lives;
+    fresh.run_id = ++w->runs;
     memset(w->met[i], 0, sizeof(w->met[i]));
     *n = fresh;
-    (void)!sim_call(w->sim, n->io, LOOP_DISK, start_run, n); /* a crash shows later */
+    (void)!sim_call(w->sim, n->io, LOOP_DISK, start_run, n); /* a crash is noticed later */
 }
 
-/* ---- carrying ---- */
+/* ---- the simulated network ---- */
 
 struct delivery {
     struct vnode *node;
-    struct letter *letter;
+    struct queued_message *queued_message;
 };
 
 static void deliver_run(struct loop *loop, void *arg)
@@ -295,7 +295,8 @@ static void deliver_run(struct loop *loop, void *arg)
     struct delivery *d = arg;
 
     if (d->node->quorum)
-        (void)!quorum_deliver(d->node->quorum, d->letter->from, slice_of(d->letter->bytes, d->letter->len));
+        (void)!quorum_deliver(d->node->quorum, d->queued_message->from,
+                              slice_of(d->queued_message->bytes, d->queued_message->len));
 }
 
 struct greeting {
@@ -312,7 +313,7 @@ static void greet_run(struct loop *loop, void *arg)
 
 static bool is_cut(const struct vworld *w, int a, int b)
 {
-    return w->cut[a] || w->cut[b] || (w->apart[0] == a && w->apart[1] == b) ||
+    return w->isolated[a] || w->isolated[b] || (w->apart[0] == a && w->apart[1] == b) ||
            (w->apart[0] == b && w->apart[1] == a);
 }
 
@@ -321,23 +322,23 @@ static bool connected(const struct vworld *w, const struct vnode *a, const struc
     return vnode_up(a) && vnode_up(b) && a->quorum && b->quorum && !is_cut(w, a->id, b->id);
 }
 
-static void greetings_carry(struct vworld *w)
+static void deliver_hellos(struct vworld *w)
 {
     for (int i = 1; i <= VWORLD_NODES; i++)
         for (int k = 1; k <= VWORLD_NODES; k++) {
             struct greeting g = {&w->nodes[i], &w->nodes[k]};
 
-            if (i == k || !connected(w, g.to, g.from) || w->met[i][k] == g.from->life)
+            if (i == k || !connected(w, g.to, g.from) || w->met[i][k] == g.from->run_id)
                 continue;
-            w->met[i][k] = g.from->life;
+            w->met[i][k] = g.from->run_id;
             (void)!sim_call(w->sim, g.to->io, LOOP_DISK, greet_run, &g);
         }
 }
 
-static void letters_carry(struct vworld *w)
+static void deliver_messages(struct vworld *w)
 {
     while (!list_empty(&w->queue)) {
-        struct letter *l = list_first(&w->queue, struct letter, link);
+        struct queued_message *l = list_first(&w->queue, struct queued_message, link);
         struct delivery d = {&w->nodes[l->to], l};
 
         list_remove(&l->link);
@@ -347,7 +348,7 @@ static void letters_carry(struct vworld *w)
     }
 }
 
-struct carried {
+struct transfer {
     struct quorum_read read;
     struct vnode *from, *to;
     uint8_t *bytes;
@@ -357,12 +358,12 @@ struct carried {
 
 static void read_done(struct msg *call)
 {
-    container_of(call, struct carried, read.call)->done = true;
+    container_of(call, struct transfer, read.call)->done = true;
 }
 
 static void read_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
 
     call_begin(loop, &c->read.call, read_done);
     quorum_read(c->from->quorum, &c->read);
@@ -370,13 +371,13 @@ static void read_run(struct loop *loop, void *arg)
 
 static bool was_read(void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
     return c->done || !vnode_up(c->from);
 }
 
 static void bytes_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
 
     c->bytes = malloc(c->read.range.len + 1);
     if (c->read.range.len > 0)
@@ -384,7 +385,7 @@ static void bytes_run(struct loop *loop, void *arg)
     log_range_drop(&c->read.range);
 }
 
-static bool carried_read(struct vworld *w, struct carried *c)
+static bool transfer_read(struct vworld *w, struct transfer *c)
 {
     if (!sim_call(w->sim, c->from->io, LOOP_DISK, read_run, c) || !sim_run(w->sim, was_read, c, 2000000000) ||
         !vnode_up(c->from))
@@ -394,7 +395,7 @@ static bool carried_read(struct vworld *w, struct carried *c)
 
 static void fetched_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
     struct vnode *n = c->to;
     struct quorum_fetched f = {.offset = n->offset,
                                .node = c->from->id,
@@ -409,36 +410,36 @@ static void fetched_run(struct loop *loop, void *arg)
         f.snapshot = c->read.newest;
     else
         f.err = c->read.err;
-    if (!n->asked || (c->len == 0 && f.snapshot.offset < 0 && !f.diverges && f.leader == n->reported_leader &&
-                      f.epoch == n->reported_epoch))
+    if (!n->fetch_pending || (c->len == 0 && f.snapshot.offset < 0 && !f.diverges &&
+                              f.leader == n->reported_leader && f.epoch == n->reported_epoch))
         return;
     n->reported_leader = f.leader;
     n->reported_epoch = f.epoch;
-    n->asked = false;
+    n->fetch_pending = false;
     quorum_fetched(n->quorum, &f);
 }
 
 static void piece_run(struct loop *loop, void *arg)
 {
-    struct carried *c = arg;
+    struct transfer *c = arg;
 
-    c->to->wanted = false;
+    c->to->piece_pending = false;
     quorum_snapshot_piece(c->to->quorum, c->read.snapshot, c->read.offset, c->read.size,
                           slice_of(c->bytes, c->len), c->read.err);
 }
 
-static void answer(struct vworld *w, struct vnode *from, struct vnode *n, bool piece)
+static void serve_fetch(struct vworld *w, struct vnode *from, struct vnode *n, bool piece)
 {
-    struct carried c = {.from = from, .to = n};
+    struct transfer c = {.from = from, .to = n};
 
-    if (!vnode_up(from) || !from->quorum || w->cut[from->id] || w->cut[n->id])
+    if (!vnode_up(from) || !from->quorum || w->isolated[from->id] || w->isolated[n->id])
         return;
     c.read = (struct quorum_read){.offset = piece ? n->piece_at : n->offset,
                                   .last_epoch = n->last_epoch,
                                   .max_bytes = PIECE_BYTES,
                                   .is_snapshot = piece,
                                   .snapshot = n->piece};
-    if (carried_read(w, &c) && vnode_up(n))
+    if (transfer_read(w, &c) && vnode_up(n))
         (void)!sim_call(w->sim, n->io, LOOP_DISK, piece ? piece_run : fetched_run, &c);
     free(c.bytes);
 }
@@ -448,46 +449,46 @@ static struct vnode *leading(struct vworld *w)
     struct vnode *best = NULL;
 
     for (int i = 1; i <= VWORLD_NODES; i++)
-        if (vnode_up(&w->nodes[i]) && w->nodes[i].leads && !w->cut[i] &&
+        if (vnode_up(&w->nodes[i]) && w->nodes[i].leads && !w->isolated[i] &&
             (!best || w->nodes[i].epoch > best->epoch))
             best = &w->nodes[i];
     return best;
 }
 
-static void questions_carry(struct vworld *w)
+static void serve_fetches(struct vworld *w)
 {
     struct vnode *from = leading(w);
 
     for (int i = 1; i <= VWORLD_NODES; i++) {
         struct vnode *n = &w->nodes[i];
 
-        if (vnode_up(n) && n->quorum && n->wanted)
-            answer(w, &w->nodes[n->piece_of], n, true);
-        else if (from && vnode_up(n) && n->quorum && n->asked)
-            answer(w, from, n, false);
+        if (vnode_up(n) && n->quorum && n->piece_pending)
+            serve_fetch(w, &w->nodes[n->piece_of], n, true);
+        else if (from && vnode_up(n) && n->quorum && n->fetch_pending)
+            serve_fetch(w, from, n, false);
     }
 }
 
-static bool letters(void *arg)
+static bool has_messages(void *arg)
 {
     return !list_empty(&((struct vworld *)arg)->queue);
 }
 
-static void carry_once(struct vworld *w)
+static void run_step(struct vworld *w)
 {
-    (void)!sim_run(w->sim, letters, w, STEP_NS);
-    if (!w->mute)
-        greetings_carry(w);
-    letters_carry(w);
-    questions_carry(w);
+    (void)!sim_run(w->sim, has_messages, w, STEP_NS);
+    if (!w->no_hellos)
+        deliver_hellos(w);
+    deliver_messages(w);
+    serve_fetches(w);
 }
 
-void vworld_carry(struct vworld *w, int64_t ns)
+void vworld_run(struct vworld *w, int64_t ns)
 {
     int64_t end = sim_now(w->sim) + ns;
 
     while (sim_now(w->sim) < end)
-        carry_once(w);
+        run_step(w);
 }
 
 bool vworld_until(struct vworld *w, bool (*holds)(struct vworld *w, void *arg), void *arg)
@@ -497,12 +498,12 @@ bool vworld_until(struct vworld *w, bool (*holds)(struct vworld *w, void *arg), 
     while (!holds(w, arg)) {
         if (sim_now(w->sim) > end)
             return false;
-        carry_once(w);
+        run_step(w);
     }
     return true;
 }
 
-/* ---- the end ---- */
+/* ---- stopping ---- */
 
 static void stopped_run(struct msg *msg)
 {
@@ -579,7 +580,7 @@ void vworld_drop(struct vworld *w)
         if (vnode_up(&w->nodes[i]))
             vworld_stop(w, i);
     while (!list_empty(&w->queue)) {
-        struct letter *l = list_first(&w->queue, struct letter, link);
+        struct queued_message *l = list_first(&w->queue, struct queued_message, link);
 
         list_remove(&l->link);
         free(l);
@@ -600,7 +601,7 @@ static void done(struct quorum_entry *e, enum err err)
     n->in_flight--;
     x->busy = false;
     if (!err) {
-        n->world->promised++;
+        n->world->acknowledged++;
         on_committed(n, bytes_slice(&x->bytes));
     }
     bytes_drop(&x->bytes);
@@ -608,17 +609,17 @@ static void done(struct quorum_entry *e, enum err err)
         submit_run(n->control, n);
 }
 
-static void fat_add(const struct vnode *n, struct bytes *out)
+static void add_padding(const struct vnode *n, struct bytes *out)
 {
     struct meta_record r = {.type = RECORD_SCRAM,
                             .scram = {.stored_key = SLICE(""), .server_key = SLICE("")}};
     char user[24];
-    char *text = heap_alloc(io_heap(n->io), (size_t)n->world->fat);
+    char *text = heap_alloc(io_heap(n->io), (size_t)n->world->padding);
 
-    memset(text, 'f', (size_t)n->world->fat);
+    memset(text, 'f', (size_t)n->world->padding);
     snprintf(user, sizeof(user), "%lld", (long long)n->next);
     r.scram.name = SLICE(user);
-    r.scram.salt = slice_of(text, (size_t)n->world->fat);
+    r.scram.salt = slice_of(text, (size_t)n->world->padding);
     record_encode(&r, out);
     heap_free(io_heap(n->io), text);
 }
@@ -633,7 +634,7 @@ static void submit_run(struct loop *loop, void *arg)
     struct arena a;
     char name[20];
     size_t ends[2];
-    int count = n->world->fat > 0 ? 2 : 1;
+    int count = n->world->padding > 0 ? 2 : 1;
 
     if (!n->leads)
         return;
@@ -651,7 +652,7 @@ static void submit_run(struct loop *loop, void *arg)
     record_encode(&r, &value);
     ends[0] = value.len;
     if (count > 1)
-        fat_add(n, &value);
+        add_padding(n, &value);
     ends[1] = value.len;
     batches_data(&at, bytes_slice(&value), ends, count, &a, &x->bytes);
     arena_drop(&a);
@@ -705,17 +706,17 @@ static bool settled(struct vworld *w, void *arg)
 
 void vworld_write(struct vworld *w, int topics)
 {
-    int goal = w->promised + topics;
+    int goal = w->acknowledged + topics;
 
-    while (w->promised < goal) {
-        int n = goal - w->promised < VWORLD_FLIGHT ? goal - w->promised : VWORLD_FLIGHT;
+    while (w->acknowledged < goal) {
+        int n = goal - w->acknowledged < VWORLD_FLIGHT ? goal - w->acknowledged : VWORLD_FLIGHT;
 
         vworld_submit(w, vworld_leader(w), n);
         CHECK(vworld_until(w, settled, NULL));
     }
 }
 
-/* ---- what must hold ---- */
+/* ---- invariants ---- */
 
 static bool agree(struct vworld *w, void *arg)
 {
@@ -730,13 +731,13 @@ static bool agree(struct vworld *w, void *arg)
         struct quorum_view v;
         bool votes = false;
 
-        if (!vnode_up(other) || !other->quorum || w->cut[i])
+        if (!vnode_up(other) || !other->quorum || w->isolated[i])
             continue;
         v = quorum_view(other->quorum);
         for (int k = 0; k < of.n_voters; k++)
             votes |= of.voters[k] == i && of.progress[k].votes;
         if (v.observes == votes || v.committed != of.committed || v.n_voters != of.n_voters ||
-            other->leader != n->id || !other->committed || topics_of(other) < w->promised)
+            other->leader != n->id || !other->committed || topics_of(other) < w->acknowledged)
             return false;
         for (int k = 0; k < of.n_voters; k++)
             if (v.voters[k] != of.voters[k] || v.progress[k].votes != of.progress[k].votes)

@@ -1,13 +1,13 @@
 /* The raft library (cowsql/raft 0.22.1) works correctly only with the following rules. Without rules 1 to 5, simulated clusters lost
  * committed entries or stayed without a leader. tests/sim/canaries.def takes each rule away, to show that a test notices.
  *
- *  1. The answer to an append of an older epoch has index 0. The library would send a random index and report a success.
+ *  1. The response to an append of an older epoch has index 0. The library would send a random index and report a success.
  *  2. An append may begin before this server's snapshot. It is trimmed to what follows the snapshot: the library would put the
  *     entries at the wrong indexes.
- *  3. A refused pre-vote is answered with this server's own epoch. Otherwise a candidate of an older epoch never learns the newer
+ *  3. A refused pre-vote gets a response with this server's epoch. Otherwise a candidate of an older epoch never learns the newer
  *     one, and nobody is elected.
  *  4. A leader ignores the refusal of an entry that the follower has already confirmed, and never sends it older entries again.
- *  5. The commit index of this server never falls, although the library's can.
+ *  5. The commit index of this server never decreases, although the library's can.
  *  6. Changes of the configuration are restricted:
  *      a. the leader begins a change only when its own barrier and the configuration before have committed;
  *      b. a follower gives the library a configuration only as the first new entry of an append, after everything that has
@@ -23,7 +23,7 @@
  * 11. A single voter leads without an election, and the library keeps its epoch. So opening.c begins a new epoch at each start.
  * 12. A leader ignores appends of its own epoch. Only a faulty server sends them, and the library would overwrite the leader's state.
  *
- * The library of a follower never hears of the leader's snapshot: the files are replaced, and this server starts again from them
+ * The library of a follower is never given the leader's snapshot: the files are replaced, and this server starts again from them
  * (quorum.c). */
 #include "quorum/core.h"
 #include "base/check.h"
@@ -32,7 +32,7 @@
 #include <stdio.h>
 
 enum {
-    IN_FLIGHT_MAX = 1 << 20, /* entries sent to a follower without an answer */
+    IN_FLIGHT_MAX = 1 << 20, /* entries sent to a follower without a response */
     INSTALL_ELECTIONS = 4    /* election timeouts after which a leader offers its snapshot again */
 };
 
@@ -211,13 +211,15 @@ struct call {
     struct entry own; /* the entry that this leader submits */
     unsigned n;
     uint64_t first; /* index of the first one */
-    bool old;       /* rule 1 */
+    bool old;       /* the append is from an older epoch (rule 1) */
 };
 
 static void entries_give(struct core *c, struct call *call, struct entry *entries, unsigned n, uint64_t first)
 {
-    void *batch = n > 0 ? raft_malloc(1)
-                        : NULL; /* the library wants one, and frees it unless it says RAFT_UPDATE_ENTRIES */
+    void *batch =
+        n > 0
+            ? raft_malloc(1)
+            : NULL; /* the library needs an allocation here, and frees it unless it sets RAFT_UPDATE_ENTRIES */
 
     call->v = heap_alloc(c->heap, (n + 1) * sizeof(call->v[0]));
     call->entries = entries;
@@ -241,7 +243,7 @@ static void entries_give(struct core *c, struct call *call, struct entry *entrie
     }
 }
 
-static void entries_given(struct core *c, struct call *call)
+static void call_free(struct core *c, struct call *call)
 {
     for (unsigned i = 0; i < call->n; i++)
         raft_free(call->v[i].buf.base);
@@ -367,8 +369,9 @@ static bool append(struct core *c, struct call *call, bool first)
     return true;
 }
 
-/* Rule 4. */
-static bool refusal(const struct core *c, const struct raft_message *m, struct raft_append_entries_result *r)
+/* Returns false if the response rejects an entry that the follower has already confirmed (rule 4). */
+static bool accept_append_result(const struct core *c, const struct raft_message *m,
+                                 struct raft_append_entries_result *r)
 {
     uint64_t match = core_match(c, (int32_t)m->server_id);
 
@@ -394,19 +397,19 @@ static bool message(struct core *c, struct call *call, bool first)
         return append(c, call, first);
     }
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
-        return first && refusal(c, m, &m->append_entries_result);
+        return first && accept_append_result(c, m, &m->append_entries_result);
     return first && (m->type != RAFT_REQUEST_VOTE_RESULT || state(c) == RAFT_CANDIDATE); /* rule 7 */
 }
 
 /* The library has no calls to step down or to stand for election, so it gets a message that makes it do so. */
-static bool made_up(struct core *c, struct call *call)
+static bool synthesize_message(struct core *c, struct call *call)
 {
     struct raft_message *m = &call->message;
 
     m->server_address = "";
     call->event.type = RAFT_RECEIVE;
     call->event.receive.message = m;
-    if (c->event->type == CORE_STEP_DOWN) { /* an answer with a later epoch */
+    if (c->event->type == CORE_STEP_DOWN) { /* a response with a later epoch */
         m->type = RAFT_APPEND_ENTRIES_RESULT;
         m->server_id = (raft_id)c->server_id;
         m->append_entries_result =
@@ -455,7 +458,7 @@ static bool event_call(struct core *c, struct call *call)
         return core_leads(c) && !core_transfers(c);
     case CORE_STEP_DOWN:
     case CORE_STAND:
-        return made_up(c, call);
+        return synthesize_message(c, call);
     }
     return false;
 }
@@ -481,8 +484,8 @@ static bool next_call(struct core *c, struct call *call)
     return false;
 }
 
-/* Entries that another server has sent may not fit this log, if that server is faulty. */
-static bool fits(const struct core *c, const struct call *call, uint64_t first)
+/* Returns true if the new entries begin at the right offset. Those of a faulty server may not. */
+static bool offsets_match(const struct core *c, const struct call *call, uint64_t first)
 {
     struct batch_view v;
 
@@ -498,11 +501,11 @@ static void entries_take(struct core *c, const struct call *call, const struct r
     out->first = first;
     out->n = u->entries.n;
     out->cut = first <= core_last(c);
-    if (!fits(c, call, first) || (out->cut && !voters_log_cut(&c->voters, first))) {
+    if (!offsets_match(c, call, first) || (out->cut && !voters_log_truncate(&c->voters, first))) {
         out->failed = true;
         return;
     }
-    entries_cut(&c->log, first);
+    entries_truncate(&c->log, first);
     if (c->stored >= first)
         c->stored = first - 1;
     c->writes++;
@@ -574,7 +577,7 @@ bool core_step(struct core *c, struct core_effects *out)
             c->commit = raft_commit_index(&c->raft);
         ASSERT(out->failed || raft_last_index(&c->raft) == core_last(c));
     }
-    entries_given(c, &call);
+    call_free(c, &call);
     return true;
 }
 
@@ -587,7 +590,7 @@ void core_give(struct core *c, const struct core_event *e, struct core_now now)
     c->begun = false;
 }
 
-/* ---- begin and end ---- */
+/* ---- start and close ---- */
 
 void core_load(struct core *c, const struct core_disk *disk)
 {
@@ -615,7 +618,7 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     rv = raft_init(&c->raft, NULL, NULL, (raft_id)c->server_id, address);
     ASSERT(rv == 0);
     c->raft.tracer = NULL; /* otherwise every step formats a trace line */
-    raft_seed(&c->raft, s->chance);
+    raft_seed(&c->raft, s->seed);
     raft_set_election_timeout(&c->raft, (unsigned)s->election_ms);
     raft_set_heartbeat_timeout(&c->raft, (unsigned)s->heartbeat_ms);
     raft_set_install_snapshot_timeout(&c->raft, INSTALL_ELECTIONS * (unsigned)s->election_ms);
@@ -637,7 +640,7 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     ASSERT(rv == 0 && !(u.flags & (RAFT_UPDATE_ENTRIES | RAFT_UPDATE_SNAPSHOT)));
     if (call.n > 0)
         raft_free(call.v[0].batch);
-    entries_given(c, &call);
+    call_free(c, &call);
     c->commit = raft_commit_index(&c->raft);
 }
 

@@ -31,7 +31,7 @@ static void end_first_entry(struct delivery *d, enum err err)
     d->submitted = e->msg.next;
     if (!d->submitted)
         d->submitted_end = &d->submitted;
-    e->done(e, err); /* last touch */
+    e->done(e, err); /* may free `e` */
 }
 
 void delivery_end_entries(struct delivery *d, enum err err)
@@ -48,7 +48,7 @@ void delivery_await_confirm(struct delivery *d, struct quorum_confirm *c)
 
 void delivery_end_confirms(struct delivery *d, int64_t last_round, enum err err)
 {
-    struct list over; /* `done` may ask again */
+    struct list over; /* a separate list, because `done` may add a new request */
     struct quorum_confirm *c;
 
     list_init(&over);
@@ -58,7 +58,7 @@ void delivery_end_confirms(struct delivery *d, int64_t last_round, enum err err)
     }
     while ((c = list_first(&over, struct quorum_confirm, link))) {
         list_remove(&c->link);
-        c->done(c, err); /* last touch */
+        c->done(c, err); /* may free `c` */
     }
 }
 
@@ -123,7 +123,7 @@ void delivery_caught_up(struct delivery *d)
     d->draft = NULL;
 }
 
-/* ---- who leads ---- */
+/* ---- the leader ---- */
 
 void delivery_stop_leading(struct delivery *d)
 {

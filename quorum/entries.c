@@ -15,7 +15,7 @@ void entries_drop(struct entries *b)
 
 void entries_restart(struct entries *b, uint64_t index, int64_t offset)
 {
-    entries_cut(b, b->first);
+    entries_truncate(b, b->first);
     b->first = index;
     b->base = offset;
 }
@@ -66,7 +66,7 @@ enum err entries_read(struct entries *b, struct slice batches, int32_t epoch)
     return err;
 }
 
-void entries_cut(struct entries *b, uint64_t index)
+void entries_truncate(struct entries *b, uint64_t index)
 {
     ASSERT(index >= b->first && index <= entries_next(b));
     while (entries_next(b) > index)
@@ -115,7 +115,7 @@ struct voters entry_voters(const struct entry *e, struct heap *h)
     struct voters voters;
     enum err err = voters_of_batch(e->batch, h, &voters);
 
-    ASSERT(!err); /* kind_read() has read it */
+    ASSERT(!err); /* kind_read() has validated it */
     return voters;
 }
 
@@ -134,7 +134,7 @@ void voters_log_restart(struct voters_log *l, const struct voters *v, uint64_t i
     l->index = l->before_index = index;
 }
 
-bool voters_log_cut(struct voters_log *l, uint64_t index)
+bool voters_log_truncate(struct voters_log *l, uint64_t index)
 {
     if (index > l->index)
         return true;

@@ -1,10 +1,10 @@
-/* The entries of the metadata log that a node keeps in memory. A voter keeps those that aren't in a snapshot yet, and some before them for
- * voters that lag; an observer those that its broker hasn't received yet. One entry is one record batch. Raft counts entries (`index`),
- * the log counts records (`offset`).
+/* The entries of the metadata log that a node keeps in memory. A voter keeps the entries after its snapshot, and some earlier ones for
+ * lagging voters. An observer keeps the entries that its broker hasn't received yet. One entry is one record batch. Raft counts entries
+ * (`index`), the log counts records (`offset`).
  *
  * Loop:   the control loop.
  * Memory: each entry owns its batch, in `heap`.
- * Always: the entries follow each other without a gap, in indexes and in offsets; epochs never fall. */
+ * Always: indexes and offsets have no gaps, and epochs never decrease. */
 #pragma once
 #include "base/vector.h"
 #include "metadata/voters.h"
@@ -19,7 +19,7 @@ struct entry {
     uint64_t write; /* the write that stores it (core.h) */
 };
 
-struct voters entry_voters(const struct entry *e, struct heap *h); /* of an ENTRY_VOTERS */
+struct voters entry_voters(const struct entry *e, struct heap *h); /* decodes an entry of kind ENTRY_VOTERS */
 
 struct entries {
     struct heap *heap;
@@ -30,31 +30,31 @@ struct entries {
 
 void entries_init(struct entries *b, struct heap *h);
 void entries_drop(struct entries *b);
-/* No entries; the next one added has this index and begins at this offset. */
+/* Removes all entries. The next entry will have this index and begin at this offset. */
 void entries_restart(struct entries *b, uint64_t index, int64_t offset);
-void entries_add(struct entries *b, const struct entry *e); /* takes over its batch */
-/* Adds copies of these batches, as long as they are complete, intact, and continue the entries. `epoch` is that of the entry before.
- * E_EOF: all of them were added. */
+void entries_add(struct entries *b, const struct entry *e); /* takes ownership of the entry's batch */
+/* Appends copies of the batches, and stops at the first that is incomplete, corrupt or out of sequence. `epoch` is the epoch of the
+ * preceding entry. Returns E_EOF if all were appended. */
 enum err entries_read(struct entries *b, struct slice batches, int32_t epoch);
-void entries_cut(struct entries *b, uint64_t index);    /* removes this entry and those after it */
-void entries_forget(struct entries *b, uint64_t index); /* removes this entry and those before it */
+void entries_truncate(struct entries *b, uint64_t index); /* removes this entry and those after it */
+void entries_forget(struct entries *b, uint64_t index);   /* removes this entry and those before it */
 
 uint64_t entries_next(const struct entries *b);                          /* index of the next entry */
-int64_t entries_end(const struct entries *b);                            /* its first offset */
+int64_t entries_end(const struct entries *b);                            /* first offset of the next entry */
 const struct entry *entries_at(const struct entries *b, uint64_t index); /* NULL: it isn't in memory */
 /* The first offset of an entry in memory, or of the next entry. */
 int64_t entries_offset(const struct entries *b, uint64_t index);
 
-/* The newest configuration in a log, and the one before it. At most one hasn't committed, so when the log is cut, the one before is in
- * force again. Indexes are those of their entries. */
+/* The newest configuration of voters in a log, and the previous one, with the indexes of their entries. At most one is uncommitted. If
+ * that one is truncated, the previous one applies again. */
 struct voters_log {
     struct voters now, before;
     uint64_t index, before_index;
 };
 void voters_log_take(struct voters_log *l, const struct voters *v, uint64_t index);
-/* Replaces both by the configuration of a snapshot, or by another one that has certainly committed. */
+/* Replaces both configurations with one that is known to be committed, such as a snapshot's. */
 void voters_log_restart(struct voters_log *l, const struct voters *v, uint64_t index);
 /* Truncates the log from this entry on. Returns false if that would remove two configurations, because one of them has committed. */
-bool voters_log_cut(struct voters_log *l, uint64_t index);
+bool voters_log_truncate(struct voters_log *l, uint64_t index);
 /* The newest configuration at or before entry `index`. */
 const struct voters *voters_log_at(const struct voters_log *l, uint64_t index, uint64_t *at);

@@ -17,7 +17,7 @@ bool initial_voters_agree(struct initial_voters *v)
     for (int i = 0; i < s->n_voters; i++) {
         if (v->empty[i] || s->voters[i] == s->node_id)
             continue;
-        messages_say_disk_is_empty(v->messages, s->voters[i], true);
+        messages_send_empty_disk(v->messages, s->voters[i], true);
         len += (size_t)snprintf(missing + len, sizeof(missing) - len, "%s%d", len ? ", " : "", s->voters[i]);
     }
     if (len > 0 && now - v->warned_ns >= (int64_t)WARN_EVERY_MS * NS_PER_MS) {
@@ -27,10 +27,10 @@ bool initial_voters_agree(struct initial_voters *v)
     return len == 0;
 }
 
-void initial_voters_reported(struct initial_voters *v, int32_t node, bool answer)
+void initial_voters_reported(struct initial_voters *v, int32_t node, bool respond)
 {
-    if (answer)
-        messages_say_disk_is_empty(v->messages, node, false);
+    if (respond)
+        messages_send_empty_disk(v->messages, node, false);
     for (int i = 0; i < v->env->settings.n_voters; i++)
         v->empty[i] |= v->env->settings.voters[i] == node;
 }

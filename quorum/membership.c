@@ -5,13 +5,13 @@ enum { HAND_OVER_AGAIN_MS = 30000, REPLACE_AGAIN_MS = 5000 };
 
 /* ---- the state of the voters ---- */
 
-/* This node leads, the broker knows it, and no configuration is under way. */
+/* True if this node leads, the broker knows it, and no configuration is uncommitted or undelivered. */
 static bool is_settled(const struct membership *m)
 {
     return m->delivery->leads && core_may_configure(m->core) && m->core->voters.index <= m->delivery->index;
 }
 
-/* The voter that is being added; -1: none. */
+/* Returns the index of the voter that is being added, or -1. */
 static int joining_voter(const struct voters *v)
 {
     for (int i = 0; i < v->n; i++)
@@ -20,14 +20,14 @@ static int joining_voter(const struct voters *v)
     return -1;
 }
 
-/* Also counts the fixed voter whose disk is being replaced. */
+/* Counts the voters, including a fixed voter whose disk is being replaced. */
 static int all_voters(const struct voters *v)
 {
     return v->n + (v->awaited > 0);
 }
 
-/* How many voters answer this leader, not counting voter `without`. */
-static int answering(const struct membership *m, int without)
+/* Counts the voters that respond to this leader, except voter `without`. */
+static int count_responsive(const struct membership *m, int without)
 {
     int n = 0;
 
@@ -36,7 +36,7 @@ static int answering(const struct membership *m, int without)
     return n;
 }
 
-/* It is believed unless this node leads, or has a later configuration that has committed or whose epoch isn't older. */
+/* The report is ignored if this node leads, or has a later configuration that has committed or whose epoch isn't older. */
 bool membership_is_removed(const struct membership *m, int32_t epoch, uint64_t index)
 {
     const uint64_t ours = m->core->voters.index;
@@ -103,8 +103,8 @@ static const struct core_event *remove_voter(struct membership *m, int at)
 
 /* ---- handing over ---- */
 
-/* The server that should lead next: of those that answer, the one with the longest log, which must reach entry `least`. -1: none. */
-static int32_t successor(const struct membership *m, uint64_t least, bool with_space)
+/* Chooses the next leader: the responsive voter with the longest log, which must reach entry `least`. Returns its server id, or -1. */
+static int32_t choose_successor(const struct membership *m, uint64_t least, bool with_space)
 {
     const struct voters *v = &m->core->voters.now;
     int32_t best = -1;
@@ -121,9 +121,9 @@ static int32_t successor(const struct membership *m, uint64_t least, bool with_s
     return best;
 }
 
-/* A leader commits only what is on its own disk. So if this disk is full or hangs, a voter leads that has stored more; if there is none,
- * the other disks are no better. The reserve is kept for changes that free space: while it is in use, a voter that has space leads. That
- * isn't repeated soon, because two disks that are nearly full may take turns in having space. */
+/* A leader commits only what is on its own disk. So if its disk is full or hangs, it transfers leadership to a voter that has stored
+ * more. If there is none, the other disks are no better. While the leader only uses its reserve, it transfers to a voter with free
+ * space. It doesn't repeat that soon, because two nearly full disks could pass the leadership back and forth. */
 const struct core_event *membership_hand_over(struct membership *m, bool fails)
 {
     int64_t now = loop_now(m->env->control);
@@ -133,7 +133,7 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails)
 
     if (!core_leads(m->core) || m->transfers || (!fails && too_soon))
         return NULL;
-    to = successor(m, fails ? m->core->stored + 1 : core_committed(m->core), !fails);
+    to = choose_successor(m, fails ? m->core->stored + 1 : core_committed(m->core), !fails);
     if (to < 0)
         return NULL;
     m->handed_over_ns = now;
@@ -141,7 +141,7 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails)
     return decide(m, CORE_TRANSFER, to);
 }
 
-/* ---- what clients ask for ---- */
+/* ---- changes that clients request ---- */
 
 #define REFUSE(c, err, ...) (snprintf((c)->why, sizeof((c)->why), __VA_ARGS__), err)
 
@@ -154,8 +154,7 @@ static enum err check_add(const struct voters *voters, struct quorum_change *c)
     for (const struct voter *v = voters->v; v < voters->v + voters->n; v++)
         if (v->node == c->node || uuid_eq(v->directory_id, c->directory_id) || v->server_id == server)
             return REFUSE(c, E_DUPLICATE_VOTER, "node %d is a voter%s", v->node,
-                          v->node == c->node ? " already"
-                                             : ", and its directory can't be told from this one");
+                          v->node == c->node ? " already" : ", and its directory id collides with this one");
     if (voters->n == VOTERS_MAX)
         return REFUSE(c, E_INVALID_REQUEST, "there can't be more than %d voters", VOTERS_MAX);
     return E_OK;
@@ -163,16 +162,16 @@ static enum err check_add(const struct voters *voters, struct quorum_change *c)
 
 static enum err check_remove(const struct membership *m, struct quorum_change *c, int at)
 {
-    int left = voters_voting(&m->core->voters.now) - 1, there = answering(m, at);
+    int left = voters_voting(&m->core->voters.now) - 1, responsive = count_responsive(m, at);
 
     if (at < 0)
         return E_VOTER_NOT_FOUND;
     if (left == 0)
         return REFUSE(c, E_INVALID_REQUEST, "node %d is the only voter", c->node);
-    if (there <= left / 2)
+    if (responsive <= left / 2)
         return REFUSE(c, E_INVALID_REQUEST,
-                      "without node %d the majority would be lost: %d of the %d voters that are left answer",
-                      c->node, there, left);
+                      "without node %d the majority would be lost: %d of the %d remaining voters respond",
+                      c->node, responsive, left);
     return E_OK;
 }
 
@@ -196,8 +195,8 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     int at = voters_of_directory(&m->core->voters.now, c->node, &c->directory_id);
     enum err err = check_change(m, c, at);
 
-    /* A leader that is to be removed hands over, so the next leader gets the request before it knows who answers. */
-    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_await_first_answer(m->peers)) {
+    /* A leader that is to be removed transfers leadership. So the next leader may get the request before any voter has responded. */
+    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_await_first_response(m->peers)) {
         c->why[0] = '\0';
         m->change = c;
         m->postponed = true;
@@ -207,7 +206,7 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
         c->done(c, err);
         return NULL;
     }
-    m->change = c; /* membership_continue() answers */
+    m->change = c; /* membership_continue() completes it */
     if (c->kind == QUORUM_ADD)
         return add_voter(m, c->node, &c->directory_id);
     if (c->kind == QUORUM_UPGRADE) {
@@ -216,7 +215,8 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     }
     if (m->core->voters.now.v[at].server_id != m->core->server_id)
         return remove_voter(m, at);
-    return decide(m, CORE_TRANSFER, successor(m, 0, false)); /* there is one, because a majority answers */
+    return decide(m, CORE_TRANSFER,
+                  choose_successor(m, 0, false)); /* a successor exists, because a majority responds */
 }
 
 void membership_raise_version(struct membership *m)
@@ -236,17 +236,17 @@ void membership_end_change(struct membership *m, enum err err)
         TRACE(m->env->io, quorum_change_failed, c->node, err_text(err));
     else
         TRACE(m->env->io, quorum_changed, voters_voting(&m->core->voters.now), c->node);
-    c->done(c, err); /* last touch */
+    c->done(c, err); /* may free `c` */
 }
 
 /* ---- replaced disks ---- */
 
-void membership_directory_named(struct membership *m, int32_t node)
+void membership_directory_reported(struct membership *m, int32_t node)
 {
     const struct voters *v = &m->core->voters.now;
     int voter = voters_of_node(v, node), lost = v->awaited > 0;
 
-    m->disk_replace_ns = loop_now(m->env->control) + 2 * peers_patience_ns(m->peers);
+    m->disk_replace_ns = loop_now(m->env->control) + 2 * peers_timeout_ns(m->peers);
     if (voter < 0 || !peers_directory_differs(m->peers, voter))
         return;
     TRACE(m->env->io, quorum_other_disk, node);
@@ -261,9 +261,9 @@ void membership_directory_named(struct membership *m, int32_t node)
  * is too slow.
  *
  *  1. One voter is replaced at a time: while one is awaited, no other is removed.
- *  2. A voter is removed or added only while a majority of all voters answers, because a configuration that can't commit would leave the
- *     leader stuck. The awaited voter is counted in "all voters".
- *  3. Nothing is replaced right after a node has named a new directory: another voter that failed at the same time may not be missed yet. */
+ *  2. A voter is removed or added only while a majority of all voters responds, because a configuration that can't commit would leave
+ *     the leader stuck. The awaited voter is counted in "all voters".
+ *  3. Nothing is replaced right after a node has reported a new directory, because another voter may have failed unnoticed. */
 static const struct core_event *replace_disk(struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
@@ -271,7 +271,7 @@ static const struct core_event *replace_disk(struct membership *m)
     int at = 0;
 
     if (v->kraft_version > 0 || loop_now(m->env->control) < m->disk_replace_ns ||
-        answering(m, -1) <= all_voters(v) / 2)
+        count_responsive(m, -1) <= all_voters(v) / 2)
         return NULL;
     if (v->awaited > 0) {
         struct uuid directory = peers_directory(m->peers, v->awaited - 1); /* zero: it hasn't come back yet */
@@ -288,7 +288,7 @@ static const struct core_event *replace_disk(struct membership *m)
     return remove_voter(m, at);
 }
 
-/* ---- what comes next ---- */
+/* ---- the next step ---- */
 
 const struct core_event *membership_record_endpoints(struct membership *m)
 {
@@ -299,7 +299,7 @@ const struct core_event *membership_record_endpoints(struct membership *m)
     return update_endpoints(m, &next) ? configure(m, next) : NULL;
 }
 
-/* Returns true if a voter has named a directory that isn't recorded yet, or kraft.version is to be raised. */
+/* Returns true if a voter has reported a directory id that isn't recorded yet, or kraft.version is to be raised. */
 static bool is_outdated(const struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
@@ -324,7 +324,7 @@ static const struct core_event *update_configuration(struct membership *m)
     return configure(m, next);
 }
 
-/* Brings the new voter up to date. Then it votes, or it was too slow and is removed. */
+/* Lets the new voter catch up, and then promotes it. Removes it if it is too slow. */
 static const struct core_event *await_voter(struct membership *m, struct voters next, int at)
 {
     const struct voter *v = &next.v[at];

@@ -82,7 +82,7 @@ static void send_install_snapshot(struct messages *m, struct envelope to,
     const struct core_snapshot *newest = &m->storage->newest;
 
     if ((uint64_t)newest->voters.index != r->last_index)
-        return; /* a newer file has been written, and the library will hear of it */
+        return; /* a newer snapshot has been written, and the library will learn of it */
     send_message(m, to,
                  MESSAGE_INSTALL_SNAPSHOT(.last_index = newest->voters.index, .last_epoch = newest->id.epoch,
                                           .end_offset = newest->id.offset));
@@ -137,7 +137,7 @@ void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
             send_message(m, (struct envelope){v->node, v->server_id, core_epoch(c)}, out);
 }
 
-void messages_say_disk_is_empty(struct messages *m, int32_t node, bool wants_response)
+void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response)
 {
     send_message(m, (struct envelope){.node = node, .server = voter_server_first(node)},
                  MESSAGE_EMPTY_DISK(.wants_response = wants_response));
@@ -245,7 +245,7 @@ static bool is_accepted(struct messages *m, int32_t node, const Quorum__Message 
            (!m->core->observes && peers_is_trusted(m->peers, in->sender));
 }
 
-/* If this node has the entry before those of an append, they must begin at the offset where it ends. */
+/* Checks that the append's entries begin at the offset where the preceding entry ends, if this node has that entry. */
 static bool continues_log(const struct core *c, const Quorum__Append *append, const struct entries *entries)
 {
     const struct snapshot_id previous = core_place(c, (uint64_t)append->previous_index);
@@ -258,7 +258,7 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
            entries->base == previous.offset;
 }
 
-/* The reverse of messages_send(). Also notes what the message says of its sender. */
+/* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about the sender. */
 static void translate(struct messages *m, int32_t node, const Quorum__Message *in, struct raft_message *r)
 {
     const int voter = voters_of_server(&m->core->voters.now, in->sender);
@@ -281,8 +281,8 @@ static void translate(struct messages *m, int32_t node, const Quorum__Message *i
         r->append_entries_result.last_log_index = (raft_index)in->append_result->last_index;
         r->append_entries_result.rejected = (raft_index)in->append_result->rejected_index;
         if (voter >= 0 && core_leads(m->core) && in->epoch == core_epoch(m->core))
-            peers_note_answer(m->peers, voter, &r->append_entries_result, in->append_result->on_reserve,
-                              in->append_result->round);
+            peers_note_response(m->peers, voter, &r->append_entries_result, in->append_result->on_reserve,
+                                in->append_result->round);
         break;
     case QUORUM__MESSAGE__KIND_VOTE:
         r->type = RAFT_REQUEST_VOTE;

@@ -17,15 +17,15 @@ struct messages {
     const struct core *core;
     const struct storage *storage;
     const struct delivery *delivery;
-    struct peers *peers; /* hears of each message */
+    struct peers *peers; /* is updated by each message */
 };
 
 void messages_send(struct messages *m, const struct raft_message *message); /* an effect of the core */
-/* Sends an append without entries after entry `at`, in addition to the library's heartbeats, to the voters that have entry `least`. */
+/* Sends an extra heartbeat, an empty append after entry `at`, to each voter that has stored entry `least`. */
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);
-/* wants_response: the node should say whether its disk is empty, too. */
-void messages_say_disk_is_empty(struct messages *m, int32_t node, bool wants_response);
-/* Asks for votes that nobody will give, to find out whether this server was removed. */
+/* wants_response: the node should respond if its disk is empty, too. */
+void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response);
+/* Sends vote requests that can't be granted. If this server was removed, the receivers respond with Removed. */
 void messages_ask_if_removed(struct messages *m);
 
 /* Decodes a message into the arena, and checks all that can be checked without this node's log. NULL: it is invalid. A message of an
@@ -35,9 +35,9 @@ const Quorum__Message *message_decode(struct slice bytes, int32_t our_epoch, str
 bool message_read_entries(const Quorum__Message *in, struct entries *out);
 
 struct received {
-    /* NULL: it is invalid, of an unknown kind, for another server, or from a server that isn't trusted */
+    /* NULL if the message is invalid, of an unknown kind, for another server, or from an untrusted server */
     const Quorum__Message *message;
-    struct raft_message raft; /* the same for the core, if the core handles this kind */
+    struct raft_message raft; /* the message in the library's form, if the core handles this kind */
     struct entries entries;   /* of an append */
     struct arena arena;
 };

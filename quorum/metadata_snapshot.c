@@ -58,8 +58,8 @@ static enum err open_as(struct io *io, const char *dir, struct snapshot_id id, c
 
 /* ---- the files ---- */
 
-/* Names come in order, the newest last. If the list is full, the oldest one is dropped. */
-static void listed(void *arg, const char *name, bool is_dir)
+/* Adds a snapshot to the list. Names arrive oldest first. If the list is full, the oldest one is dropped. */
+static void list_add_snapshot(void *arg, const char *name, bool is_dir)
 {
     struct metadata_snapshot_list *l = arg;
     struct snapshot_id id;
@@ -75,7 +75,7 @@ static void listed(void *arg, const char *name, bool is_dir)
 enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct metadata_snapshot_list *out)
 {
     out->n = 0;
-    return dir_list(io, dir, listed, out);
+    return dir_list(io, dir, list_add_snapshot, out);
 }
 
 enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_t *oldest)
@@ -256,7 +256,7 @@ void metadata_snapshot_end(struct metadata_snapshot_writer *w)
     bytes_drop(&w->out);
     if (w->file) {
         file_unref(w->file);
-        (void)!path_remove(w->io, path); /* what stays is removed at the next start */
+        (void)!path_remove(w->io, path); /* if this fails, the next start removes the file */
     }
     w->file = NULL;
     heap_free(io_heap(w->io), path);

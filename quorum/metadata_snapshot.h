@@ -14,9 +14,10 @@
 
 enum { SNAPSHOT_NAME_LEN = 20 + 1 + 10 + 11 }; /* offset, dash, epoch, ".checkpoint" */
 void metadata_snapshot_name(struct snapshot_id id, char name[SNAPSHOT_NAME_LEN + 1]);
-bool metadata_snapshot_parse(const char *name, struct snapshot_id *out); /* false: no checkpoint's name */
+bool metadata_snapshot_parse(const char *name,
+                             struct snapshot_id *out); /* false: it isn't a snapshot's name */
 
-/* The newest ones, newest first. The file at offset 0 isn't a snapshot: it has the voters of `weir format` (formatted.h). */
+/* Lists the newest snapshots, newest first. The file at offset 0 isn't a snapshot: it has the voters of `weir format` (formatted.h). */
 enum { METADATA_SNAPSHOT_LIST_MAX = 16 };
 struct metadata_snapshot_list {
     struct snapshot_id v[METADATA_SNAPSHOT_LIST_MAX];
@@ -26,20 +27,19 @@ enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct meta
 /* Deletes all but the newest `keep`. *oldest: the offset of the oldest one that is left; -1: there are fewer than `keep`. */
 enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_t *oldest);
 
-/* Reads the image, which is sealed, and the voters. part: the fetched file. An error of the format means that the file is damaged. */
+/* Reads the sealed image and the voters. part: read the temporary file of a fetch. A format error means that the file is damaged. */
 enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
                                 struct free_list *g, struct image **image, struct voters *voters);
 
-/* Gives the file another ending, durably. The complete one has "". */
+/* Durably changes the file's suffix from `was` to `now`. A complete snapshot has the suffix "". */
 enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapshot_id id, const char *was,
                                   const char *now);
 
 /* Opens a snapshot's file, to send it to another node. E_SNAPSHOT_NOT_FOUND: there is no such file. */
 enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_id id, struct file **out);
 
-/* A snapshot that is fetched from another voter is written to a file that always has the same name, so an incomplete one is overwritten by
- * the next. A piece at position 0 restarts it. When it is complete, it is
- * loaded as a test, and then gets its final name, durably. */
+/* Writes a piece of a snapshot that is being fetched. The temporary file always has the same name, and a piece at position 0 truncates
+ * it. The caller validates the complete file by loading it; metadata_snapshot_part_name() then renames it durably. */
 enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct snapshot_id id, int64_t at,
                                       struct slice bytes);
 enum err metadata_snapshot_part_name(struct io *io, const char *dir, struct snapshot_id id);
@@ -53,10 +53,10 @@ struct metadata_snapshot_writer {
     struct file *file; /* NULL: not begun */
     int64_t at;        /* written up to here */
 };
-/* `dir` is lent. Only control batches may lie between the image and id.offset. No file is touched before the first step. */
+/* `dir` is borrowed. Only control batches may lie between the image and id.offset. No file is touched before the first step. */
 void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, const char *dir,
                              struct snapshot_id id, const struct image *image, const struct voters *voters);
-/* One step. If *more is false, the file has its final name, durably, or the error says why not. */
+/* Writes the next batch. When it sets *more to false without an error, the file is synced and has its final name. */
 enum err metadata_snapshot_step(struct metadata_snapshot_writer *w, bool *more);
 /* May be called at any time. Deletes an incomplete file, if the disk allows it. */
 void metadata_snapshot_end(struct metadata_snapshot_writer *w);

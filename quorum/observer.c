@@ -2,7 +2,7 @@
 
 enum { PAUSE_MS = 500 };
 
-/* Of the last batch in this log; -1: there is none. */
+/* Returns the epoch of the last batch in this log, or -1 if it is empty. */
 static int32_t last_epoch(const struct observer *o)
 {
     return o->delivery->reached.offset > 0 ? o->delivery->reached.epoch : -1;
@@ -17,10 +17,10 @@ bool observer_caught_up(const struct observer *o)
 
 void observer_fetch(struct observer *o)
 {
-    if (!o->running || o->asking)
+    if (!o->running || o->fetch_pending)
         return;
     ASSERT(entries_end(o->log) == o->delivery->reached.offset);
-    o->asking = true;
+    o->fetch_pending = true;
     o->env->ops.fetch(o->env->ops.arg, o->delivery->reached.offset, last_epoch(o));
 }
 
@@ -35,7 +35,7 @@ void observer_fetch_later(struct observer *o)
         timer_set(o->env->control, &o->pause, loop_now(o->env->control) + (int64_t)PAUSE_MS * NS_PER_MS);
 }
 
-/* A former voter still knows its leader. Its own epoch doesn't count, because it may have raised that one alone. */
+/* A former voter still knows its leader. Its own epoch isn't used, because it may have raised it in elections that failed. */
 void observer_start(struct observer *o, bool again)
 {
     o->running = true;
@@ -53,10 +53,10 @@ void observer_stop(struct observer *o)
     timer_stop(&o->pause);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Takes over what the answer says of the leader, unless the leader of a newer epoch has been known. An epoch without a leader isn't
- * taken over: a server that was removed while it was isolated may name epochs which nobody else ever reaches. */
+/* Adopts the leader from the response, unless a leader of a newer epoch is known. An epoch without a leader is ignored, because a server
+ * that was removed while it was isolated may report epochs that no other node ever reaches. */
 static void learn_leader(struct observer *o, const struct quorum_fetched *f)
 {
     if (f->epoch < o->epoch)
@@ -80,10 +80,10 @@ static bool is_stale(const struct observer *o, const struct quorum_fetched *f)
 
 enum observer_step observer_fetched(struct observer *o, const struct quorum_fetched *f, enum err *err)
 {
-    bool asked = o->asking;
+    bool was_pending = o->fetch_pending;
 
-    o->asking = false;
-    if (!asked || !o->running)
+    o->fetch_pending = false;
+    if (!was_pending || !o->running)
         return OBSERVER_WAIT;
     if (is_stale(o, f)) {
         observer_fetch_later(o);

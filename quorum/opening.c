@@ -63,13 +63,13 @@ bool opening_names_this_node(const struct quorum_settings *s, const struct quoru
     return !s->observes && own_voter(s, state, &l->now) >= 0 && (int64_t)l->index > state->removed_index;
 }
 
-static enum err not_ours(struct quorum_files *d, const char *what)
+static enum err fail_inconsistent_voters(struct quorum_files *d, const char *what)
 {
     return quorum_files_failed(d, E_INCONSISTENT_VOTER_SET, what);
 }
 
 /* With kraft.version 0, controller.quorum.voters must have exactly the voters of the log, and the one whose disk is being replaced. */
-static bool setting_fits(const struct quorum_settings *s, const struct voters *v)
+static bool setting_matches_log(const struct quorum_settings *s, const struct voters *v)
 {
     if (v->kraft_version > 0)
         return true;
@@ -105,24 +105,25 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
 
     o->disk.observes = s->observes || (clean && !named);
     if (s->observes && !clean)
-        return not_ours(d, "following the log as a broker alone: this node votes, and must be removed first");
+        return fail_inconsistent_voters(
+            d, "following the log as a broker alone: this node votes, and must be removed first");
     if (o->disk.observes ? !fetches : elsewhere)
-        return not_ours(d, "looking for this node's directory among the voters");
+        return fail_inconsistent_voters(d, "looking for this node's directory among the voters");
     if (elsewhere)
         TRACE(d->io, quorum_other_disk, s->node_id);
-    if (!o->disk.observes && !setting_fits(s, v))
-        return not_ours(d, "looking for the voters of the configuration");
+    if (!o->disk.observes && !setting_matches_log(s, v))
+        return fail_inconsistent_voters(d, "looking for the voters of the configuration");
     o->empty =
         o->disk.observes && o->state.epoch == 0 && waits_for_all(s) && o->last <= 1 && d->newest.offset == 0;
-    /* If no voter is found, this server was removed, or the batch that added it was truncated. A leader will tell which. */
+    /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader will resolve that. */
     o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
     if (o->empty)
         o->disk.server_id = voter_server_first(s->node_id);
     return E_OK;
 }
 
-/* The whole log of an observer that becomes a voter has committed, and so has that of a single voter, which starts in a new epoch.
- * weir-quorum-state is written before the log gets entries that may be truncated. */
+/* Writes weir-quorum-state before a voter's log gets entries that may be truncated. A single voter begins a new epoch. For a single
+ * voter, and for an observer that becomes a voter, the whole log counts as committed. */
 static enum err state_begin(struct quorum_files *d, struct opened *o)
 {
     struct quorum_state *now = &o->state;
@@ -163,7 +164,7 @@ static void first_voters(const struct quorum_settings *s, bool begins, struct vo
                                          .node = s->voters[i],
                                          .directory_id = s->voter_directories[i],
                                          .endpoint = s->voter_endpoints[i]});
-    if (first->n == 1) /* a node knows no directory but its own */
+    if (first->n == 1) /* a single voter is this node, whose directory id is known */
         first->v[0].directory_id = s->directory_id;
     if (voters_of_directory(first, s->node_id, &s->directory_id) < 0)
         first->n = 0;

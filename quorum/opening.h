@@ -9,18 +9,18 @@ struct opened {
     struct quorum_state state;
     struct core_disk disk;
     uint64_t last;      /* index of the log's last entry */
-    uint64_t committed; /* of a voter: this entry and all before have certainly committed */
+    uint64_t committed; /* for a voter: the last entry that is known to be committed */
     int32_t epoch;      /* the newest in the log and in weir-quorum-state; 0: there is none */
     bool empty; /* this node observes, and may begin the log with the other fixed voters (initial_voters.h) */
     int64_t log_start;
 };
 
-/* Reads the snapshot, weir-quorum-state and the log, and begins a new log with the configuration `first`, if it has voters. An error is in
- * d->err. In any case, opened_drop() frees what wasn't taken over. */
+/* Reads the snapshot, weir-quorum-state and the log. If there is no log and `first` has voters, begins one with that configuration.
+ * Errors are also stored in d->err. Call opened_drop() afterwards, even after an error. */
 enum err opening_read(struct quorum_files *d, const struct voters *first, struct opened *out);
 
-/* fetches: this node may observe. begins: the fixed voters have agreed to begin the log, which has at most its first batch.
- * An error is in d->err, and `out` holds nothing then. */
+/* Opens the log and determines this node's role. fetches: this node may be an observer. begins: the fixed voters have agreed to begin
+ * the log, which has at most its first batch. After an error, which is also in d->err, `out` needs no freeing. */
 enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
 /* Frees everything in `o` that hasn't been taken over. */
 void opened_drop(struct opened *o, struct free_list *g);

@@ -1,22 +1,23 @@
 #include "quorum/peers.h"
 
 enum {
-    PATIENCE_ELECTIONS = 2, /* election timeouts */
-    BULK_BYTES = 1 << 16,   /* after an append of that size to a lagging follower, … */
-    BULK_WAIT_MS = 2000     /* … the next one waits for the answer, but no longer than this */
+    TIMEOUT_ELECTIONS = 2, /* election timeouts */
+    BULK_BYTES = 1 << 16,  /* an append of this size to a lagging follower counts as large */
+    BULK_WAIT_MS = 2000    /* how long the next large append waits for the response to the previous one */
 };
 
-/* ---- who they are ---- */
+/* ---- identities ---- */
 
 static struct peer peer_new(int32_t server, bool dead)
 {
     return (struct peer){.server = server,
                          .dead = dead,
-                         .end_at_last_answer = INT64_MAX,
+                         .end_at_last_response = INT64_MAX,
                          .progress = {.end = -1, .heard_ms = -1, .caught_up_ms = -1}};
 }
 
-/* If a new voter's node has named another directory here, that is its former one: it may have named the new one to other voters only. */
+/* Forgets a directory id that a new voter's node reported earlier and that differs from the configuration. The node may have reported
+ * its new id only to other voters. */
 static void forget_former_directory(struct peers *p, const struct voter *v)
 {
     for (int i = 0; i < NODES_MAX && !uuid_is_zero(v->directory_id); i++)
@@ -64,7 +65,7 @@ int32_t peers_node(const struct peers *p, int32_t server)
     return p->unknown.server_id == server ? p->unknown.node : -1;
 }
 
-bool peers_name_directory(struct peers *p, int32_t node, const struct uuid *id)
+bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id)
 {
     int at = 0; /* the node's row, or the first free one */
 
@@ -103,12 +104,12 @@ void peers_set_dead(struct peers *p, int32_t node, bool dead)
         p->v[voter].dead = dead;
 }
 
-int64_t peers_patience_ns(const struct peers *p)
+int64_t peers_timeout_ns(const struct peers *p)
 {
-    return (int64_t)PATIENCE_ELECTIONS * p->env->settings.election_ms * NS_PER_MS;
+    return (int64_t)TIMEOUT_ELECTIONS * p->env->settings.election_ms * NS_PER_MS;
 }
 
-/* ---- whose messages count ---- */
+/* ---- checking senders ---- */
 
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server)
 {
@@ -124,8 +125,8 @@ bool peers_check_sender(struct peers *p, int32_t node, int32_t server)
     return true;
 }
 
-/* A server that is in neither of the last two configurations may never have been a voter. But its configuration may not have arrived here
- * yet, so it is believed if this node follows it, or has had no leader for a while. */
+/* A server that is in neither of the last two configurations may never have been a voter. Or the configuration that adds it hasn't
+ * arrived here yet. So it is trusted if this node follows it, or has had no leader for a while. */
 bool peers_is_trusted(const struct peers *p, int32_t server)
 {
     const struct voters_log *l = &p->core->voters;
@@ -162,7 +163,7 @@ int32_t peers_leader(const struct peers *p)
 bool peers_long_leaderless(const struct peers *p)
 {
     return !core_leads(p->core) && p->leader_ns > 0 &&
-           loop_now(p->env->control) - p->leader_ns >= peers_patience_ns(p);
+           loop_now(p->env->control) - p->leader_ns >= peers_timeout_ns(p);
 }
 
 /* True if the leader's process has ended, and this is the live voter with the lowest id. Its log must be on disk first, because a
@@ -180,8 +181,8 @@ bool peers_should_replace_leader(const struct peers *p)
     return true;
 }
 
-/* The core has had this request. True if the candidate's log is shorter than this one, and it can't win without this node's vote. The
- * former leader wouldn't vote for it either, because its log isn't shorter than this one. */
+/* Call this after the core has handled the request. Returns true if the candidate's log is shorter than ours and it can't win without
+ * our vote. The former leader wouldn't vote for it either, because the leader's log is at least as long as ours. */
 bool peers_should_replace_candidate(const struct peers *p, const struct raft_request_vote *request)
 {
     const struct core *c = p->core;
@@ -202,25 +203,25 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
 
 /* ---- the followers ---- */
 
-void peers_note_answer(struct peers *p, int voter, const struct raft_append_entries_result *r,
-                       bool on_reserve, int64_t round)
+void peers_note_response(struct peers *p, int voter, const struct raft_append_entries_result *r,
+                         bool on_reserve, int64_t round)
 {
     const struct entries *log = &p->core->log;
     struct peer *peer = &p->v[voter];
     struct quorum_progress *progress = &peer->progress;
     int64_t now_ms = io_wall_ms(p->env->io);
 
-    /* A voter that has everything that this node had at the previous answer was caught up at that moment, even while writes go on. */
+    /* If the voter has reached what was our log end at its previous response, it was caught up at that time. */
     if (r->rejected == 0 && r->last_log_index + 1 >= log->first && r->last_log_index < entries_next(log)) {
         progress->end = entries_offset(log, r->last_log_index + 1);
         if (progress->end >= entries_end(log))
             progress->caught_up_ms = now_ms;
-        else if (progress->end >= peer->end_at_last_answer && progress->heard_ms > progress->caught_up_ms)
+        else if (progress->end >= peer->end_at_last_response && progress->heard_ms > progress->caught_up_ms)
             progress->caught_up_ms = progress->heard_ms;
     }
     progress->heard_ms = now_ms;
-    peer->end_at_last_answer = entries_end(log);
-    peer->answered_ns = loop_now(p->env->control);
+    peer->end_at_last_response = entries_end(log);
+    peer->responded_ns = loop_now(p->env->control);
     peer->bulk_until_ns = 0;
     peer->on_reserve = on_reserve;
     if (round > peer->confirmed && round <= p->round)
@@ -232,23 +233,23 @@ bool peers_is_responsive(const struct peers *p, int voter)
     const struct peer *peer = &p->v[voter];
 
     return peer->server == p->core->server_id ||
-           (!peer->dead && peer->answered_ns > 0 &&
-            loop_now(p->env->control) - peer->answered_ns <= peers_patience_ns(p));
+           (!peer->dead && peer->responded_ns > 0 &&
+            loop_now(p->env->control) - peer->responded_ns <= peers_timeout_ns(p));
 }
 
-bool peers_await_first_answer(const struct peers *p)
+bool peers_await_first_response(const struct peers *p)
 {
     bool awaited = false;
 
     for (int i = 0; i < p->core->voters.now.n; i++)
-        awaited |= p->v[i].server != p->core->server_id && !p->v[i].dead && p->v[i].answered_ns == 0;
+        awaited |= p->v[i].server != p->core->server_id && !p->v[i].dead && p->v[i].responded_ns == 0;
     return awaited &&
            loop_now(p->env->control) - p->elected_ns < (int64_t)p->env->settings.election_ms * NS_PER_MS;
 }
 
-/* The library sends all missing entries, and repeats them with each heartbeat. But a voter gets only one entry while the library doesn't
- * know up to where the voter's log agrees, or if an append was lost: on a slow connection, the answers would always be about older
- * appends, and the library would never find the position. A long entry is repeated only after a while, so that copies don't pile up. */
+/* The library sends all missing entries, and repeats them with each heartbeat. This limits an append to one entry if it is a repetition,
+ * or if it is unknown where the voter's log matches. Otherwise, on a slow connection, responses would always refer to older appends, and
+ * the library would never find the match. A large entry is repeated only after a delay, so that copies don't pile up. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end)
 {
     struct peer *peer = &p->v[voter];

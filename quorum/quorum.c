@@ -6,8 +6,8 @@
  *        └────────────── after reopen() ───────────────┘
  *
  *  1. No entry is delivered before it has certainly committed.
- *  2. The broker hears that this node leads only when the barrier of its epoch has been delivered. When this node stops leading, the broker
- *     hears that before anything else. */
+ *  2. The broker is notified that this node leads only after the barrier of its epoch has been delivered. When this node stops leading,
+ *     that is reported before anything else. */
 #include "base/call.h"
 #include "quorum/initial_voters.h"
 #include "quorum/membership.h"
@@ -15,8 +15,8 @@
 #include <stdio.h>
 
 enum {
-    DRAFT_STEP_BYTES = 1 << 16, /* that one callback replays before the broker has its first image */
-    HANG_ELECTIONS = 5          /* election timeouts without an answer of the disk: it hangs */
+    DRAFT_STEP_BYTES = 1 << 16, /* the most that one callback replays before the broker has its first image */
+    HANG_ELECTIONS = 5 /* the disk counts as hung after this many election timeouts without a response */
 };
 
 struct quorum {
@@ -41,10 +41,10 @@ struct quorum {
     struct timer core_timer, ticker, commit_timer;
     struct msg later, gone;
     bool later_posted;
-    bool delivery_paused; /* `later` goes on with it */
-    bool confirm_asked;   /* `later` begins a round */
-    int posted;           /* requests of the broker that are on their way to this loop */
-    bool reopens;         /* as soon as all writes have ended, with these changes: */
+    bool delivery_paused;   /* later_run() continues the delivery */
+    bool confirm_requested; /* later_run() begins a round of confirmations */
+    int posted;             /* requests of the broker that were posted to this loop and haven't run yet */
+    bool reopens;           /* reopen the files with `changes` as soon as all writes have ended */
     struct storage_changes changes;
     struct msg *stopped; /* quorum_stop() was called */
     bool storage_stopping;
@@ -82,8 +82,8 @@ static void halt(struct quorum *q)
     membership_end_change(&q->membership, refusal_error(q));
 }
 
-/* No callback and no write is under way any more. */
-static void gone_run(struct msg *msg)
+/* Frees the quorum. All callbacks and writes have ended. */
+static void free_quorum(struct msg *msg)
 {
     struct quorum *q = container_of(msg, struct quorum, gone);
 
@@ -96,8 +96,8 @@ static void gone_run(struct msg *msg)
     heap_free(q->env.heap, q);
 }
 
-/* Some work has ended. A stop goes in steps, each when the one before has ended: what was submitted, the core, a last snapshot, the disk.
- * The same steps come before the files are opened again. */
+/* Continues a stop or a reopening; called whenever some work has ended. The steps run in order: wait for submitted entries, halt the
+ * core, write a last snapshot (only for a stop), close the files. */
 static void continue_closing(struct quorum *q)
 {
     if (q->stopped && q->phase == RUNNING &&
@@ -115,7 +115,7 @@ static void continue_closing(struct quorum *q)
         storage_open(&q->storage, q->changes);
     } else if (q->stopped && q->posted == 0 && (q->view.failed || !snapshots_take_last(&q->snapshots))) {
         q->storage_stopping = true;
-        storage_stop(&q->storage, call_begin(q->env.control, &q->gone, gone_run));
+        storage_stop(&q->storage, call_begin(q->env.control, &q->gone, free_quorum));
     }
 }
 
@@ -163,7 +163,7 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 
 static void entries_stored(struct storage_write *w);
 
-static void carry_out(struct quorum *q, const struct core_effects *fx)
+static void apply_effects(struct quorum *q, const struct core_effects *fx)
 {
     const struct entries *log = &q->core.log;
 
@@ -177,7 +177,7 @@ static void carry_out(struct quorum *q, const struct core_effects *fx)
     }
     if (q->effect_err) /* advance() stops the quorum */
         return;
-    /* A new leader sends a heartbeat at once, because followers answer its first entry only when that is on their disks. */
+    /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they have stored it. */
     if (peers_update(&q->peers))
         messages_send_heartbeats(&q->messages, core_last(&q->core) - (core_barrier(&q->core) > 0), 0);
     if (fx->n > 0) {
@@ -199,7 +199,7 @@ static void run_core(struct quorum *q, const struct core_event *e)
     ASSERT(q->phase == RUNNING);
     core_give(&q->core, e, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
     while (core_step(&q->core, &fx))
-        carry_out(q, &fx);
+        apply_effects(q, &fx);
     due = core_deadline(&q->core) * NS_PER_MS;
     timer_set(q->env.control, &q->core_timer, due > now ? due : now + NS_PER_MS);
 }
@@ -223,7 +223,7 @@ static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool 
 /* Carries out what membership.c has decided, if anything. */
 static void handle_decision(struct quorum *q, const struct core_event *e)
 {
-    if (e && e->type == CORE_TRANSFER) /* submitted entries are given up */
+    if (e && e->type == CORE_TRANSFER) /* submitted entries fail */
         report_leader(q, -1, core_epoch(&q->core), false, false);
     if (e)
         handle(q, e);
@@ -261,7 +261,7 @@ static void report_voters(struct quorum *q)
         q->env.ops.voters(q->env.ops.arg);
 }
 
-/* The last entry that may be delivered. What an observer has stored has committed. */
+/* Returns the last entry that may be delivered. Everything that an observer has stored is committed. */
 static uint64_t deliverable(const struct quorum *q)
 {
     if (!q->core.observes)
@@ -269,8 +269,8 @@ static uint64_t deliverable(const struct quorum *q)
     return q->storage.writes > 0 ? q->delivery.index : core_last(&q->core);
 }
 
-/* Works in steps, so that no callback takes long. Many entries may have committed at once: the whole log after a start, or 1 MB from a
- * leader. */
+/* Delivers committed entries in steps, so that no callback takes long. Many may have committed at once: the whole log after a start, or
+ * 1 MB from a leader. */
 static void deliver(struct quorum *q)
 {
     size_t replayed = 0, most = q->delivery.loaded ? QUORUM_STEP_BYTES : DRAFT_STEP_BYTES;
@@ -357,13 +357,13 @@ static void advance(struct quorum *q)
 static void later_run(struct msg *msg)
 {
     struct quorum *q = container_of(msg, struct quorum, later);
-    bool asked = q->confirm_asked, paused = q->delivery_paused;
+    bool requested = q->confirm_requested, paused = q->delivery_paused;
 
-    q->later_posted = q->confirm_asked = q->delivery_paused = false;
+    q->later_posted = q->confirm_requested = q->delivery_paused = false;
     if (!q->delivery.leads ||
         q->storage.waits_ended) { /* a node that stops is about to be disconnected from the voters */
         delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
-    } else if (asked) {
+    } else if (requested) {
         peers_begin_round(&q->peers);
         messages_send_heartbeats(&q->messages, core_last(&q->core), 0);
         delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers),
@@ -401,7 +401,7 @@ static void tick_voter(struct quorum *q)
                  q->storage.space.is_full;
 
     peers_tick(&q->peers);
-    /* The library asks for no votes if this server isn't in the newest configuration, so nobody would tell it that it was removed. */
+    /* The library requests no votes if this server isn't in the newest configuration, so it would never learn of its removal. */
     if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_long_leaderless(&q->peers))
         messages_ask_if_removed(&q->messages);
     if (fails || q->storage.space.on_reserve)
@@ -426,7 +426,7 @@ static void ticker_fired(struct timer *timer)
     }
 }
 
-/* ---- what other nodes say ---- */
+/* ---- messages from other nodes ---- */
 
 static void handle_message(struct quorum *q, int32_t node, struct received *in)
 {
@@ -484,8 +484,8 @@ bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
 
 void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id)
 {
-    if (peers_name_directory(&q->peers, node, directory_id))
-        membership_directory_named(&q->membership, node);
+    if (peers_set_directory(&q->peers, node, directory_id))
+        membership_directory_reported(&q->membership, node);
 }
 
 void quorum_node_died(struct quorum *q, int32_t node)
@@ -508,7 +508,8 @@ void quorum_fetched(struct quorum *q, const struct quorum_fetched *f)
     enum observer_step step = observer_fetched(&q->observer, f, &err);
 
     if (step == OBSERVER_DIVERGED)
-        fail(q, E_OFFSET_OUT_OF_RANGE, "following the metadata log: this node's copy is of another history");
+        fail(q, E_OFFSET_OUT_OF_RANGE,
+             "following the metadata log: this node's copy diverges from the voters' log");
     else if (step == OBSERVER_UNREADABLE)
         fail(q, err, "reading a batch of the metadata log that a voter sent");
     else if (entries_at(&q->core.log, first))
@@ -553,7 +554,7 @@ static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
     continue_closing(q);
 }
 
-/* ---- what the broker asks for ---- */
+/* ---- requests of the broker ---- */
 
 static void post(struct quorum *q, struct msg *msg, msg_fn run)
 {
@@ -587,7 +588,7 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
 {
     c->round = q->peers.round + 1;
     delivery_await_confirm(&q->delivery, c);
-    q->confirm_asked = true;
+    q->confirm_requested = true;
     post_later(q);
 }
 
@@ -682,7 +683,7 @@ static void opened(struct storage *s)
             timer_set(q->env.control, &q->ticker, now);
         return;
     }
-    io_random(q->env.io, &settings.chance, sizeof(settings.chance));
+    io_random(q->env.io, &settings.seed, sizeof(settings.seed));
     core_start(&q->core, &settings, &o->disk, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
     timer_set(q->env.control, &q->ticker, now + settings.heartbeat_ms * NS_PER_MS);
     handle(q, NULL);

@@ -6,11 +6,11 @@
  *
  * Loop:   all calls and callbacks run on the control loop. Files are written on a DISK loop of the quorum's own, so
  *         no call waits for a disk.
- * Memory: a quorum_entry is embedded in its owner and lent, with its bytes, until `done`.
+ * Memory: a quorum_entry is embedded in its owner, which must keep it and its bytes valid until `done`.
  * Order:  entries commit in the order submitted; many share one sync. No callback runs inside a call.
  * Errors: the first file that fails stops the quorum: `failed` reports it once, and later and pending entries end
  *         with that error. What was reported as committed is there after the next start.
- * Full:   on a full disk, entries use a reserve and ops.on_reserve() says so. When the reserve is used up too, a
+ * Full:   on a full disk, entries use a reserve and ops.on_reserve() reports it. When the reserve is used up too, a
  *         leader hands over to a voter that has stored more. If there is none, entries wait, in order, until the
  *         disk has space. Snapshots are postponed, and so is a start. Only a new epoch or vote can't wait: without
  *         space for weir-quorum-state the quorum fails with E_FULL. After quorum_end_waits() nothing waits, and a full
@@ -23,8 +23,8 @@
 struct quorum;
 
 struct quorum_entry {
-    struct msg msg;     /* the quorum's own */
-    void *owner;        /* the quorum's too */
+    struct msg msg;     /* private to the quorum */
+    void *owner;        /* private to the quorum */
     struct slice bytes; /* one record batch; base offset and leader epoch already in it */
     int64_t base_offset;
     int64_t last_offset;
@@ -34,15 +34,16 @@ struct quorum_entry {
 
 enum {
     QUORUM_VOTERS_MAX = 7,
-    QUORUM_STEP_BYTES = 1 << 14 /* of batches in one callback; a single batch may be longer */
+    QUORUM_STEP_BYTES =
+        1 << 14 /* the most batch bytes that one callback delivers, unless a single batch is larger */
 };
 
 struct quorum_settings {
     const char *dir; /* metadata.log.dir; exists */
     int32_t node_id;
     struct uuid directory_id;
-    /* Node ids of the first voters of a new log, and their directories where known (else zero). None: this node alone. An
-     * existing log says itself who votes. */
+    /* The node ids of a new log's initial voters, and their directory ids if known (else zero). If there are none, this node is the only
+     * voter. An existing log has its own list of voters. */
     int32_t voters[QUORUM_VOTERS_MAX];
     struct uuid voter_directories[QUORUM_VOTERS_MAX];
     struct voter_endpoint voter_endpoints[QUORUM_VOTERS_MAX]; /* zero if `fixed` */
@@ -50,10 +51,11 @@ struct quorum_settings {
     /* true: a new log begins with kraft.version 0. Its voters are those of controller.quorum.voters, the same at every start,
      * until QUORUM_UPGRADE. false: with kraft.version 1, whose voters are added and removed at run time. */
     bool fixed;
-    bool joins;           /* this node begins no log: it observes until a configuration names its directory */
-    bool observes;        /* this node is an observer and never votes */
-    int32_t election_ms;  /* quorum.election.ms, ours: silence of the leader before an election */
-    int32_t heartbeat_ms; /* between two heartbeats of the leader */
+    bool joins;    /* this node doesn't begin a log; it observes until its directory is added to the voters */
+    bool observes; /* this node is an observer and never votes */
+    int32_t
+        election_ms; /* quorum.election.ms (weir only): how long the leader may be silent before an election */
+    int32_t heartbeat_ms;   /* between two heartbeats of the leader */
     int64_t snapshot_bytes; /* metadata.log.max.record.bytes.between.snapshots */
     /* Entries kept in memory after a snapshot, for voters that lag; 0: the default, some thousands. */
     int32_t trailing_entries;
@@ -65,12 +67,11 @@ struct quorum_settings {
 };
 
 struct quorum_ops {
-    /* Once, before any other callback: the committed image when this node had first caught up with a leader (or leads). The
-     * reference is the caller's. An older image is never shown: partitions created since would look like strangers. */
+    /* Called once, before any other callback, when this node first leads or has caught up with a leader. The caller gets the reference
+     * to the committed image. An older image is never reported, because partitions created since would look like stray directories. */
     void (*loaded)(void *arg, struct image *image);
-    /* The leader has changed. self: this node leads, its first entry has committed, and the next record gets next_offset.
-     * leader -1: unknown. The epoch never falls as long as this node votes, and neither does that of the leaders that an observer
-     * hears of. */
+    /* The leader has changed; -1: unknown. self: this node leads, its first entry has committed, and the next record gets next_offset.
+     * The epoch never decreases while this node votes. On an observer, the epochs of known leaders never decrease. */
     void (*leader)(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset);
     /* This node leads and the quorum has appended a control batch: the next record gets this offset. The only callback that
      * runs inside the call that caused it. Neither it nor send() may call the quorum. */
@@ -80,8 +81,8 @@ struct quorum_ops {
     enum err (*committed)(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX]);
     /* A snapshot of the leader replaced the state of this node; the reference is the caller's. */
     void (*installed)(void *arg, struct image *image);
-    /* Returns the committed image, to be written as a snapshot; released() gives it back. Asked after a commit, one at a time.
-     * NULL: not now, because a transaction is open; a later commit asks again. */
+    /* Returns a reference to the committed image for writing a snapshot; released() gives it back. Called after a commit, for one
+     * snapshot at a time. May return NULL while a transaction is open; it is then called again after a later commit. */
     struct image *(*hold)(void *arg);
     void (*released)(void *arg, struct image *image);
     void (*failed)(void *arg, enum err err,
@@ -89,14 +90,14 @@ struct quorum_ops {
     /* true: the disk is full and entries use the reserve (log/reserve.h), so only changes that free space should be submitted.
      * false: there is space again. May be NULL. */
     void (*on_reserve)(void *arg, bool on_reserve);
-    /* Sends bytes to that node, where quorum_deliver() takes them; lent for the call. Messages to one node arrive in order or
-     * not at all. false: dropped, because there is no connection or too much is queued on it. */
+    /* Sends a message to that node's quorum_deliver(). `bytes` is valid only during the call. Messages to one node arrive in order or
+     * not at all. Returns false if the message was dropped because there is no connection or too much is queued on it. */
     bool (*send)(void *arg, int32_t node, struct slice bytes);
-    /* Sends FetchSnapshot to a voter, for the piece that begins at byte `at`; quorum_snapshot_piece() takes the answer. */
+    /* Sends FetchSnapshot to a voter, for the piece that begins at byte `at`. Pass the response to quorum_snapshot_piece(). */
     void (*fetch_snapshot)(void *arg, int32_t node, struct snapshot_id id, int64_t at);
-    /* An observer fetches committed batches from `offset` on; `epoch` is that of the batch before it, -1: none. There is one
-     * fetch at a time, none after quorum_stop(), and quorum_fetched() answers each when there is news. A voter that doesn't
-     * answer is replaced by the next one by the caller. NULL: this node never observes. */
+    /* An observer fetches committed batches from `offset` on. `epoch` is that of the preceding batch; -1: none. Pass the response to
+     * quorum_fetched() once there is something new. There is one fetch at a time, and none after quorum_stop(). If a voter doesn't
+     * respond, the caller tries the next one. NULL: this node never observes. */
     void (*fetch)(void *arg, int64_t offset, int32_t epoch);
     /* The log has a new configuration of voters; quorum_view() has it. It may not have committed yet, and may be undone.
      * Connections should follow it at once, since a new voter must be reached before it knows that it is one. May be NULL. */
@@ -113,30 +114,31 @@ struct quorum_ops {
 struct quorum *quorum_start(struct io *io, struct loop *control, struct free_list *free_list,
                             const struct quorum_settings *settings, const struct quorum_ops *ops);
 
-/* The answer to ops.fetch(). Bytes that don't continue this node's log are dropped and fetched again. If the voter's log
- * contradicts this one, the quorum stops: committed batches are never cut. */
+/* The response to ops.fetch(). Bytes that don't continue this node's log are dropped and fetched again. If the voter's log contradicts
+ * this one, the quorum stops, because committed batches are never truncated. */
 struct quorum_fetched {
-    int64_t offset; /* asked for */
-    int32_t node;   /* who answered; its snapshot may be fetched next */
-    enum err err;   /* E_OK; or E_OFFSET_OUT_OF_RANGE: it leads, and its log ends before `offset` */
-    bool diverges;  /* it has another batch before `offset` */
+    int64_t offset; /* the offset that was requested */
+    int32_t node;   /* the responding voter; its snapshot may be fetched next */
+    enum err err;   /* E_OFFSET_OUT_OF_RANGE if that voter leads and its log ends before `offset` */
+    bool diverges;  /* the voter has a different batch before `offset` */
     int32_t leader; /* as that voter knows; -1: unknown */
     int32_t epoch;  /* the newest that it knows */
     int64_t committed;
-    struct snapshot_id snapshot; /* fetch this first, the log before it is deleted; offset -1: none */
-    struct slice batches;        /* committed ones, lent; the last may be incomplete */
+    struct snapshot_id
+        snapshot; /* to fetch first, because the voter has deleted the log before it; offset -1: none */
+    struct slice batches; /* committed batches, valid only during the call; the last may be incomplete */
 };
 void quorum_fetched(struct quorum *q, const struct quorum_fetched *f);
 
 /* `done` gets E_NOT_CONTROLLER if leadership was lost; the next leader may commit the batch all the same. */
 void quorum_submit(struct quorum *q, struct quorum_entry *e);
-/* A node has named its directory on a new connection; call this before its messages are delivered. Messages are dropped when
- * the configuration names another directory for that node: an emptied disk must not vote. */
+/* A node has reported its directory id on a new connection. Call this before delivering its messages. They are dropped if the
+ * configuration has another directory id for that node, because an emptied disk must not vote. */
 void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id);
 /* A message of another controller node has arrived. false: it was malformed, dropped, and logged. A field or a kind of message that
  * only a later version knows is ignored, and isn't malformed. */
 bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes);
-/* The answer to ops.fetch_snapshot(): one piece of a file of `size` bytes; err: why there is none. */
+/* The response to ops.fetch_snapshot(): either one piece of a file of `size` bytes, or an error. */
 void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,
                            struct slice bytes, enum err err);
 /* That node's process has ended for certain (its connections are closed and its port refuses). If it led, the remaining voter
@@ -159,7 +161,7 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c);
  * E_OFFSET_OUT_OF_RANGE, E_KAFKA_STORAGE_ERROR. */
 struct quorum_read {
     struct msg call;
-    void *owner;        /* the quorum's own */
+    void *owner;        /* private to the quorum */
     int64_t offset;     /* in the log; or the byte position in the snapshot */
     int32_t last_epoch; /* of the reader's batch before `offset`, to be compared with ours; -1: not given */
     size_t max_bytes;
@@ -167,11 +169,11 @@ struct quorum_read {
     struct snapshot_id snapshot;
     /* out */
     enum err err;
-    struct log_range range; /* the caller's to drop */
+    struct log_range range; /* the caller must drop it */
     int64_t log_start, committed, size;
-    bool diverges;             /* this log has another batch before `offset`. The reader's epoch, */
-    int32_t ours_epoch;        /* or the one before it, */
-    int64_t ours_end;          /* ends here */
+    bool diverges;             /* this log has a different batch before `offset` */
+    int32_t ours_epoch;        /* if it diverges: this log's latest epoch that isn't above last_epoch */
+    int64_t ours_end;          /* the end offset of that epoch in this log */
     int64_t end;               /* of the log, with entries that haven't committed */
     int32_t leader, epoch;     /* as in quorum_view */
     struct snapshot_id newest; /* offset 0: none */
@@ -184,23 +186,23 @@ void quorum_snapshot(struct quorum *q);
  *
  *     E_OK                     the new configuration has committed
  *     E_NOT_CONTROLLER         this node isn't the leader, or no longer: the change may still happen. A leader that is to remove
- *                              itself hands over first and ends so: ask the next leader again
+ *                              itself transfers leadership and returns this error: retry at the next leader
  *     E_REQUEST_TIMED_OUT      another change is under way, or the new voter didn't catch up within 5 s and was not added
  *     E_DUPLICATE_VOTER        the node is a voter already, with this directory or another
  *     E_VOTER_NOT_FOUND        no such voter with that directory
  *     E_INVALID_REQUEST        the change would lose the majority, or there are too many voters; `why` explains it
  *     E_UNSUPPORTED_VERSION    kraft.version is 0 (for QUORUM_UPGRADE: it is 1, and that has committed)
  *
- * A node to be added must run as an observer (settings.joins). It catches up before it votes. A removed node hears of no leader any
- * more. It asks the voters that it knows, and any node with a later committed configuration answers. If a leader fails in the middle of
- * adding a voter, the next leader goes on. */
+ * A node to be added must run as an observer (settings.joins). It catches up before it votes. A removed node gets no more
+ * heartbeats. It asks the voters that it knows, and any node with a later committed configuration responds. If a leader fails while
+ * adding a voter, the next leader continues. */
 enum quorum_change_kind { QUORUM_ADD, QUORUM_REMOVE, QUORUM_UPGRADE /* of kraft.version, from 0 to 1 */ };
 enum { QUORUM_WHY_MAX = 160 };
 /* With fixed voters (kraft.version 0), the leader itself replaces a voter whose disk was emptied: membership.c. At the first start, all
  * voters are needed: initial_voters.h. */
 struct quorum_change {
-    struct msg msg; /* the quorum's own */
-    void *owner;    /* the quorum's too */
+    struct msg msg; /* private to the quorum */
+    void *owner;    /* private to the quorum */
     enum quorum_change_kind kind;
     int32_t node;
     struct uuid directory_id;
@@ -225,9 +227,9 @@ struct quorum_view {
         struct uuid directory_id; /* zero: not known */
         bool votes;               /* false: it was added, and is catching up */
         int64_t end;
-        int64_t heard_ms;          /* its last answer to an append */
-        int64_t caught_up_ms;      /* when it last had all that this node had */
-    } progress[QUORUM_VOTERS_MAX]; /* as voters */
+        int64_t heard_ms;          /* when it last responded to an append */
+        int64_t caught_up_ms;      /* when it was last caught up with this node */
+    } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     int kraft_version;
     bool observes;   /* this node is an observer */
     bool removed;    /* it was a voter, and was removed */
@@ -243,8 +245,8 @@ static inline int quorum_view_voter(const struct quorum_view *v, int32_t node)
     return -1;
 }
 
-/* The node is about to stop: from now on a full disk is an error, and what waited for space ends with it. Call it once. */
+/* Call this once when the node is about to stop. From then on a full disk is an error, also for writes that are waiting for space. */
 void quorum_end_waits(struct quorum *q);
-/* Waits until submitted entries are stored, but not for disk space; writes a snapshot if the next start would read much log
- * otherwise; syncs and closes. Then returns the call `stopped`, and `q` is gone. */
+/* Stops the quorum. Waits until submitted entries are stored, but not for disk space. Writes a snapshot if the log since the last one is
+ * long. Then closes the files, frees `q`, and returns the call `stopped`. */
 void quorum_stop(struct quorum *q, struct msg *stopped);

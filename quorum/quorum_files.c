@@ -4,7 +4,7 @@
  *  1. The first configuration is on disk before weir-quorum-state. So weir-quorum-state without a log means that the log
  *     was lost.
  *  2. weir-quorum-state names an epoch before the first batch of that epoch is written.
- *  3. What was recovered is synced before it is reported. Only an incomplete last append is cut (log/torn.h). A
+ *  3. What was recovered is synced before it is reported. Only an incomplete last append is truncated (log/torn.h). A
  *     damaged batch may have been acknowledged, so it stops the start, with file and position.
  *  4. Two snapshots are kept, since one may be damaged. The log before the older one may be deleted.
  *  5. A voter doesn't start if its log ends before the offset up to which it was synced. The missing part may
@@ -28,14 +28,14 @@ enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPO
 
 /* ---- weir-log-end ---- */
 
-/* `weir-log-end` holds the end of the metadata log. A log that has lost its last part looks like a shorter one; this number tells them
- * apart.
+/* `weir-log-end` holds the end of the metadata log. A log that has lost its last part looks like a shorter one; this number
+ * distinguishes them.
  *
  *     00000000000000000065 0a1b2c3d      the next offset, and the CRC-32C of its digits
  *
  * 0: the log is about to restart after a snapshot that came from a leader.
  *
- * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is cut.
+ * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
  * 2. Raising it isn't synced: it is exact after a killed process, and may be an older number after a power cut. */
 
 #define END_FILE "weir-log-end"
@@ -109,8 +109,9 @@ static enum err end_set(struct quorum_files *d, int64_t at)
 
 enum { READ_BYTES = 1 << 20 };
 
-/* Reads the batches at the entries' end. */
-static enum err entries_more(struct quorum_files *d, struct entries *out, struct bytes *buf, int32_t epoch)
+/* Reads the next batches from the log and adds them to `out`. */
+static enum err read_more_entries(struct quorum_files *d, struct entries *out, struct bytes *buf,
+                                  int32_t epoch)
 {
     struct log_limits limits = {.up_to = log_end(d->log), .max_bytes = READ_BYTES, .min_one = true};
     int64_t at = entries_end(out);
@@ -136,7 +137,7 @@ enum err quorum_files_entries(struct quorum_files *d, int32_t epoch, struct entr
 
     bytes_init(&buf, out->heap);
     while (!err && entries_end(out) < log_end(d->log)) {
-        err = entries_more(d, out, &buf, epoch);
+        err = read_more_entries(d, out, &buf, epoch);
         if (!err)
             epoch = out->v[out->n - 1].epoch;
     }
@@ -187,7 +188,7 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
     d->config.durable = true;
 }
 
-/* ---- what is there ---- */
+/* ---- existing files ---- */
 
 static enum err make_directory(struct quorum_files *d)
 {
@@ -221,7 +222,7 @@ static enum err avoid_kafka_files(struct quorum_files *d)
     return E_OK;
 }
 
-static bool damaged(enum err err)
+static bool is_format_error(enum err err)
 {
     return err == E_CORRUPT_MESSAGE || err == E_TRUNCATED || err == E_MALFORMED ||
            err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
@@ -243,7 +244,7 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
         }
         *image = NULL;
         d->voters = (struct voters){0};
-        if (!damaged(err))
+        if (!is_format_error(err))
             return err;
         metadata_snapshot_name(list.v[i], name);
         TRACE(d->io, metadata_snapshot_damaged, name, err_text(err));
@@ -254,7 +255,7 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
 
 /* Returns true if the newest snapshot came from the leader, and the process ended before the log was restarted after it. Then the old log
  * may have other entries up to there, and its last one isn't of the snapshot's epoch. */
-static bool stale(const struct quorum_files *d)
+static bool log_predates_snapshot(const struct quorum_files *d)
 {
     struct epoch_end e;
 
@@ -264,9 +265,9 @@ static bool stale(const struct quorum_files *d)
     return e.epoch != d->newest.epoch || e.end < d->newest.offset;
 }
 
-/* A voter has acknowledged everything before this offset, so its log must reach it. 0 for an observer, because it can
- * fetch missing batches again. */
-static int64_t end_least(const struct quorum_files *d, const struct quorum_state *state)
+/* Returns the offset that a voter's log must reach, because the voter has acknowledged everything before it. Returns 0 for an observer,
+ * which can fetch missing batches again. */
+static int64_t required_end(const struct quorum_files *d, const struct quorum_state *state)
 {
     bool follows =
         d->settings->observes || state->removed_index > 0 || (d->settings->joins && state->epoch == 0);
@@ -278,16 +279,16 @@ static int64_t end_least(const struct quorum_files *d, const struct quorum_state
 
 static enum err open_log(struct quorum_files *d, const struct quorum_state *state)
 {
-    static const struct uuid topic_id = {.b[15] = 1}; /* Kafka's for the metadata topic */
+    static const struct uuid topic_id = {.b[15] = 1}; /* Kafka's id for the metadata topic */
     struct log_start from = {.recovery_point = d->newest.offset, .start = -1, .promised = true};
     enum err err;
 
-    d->least = end_least(d, state);
+    d->least = required_end(d, state);
     from.synced = d->gives_up ? 0 : d->least;
     err = log_open(d->env, log_env_dir(d->env, d->settings->dir), d->name, &topic_id, &d->config, &from,
                    &d->log);
     d->lacks = err ? err == E_OFFSET_OUT_OF_RANGE : log_end(d->log) < d->least;
-    if (!err && (log_end(d->log) < from.recovery_point || stale(d)))
+    if (!err && (log_end(d->log) < from.recovery_point || log_predates_snapshot(d)))
         err = log_restart_at(d->log, from.recovery_point, io_wall_ms(d->io));
     if (!err && log_start(d->log) > from.recovery_point)
         err = E_OFFSET_OUT_OF_RANGE;
@@ -296,7 +297,8 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
     if (quorum_files_failed(d, err,
                             d->lacks ? "looking for all of the metadata log" : "opening the metadata log"))
         return d->err;
-    if (d->lacks || (log_end(d->log) == 0 && d->reached <= 0)) /* lacks: recover.c isn't done yet */
+    if (d->lacks ||
+        (log_end(d->log) == 0 && d->reached <= 0)) /* if the end is missing, recover.c still has to finish */
         return E_OK;
     return end_set(d, log_end(d->log));
 }
@@ -322,8 +324,8 @@ enum err quorum_files_append_voters(struct quorum_files *d, const struct voters 
     return err;
 }
 
-/* A new log begins with the voters. Each voter writes this batch by itself, and all must write the same bytes. They have no common clock, so
- * the time of the batch is 0 if there are several voters. The time of the barrier after it says when the cluster began. */
+/* A new log begins with the voters. Each voter writes this batch by itself, and all must write the same bytes. They have no common
+ * clock, so the batch's timestamp is 0 if there are several voters. The barrier after it has the time when the cluster began. */
 static enum err begin_log(struct quorum_files *d, const struct voters *first)
 {
     int64_t now_ms = first->n > 1 ? 0 : io_wall_ms(d->io);
@@ -342,12 +344,12 @@ enum err quorum_files_state(struct quorum_files *d, const struct quorum_state *s
 
 /* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this
  * node is about to repeat the vote in it. On a full disk the start waits, because the next epoch couldn't be written either. */
-static enum err state_load(struct quorum_files *d, struct quorum_state *state, bool *there)
+static enum err state_load(struct quorum_files *d, struct quorum_state *state, bool *exists)
 {
     enum err err = quorum_state_read(d->io, d->path, state);
 
-    *there = err == E_OK;
-    if (*there)
+    *exists = err == E_OK;
+    if (*exists)
         return quorum_files_state(d, state);
     if (err != E_NOENT)
         return quorum_files_failed(d, err, "reading weir-quorum-state");
@@ -357,18 +359,18 @@ static enum err state_load(struct quorum_files *d, struct quorum_state *state, b
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
                            struct quorum_state *state)
 {
-    bool there;
+    bool exists;
 
     *image = NULL;
     *state = (struct quorum_state){.voted_id = -1};
     quorum_files_check_reserve(d);
-    if (d->err || avoid_kafka_files(d) || state_load(d, state, &there) ||
+    if (d->err || avoid_kafka_files(d) || state_load(d, state, &exists) ||
         quorum_files_failed(d, load_checkpoint(d, image), "loading a checkpoint") || end_file_read(d) ||
         open_log(d, state))
         return d->err;
     if (log_end(d->log) > 0)
         return E_OK;
-    if (there)
+    if (exists)
         return quorum_files_failed(d, E_CORRUPT_MESSAGE,
                                    "looking for the metadata log that belongs to weir-quorum-state");
     return first->n > 0 ? begin_log(d, first) : E_OK;
@@ -384,7 +386,7 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes)
     if (d->err)
         return d->err;
     err = log_append(d->log, &a);
-    if (err == E_FULL && !d->on_reserve) { /* the reserve is for this */
+    if (err == E_FULL && !d->on_reserve) { /* release the reserve and retry */
         quorum_files_check_reserve(d);
         log_directory(d->log)->full_retry_ms = a.now_ms;
         err = log_append(d->log, &a);
@@ -396,7 +398,7 @@ void quorum_files_check_reserve(struct quorum_files *d)
 {
     if (!d->err)
         (void)quorum_files_failed(d, log_reserve_update(d->io, d->settings->dir, &d->on_reserve),
-                                  "looking at the reserve");
+                                  "checking the reserved disk space");
 }
 
 enum err quorum_files_sync(struct quorum_files *d)
@@ -406,21 +408,21 @@ enum err quorum_files_sync(struct quorum_files *d)
     return d->err ? d->err : end_set(d, log_end(d->log));
 }
 
-enum err quorum_files_cut(struct quorum_files *d, int64_t offset)
+enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
 {
     if (d->err || offset >= log_end(d->log))
         return d->err;
     if (offset < d->reached && end_set(d, offset))
         return d->err;
-    return quorum_files_failed(d, log_truncate(d->log, offset), "cutting the metadata log");
+    return quorum_files_failed(d, log_truncate(d->log, offset), "truncating the metadata log");
 }
 
-/* The next start can continue after a crash at any point: weir-log-end is 0 until the log has been restarted, so the log may end anywhere. */
+/* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
 {
     if (d->err || end_set(d, 0) ||
         quorum_files_failed(d, metadata_snapshot_part_name(d->io, d->path, id),
-                            "naming the leader's snapshot"))
+                            "renaming the leader's snapshot"))
         return d->err;
     d->newest = id;
     if (quorum_files_failed(d, log_restart_at(d->log, id.offset, io_wall_ms(d->io)),
@@ -543,7 +545,7 @@ void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
         (void)!quorum_files_failed(d, r->err, "reading the metadata log");
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 enum err quorum_files_close(struct quorum_files *d)
 {

@@ -32,21 +32,21 @@ struct quorum_files {
     struct log *log; /* NULL: not open */
     struct file
         *end_file;   /* weir-log-end, which has the end of the log as last synced. NULL: not written yet */
-    int64_t reached; /* its number; -1: none */
-    int64_t least;   /* the log must end here or later … */
-    bool gives_up;   /* … unless this was set before the load */
-    bool lacks;      /* it ends earlier */
+    int64_t reached; /* the offset in weir-log-end; -1: none */
+    int64_t least;   /* the log must reach this offset, unless `gives_up` is set */
+    bool gives_up;   /* set before loading, to accept a log that has lost its end */
+    bool lacks;      /* the log ends before `least` */
     struct free_list free_list;
     struct voters voters;
-    struct snapshot_id newest; /* snapshot; offset 0: none */
+    struct snapshot_id newest; /* the newest snapshot; offset 0: none */
     struct metadata_snapshot_writer writer;
     bool writing;
     bool on_reserve; /* the disk is full and the reserve in use (log/reserve.h) */
-    enum err err;    /* the first one */
+    enum err err;    /* the first error */
     char what[600];  /* the file and the operation that failed, for the log */
 };
 
-/* `settings` is lent until the close. */
+/* `settings` must stay valid until quorum_files_close(). */
 void quorum_files_init(struct quorum_files *d, struct io *io, const struct quorum_settings *settings);
 /* Opens the log and reads the newest intact snapshot (*image; NULL: none) and weir-quorum-state. In an empty directory the log begins
  * with the configuration `first`, if it has voters. */
@@ -55,18 +55,18 @@ enum err quorum_files_load(struct quorum_files *d, const struct voters *first, s
 /* Appends a configuration and syncs. */
 enum err quorum_files_append_voters(struct quorum_files *d, const struct voters *voters, int32_t epoch,
                                     int64_t now_ms);
-/* Adds the rest of the log to `out`, which ends where a batch begins. epoch: of the batch before. */
+/* Reads the log from the end of `out` on, and adds the entries to `out`. `epoch` is that of the preceding batch. */
 enum err quorum_files_entries(struct quorum_files *d, int32_t epoch, struct entries *out);
 /* Keeps the first error and the operation that failed; returns the kept error. */
 enum err quorum_files_failed(struct quorum_files *d, enum err err, const char *what);
 enum err quorum_files_state(struct quorum_files *d,
                             const struct quorum_state *state); /* writes weir-quorum-state */
-/* Complete batches, with offsets and epoch. E_FULL: nothing was appended, try again; this error isn't kept. */
+/* Appends complete batches that already have offsets and an epoch. After E_FULL, which isn't stored in `err`, the caller may retry. */
 enum err quorum_files_append(struct quorum_files *d, struct slice bytes);
 /* Updates d->on_reserve. */
 void quorum_files_check_reserve(struct quorum_files *d);
 enum err quorum_files_sync(struct quorum_files *d);
-enum err quorum_files_cut(struct quorum_files *d, int64_t offset); /* durable when it returns */
+enum err quorum_files_truncate(struct quorum_files *d, int64_t offset); /* durable when it returns */
 /* Gives the leader's snapshot, which was fetched completely, its final name, and restarts the log after it. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id);
 /* Writes a snapshot in short steps, with the same arguments each time. *more is false at the end. A full disk postpones it, which is

@@ -3,11 +3,11 @@
 #include "quorum/opening.h"
 
 /* Reads every batch, as a start does. */
-static enum err look(struct quorum_files *d, struct opened *o, struct recovery *out)
+static enum err inspect(struct quorum_files *d, struct opened *o, struct recovery *out)
 {
-    static const struct voters nobody;
+    static const struct voters no_voters;
 
-    if (opening_read(d, &nobody, o))
+    if (opening_read(d, &no_voters, o))
         return d->err;
     if (log_end(d->log) == 0)
         return quorum_files_failed(d, E_NOENT, "looking for the metadata log");
@@ -17,7 +17,7 @@ static enum err look(struct quorum_files *d, struct opened *o, struct recovery *
                              .epoch = o->epoch,
                              .committed = d->newest.offset};
     if (out->epoch > RECOVER_EPOCH_MAX)
-        return quorum_files_failed(d, E_UNKNOWN_LEADER_EPOCH, "looking for an epoch that is left");
+        return quorum_files_failed(d, E_UNKNOWN_LEADER_EPOCH, "choosing a new epoch");
     out->votes = voters_of_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) >= 0;
     out->alone = out->votes && voters_voting(&d->voters) == 1 && d->voters.n == 1;
     if (out->alone && !d->lacks)
@@ -25,7 +25,7 @@ static enum err look(struct quorum_files *d, struct opened *o, struct recovery *
     return E_OK;
 }
 
-static struct voters alone(const struct quorum_files *d)
+static struct voters single_voter_configuration(const struct quorum_files *d)
 {
     struct voters v = {.n = 1, .kraft_version = 1};
     int before = voters_of_node(&d->voters, d->settings->node_id);
@@ -45,7 +45,7 @@ static struct voters alone(const struct quorum_files *d)
 
 static enum err rewrite(struct quorum_files *d, const struct quorum_state *before, struct recovery *out)
 {
-    const struct voters v = alone(d);
+    const struct voters v = single_voter_configuration(d);
     struct quorum_state now = *before;
 
     now.voted_id = -1;
@@ -68,7 +68,7 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     *out = (struct recovery){0};
     quorum_files_init(&d, io, settings);
     d.gives_up = gives_up & RECOVER_END;
-    err = look(&d, &o, out);
+    err = inspect(&d, &o, out);
     out->reached = d.least;
     out->lacked = d.lacks;
     if (!err && !out->alone && (gives_up & RECOVER_VOTERS || d.lacks))

@@ -1,7 +1,7 @@
 /* `weir quorum recover`: makes one remaining voter the only voter when the majority is lost for good. It works
  * offline: the caller holds the directory's lock, and no quorum runs on it. It has two steps:
  *
- *     look      reads every batch, as a start does; changes only what a start would repair (an incomplete last
+ *     inspect   reads every batch, as a start does; changes only what a start would repair (an incomplete last
  *               append)
  *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends one batch
  *               with the new configuration: this node alone, kraft.version 1
@@ -25,23 +25,23 @@ enum {
 };
 
 enum {
-    RECOVER_VOTERS = 1, /* the other voters are given up */
-    RECOVER_END = 2     /* so is the end of the log, which this voter had stored and has lost */
+    RECOVER_VOTERS = 1, /* give up the other voters */
+    RECOVER_END = 2     /* give up the end of the log, which this voter had stored and has lost */
 };
 
 struct recovery {
-    struct voters voters;   /* as the log says before */
-    int64_t log_start, end; /* of the log: the next offset */
+    struct voters voters;   /* the voters before the recovery */
+    int64_t log_start, end; /* the log's first offset and its next offset */
     int32_t epoch;          /* the newest; after the rewrite, that of the configuration */
     int64_t committed;      /* everything before it has certainly committed; 0: unknown */
     int64_t reached;        /* where the log once ended; also set after E_OFFSET_OUT_OF_RANGE */
     bool votes;             /* this directory is among the voters */
-    bool alone;             /* … and was the only one */
+    bool alone;             /* this directory was the only voter */
     bool lacked;            /* the end of the log was missing, and is given up now */
     char what[600];         /* the file that failed, and what was being done */
 };
 
-/* settings: dir, node_id, directory_id and those of the log. gives_up: flags from above; 0: only look.
+/* settings: dir, node_id, directory_id and those of the log. gives_up: flags from above; 0: only inspect.
  * E_OFFSET_OUT_OF_RANGE    the end of the log is missing, and RECOVER_END isn't set
  * E_INVALID_REQUEST        this node is already the only voter
  * E_UNKNOWN_LEADER_EPOCH   out->epoch is above RECOVER_EPOCH_MAX

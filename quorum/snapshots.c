@@ -2,10 +2,10 @@
 
 enum {
     STOP_BYTES = 1 << 16,     /* a stop writes a snapshot if the log after the last one is longer than this */
-    POSTPONE_MS = 60000,      /* after a full disk */
-    ENTRIES_MAX = 50000,      /* in memory before a snapshot is due */
-    ENTRIES_TRAILING = 5000,  /* kept after a snapshot, for followers that lag … */
-    BYTES_TRAILING = 16 << 20 /* … or fewer, if they are large */
+    POSTPONE_MS = 60000,      /* the delay after a full disk */
+    ENTRIES_MAX = 50000,      /* a snapshot is due when more entries than this are in memory */
+    ENTRIES_TRAILING = 5000,  /* entries kept in memory after a snapshot, for lagging followers */
+    BYTES_TRAILING = 16 << 20 /* the limit on the size of these entries */
 };
 
 bool snapshots_busy(const struct snapshots *s)
@@ -13,7 +13,7 @@ bool snapshots_busy(const struct snapshots *s)
     return s->held || s->fetch.state != FETCH_NONE;
 }
 
-/* ---- of this node ---- */
+/* ---- writing this node's snapshots ---- */
 
 /* Bytes of log that the newest snapshot doesn't cover. */
 static int64_t uncovered_bytes(const struct snapshots *s)
@@ -21,11 +21,11 @@ static int64_t uncovered_bytes(const struct snapshots *s)
     return s->delivery->bytes - s->covered_bytes;
 }
 
-static void take(struct snapshots *s)
+static void take_snapshot(struct snapshots *s)
 {
     uint64_t index = s->delivery->index, at;
     struct core_snapshot place = {s->delivery->reached, *voters_log_at(&s->core->voters, index, &at)};
-    /* The core of a new voter has yet to hear what that node learned as an observer. And only the last two configurations are known. */
+    /* A new voter's core may not know yet of commits that the node saw as an observer. Also, only the last two configurations are known. */
     bool early = (!s->core->observes && index > core_committed(s->core)) || at > index;
 
     if (snapshots_busy(s) || !s->delivery->loaded || early)
@@ -53,15 +53,15 @@ void snapshots_take_if_due(struct snapshots *s, bool due_now)
     if (s->due_ns == 0)
         s->due_ns = settings->snapshot_ms > 0 ? now + settings->snapshot_ms * NS_PER_MS : INT64_MAX;
     if (now >= s->due_ns || (log_is_long && !s->postponed))
-        take(s);
+        take_snapshot(s);
 }
 
 bool snapshots_take_last(struct snapshots *s)
 {
     if (uncovered_bytes(s) < STOP_BYTES)
         return false;
-    take(s);
-    s->covered_bytes = s->delivery->bytes; /* that was the only try */
+    take_snapshot(s);
+    s->covered_bytes = s->delivery->bytes; /* don't try again */
     return s->held;
 }
 
@@ -92,15 +92,15 @@ unsigned snapshots_trailing(const struct snapshots *s)
     return (unsigned)n;
 }
 
-/* ---- of the leader ---- */
+/* ---- fetching the leader's snapshot ---- */
 
-static void ask_for_piece(struct snapshots *s)
+static void request_piece(struct snapshots *s)
 {
-    s->fetch.state = FETCH_ASKED;
+    s->fetch.state = FETCH_REQUESTED;
     s->env->ops.fetch_snapshot(s->env->ops.arg, s->fetch.node, s->fetch.piece.id, s->fetch.piece.at);
 }
 
-static void give_up(struct snapshots *s, enum err err)
+static void abandon_fetch(struct snapshots *s, enum err err)
 {
     if (err)
         TRACE(s->env->io, quorum_install_failed, (long long)s->fetch.piece.id.offset, err_text(err));
@@ -108,7 +108,7 @@ static void give_up(struct snapshots *s, enum err err)
     s->fetched(s, (struct snapshot_id){0});
 }
 
-/* Returns false if this node has got the entries in another way: it may have acknowledged later ones. */
+/* Returns false if this node has meanwhile received the snapshot's entries by appends. It may have acknowledged later ones. */
 static bool is_needed(const struct snapshots *s, uint64_t index, struct snapshot_id id)
 {
     struct snapshot_id have = core_place(s->core, index);
@@ -125,15 +125,15 @@ static void piece_written(struct msg *call)
     p->at += (int64_t)p->bytes.len;
     heap_free(s->env->heap, p->bytes.p);
     if (s->fetch.state == FETCH_CANCELLED || (p->last && !is_needed(s, s->fetch.index, p->id))) {
-        give_up(s, E_OK);
+        abandon_fetch(s, E_OK);
     } else if (p->err) {
-        give_up(s, p->err);
+        abandon_fetch(s, p->err);
     } else if (p->last) {
         s->fetch.state = FETCH_NONE;
         s->covered_bytes = s->delivery->bytes;
         s->fetched(s, p->id);
     } else {
-        ask_for_piece(s);
+        request_piece(s);
     }
 }
 
@@ -142,12 +142,12 @@ void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int
 {
     struct snapshot_fetch *f = &s->fetch;
 
-    if (f->state != FETCH_ASKED || f->piece.id.offset != id.offset || f->piece.id.epoch != id.epoch ||
+    if (f->state != FETCH_REQUESTED || f->piece.id.offset != id.offset || f->piece.id.epoch != id.epoch ||
         f->piece.at != at)
         return;
     if (err || bytes.len == 0 || size <= at || (int64_t)bytes.len > size - at ||
         (f->size && f->size != size)) {
-        give_up(s, err ? err : E_MALFORMED);
+        abandon_fetch(s, err ? err : E_MALFORMED);
         return;
     }
     f->state = FETCH_WRITING;
@@ -165,7 +165,7 @@ bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct s
         return false;
     s->fetch = (struct snapshot_fetch){.node = node, .index = index, .piece.id = id};
     TRACE(s->env->io, quorum_install, (long long)id.offset, id.epoch, node);
-    ask_for_piece(s);
+    request_piece(s);
     return true;
 }
 

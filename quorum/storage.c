@@ -41,7 +41,7 @@ static struct disk_space space_now(const struct storage *s)
 }
 
 /* While the disk lacks space, the DISK loop tries again regularly, and reports the result. */
-static void watch(struct storage *s)
+static void schedule_retry(struct storage *s)
 {
     if (s->watching || s->ending || !(s->is_full || s->files.on_reserve))
         return;
@@ -54,7 +54,7 @@ static void report_done(struct msg *msg)
     struct storage *s = container_of(msg, struct storage, report);
 
     s->watching = false;
-    watch(s);
+    schedule_retry(s);
 }
 
 static void report_run(struct msg *msg)
@@ -92,15 +92,15 @@ static void write_done(struct msg *msg)
     heap_free(s->env->heap, w);
 }
 
-/* After a full disk, a part of the batches may be in the log already. It is cut and written again. */
+/* After a full disk, some of the batches may be in the log already. They are truncated and written again. */
 static enum err write_run(struct storage *s, const struct storage_write *w)
 {
-    enum err err = quorum_files_cut(&s->files, w->offset);
+    enum err err = quorum_files_truncate(&s->files, w->offset);
 
     return err ? err : quorum_files_append(&s->files, w->bytes);
 }
 
-/* Returns the writes in the queue before `end`. */
+/* Completes the queued writes before `end`, by returning them to the control loop. */
 static void return_writes(struct storage *s, const struct list *end, enum err err)
 {
     while (s->queue.next != end) {
@@ -120,7 +120,7 @@ static void full_set(struct storage *s, bool is_full)
     if (!is_full && s->is_full)
         TRACE(s->env->io, metadata_disk_has_space);
     s->is_full = is_full;
-    watch(s);
+    schedule_retry(s);
 }
 
 static void work(struct storage *s)
@@ -132,7 +132,7 @@ static void work(struct storage *s)
     if (unwritten != s->queue.next && !quorum_files_sync(&s->files))
         return_writes(s, unwritten, E_OK);
     if (unwritten != &s->queue && s->ending)
-        (void)!quorum_files_failed(&s->files, E_FULL, "waiting for room for the metadata log");
+        (void)!quorum_files_failed(&s->files, E_FULL, "waiting for disk space for the metadata log");
     s->working = unwritten != &s->queue && !s->files.err;
     if (s->files.err) {
         return_writes(s, &s->queue, s->files.err);
@@ -320,7 +320,7 @@ static void open_log_dir(struct storage *s)
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
  * weir-quorum-state records the removal, which means that the whole log has committed. */
-static void leave(struct storage *s)
+static void record_removal(struct storage *s)
 {
     struct quorum_state now = s->state;
     int64_t start = s->files.log ? log_start(s->files.log) : 0; /* higher after an installed snapshot */
@@ -328,7 +328,7 @@ static void leave(struct storage *s)
 
     now.removed_index = s->changes.removed_by;
     now.founder = false;
-    if (!quorum_files_cut(&s->files, at))
+    if (!quorum_files_truncate(&s->files, at))
         (void)!quorum_files_state(&s->files, &now); /* an error is in files.err */
 }
 
@@ -337,7 +337,7 @@ static void open_run(struct msg *msg)
     struct storage *s = container_of(msg, struct storage, open);
 
     if (s->changes.removed_by > 0)
-        leave(s);
+        record_removal(s);
     if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
         TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
     if (quorum_files_close(&s->files))
@@ -392,7 +392,7 @@ void storage_end_waits(struct storage *s)
     s->waits_ended = true;
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void close_done(struct msg *msg)
 {

@@ -10,10 +10,10 @@
 #include "quorum/env.h"
 #include "quorum/opening.h"
 
-/* What the control loop knows of the disk's space: from each write that ends, and regularly while the disk lacks space. */
+/* The disk's space as the control loop knows it. It is updated by each completed write, and regularly while the disk is full. */
 struct disk_space {
     bool on_reserve; /* writes use the reserve (log/reserve.h) */
-    bool is_full;    /* it is used up: writes wait */
+    bool is_full;    /* the reserve is used up too, so writes wait */
 };
 
 struct storage_write {
@@ -35,28 +35,29 @@ struct storage_piece {
     struct snapshot_id id;
     int64_t at;
     struct slice bytes;
-    bool last; /* the file is complete, and is read as a test */
+    bool last; /* the last piece; the complete file is then validated by loading it */
     enum err err;
 };
 
-/* What an opening does first. */
+/* Changes to make to the files before they are opened. */
 struct storage_changes {
     bool begin_log;             /* begins the log, as the fixed voters have agreed */
-    struct snapshot_id install; /* replaces the log by this snapshot, which was fetched; offset 0: doesn't */
+    struct snapshot_id install; /* replaces the log with this fetched snapshot; offset 0: none */
     int64_t
         removed_by; /* records that the configuration with this index has removed this server; 0: none has */
-    int64_t truncate_to; /* … and truncates the log to this offset */
+    int64_t truncate_to; /* with removed_by: truncates the log to this offset */
 };
 
 struct storage {
     const struct quorum_env *env;
     void (*opened)(struct storage *s);
     void (*failed)(struct storage *s, enum err err, const char *what);
-    void (*written)(struct storage *s, bool good); /* the snapshot has ended; !good: postponed, or failed */
-    bool waits_ended;                              /* storage_end_waits() */
+    void (*written)(struct storage *s,
+                    bool good); /* writing a snapshot has ended; !good: it was postponed or failed */
+    bool waits_ended;           /* storage_end_waits() was called */
     struct disk_space space;
-    int writes;          /* how many are under way */
-    struct opened found; /* for opened() */
+    int writes;          /* the number of writes in flight */
+    struct opened found; /* the result of opening the files, for opened() */
     int64_t log_start;   /* the log's first offset */
     struct core_snapshot newest;
     struct quorum_state state; /* as on disk */
@@ -72,7 +73,7 @@ struct storage {
     bool snapshot_good;
     int64_t snapshot_log_start;
     struct msg *stopped;
-    struct disk_space space_seen, space_opened; /* what `report` and `open` bring */
+    struct disk_space space_seen, space_opened; /* passed to the control loop by `report` and by `open` */
     int64_t responded_ns; /* the DISK loop's last response, or the first write after an idle time */
     int64_t silence_ns;   /* how long it hadn't responded when that was last logged; 0: not logged */
     /* DISK loop */
@@ -85,20 +86,20 @@ struct storage {
 
 /* Opens the files. The caller has set `env` and the callbacks. */
 void storage_start(struct storage *s);
-/* Opens the files, also again, while no write is under way: opened() follows, or failed(). */
+/* Opens or reopens the files, and then calls opened() or failed(). No write may be in flight. */
 void storage_open(struct storage *s, struct storage_changes changes);
 
 /* Writes copies of the entries from `first` on. */
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
                    void (*done)(struct storage_write *w));
-/* Returns true if writes have waited for the disk for that long. Logs it, and again each time that the silence has doubled. */
+/* Returns true if writes have waited at least `least_ns` for the disk. Logs that, and again each time the wait has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores epoch and vote before it returns. The control loop waits for the disk here, and nowhere else. */
 enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted);
-/* Writes a snapshot of this image, which is lent until written(). One at a time. */
+/* Writes a snapshot of the image, which must stay valid until written(). Only one snapshot is written at a time. */
 void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
-/* Writes a piece, which is lent until `done` gets its call. */
+/* Writes a piece of a fetched snapshot. `p` must stay valid until `done` is called. */
 void storage_piece(struct storage *s, struct storage_piece *p, msg_fn done);
 /* Carries out quorum_read(); the caller has set what this node knows of the log and its leader. */
 void storage_read(struct storage *s, struct quorum_read *r);

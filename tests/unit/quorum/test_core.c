@@ -44,7 +44,7 @@ static void receive(struct core_world *w, struct raft_message m)
 /* Three voters whose log has only their configuration. */
 static void begin(struct core_world *w)
 {
-    const struct core_settings s = {.election_ms = ELECTION_MS, .heartbeat_ms = ELECTION_MS / 4, .chance = 1};
+    const struct core_settings s = {.election_ms = ELECTION_MS, .heartbeat_ms = ELECTION_MS / 4, .seed = 1};
     struct batch_place at = {.epoch = 1};
     struct voters v = {.n = 3, .kraft_version = 1};
     struct core_disk disk = {.server_id = SELF, .epoch = 1};

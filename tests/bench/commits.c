@@ -1,21 +1,21 @@
-/* How fast metadata commits: quorums of one process, on the disk that DIR lies on, and beside them what that disk can do.
+/* Measures how fast metadata commits, with all voters in one process, and compares that with the fsync rate of DIR's disk.
  *
- *   bench_commits DIR VOTERS [crash]     crash: ends in the midst of it; a start on the same DIR has much to read then
+ *   bench_commits DIR VOTERS [crash]     crash: exits midway, so that the next start on DIR has a long log to read
  *
  * sync      one thread for each voter appends 512 bytes to a file of its own and waits for fdatasync, again and again
- * one       a batch of one record at a time, the next when it has committed; in turns with `sync`, a quarter of a
- *           second each, because a disk that others use too is another one a moment later
- * batched   batches of 1,000 records, so many in flight as a controller has
+ * one       a batch of one record at a time, the next when it has committed. It alternates with `sync` every
+ *           quarter of a second, because the speed of a shared disk keeps changing
+ * batched   batches of 1,000 records, as many in flight as a controller has
  *
- * Several voters are a lower bound of what a cluster takes: their messages are posted from one to the other without a
- * network, and all of them share one control loop and one disk. Records are agreed on, not decided or replayed. */
+ * With several voters, the time is a lower bound for a real cluster: messages are passed without a network, and all
+ * voters share one control loop and one disk. Records are only replicated; no controller creates or replays them. */
 #include "base/call.h"
 #include "base/check.h"
 #include "base/io_uv.h"
 #include "meta_node.h"
 #include "metadata/batches.h"
 #include "metadata/controller.h"
-#include "say.h"
+#include "result.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -41,7 +41,7 @@ struct bench_voter {
     struct image *image;
     struct msg stopped;
     bool leads;
-    int64_t synced; /* by its thread */
+    int64_t synced; /* the fdatasync calls of its thread in this turn */
 };
 
 struct proposal {
@@ -49,8 +49,8 @@ struct proposal {
     struct bytes bytes;
 };
 
-/* Bytes from one voter to another. */
-struct mail {
+/* A message from one voter to another. */
+struct voter_message {
     struct msg msg;
     struct bench_voter *to;
     int32_t from;
@@ -65,9 +65,9 @@ static struct {
     struct loop *control;
     struct bench_voter v[VOTERS_MAX];
     struct bench_voter *leader;
-    int stopped, posted; /* mail on its way */
+    int stopped, posted; /* posted: messages in flight */
     struct proposal flight[CTL_FLIGHT_MAX];
-    int records, in_flight; /* of a batch; batches */
+    int records, in_flight; /* records per batch; batches in flight */
     int64_t next;
     int32_t epoch;
     int64_t committed, started_us, start_us, behind, from_us, until_us;
@@ -95,7 +95,7 @@ static void *sync_run(void *arg)
 
 static void synced_run(struct msg *msg);
 
-/* The rate of the slowest thread: each voter has its own. */
+/* Runs one sync thread for each voter. The slowest thread determines the rate. */
 static void *syncs_run(void *arg)
 {
     pthread_t threads[VOTERS_MAX];
@@ -138,7 +138,7 @@ static void proposal_done(struct quorum_entry *e, enum err err)
     }
 }
 
-/* Settings of one broker, the same ones again and again. */
+/* Submits a batch of config records for one broker, always the same ones. */
 static void propose(struct proposal *p)
 {
     struct batch_place at = {.base_offset = g.next, .epoch = g.epoch, .now_ms = io_wall_ms(g.io)};
@@ -183,8 +183,8 @@ static void commits_begin(int records, int flight, int64_t us)
         propose(&g.flight[i]);
 }
 
-/* Of the leader: all of the log behind its checkpoint goes into its image. */
-static void say_start(void)
+/* Prints how long the start took, if the log after the leader's snapshot is long. */
+static void print_start(void)
 {
     struct node_pauses p = node_pauses();
     char line[160];
@@ -192,11 +192,11 @@ static void say_start(void)
     if (g.behind < RECORDS)
         return;
     node_name_pause(&p);
-    say("  start: records behind the checkpoint", (double)g.behind, "");
-    say("  start: until one leads", (double)g.start_us / 1e6, "s");
+    print_result("  start: records after the snapshot", (double)g.behind, "");
+    print_result("  start: until a voter leads", (double)g.start_us / 1e6, "s");
     (void)snprintf(line, sizeof(line), "  start: longest callback%s%s",
                    p.longest_us ? " " : " (0: none of 2 ms)", p.what);
-    say(line, (double)p.longest_us / 1000, "ms");
+    print_result(line, (double)p.longest_us / 1000, "ms");
 }
 
 static void synced_run(struct msg *msg)
@@ -204,7 +204,7 @@ static void synced_run(struct msg *msg)
     int64_t least = INT64_MAX;
 
     if (g.turn == 0)
-        say_start(); /* the callback that told of the leader has ended */
+        print_start(); /* by now the callback that reported the leader has ended */
     for (int i = 0; i < g.n; i++)
         least = g.v[i].synced < least ? g.v[i].synced : least;
     g.sync_rate[g.turn] = (double)least * 1e6 / (double)(now_us() - g.from_us);
@@ -237,7 +237,7 @@ static void commits_end(void)
     double rate = (double)g.committed * 1e6 / (double)(now_us() - g.from_us);
 
     if (g.records == RECORDS) {
-        say("  batches of 1,000 records, 4 in flight", rate * RECORDS, "records/s");
+        print_result("  batches of 1,000 records, 4 in flight", rate * RECORDS, "records/s");
         stop_all();
         return;
     }
@@ -247,10 +247,10 @@ static void commits_end(void)
         syncs_begin();
         return;
     }
-    say("  fdatasync alone, each of as many files, median", median(g.sync_rate), "/s");
-    say("  one record at a time, median", median(g.commit_rate), "commits/s");
-    say("  … of the fdatasyncs of the same half second, median", median(g.share), "%");
-    say("  … best", g.share[TURNS - 1], "%");
+    print_result("  fdatasync alone, each of as many files, median", median(g.sync_rate), "/s");
+    print_result("  one record at a time, median", median(g.commit_rate), "commits/s");
+    print_result("  … of the fdatasyncs of the same half second, median", median(g.share), "%");
+    print_result("  … best", g.share[TURNS - 1], "%");
     commits_begin(RECORDS, CTL_FLIGHT_MAX, BATCHED_US);
 }
 
@@ -268,7 +268,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     struct bench_voter *v = arg;
     struct quorum_view at;
 
-    ASSERT(!v->leads); /* nobody takes leadership away here: the figures would be of something else */
+    ASSERT(!v->leads); /* a leader change would distort the results */
     if (!self)
         return;
     v->leads = true;
@@ -307,9 +307,9 @@ static void on_failed(void *arg, enum err err, const char *what)
     _exit(1);
 }
 
-static void mail_run(struct msg *msg)
+static void deliver_message(struct msg *msg)
 {
-    struct mail *m = container_of(msg, struct mail, msg);
+    struct voter_message *m = container_of(msg, struct voter_message, msg);
 
     g.posted--;
     if (g.stopped == 0)
@@ -320,19 +320,19 @@ static void mail_run(struct msg *msg)
 
 static bool on_send(void *arg, int32_t node, struct slice bytes)
 {
-    struct mail *m = heap_alloc(io_heap(g.io), sizeof(*m));
+    struct voter_message *m = heap_alloc(io_heap(g.io), sizeof(*m));
 
     m->to = &g.v[node - 1];
     m->from = ((struct bench_voter *)arg)->node;
     m->bytes = heap_copy(io_heap(g.io), bytes);
     g.posted++;
-    loop_post(g.control, &m->msg, mail_run);
+    loop_post(g.control, &m->msg, deliver_message);
     return true;
 }
 
 static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, int64_t at)
 {
-    ASSERT(false); /* nobody falls that far behind */
+    ASSERT(false); /* no voter falls that far behind */
 }
 
 static void stopped_run(struct msg *msg)
@@ -346,7 +346,7 @@ static void stopped_run(struct msg *msg)
         return;
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_drop(&g.flight[i].bytes);
-    loop_stop(g.control, NULL); /* mail that was posted has its turn before */
+    loop_stop(g.control, NULL); /* messages that were already posted run first */
 }
 
 static void voter_start(struct bench_voter *v, const struct quorum_settings *settings)
@@ -402,7 +402,7 @@ int main(int argc, char **argv)
     }
     g.dir = argv[1];
     g.started_us = now_us();
-    say("commits: voters in one process", g.n, "");
+    print_result("commits: voters in one process", g.n, "");
     g.io = io_uv_new();
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_init(&g.flight[i].bytes, io_heap(g.io));

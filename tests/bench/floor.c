@@ -1,10 +1,10 @@
-/* What the work costs at least: only the system calls that no broker can do without, on the same sockets and disk.
- * A child is the client; the parent's own CPU time is what counts.
+/* Measures the minimum cost of a workload: only the system calls that every broker needs, on the same sockets and disk.
+ * A child process is the client. Only the parent's CPU time is measured.
  *
- *   floor produce FILE BYTES FRAME     receive frames into memory, CRC32C, append, answer 64 bytes a frame
- *   floor consume FILE BYTES FRAME     a 64-byte request a frame, answered with 64 bytes and sendfile
- *   floor request FILE COUNT FLIGHT    as produce, with frames of 1 KiB and FLIGHT of them under way
- *   floor members FILE ROUNDS N        in each round a request of 100 bytes comes on each of N connections, and is answered
+ *   floor produce FILE BYTES FRAME     receive frames into memory, CRC32C, append, respond with 64 bytes per frame
+ *   floor consume FILE BYTES FRAME     a 64-byte request per frame; the response is 64 bytes and sendfile
+ *   floor request FILE COUNT FLIGHT    as produce, with frames of 1 KiB and FLIGHT of them in flight
+ *   floor members FILE ROUNDS N        in each round, each of N connections sends a request of 100 bytes and gets a response
  *   floor sync FILE COUNT FILES        1 KiB appended and fdatasynced, each millisecond at the most, to FILES in turn
  *
  * Prints one line of JSON. */
@@ -26,7 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { ANSWER_BYTES = 64, NS_PER_S = 1000 * 1000 * 1000, NS_PER_MS = 1000 * 1000 };
+enum { RESPONSE_BYTES = 64, NS_PER_S = 1000 * 1000 * 1000, NS_PER_MS = 1000 * 1000 };
 
 static uint32_t crc_of_all; /* keeps the checksum from being optimised away */
 
@@ -48,14 +48,14 @@ static void write_all(int fd, const char *p, size_t len)
     }
 }
 
-static void client(int fd, long frames, size_t send_bytes, size_t answer_bytes, long flight)
+static void client(int fd, long frames, size_t send_bytes, size_t response_bytes, long flight)
 {
     char *out = calloc(1, send_bytes), *in = malloc(1 << 20);
     long sent = 0;
     size_t got = 0;
 
-    while (got < (size_t)frames * answer_bytes) {
-        while (sent < frames && sent < (long)(got / answer_bytes) + flight) {
+    while (got < (size_t)frames * response_bytes) {
+        while (sent < frames && sent < (long)(got / response_bytes) + flight) {
             write_all(fd, out, send_bytes);
             sent++;
         }
@@ -66,8 +66,8 @@ static void client(int fd, long frames, size_t send_bytes, size_t answer_bytes, 
     _exit(0);
 }
 
-/* A connected pair on loopback: the child runs client(). */
-static int client_start(long frames, size_t send_bytes, size_t answer_bytes, long flight)
+/* Forks a child that connects over loopback and runs client(). Returns the server's socket. */
+static int client_start(long frames, size_t send_bytes, size_t response_bytes, long flight)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof(at);
@@ -79,7 +79,7 @@ static int client_start(long frames, size_t send_bytes, size_t answer_bytes, lon
         int fd = socket(AF_INET, SOCK_STREAM, 0);
         check(connect(fd, (struct sockaddr *)&at, len) == 0, "connect");
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-        client(fd, frames, send_bytes, answer_bytes, flight);
+        client(fd, frames, send_bytes, response_bytes, flight);
     }
     int fd = accept4(l, NULL, NULL, SOCK_NONBLOCK);
     check(fd >= 0, "accept");
@@ -119,7 +119,7 @@ static void receive(int fd, char *to, size_t len)
 
 static void serve_produce(int fd, int file, long frames, size_t frame)
 {
-    char *buffer = malloc(frame), answer[ANSWER_BYTES] = "";
+    char *buffer = malloc(frame), response[RESPONSE_BYTES] = "";
     int64_t at = 0;
 
     for (long i = 0; i < frames; i++) {
@@ -127,18 +127,18 @@ static void serve_produce(int fd, int file, long frames, size_t frame)
         crc_of_all ^= crc32_iscsi((unsigned char *)buffer, (int)frame, 0xffffffff);
         check(pwrite(file, buffer, frame, at) == (ssize_t)frame, "pwrite");
         at += (int64_t)frame;
-        check(send(fd, answer, sizeof(answer), MSG_NOSIGNAL) == sizeof(answer), "send");
+        check(send(fd, response, sizeof(response), MSG_NOSIGNAL) == sizeof(response), "send");
     }
 }
 
 static void serve_consume(int fd, int file, long frames, size_t frame)
 {
-    char request[ANSWER_BYTES], answer[ANSWER_BYTES] = "";
+    char request[RESPONSE_BYTES], response[RESPONSE_BYTES] = "";
 
     for (long i = 0; i < frames; i++) {
         off_t at = (off_t)(i * (long)frame), end = at + (off_t)frame;
         receive(fd, request, sizeof(request));
-        while (send(fd, answer, sizeof(answer), MSG_NOSIGNAL | MSG_MORE) < 0) {
+        while (send(fd, response, sizeof(response), MSG_NOSIGNAL | MSG_MORE) < 0) {
             check(errno == EAGAIN, "send");
             wait_for(fd, EPOLLOUT);
         }
@@ -192,29 +192,30 @@ static int sync_mode(const char *path, long count, int files)
     return 0;
 }
 
-/* One connection after the other is answered, in one thread. */
+/* Responds to the requests of all connections, in one thread. */
 static void serve_members(int listener, long rounds, int n)
 {
     struct epoll_event events[256], e = {.events = EPOLLIN};
-    char request[1024], answer[ANSWER_BYTES] = "";
+    char request[1024], response[RESPONSE_BYTES] = "";
 
     for (int i = 0; i < n; i++) {
         e.data.fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
         check(e.data.fd >= 0 && epoll_ctl(poller, EPOLL_CTL_ADD, e.data.fd, &e) == 0, "accept");
     }
     for (long left = rounds * n; left > 0;) {
-        int came = epoll_wait(poller, events, 256, -1);
+        int ready = epoll_wait(poller, events, 256, -1);
 
-        for (int i = 0; i < came; i++, left--) {
+        for (int i = 0; i < ready; i++, left--) {
             check(recv(events[i].data.fd, request, sizeof(request), 0) > 0, "recv");
-            check(send(events[i].data.fd, answer, sizeof(answer), MSG_NOSIGNAL) == sizeof(answer), "send");
+            check(send(events[i].data.fd, response, sizeof(response), MSG_NOSIGNAL) == sizeof(response),
+                  "send");
         }
     }
 }
 
-static void be_members(const struct sockaddr_in *at, long rounds, int n)
+static void run_members(const struct sockaddr_in *at, long rounds, int n)
 {
-    char request[100] = "", answer[ANSWER_BYTES];
+    char request[100] = "", response[RESPONSE_BYTES];
     int *fd = calloc((size_t)n, sizeof(*fd)), one = 1;
 
     for (int i = 0; i < n; i++) {
@@ -226,7 +227,7 @@ static void be_members(const struct sockaddr_in *at, long rounds, int n)
         for (int i = 0; i < n; i++)
             write_all(fd[i], request, sizeof(request));
         for (int i = 0; i < n; i++)
-            check(recv(fd[i], answer, sizeof(answer), MSG_WAITALL) == sizeof(answer), "recv");
+            check(recv(fd[i], response, sizeof(response), MSG_WAITALL) == sizeof(response), "recv");
     }
     _exit(0);
 }
@@ -259,7 +260,7 @@ static int members_mode(long rounds, int n)
     check(bind(listener, (struct sockaddr *)&at, len) == 0 && listen(listener, n) == 0, "listen");
     check(getsockname(listener, (struct sockaddr *)&at, &len) == 0, "getsockname");
     if (fork() == 0)
-        be_members(&at, rounds, n);
+        run_members(&at, rounds, n);
     getrusage(RUSAGE_SELF, &before);
     serve_members(listener, rounds, n);
     report(&before, rounds * n, 100);
@@ -286,9 +287,9 @@ int main(int argc, char **argv)
     check(file >= 0, "open");
     check((poller = epoll_create1(0)) >= 0, "epoll_create1");
     if (is_consume)
-        fd = client_start(frames, ANSWER_BYTES, ANSWER_BYTES + frame, flight);
+        fd = client_start(frames, RESPONSE_BYTES, RESPONSE_BYTES + frame, flight);
     else
-        fd = client_start(frames, frame, ANSWER_BYTES, flight);
+        fd = client_start(frames, frame, RESPONSE_BYTES, flight);
     getrusage(RUSAGE_SELF, &before);
     if (is_consume)
         serve_consume(fd, file, frames, frame);

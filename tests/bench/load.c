@@ -1,4 +1,4 @@
-/* The client that both systems are measured with: librdkafka, so cheap that the broker is what is seen.
+/* The load generator for both weir and Kafka. It uses librdkafka, which is cheap enough that the broker is the bottleneck.
  *
  *   load produce BROKERS TOPIC partitions=6 records=N size=1024 [librdkafka setting=value]…
  *   load consume BROKERS TOPIC partitions=6 records=N [setting=value]…
@@ -6,7 +6,7 @@
  *   load touch   BROKERS TOPIC partitions=N
  *   load transactions BROKERS TOPIC partitions=6 transactions=N records=10 size=1024 transactional.id=ID
  *
- * Prints one line of JSON. latency is an open loop: record i is due at i / rate, whatever the answers do, and its
+ * Prints one line of JSON. latency is an open loop: record i is due at i / rate, however slow the responses are, and its
  * latency counts from then until its acknowledgement. */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
@@ -28,7 +28,7 @@ struct load {
     long transactions; /* of `records` records each */
     char *pool;
     size_t pool_at;
-    long acked, failed; /* of the thread that polls */
+    long acked, failed; /* updated only by the polling thread */
     int64_t *latency_ns;
     _Atomic bool sent_all;
 };
@@ -61,7 +61,7 @@ static void acked(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
     l->acked++;
 }
 
-/* Words in random order: codecs make about a third of them, as of people's text. */
+/* Fills a buffer with words in random order. They compress to about a third, like natural text. */
 static char *pool_new(void)
 {
     char words[512][12], *pool = malloc(POOL_BYTES + 12);
@@ -104,7 +104,7 @@ static void send_one(struct load *l, int32_t partition, int64_t due)
     }
 }
 
-/* Waits for the acknowledgement of one record, so that metadata and connections are there. */
+/* Waits for the acknowledgement of one record, so that the client has its metadata and connections. */
 static void warm_up(struct load *l)
 {
     int64_t *latency_ns = l->latency_ns;
@@ -153,7 +153,7 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void latencies_say(int64_t *v, long n)
+static void print_latencies(int64_t *v, long n)
 {
     qsort(v, (size_t)n, sizeof(int64_t), by_value);
     printf("\"p50_ms\": %.3f, \"p99_ms\": %.3f, \"max_ms\": %.3f}\n", (double)v[n / 2] / 1e6,
@@ -164,8 +164,7 @@ static void latency(struct load *l)
 {
     pthread_t poller;
 
-    for (int32_t p = 0; p < l->partitions;
-         p++) /* the partitions' first records also make their directories */
+    for (int32_t p = 0; p < l->partitions; p++) /* the first record also creates the partition's directory */
         send_one(l, p, 0);
     while (l->acked + l->failed < l->partitions)
         rd_kafka_poll(l->rk, 100);
@@ -186,7 +185,7 @@ static void latency(struct load *l)
     if (l->acked == 0)
         die("latency", "nothing was acknowledged");
     printf("{\"acked\": %ld, \"failed\": %ld, ", l->acked, l->failed);
-    latencies_say(l->latency_ns, l->acked);
+    print_latencies(l->latency_ns, l->acked);
 }
 
 static void must(const char *what, rd_kafka_error_t *error)
@@ -195,7 +194,7 @@ static void must(const char *what, rd_kafka_error_t *error)
         die(what, rd_kafka_error_string(error));
 }
 
-/* One after the other; a commit's latency counts from the call until it is known to have succeeded. */
+/* Runs transactions one after the other, and measures how long each commit call takes. */
 static void transactions(struct load *l)
 {
     int64_t *commit_ns = calloc((size_t)l->transactions, sizeof(int64_t));
@@ -214,7 +213,7 @@ static void transactions(struct load *l)
     }
     double s = (double)(now_ns() - start) / NS_PER_S;
     printf("{\"acked\": %ld, \"failed\": %ld, \"seconds\": %.3f, ", l->acked, l->failed, s);
-    latencies_say(commit_ns, l->transactions);
+    print_latencies(commit_ns, l->transactions);
 }
 
 static void touch(struct load *l)
@@ -267,7 +266,7 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
         die(name, why);
 }
 
-/* Ours, or one of librdkafka's. */
+/* Applies a name=value argument, which is either an option of this program or a librdkafka setting. */
 static void option(struct load *l, rd_kafka_conf_t *conf, char *arg)
 {
     const struct {

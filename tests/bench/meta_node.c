@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/io_uv.h"
 #include "base/trace.h"
-#include "say.h"
+#include "result.h"
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +30,7 @@ static struct {
     _Atomic bool snapshot_over, holding;
     sem_t leads, gone, idle;
     bool wants_idle;
-    pthread_mutex_t lock; /* of: */
+    pthread_mutex_t lock; /* protects `pauses` */
     struct node_pauses pauses;
 } n = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -58,7 +58,7 @@ void node_name_pause(struct node_pauses *p)
         (void)pclose(f);
 }
 
-/* Every row of the product goes through here (the linker's --wrap). */
+/* Intercepts every trace line of weir (with the linker's --wrap), to record the stalls of the control loop. */
 void __wrap_trace_emit(struct io *io, enum trace_id id, const char *format, ...)
 {
     char line[512];
@@ -170,10 +170,10 @@ static void seed(void *arg, uint8_t to[16])
 
 static const struct ctl_ops CTL_OPS = {.propose = propose, .random = seed};
 
-/* ---- rules: no setting is known but what decisions ask for ---- */
+/* ---- stub rules for settings: they provide only the defaults that the controller needs ---- */
 
 static enum err rules_check(const void *arg, enum config_resource type, struct slice resource,
-                            struct slice name, struct slice value, char *why, size_t room)
+                            struct slice name, struct slice value, char *why, size_t capacity)
 {
     return E_OK;
 }
@@ -248,7 +248,7 @@ static void stopped_run(struct msg *msg)
 
     ctl_lost(n.ctl);
     image_seal(none);
-    ctl_load(n.ctl, none); /* all of the image goes */
+    ctl_load(n.ctl, none); /* releases the whole image */
     while (more) {
         int64_t at = clock_us(CLOCK_THREAD_CPUTIME_ID);
 
@@ -259,7 +259,7 @@ static void stopped_run(struct msg *msg)
     (void)sem_post(&n.gone);
 }
 
-/* ---- the program's side: a function on the control loop, and its end awaited ---- */
+/* ---- blocking calls from the benchmark's thread to the control loop ---- */
 
 struct call {
     struct msg msg;
@@ -345,7 +345,7 @@ void node_stop(void)
     call(stop_fn, NULL);
     while (sem_wait(&n.gone))
         ;
-    call(nothing_fn, NULL); /* what told it has ended, too */
+    call(nothing_fn, NULL); /* waits until the callback that posted `gone` has ended */
 }
 
 static void view_fn(void *arg)
@@ -361,7 +361,7 @@ struct quorum_view node_view(void)
     return v;
 }
 
-static void ask_done(struct ctl_request *r, enum err err)
+static void request_done(struct ctl_request *r, enum err err)
 {
     struct node_request *a = container_of(r, struct node_request, req);
 
@@ -369,7 +369,7 @@ static void ask_done(struct ctl_request *r, enum err err)
     (void)sem_post(&a->done);
 }
 
-static void ask_run(struct msg *msg)
+static void request_run(struct msg *msg)
 {
     ctl_submit(n.ctl, &container_of(msg, struct node_request, msg)->req);
     turn_post();
@@ -382,8 +382,8 @@ void node_submit(struct node_request *a, ctl_decide_fn decide, const void *in, v
     a->busy = true;
     (void)sem_init(&a->done, 0, 0);
     a->req = (struct ctl_request){
-        .decide = decide, .in = in, .out = out, .version = version, .arena = arena, .done = ask_done};
-    loop_post(n.control, &a->msg, ask_run);
+        .decide = decide, .in = in, .out = out, .version = version, .arena = arena, .done = request_done};
+    loop_post(n.control, &a->msg, request_run);
 }
 
 void node_wait(struct node_request *a)

@@ -1,15 +1,13 @@
-/* What an image of a million partitions costs: a controller that decides, replays and commits on one disk.
+/* Measures the cost of an image with a million partitions, on a controller that decides, replays and commits on one disk.
  *
- *   bench_metadata build DIR TOPICS PARTITIONS     makes topics of so many partitions each, three replicas on twelve
- *                                                  brokers, and then measures; ends like a crash, the log behind its
- *                                                  last checkpoint
- *   bench_metadata start DIR                       a new process: until it leads; then a stop, which writes a checkpoint
+ *   bench_metadata build DIR TOPICS PARTITIONS     creates the topics, with three replicas on twelve brokers, and measures.
+ *                                                  Exits without a stop, so some log follows the last snapshot
+ *   bench_metadata start DIR                       measures a start until the node leads, and a stop, which writes a snapshot
  *
- * Pauses are the control loop's. What is measured several times says the least of its longest pauses: others run on the
- * machine, too. */
+ * Pauses are those of the control loop. Repeated measurements report the best run, because other programs share the machine. */
 #include "base/check.h"
 #include "meta_node.h"
-#include "say.h"
+#include "result.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -18,11 +16,11 @@
 enum {
     BROKERS = 12,
     FACTOR = 3,
-    REQUEST_PARTITIONS = 10000, /* of one CreateTopics */
-    ASKS = 4,
+    REQUEST_PARTITIONS = 10000, /* in one CreateTopics request */
+    IN_FLIGHT = 4,
     TRIES = 3,
     CREATES = 200,
-    FENCED = 3, /* the first broker that is */
+    FENCED = 3, /* the first broker to be fenced */
     US_PER_MS = 1000
 };
 
@@ -58,15 +56,15 @@ static void broker_join(int32_t id)
 {
     struct BrokerRegistrationRequest req;
     struct BrokerRegistrationResponse resp;
-    struct BrokerHeartbeatRequest beat;
-    struct BrokerHeartbeatResponse beaten;
+    struct BrokerHeartbeatRequest heartbeat;
+    struct BrokerHeartbeatResponse heartbeat_response;
     struct arena a;
 
     arena_init(&a, io_heap(node_io()), SIZE_MAX);
     proto_defaults(&BrokerRegistrationRequest_type, &req);
     proto_defaults(&BrokerRegistrationResponse_type, &resp);
-    proto_defaults(&BrokerHeartbeatRequest_type, &beat);
-    proto_defaults(&BrokerHeartbeatResponse_type, &beaten);
+    proto_defaults(&BrokerHeartbeatRequest_type, &heartbeat);
+    proto_defaults(&BrokerHeartbeatResponse_type, &heartbeat_response);
     req.broker_id = id;
     req.cluster_id = SLICE("cluster");
     req.incarnation_id.b[0] = (uint8_t)id;
@@ -81,34 +79,36 @@ static void broker_join(int32_t id)
     node_request(decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4, &a);
     ASSERT(!resp.error_code);
     g.epochs[id] = resp.broker_epoch;
-    beat.broker_id = id;
-    beat.broker_epoch = beat.current_metadata_offset = resp.broker_epoch;
+    heartbeat.broker_id = id;
+    heartbeat.broker_epoch = heartbeat.current_metadata_offset = resp.broker_epoch;
     node_request(decide_broker_heartbeat,
-                 &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
-    ASSERT(!beaten.error_code && !beaten.is_fenced);
+                 &(struct broker_heartbeat){.request = &heartbeat, .lowest_offset = INT64_MAX},
+                 &heartbeat_response, 1, &a);
+    ASSERT(!heartbeat_response.error_code && !heartbeat_response.is_fenced);
     arena_drop(&a);
 }
 
 static void broker_unfence(int32_t id)
 {
-    struct BrokerHeartbeatRequest beat;
-    struct BrokerHeartbeatResponse beaten;
+    struct BrokerHeartbeatRequest heartbeat;
+    struct BrokerHeartbeatResponse heartbeat_response;
     struct arena a;
 
     arena_init(&a, io_heap(node_io()), SIZE_MAX);
-    proto_defaults(&BrokerHeartbeatRequest_type, &beat);
-    proto_defaults(&BrokerHeartbeatResponse_type, &beaten);
-    beat.broker_id = id;
-    beat.broker_epoch = g.epochs[id];
-    beat.current_metadata_offset = INT64_MAX;
+    proto_defaults(&BrokerHeartbeatRequest_type, &heartbeat);
+    proto_defaults(&BrokerHeartbeatResponse_type, &heartbeat_response);
+    heartbeat.broker_id = id;
+    heartbeat.broker_epoch = g.epochs[id];
+    heartbeat.current_metadata_offset = INT64_MAX;
     node_request(decide_broker_heartbeat,
-                 &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1, &a);
-    ASSERT(!beaten.error_code && !beaten.is_fenced);
+                 &(struct broker_heartbeat){.request = &heartbeat, .lowest_offset = INT64_MAX},
+                 &heartbeat_response, 1, &a);
+    ASSERT(!heartbeat_response.error_code && !heartbeat_response.is_fenced);
     arena_drop(&a);
 }
 
 struct creation {
-    struct node_request ask;
+    struct node_request request;
     struct arena arena;
     struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
@@ -126,14 +126,14 @@ static void create_begin(struct creation *c, int topics, int partitions)
         c->req.topics.v[i].num_partitions = partitions;
         c->req.topics.v[i].replication_factor = FACTOR;
     }
-    node_submit(&c->ask, decide_create_topics, &c->req, &c->resp, 7, &c->arena);
+    node_submit(&c->request, decide_create_topics, &c->req, &c->resp, 7, &c->arena);
 }
 
 static void create_end(struct creation *c)
 {
-    if (!c->ask.busy)
+    if (!c->request.busy)
         return;
-    node_wait(&c->ask);
+    node_wait(&c->request);
     for (int i = 0; i < c->resp.topics.n; i++)
         ASSERT(!c->resp.topics.v[i].error_code);
     arena_reset(&c->arena);
@@ -172,7 +172,7 @@ static int by_size(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void say_spread(const char *name, int64_t *us, int n)
+static void print_spread(const char *name, int64_t *us, int n)
 {
     char line[128];
 
@@ -180,47 +180,47 @@ static void say_spread(const char *name, int64_t *us, int n)
         return;
     qsort(us, (size_t)n, sizeof(us[0]), by_size);
     (void)snprintf(line, sizeof(line), "%s, p50", name);
-    say(line, (double)us[n / 2] / US_PER_MS, "ms");
+    print_result(line, (double)us[n / 2] / US_PER_MS, "ms");
     (void)snprintf(line, sizeof(line), "%s, p99", name);
-    say(line, (double)us[n * 99 / 100] / US_PER_MS, "ms");
+    print_result(line, (double)us[n * 99 / 100] / US_PER_MS, "ms");
 }
 
-static void say_pauses(const char *name, struct node_pauses *p)
+static void print_pauses(const char *name, struct node_pauses *p)
 {
     char line[160];
 
     node_name_pause(p);
     (void)snprintf(line, sizeof(line), "%s: longest turn, CPU", name);
-    say(line, (double)p->turn_us / US_PER_MS, "ms");
+    print_result(line, (double)p->turn_us / US_PER_MS, "ms");
     (void)snprintf(line, sizeof(line), "%s: longest callback%s%s", name,
                    p->longest_us ? " " : " (0: none of 2 ms)", p->what);
-    say(line, (double)p->longest_us / US_PER_MS, "ms");
+    print_result(line, (double)p->longest_us / US_PER_MS, "ms");
 }
 
 static void build(void)
 {
     int per_request = REQUEST_PARTITIONS / g.partitions;
-    struct creation c[ASKS] = {0};
+    struct creation c[IN_FLIGHT] = {0};
     struct node_pauses p;
     int64_t from;
 
-    for (int i = 0; i < ASKS; i++)
+    for (int i = 0; i < IN_FLIGHT; i++)
         arena_init(&c[i].arena, io_heap(node_io()), SIZE_MAX);
     node_clear();
     from = now_us();
-    for (int i = 0; g.made < g.topics; i = (i + 1) % ASKS) {
+    for (int i = 0; g.made < g.topics; i = (i + 1) % IN_FLIGHT) {
         int left = g.topics - g.made;
 
         create_end(&c[i]);
         create_begin(&c[i], left < per_request ? left : per_request, g.partitions);
     }
-    for (int i = 0; i < ASKS; i++) {
+    for (int i = 0; i < IN_FLIGHT; i++) {
         create_end(&c[i]);
         arena_drop(&c[i].arena);
     }
-    say("build: decide, replay, commit", (double)(now_us() - from) / 1e6, "s");
+    print_result("build: decide, replay, commit", (double)(now_us() - from) / 1e6, "s");
     p = node_pauses();
-    say_pauses("build", &p);
+    print_pauses("build", &p);
     node_settle();
 }
 
@@ -229,10 +229,10 @@ static void memory(void)
     const struct image *i = node_image();
     double heap = heap_mib();
 
-    say("partitions", i->n_partitions, "");
-    say("memory: heap", heap, "MiB");
-    say("memory: heap a partition", heap * (1 << 20) / i->n_partitions, "bytes");
-    say("memory: resident", rss_mib(), "MiB");
+    print_result("partitions", i->n_partitions, "");
+    print_result("memory: heap", heap, "MiB");
+    print_result("memory: heap a partition", heap * (1 << 20) / i->n_partitions, "bytes");
+    print_result("memory: resident", rss_mib(), "MiB");
     node_image_drop(i);
 }
 
@@ -245,8 +245,8 @@ static void creates(void)
     for (int i = 0; i < CREATES; i++)
         us[i] = create_one(10);
     p = node_pauses();
-    say_spread("CreateTopics, 10 partitions, to its commit", us, CREATES);
-    say_pauses("CreateTopics", &p);
+    print_spread("CreateTopics, 10 partitions, to its commit", us, CREATES);
+    print_pauses("CreateTopics", &p);
 }
 
 static double file_mib(int64_t offset)
@@ -260,7 +260,7 @@ static double file_mib(int64_t offset)
     return (double)st.st_size / (1 << 20);
 }
 
-/* Changes go on meanwhile, one after the other. */
+/* Measures writing a snapshot while topics are created one after the other. */
 static void snapshots(void)
 {
     static int64_t us[1 << 16];
@@ -285,11 +285,11 @@ static void snapshots(void)
         best = p.longest_us < best.longest_us ? p : best;
         most = n > most ? n : most;
     }
-    say("snapshot: written while changes go on", (double)took / 1e6, "s");
-    say("snapshot: size", file_mib(node_view().snapshot), "MiB");
-    say("snapshot: changes meanwhile", most, "");
-    say_spread("CreateTopics, 1 partition, during a snapshot", us, n < (1 << 16) ? n : 1 << 16);
-    say_pauses("snapshot", &best);
+    print_result("snapshot: written while changes go on", (double)took / 1e6, "s");
+    print_result("snapshot: size", file_mib(node_view().snapshot), "MiB");
+    print_result("snapshot: changes meanwhile", most, "");
+    print_spread("CreateTopics, 1 partition, during a snapshot", us, n < (1 << 16) ? n : 1 << 16);
+    print_pauses("snapshot", &best);
 }
 
 static void diff_topic(void *arg, const struct image_topic *before, const struct image_topic *after)
@@ -302,7 +302,7 @@ static void diff_partition(void *arg, const struct image_topic *topic, const str
     ++*(int64_t *)arg;
 }
 
-static void diff_say(const char *name, const struct image *before, const struct image *after)
+static void print_diff(const char *name, const struct image *before, const struct image *after)
 {
     int64_t changed = 0, took = INT64_MAX;
     const struct image_diff ops = {.topic = diff_topic, .partition = diff_partition, .arg = &changed};
@@ -316,7 +316,7 @@ static void diff_say(const char *name, const struct image *before, const struct 
         took = now_us() - from < took ? now_us() - from : took;
     }
     (void)snprintf(line, sizeof(line), "diff: %s, %lld partitions", name, (long long)changed);
-    say(line, (double)took / US_PER_MS, "ms");
+    print_result(line, (double)took / US_PER_MS, "ms");
 }
 
 static void few_changes(void)
@@ -326,13 +326,13 @@ static void few_changes(void)
     for (int i = 0; i < 10; i++)
         create_one(1);
     after = node_image();
-    diff_say("few changes", before, after);
-    diff_say("from nothing", NULL, after);
+    print_diff("few changes", before, after);
+    print_diff("from nothing", NULL, after);
     node_image_drop(before);
     node_image_drop(after);
 }
 
-/* What one thing costs, and the best of what it did to the loop. */
+/* The best duration and the shortest pauses of an operation over several runs. */
 struct cost {
     int64_t us;
     struct node_pauses pauses;
@@ -354,16 +354,16 @@ static void cost_take(struct cost *c, int64_t from)
         c->pauses.longest_us = p.longest_us;
         memcpy(c->pauses.what, p.what, sizeof(p.what));
     }
-    c->pauses.count = 1; /* so many are in it */
+    c->pauses.count = 1; /* marks `pauses` as set */
 }
 
-static void cost_say(const char *name, struct cost *c)
+static void print_cost(const char *name, struct cost *c)
 {
-    say(name, (double)c->us / US_PER_MS, "ms");
-    say_pauses("  it", &c->pauses);
+    print_result(name, (double)c->us / US_PER_MS, "ms");
+    print_pauses("  it", &c->pauses);
 }
 
-/* All partitions are looked at, and few leaders or none change. */
+/* Measures elections that scan all partitions but change few leaders or none. */
 static void elections(void)
 {
     struct balance b = {.max = 1000, .percent = 100};
@@ -392,8 +392,8 @@ static void elections(void)
         arena_reset(&a);
     }
     arena_drop(&a);
-    cost_say("looking for unbalanced leaders", &balancing);
-    cost_say("ElectLeaders for all partitions", &electing);
+    print_cost("looking for unbalanced leaders", &balancing);
+    print_cost("ElectLeaders for all partitions", &electing);
 }
 
 static void many_changes(void)
@@ -411,7 +411,7 @@ static void many_changes(void)
         cost_take(&fencing, from);
         after = node_image();
         if (i == 0)
-            diff_say("many changes", before, after);
+            print_diff("many changes", before, after);
         node_image_drop(after);
         node_settle();
         node_clear();
@@ -423,9 +423,10 @@ static void many_changes(void)
         broker_unfence(FENCED + i);
         cost_take(&unfencing, from);
     }
-    cost_say("fencing one broker of twelve", &fencing);
-    say("the image before it goes: longest step, CPU", (double)end.pauses.free_list_us / US_PER_MS, "ms");
-    cost_say("unfencing it", &unfencing);
+    print_cost("fencing one broker of twelve", &fencing);
+    print_result("freeing the previous image: longest step, CPU", (double)end.pauses.free_list_us / US_PER_MS,
+                 "ms");
+    print_cost("unfencing it", &unfencing);
 }
 
 static void build_body(void)
@@ -464,20 +465,21 @@ static void start_body(void)
     v = node_view();
     (void)snprintf(line, sizeof(line), "start: a checkpoint and %lld records after it",
                    (long long)(v.end - v.snapshot));
-    say(line, (double)took / 1e6, "s");
+    print_result(line, (double)took / 1e6, "s");
     p = node_pauses();
-    say_pauses("start", &p);
+    print_pauses("start", &p);
     node_settle();
     i = node_image();
-    say("  partitions", i->n_partitions, "");
+    print_result("  partitions", i->n_partitions, "");
     node_image_drop(i);
-    say("  heap", heap_mib(), "MiB");
-    say("  resident", rss_mib(), "MiB");
+    print_result("  heap", heap_mib(), "MiB");
+    print_result("  resident", rss_mib(), "MiB");
     node_clear();
     from = now_us();
     node_stop();
-    say("stop, with a last snapshot", (double)(now_us() - from) / 1e6, "s");
-    say("  the whole image goes: longest step, CPU", (double)node_pauses().free_list_us / US_PER_MS, "ms");
+    print_result("stop, with a last snapshot", (double)(now_us() - from) / 1e6, "s");
+    print_result("  freeing the whole image: longest step, CPU",
+                 (double)node_pauses().free_list_us / US_PER_MS, "ms");
 }
 
 int main(int argc, char **argv)

@@ -1,6 +1,9 @@
-/* Files of a simulated disk, as they were whole, and as a row of edits leaves them:
+/* Keeps the intact files of a simulated disk, and applies the fuzzer's edits to them. An edit consists of:
  *
- *     edit    file 1, how 1 (128: cut there; else its low bits: so many bytes), offset 2, bytes */
+ *     1 byte   which file
+ *     1 byte   128 set: truncate at the offset; the low bits: the number of bytes that follow
+ *     2 bytes  the offset
+ *     n bytes  the data to write there */
 #pragma once
 #include "base/check.h"
 #include "proto/bigend.h"
@@ -47,7 +50,7 @@ static inline void stored_one(void *arg, const char *path, bool is_dir, int64_t 
     all->n++;
 }
 
-/* All that the node has; never freed. */
+/* Copies all files of the node. The copies are never freed. */
 static inline void stored_keep(struct stored_files *all, struct sim *sim, int node)
 {
     all->sim = sim;
@@ -71,7 +74,7 @@ static inline void stored_edit(uint8_t **p, size_t *len, uint8_t how, size_t at,
     memcpy(*p + at, bytes, n);
 }
 
-/* What becomes of file i of n; the caller frees it. */
+/* Returns a copy of file i of n with the edits applied. The caller frees it. */
 static inline uint8_t *stored_edited(const struct stored *v, int i, int n, struct slice edits, size_t *len)
 {
     uint8_t *p = malloc(v[i].len + 1);
@@ -89,9 +92,9 @@ static inline uint8_t *stored_edited(const struct stored *v, int i, int n, struc
     return p;
 }
 
-/* Flags, and a few edits anywhere: what grows byte by byte from nothing takes long to touch a second file. Half of the edits are where
- * the small files have their bytes. */
-static inline size_t stored_fresh(uint8_t *data, size_t max, unsigned seed)
+/* Generates an input of flags and a few random edits. libFuzzer's own mutations would take long to reach a second file. Half of the
+ * edits are at low offsets, so that they hit the small files. */
+static inline size_t generate_edits(uint8_t *data, size_t max, unsigned seed)
 {
     struct test_random r;
     size_t len = 1;

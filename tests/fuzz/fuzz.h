@@ -1,5 +1,4 @@
-/* What fuzz targets share. A target may have a planted bug (FUZZ_CANARY), which run.sh wants found before it believes the
- * target. */
+/* Shared by all fuzz targets. With FUZZ_CANARY, a target has a planted bug, and test_fuzzers.py checks that the fuzzer finds it. */
 #pragma once
 #include "base/check.h"
 #include "base/mem.h"
@@ -11,9 +10,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 size_t LLVMFuzzerMutate(uint8_t *data, size_t len, size_t max);
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed);
 
-/* Whatever looks like a row of batches gets lengths that fit and checksums that are right, so that no mutation ends there.
- * `how` has a bit for each: 1 lengths, 2 magic, 4 checksums. */
-static inline void fuzz_batches_mend(uint8_t *p, size_t len, unsigned how)
+/* Repairs the headers of a sequence of batches, so that mutated batches get past the first checks. The bits of `how` select what to
+ * repair: 1 lengths, 2 magic, 4 checksums. */
+static inline void fuzz_batches_repair(uint8_t *p, size_t len, unsigned how)
 {
     while (len >= BATCH_HEAD) {
         size_t n = BATCH_PREFIX + (size_t)get_be32(p + 8);

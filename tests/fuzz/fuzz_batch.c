@@ -1,11 +1,11 @@
-/* Record batches of clients: the first two bytes are rules, the rest is the batch. What batch_check() lets through is read,
- * recompressed into every codec, and must be the same records then.
- * FUZZ_CANARY: a reader that believes the count of records. */
+/* Fuzzes the record batches of clients. The first two bytes of the input are options, and the rest is the batch. A batch that
+ * batch_check() accepts is read and recompressed with every codec, and must keep its records.
+ * FUZZ_CANARY: a reader that trusts the record count. */
 #include "fuzz.h"
 #include "proto/recompress.h"
 #include <limits.h>
 
-enum { HEAD = 2, ROOM = 1 << 20 };
+enum { HEAD = 2, MAX_BYTES = 1 << 20 };
 
 static uint64_t records_hash(struct codec_cache *cache, struct heap *h, const struct batch_view *v, int *n)
 {
@@ -16,7 +16,7 @@ static uint64_t records_hash(struct codec_cache *cache, struct heap *h, const st
     enum err err;
 
     *n = 0;
-    record_iter_open(&it, h, cache, v, ROOM);
+    record_iter_open(&it, h, cache, v, MAX_BYTES);
     while ((err = record_next(&it, &r)) == E_OK) {
         bool bad = false;
         sum = sum * 31 + crc32c(0, r.key.p, r.key.len) + r.value.len + (uint64_t)r.timestamp +
@@ -31,7 +31,7 @@ static uint64_t records_hash(struct codec_cache *cache, struct heap *h, const st
 }
 
 #ifdef FUZZ_CANARY
-static void believe(struct slice in)
+static void planted_bug(struct slice in)
 {
     volatile uint8_t sum = 0;
     struct batch_view v;
@@ -42,12 +42,12 @@ static void believe(struct slice in)
         sum = (uint8_t)(sum + in.p[BATCH_HEAD + i]);
 }
 #else
-static void believe(struct slice in)
+static void planted_bug(struct slice in)
 {
 }
 #endif
 
-static void accepted(struct codec_cache *cache, struct heap *h, struct batch_view *v)
+static void check_recompression(struct codec_cache *cache, struct heap *h, struct batch_view *v)
 {
     struct bytes out;
     int n, again;
@@ -59,7 +59,7 @@ static void accepted(struct codec_cache *cache, struct heap *h, struct batch_vie
         enum err err;
 
         bytes_init(&out, h);
-        err = batch_recompress(cache, v, c, INT_MIN, ROOM, &out);
+        err = batch_recompress(cache, v, c, INT_MIN, MAX_BYTES, &out);
         ASSERT(err == E_OK || err == E_MESSAGE_TOO_LARGE);
         if (!err && out.len > 0) {
             ASSERT(batch_view(bytes_slice(&out), &other) == E_OK && batch_crc_ok(&other));
@@ -72,7 +72,7 @@ static void accepted(struct codec_cache *cache, struct heap *h, struct batch_vie
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
     struct batch_rules rules = {.produce_version = 9,
-                                .max_message_bytes = ROOM,
+                                .max_message_bytes = MAX_BYTES,
                                 .before_max_ms = INT64_MAX,
                                 .after_max_ms = INT64_MAX,
                                 .now_ms = 1000000};
@@ -85,24 +85,25 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         return 0;
     h = heap_new(false);
     cache = codec_cache_new(h);
-    in = heap_copy(h, slice_of(data + HEAD, len - HEAD)); /* its end is the end of a block */
+    in = heap_copy(h, slice_of(data + HEAD,
+                               len - HEAD)); /* an exact-size copy, so that ASan detects reads past its end */
     rules.compacted = data[0] & 1;
     rules.append_time = data[0] & 2;
     rules.produce_version = data[0] & 4 ? 3 : 9;
     if (data[0] & 8)
         rules.before_max_ms = rules.after_max_ms = 100;
-    fuzz_batches_mend(in.p, in.len, data[1] & 8 ? 7 : data[1]);
-    believe(in);
+    fuzz_batches_repair(in.p, in.len, data[1] & 8 ? 7 : data[1]);
+    planted_bug(in);
     if (batch_check(&rules, cache, in, &checked) == E_OK)
-        accepted(cache, h, &checked.batch);
+        check_recompression(cache, h, &checked.batch);
     heap_free(h, in.p);
     codec_cache_drop(cache);
     heap_drop(h);
     return 0;
 }
 
-/* Now and then a whole batch of random records in a random codec. */
-static size_t fresh(uint8_t *data, size_t max, unsigned seed)
+/* Generates a valid batch of random records with a random codec. */
+static size_t generate_input(uint8_t *data, size_t max, unsigned seed)
 {
     enum { RECORDS = 12, VALUE = 60 };
     struct heap *h = heap_new(false);
@@ -146,6 +147,6 @@ static size_t fresh(uint8_t *data, size_t max, unsigned seed)
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     if (max >= HEAD && seed % 16 == 0)
-        return fresh(data, max, seed);
+        return generate_input(data, max, seed);
     return LLVMFuzzerMutate(data, len, max);
 }

@@ -1,10 +1,10 @@
-/* A log directory that a broken disk has changed: segments, indexes, snapshots of producers, epochs, checkpoints and the small
- * files at its top, of a log that was whole before. It opens or says why not; what it opens can be read from end to end, asked
- * by time, appended to, cut, and closed. The disk works, so the directory stays online whatever lies there.
+/* Fuzzes a log directory by corrupting its files: segments, indexes, producer snapshots, leader epochs, checkpoints and the small files
+ * at its top. Opening the log must succeed or return an error. An opened log is read, searched by time, appended to, truncated and
+ * closed. The disk itself works, so the directory must stay online.
  *
- *     input   a byte of flags, then edits: file 1, how 1 (128: cut there; else its low bits: so many bytes), offset 2, bytes
+ * The input is a byte of flags, followed by edits (files.h).
  *
- * FUZZ_CANARY: a reader of producers' snapshots that believes their count. */
+ * FUZZ_CANARY: a reader of producer snapshots that trusts their count. */
 #include "files.h"
 #include "fuzz.h"
 #include "log/checkpoint.h"
@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 enum { NODE = 1, BATCHES = 14 };
-enum { CLEAN = 1, SAME_BOOT = 2, MEND = 4, NO_POINT = 8 };
+enum { CLEAN = 1, SAME_BOOT = 2, REPAIR = 4, NO_POINT = 8 };
 #define DIR "/d"
 #define LOG "t-0"
 
@@ -197,7 +197,7 @@ static const struct stored *whole(int *n)
 }
 
 #ifdef FUZZ_CANARY
-static void believe(const char *path, const uint8_t *p, size_t len)
+static void planted_bug(const char *path, const uint8_t *p, size_t len)
 {
     volatile uint8_t sum = 0;
     uint8_t *own;
@@ -211,7 +211,7 @@ static void believe(const char *path, const uint8_t *p, size_t len)
     free(own);
 }
 #else
-static void believe(const char *path, const uint8_t *p, size_t len)
+static void planted_bug(const char *path, const uint8_t *p, size_t len)
 {
 }
 #endif
@@ -232,9 +232,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     for (int i = 0; i < n; i++) {
         size_t size;
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
-        if ((data[0] & MEND) && strstr(files[i].path, ".log"))
-            fuzz_batches_mend(p, size, 4);
-        believe(files[i].path, p, size);
+        if ((data[0] & REPAIR) && strstr(files[i].path, ".log"))
+            fuzz_batches_repair(p, size, 4);
+        planted_bug(files[i].path, p, size);
         ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
         free(p);
     }
@@ -245,5 +245,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
-    return max > 0 && seed % 2 == 0 ? stored_fresh(data, max, seed) : LLVMFuzzerMutate(data, len, max);
+    return max > 0 && seed % 2 == 0 ? generate_edits(data, max, seed) : LLVMFuzzerMutate(data, len, max);
 }

@@ -1,6 +1,6 @@
-/* Checkpoints of the metadata: bytes from a disk or a peer, as a row of batches whose checksums are mended. An image that comes
- * out of them can be walked, and written and read again as an equal one; everything else is an error.
- * FUZZ_CANARY: each record is replayed unasked. */
+/* Fuzzes metadata snapshots. The input is a sequence of batches, whose checksums are repaired. Reading it must return an error or an
+ * image. That image must be equal to itself after being written and read again.
+ * FUZZ_CANARY: each record is replayed without validation. */
 #include "fuzz.h"
 #include "metadata/batches.h"
 #include "metadata/snapshot.h"
@@ -13,7 +13,7 @@ static void image_end(struct image *i, struct free_list *g)
     free_list_drain(g);
 }
 
-static void again(struct image *i, struct free_list *g)
+static void check_round_trip(struct image *i, struct free_list *g)
 {
     struct snapshot_writer w;
     struct snapshot_reader r;
@@ -63,15 +63,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     h = heap_new(false);
     free_list_init(&g, h);
     in = heap_copy(h, slice_of(data + HEAD, len - HEAD));
-    fuzz_batches_mend(in.p, in.len, data[0] & 8 ? 7 : data[0]);
+    fuzz_batches_repair(in.p, in.len, data[0] & 8 ? 7 : data[0]);
     snapshot_read_start(&r, &g);
     for (size_t at = 0; at < in.len; at += used) {
         if (step(&r, slice_of(in.p + at, in.len - at), &used) != E_OK)
             break;
     }
-    r.footer |= (data[0] & 16) != 0; /* what was read so far is looked at */
+    r.footer |= (data[0] & 16) != 0; /* accept a missing footer, to check what was read so far */
     if (snapshot_read_end(&r, 1, 1, &image) == E_OK) {
-        again(image, &g);
+        check_round_trip(image, &g);
         image_end(image, &g);
     }
     free_list_drain(&g);
@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     return 0;
 }
 
-/* ---- checkpoints to begin with ---- */
+/* ---- generated snapshots ---- */
 
 static void record_make(struct test_random *r, struct meta_record *m)
 {
@@ -151,8 +151,8 @@ static void record_make(struct test_random *r, struct meta_record *m)
     }
 }
 
-/* A header, some random records, a footer. */
-static size_t fresh(uint8_t *data, size_t max, unsigned seed)
+/* Generates a snapshot with a header and some random records. */
+static size_t generate_input(uint8_t *data, size_t max, unsigned seed)
 {
     struct heap *h = heap_new(false);
     struct snapshot_writer w;
@@ -198,6 +198,6 @@ static size_t fresh(uint8_t *data, size_t max, unsigned seed)
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     if (max >= HEAD && seed % 16 == 0)
-        return fresh(data, max, seed);
+        return generate_input(data, max, seed);
     return LLVMFuzzerMutate(data, len, max);
 }

@@ -2,7 +2,7 @@
  *
  *     input   the bytes of a message
  *
- * FUZZ_CANARY: a reader that believes that each entry is as long as the header of a batch. */
+ * FUZZ_CANARY: a reader that assumes that each entry is as long as the header of a batch. */
 #include "fuzz.h"
 #include "metadata/batches.h"
 #include "quorum/messages.h"
@@ -11,7 +11,7 @@
 enum { EPOCH = 3, ENTRIES = 2 };
 
 #ifdef FUZZ_CANARY
-static void believe(ProtobufCBinaryData entry)
+static void planted_bug(ProtobufCBinaryData entry)
 {
     volatile uint8_t *own = malloc(entry.len + 1);
 
@@ -20,7 +20,7 @@ static void believe(ProtobufCBinaryData entry)
     free((void *)own);
 }
 #else
-static void believe(ProtobufCBinaryData entry)
+static void planted_bug(ProtobufCBinaryData entry)
 {
 }
 #endif
@@ -30,8 +30,8 @@ static void check_entries(const Quorum__Message *m, struct heap *h)
     struct entries entries;
 
     for (size_t i = 0; i < m->append->n_entries; i++) {
-        believe(m->append->entries[i]);
-        fuzz_batches_mend(m->append->entries[i].data, m->append->entries[i].len, 4);
+        planted_bug(m->append->entries[i]);
+        fuzz_batches_repair(m->append->entries[i].data, m->append->entries[i].len, 4);
     }
     entries_init(&entries, h);
     if (message_read_entries(m, &entries))
@@ -39,7 +39,8 @@ static void check_entries(const Quorum__Message *m, struct heap *h)
     entries_drop(&entries);
 }
 
-/* A voter never encodes them. They may not survive it: protobuf-c decodes the invalid field number 0 only if it is padded. */
+/* Messages with unknown fields may not survive a round trip, because protobuf-c decodes the invalid field number 0 only if it is padded.
+ * A voter never encodes unknown fields. */
 static bool has_unknown_fields(const Quorum__Message *m)
 {
     const ProtobufCMessage *kind = (const ProtobufCMessage *)m->append; /* all kinds begin with this */
@@ -101,7 +102,7 @@ static size_t write_append(uint8_t *data, size_t max)
         entries[i] = (ProtobufCBinaryData){b.len, b.p};
     }
     entries[ENTRIES - 1].len = LLVMFuzzerMutate(b.p, b.len, b.len);
-    fuzz_batches_mend(b.p, entries[ENTRIES - 1].len, 1);
+    fuzz_batches_repair(b.p, entries[ENTRIES - 1].len, 1);
     m.epoch = EPOCH;
     bytes_init(&b, h);
     protobuf_encode(&m.base, &b);

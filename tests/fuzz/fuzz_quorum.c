@@ -1,9 +1,9 @@
-/* The metadata log's directory of a voter, changed by a broken disk: segments, indexes, a checkpoint, weir-quorum-state. It opens, and
- * is recovered as the only voter, or says why not; what it opens is replayed, cut, appended to, and closed.
+/* Fuzzes a voter's metadata directory by corrupting its files: segments, indexes, a snapshot and weir-quorum-state. Recovering and
+ * opening it must succeed or return an error. An opened log is replayed, truncated, appended to and closed.
  *
- *     input   a byte of flags, then edits (files.h)
+ * The input is a byte of flags, followed by edits (files.h).
  *
- * FUZZ_CANARY: a reader of weir-quorum-state that looks for its closing brace. */
+ * FUZZ_CANARY: a reader of weir-quorum-state that searches for the closing brace without a bound. */
 #include "files.h"
 #include "fuzz.h"
 #include "metadata/batches.h"
@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 enum { NODE = 1, BATCHES = 12, SNAPSHOT_AT = 6 };
-enum { MEND = 1, REWRITE = 2, MEND_STATE = 4 };
+enum { REPAIR = 1, REWRITE = 2, REPAIR_STATE = 4 };
 #define DIR "/m"
 #define CRC ",\"crc32c\":\""
 
@@ -55,7 +55,7 @@ static void record_make(int i, struct meta_record *r)
     }
 }
 
-/* A topic of each name once, and a setting that is set and removed. */
+/* Appends batch i. The first two create topics, and the others alternately set and remove a setting. */
 static enum err append(struct quorum_files *d, int i)
 {
     struct batch_place at = {.base_offset = log_end(d->log), .epoch = 1 + i / 5, .now_ms = 1000 + i};
@@ -171,7 +171,7 @@ static const struct stored *whole(int *n)
     return all.v;
 }
 
-/* ---- what a start does with it ---- */
+/* ---- using the files as a start does ---- */
 
 static void use(struct quorum_files *d, struct image **image)
 {
@@ -187,18 +187,18 @@ static void use(struct quorum_files *d, struct image **image)
 
 static void run(struct loop *loop, void *arg)
 {
-    static const struct voters nobody;
+    static const struct voters no_voters;
     struct quorum_fuzz *f = arg;
     struct quorum_state state;
-    struct recovery told;
+    struct recovery result;
     struct quorum_files d;
     struct image *image = NULL;
 
-    (void)(recover(f->io, &settings, false, &told) == E_OK);
+    (void)(recover(f->io, &settings, false, &result) == E_OK);
     if (f->flags & REWRITE)
-        (void)(recover(f->io, &settings, true, &told) == E_OK);
+        (void)(recover(f->io, &settings, true, &result) == E_OK);
     quorum_files_init(&d, f->io, &settings);
-    if (!quorum_files_load(&d, &nobody, &image, &state) && log_end(d.log) > 0)
+    if (!quorum_files_load(&d, &no_voters, &image, &state) && log_end(d.log) > 0)
         use(&d, &image);
     image_end(&d, image);
     (void)(quorum_files_close(&d) == E_OK);
@@ -206,8 +206,8 @@ static void run(struct loop *loop, void *arg)
 
 /* ---- edits ---- */
 
-/* The checksum of what is in front of it. */
-static void state_mend(uint8_t *p, size_t len)
+/* Recomputes the checksum in weir-quorum-state. */
+static void repair_state_checksum(uint8_t *p, size_t len)
 {
     uint8_t *at = memmem(p, len, CRC, strlen(CRC));
     char crc[9];
@@ -219,7 +219,7 @@ static void state_mend(uint8_t *p, size_t len)
 }
 
 #ifdef FUZZ_CANARY
-static void believe(const char *path, const uint8_t *p, size_t len)
+static void planted_bug(const char *path, const uint8_t *p, size_t len)
 {
     volatile size_t n = 0;
     uint8_t *own;
@@ -233,7 +233,7 @@ static void believe(const char *path, const uint8_t *p, size_t len)
     free(own);
 }
 #else
-static void believe(const char *path, const uint8_t *p, size_t len)
+static void planted_bug(const char *path, const uint8_t *p, size_t len)
 {
 }
 #endif
@@ -253,11 +253,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     for (int i = 0; i < n; i++) {
         size_t size;
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
-        if ((data[0] & MEND) && (strstr(files[i].path, ".log") || strstr(files[i].path, ".checkpoint")))
-            fuzz_batches_mend(p, size, 4);
-        if ((data[0] & MEND_STATE) && strstr(files[i].path, "weir-quorum-state"))
-            state_mend(p, size);
-        believe(files[i].path, p, size);
+        if ((data[0] & REPAIR) && (strstr(files[i].path, ".log") || strstr(files[i].path, ".checkpoint")))
+            fuzz_batches_repair(p, size, 4);
+        if ((data[0] & REPAIR_STATE) && strstr(files[i].path, "weir-quorum-state"))
+            repair_state_checksum(p, size);
+        planted_bug(files[i].path, p, size);
         ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
         free(p);
     }
@@ -268,5 +268,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
-    return max > 0 && seed % 2 == 0 ? stored_fresh(data, max, seed) : LLVMFuzzerMutate(data, len, max);
+    return max > 0 && seed % 2 == 0 ? generate_edits(data, max, seed) : LLVMFuzzerMutate(data, len, max);
 }

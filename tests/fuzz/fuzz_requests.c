@@ -2,12 +2,12 @@
  * brokers and as a voter that have logged in. Between the requests, the active controller is made to write records that no correct
  * controller would (leader.h). Compaction and a restart follow each sequence.
  *
- * A finding is a report of a sanitizer, an assertion, an answer that can't be decoded, a stack deeper than a loop's, an allocation
+ * A finding is a report of a sanitizer, an assertion, a response that can't be decoded, a stack deeper than a loop's, an allocation
  * above 24 MB, a heap above HEAP_MAX, or a single node that can't start again.
  *
  *     input   steps of 32 bytes (struct step). The first one only chooses the cluster.
  *
- * FUZZ_REQUESTS=1 in the environment prints each request and answer. With ASAN_OPTIONS=malloc_context_size=20, a
+ * FUZZ_REQUESTS=1 in the environment prints each request and response. With ASAN_OPTIONS=malloc_context_size=20, a
  * report says where the memory was allocated.
  * FUZZ_CANARY: fails when a member of a classic group gets an assignment. */
 #include "broker/api/handlers.h"
@@ -19,13 +19,13 @@
 #include "voter_message.h"
 #include <stdlib.h>
 
-enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, ASKS = 32, HEAP_MAX = 256 << 20 };
+enum { NODE = 1, VOTERS_N = 3, CLIENTS_MACHINE = 9, REQUESTS_MAX = 32, HEAP_MAX = 256 << 20 };
 
 /* Steps that aren't requests, numbered below the APIs' keys. */
 enum { WAIT = -1, RESTART = -2, RECORDS = -3, DISCONNECT = -4, ANY_API = -5, END = -6 };
 
 struct step {
-    uint8_t kind; /* a row of the handlers' table; the numbers behind it are WAIT to DISCONNECT */
+    uint8_t kind; /* a row of the table of handlers; higher numbers stand for WAIT to DISCONNECT */
     uint8_t version;
     uint8_t
         client; /* from the lowest bits on: the client, its group, and whether it prefers the controller port */
@@ -33,8 +33,8 @@ struct step {
     uint8_t odd[ODD_BYTES];
 };
 
-struct ask {
-    struct wire_request wire_send;
+struct client_request {
+    struct wire_request request;
     struct client_state *client;
 };
 
@@ -46,8 +46,8 @@ struct world {
     struct codec_cache *codecs;
     struct known known;
     struct wire wires[CLIENTS + 1]; /* the last one is to the controller port */
-    int hello_opens;                /* wire.opens of that one when it sent RaftHello */
-    struct ask asks[ASKS];
+    int hello_opens;                /* wire.opens of the controller connection when it sent RaftHello */
+    struct client_request requests[REQUESTS_MAX];
     bool print;
     bool has_odd_records; /* a node may refuse to start with them */
 
@@ -55,7 +55,7 @@ struct world {
     const struct step *step;
     const struct handler *handler;
     struct wire *wire;
-    struct wire_request *ask;
+    struct wire_request *request;
 };
 
 const char *__asan_default_options(void);
@@ -93,7 +93,7 @@ static void print_message(struct wire_request *a, const struct proto_type *t, co
     bytes_drop(&b);
 }
 
-static void answered(struct wire_request *a)
+static void on_response(struct wire_request *a)
 {
     struct world *w = a->arg;
 
@@ -101,7 +101,7 @@ static void answered(struct wire_request *a)
         return;
     if (w->print)
         print_message(a, a->api->response, a->out);
-    learn(&w->known, container_of(a, struct ask, wire_send)->client, a->api->response, a->out);
+    learn(&w->known, container_of(a, struct client_request, request)->client, a->api->response, a->out);
 #ifdef FUZZ_CANARY
     ASSERT(a->api->key != API_SyncGroup || ((struct SyncGroupResponse *)a->out)->assignment.len == 0);
 #endif
@@ -119,10 +119,10 @@ static void clients_init(struct loop *loop, void *arg)
     for (int i = 0; i < CLIENTS; i++)
         w->known.clients[i] = (struct client_state){
             .generation = -1, .producer_id = -1, .producer_epoch = -1, .broker_epoch = -1};
-    for (int i = 0; i < ASKS; i++) {
-        wire_request_init(&w->asks[i].wire_send, w->io);
-        w->asks[i].wire_send.done = answered;
-        w->asks[i].wire_send.arg = w;
+    for (int i = 0; i < REQUESTS_MAX; i++) {
+        wire_request_init(&w->requests[i].request, w->io);
+        w->requests[i].request.done = on_response;
+        w->requests[i].request.arg = w;
     }
 }
 
@@ -147,15 +147,15 @@ static void disconnect(struct loop *loop, void *arg)
     wire_cut(arg);
 }
 
-/* Returns a request with defaults, and sets w->ask. NULL: too many wait for their answers. */
+/* Returns a request with defaults, and sets w->request. Returns NULL if too many requests are in flight. */
 static void *request_new(struct world *w, int16_t key, int client)
 {
-    for (int i = 0; i < ASKS; i++)
-        if (!w->asks[i].wire_send.wire) {
-            w->asks[i].client = &w->known.clients[client];
-            w->ask = &w->asks[i].wire_send;
-            w->ask->silent = false;
-            return wire_in(w->ask, key);
+    for (int i = 0; i < REQUESTS_MAX; i++)
+        if (!w->requests[i].request.wire) {
+            w->requests[i].client = &w->known.clients[client];
+            w->request = &w->requests[i].request;
+            w->request->silent = false;
+            return wire_in(w->request, key);
         }
     return NULL;
 }
@@ -184,15 +184,15 @@ static void send_step(struct loop *loop, void *arg)
     if (c->group != group)
         forget_membership(c);
     c->group = group;
-    m.arena = &w->ask->arena;
+    m.arena = &w->request->arena;
     memcpy(&m.random.state, w->step->seed, sizeof(w->step->seed));
     make_struct(&m, api->request, version, in);
-    w->ask->silent = h->key == API_Produce && ((struct ProduceRequest *)in)->acks == 0;
-    if (wire_send(w->wire, w->ask, version, in) && w->print)
-        print_message(w->ask, api->request, in);
+    w->request->silent = h->key == API_Produce && ((struct ProduceRequest *)in)->acks == 0;
+    if (wire_send(w->wire, w->request, version, in) && w->print)
+        print_message(w->request, api->request, in);
 }
 
-/* Creates the topics of the pool but "c", and learns their ids. */
+/* Creates all topics of the pool except "c", and learns their ids. */
 static void send_metadata(struct loop *loop, void *arg)
 {
     struct world *w = arg;
@@ -200,28 +200,28 @@ static void send_metadata(struct loop *loop, void *arg)
 
     if (!in)
         return;
-    PROTO_ARRAY_NEW(&w->ask->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS - 1);
+    PROTO_ARRAY_NEW(&w->request->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS - 1);
     for (int i = 0; i < in->topics.n; i++)
         in->topics.v[i].name = SLICE(topic_names[i < 2 ? i : i + 1]);
-    (void)wire_send(w->wire, w->ask, -1, in);
+    (void)wire_send(w->wire, w->request, -1, in);
 }
 
-static bool is_answered(void *arg)
+static bool has_response(void *arg)
 {
     const struct world *w = arg;
 
-    return !w->ask || !w->ask->wire;
+    return !w->request || !w->request->wire;
 }
 
 /* A request that takes long, such as JoinGroup, stays under way while the next steps run. */
 static void exchange(struct world *w, struct wire *wire, void (*send)(struct loop *loop, void *arg))
 {
     w->wire = wire;
-    w->ask = NULL;
+    w->request = NULL;
     ASSERT(sim_call(w->s, w->io, LOOP_NET, dial, w));
     (void)sim_run(w->s, dial_ended, wire, 100 * NS_PER_MS);
     ASSERT(sim_call(w->s, w->io, LOOP_NET, send, w));
-    (void)sim_run(w->s, is_answered, w, 100 * NS_PER_MS);
+    (void)sim_run(w->s, has_response, w, 100 * NS_PER_MS);
 }
 
 static void request(struct world *w, const struct handler *h, const struct step *step)
@@ -246,7 +246,7 @@ struct odd_records {
     bool print;
 };
 
-/* One record in each step, because it must fit the tip. */
+/* Emits one record per step, because each record must be valid for the newest image. */
 static void decide_odd_records(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     struct odd_records *x = out;
@@ -320,7 +320,7 @@ static void restart(struct world *w, uint8_t how)
     whole_start(node);
     (void)sim_run(w->s, whole_up, node, 15000 * NS_PER_MS);
     if (node->stopped && !w->has_odd_records &&
-        w->nodes_n == 1) /* in a cluster, a voter that lies may leave a log that it refuses */
+        w->nodes_n == 1) /* in a cluster, the faulty voter may leave a log that the node refuses */
         check_failed(__FILE__, __LINE__, node->text);
     (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
 }
@@ -447,7 +447,7 @@ static uint8_t kind_of(int16_t key, struct test_random *r)
     return row;
 }
 
-/* Few values are odd: a request with many would be refused for the first. */
+/* Makes only a few values odd, because a request is refused at its first invalid value. */
 static void step_randomize(struct step *step, struct test_random *r)
 {
     step->version = (uint8_t)test_random_next(r);
@@ -458,7 +458,7 @@ static void step_randomize(struct step *step, struct test_random *r)
         step->odd[test_random_below(r, ODD_BYTES)] = (uint8_t)test_random_next(r) | ODD_FROM;
 }
 
-/* Fills the steps from one theme. Mostly a client takes the theme's next step, else any client takes any of them. */
+/* Fills the steps from one theme. Usually the same client takes the theme's next step. Sometimes a random client jumps to a random step. */
 static void steps_fill(struct step *steps, size_t n, struct test_random *r)
 {
     const int16_t *theme = themes[test_random_below(r, COUNT(themes))];
@@ -477,11 +477,11 @@ static void steps_fill(struct step *steps, size_t n, struct test_random *r)
     }
 }
 
-/* Changes much at once, because a node takes longer to start than to answer many requests. */
+/* Makes many changes at once, because starting a node takes longer than handling many requests. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     struct step *steps = (struct step *)data;
-    size_t n = len / sizeof(*steps), room = max / sizeof(*steps), at, more;
+    size_t n = len / sizeof(*steps), capacity = max / sizeof(*steps), at, more;
     struct test_random r;
 
     test_random_init(&r, seed);
@@ -496,12 +496,12 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned s
         }
         return n * sizeof(*steps);
     }
-    if (room < 2)
+    if (capacity < 2)
         return len;
-    /* New steps anywhere. Those behind them stay if there is room. */
-    at = test_random_below(&r, 4) == 0 ? 0 : test_random_below(&r, n < room ? n + 1 : room);
-    more = 1 + test_random_below(&r, room - at < 64 ? room - at : 64);
-    n = n + more > room ? room : n + more;
+    /* Inserts new steps at a random position. Later steps are kept as far as they fit. */
+    at = test_random_below(&r, 4) == 0 ? 0 : test_random_below(&r, n < capacity ? n + 1 : capacity);
+    more = 1 + test_random_below(&r, capacity - at < 64 ? capacity - at : 64);
+    n = n + more > capacity ? capacity : n + more;
     memmove(steps + at + more, steps + at, (n - at - more) * sizeof(*steps));
     steps_fill(steps + at, more, &r);
     return n * sizeof(*steps);

@@ -1,6 +1,6 @@
 /* Parses what clients send before they have authenticated, names in certificates, and keys from files and web servers.
  *
- *     input   what: 1, bytes
+ *     input   one byte that selects the parser, then the bytes to parse
  *
  * FUZZ_CANARY: a server that fails on a SCRAM message that names a user and a nonce. */
 #include "broker/net/http.h"
@@ -26,39 +26,40 @@ enum {
     TOKEN,
     TOKEN_HEADER,
     KEY_SET,
-    WHATS
+    PARSER_COUNT
 };
 
 #ifdef FUZZ_CANARY
-static void believe(enum err err)
+static void planted_bug(enum err err)
 {
     ASSERT(err != E_OK);
 }
 #else
-static void believe(enum err err)
+static void planted_bug(enum err err)
 {
     (void)err;
 }
 #endif
 
-static void scram(int what, struct slice in, struct arena *a)
+static void scram(int parser, struct slice in, struct arena *a)
 {
     static const uint8_t random[SCRAM_NONCE] = {1}, key[DIGEST_MAX] = {2};
     struct scram_credential c;
     struct scram s = {.arena = a, .digest = DIGEST_SHA256};
     struct slice user, out;
 
-    if (what == SCRAM_SERVER) {
+    if (parser == SCRAM_SERVER) {
         (void)scram_begin(&s, SLICE("alice"), random);
         if (scram_prove(&s, in, SLICE("secret"), &out) == E_OK)
             ASSERT(scram_check_server(&s, in) != E_OK);
-    } else if (what == SCRAM_USER) {
-        believe(scram_user(&s, in, &user));
+    } else if (parser == SCRAM_USER) {
+        planted_bug(scram_user(&s, in, &user));
     } else {
         ASSERT(scram_user(&s, SLICE("n,,n=alice,r=abc"), &user) == E_OK);
-        c = scram_credential_make(DIGEST_SHA256, slice_of(key, 32), SLICE("salt"), 1, a); /* 4096 take long */
+        c = scram_credential_make(DIGEST_SHA256, slice_of(key, 32), SLICE("salt"), 1,
+                                  a); /* one iteration, because 4096 are slow */
         (void)scram_challenge(&s, &c, random);
-        ASSERT(scram_verify(&s, in, &out) != E_OK); /* nobody guesses the proof */
+        ASSERT(scram_verify(&s, in, &out) != E_OK); /* the fuzzer can't guess the proof */
     }
 }
 
@@ -96,9 +97,9 @@ static const char *fetched(const void *arg, const char *name)
 }
 
 /* A client's token, the JSON of its header, and the keys that a web server sends. */
-static void token(int what, struct slice in, struct arena *a)
+static void token(int parser, struct slice in, struct arena *a)
 {
-    struct jwt_keys *keys = jwt_keys_new(a->heap, what == KEY_SET ? in : SLICE(ONE_KEY));
+    struct jwt_keys *keys = jwt_keys_new(a->heap, parser == KEY_SET ? in : SLICE(ONE_KEY));
     const struct security_settings settings = {.get = fetched};
     struct jwt_rules *rules;
     struct jwt jwt;
@@ -106,25 +107,25 @@ static void token(int what, struct slice in, struct arena *a)
     const char *why;
 
     bytes_init(&text, a->heap);
-    if (what == TOKEN_HEADER) {
+    if (parser == TOKEN_HEADER) {
         base64_add(&text, in);
         bytes_printf(&text, ".e30.AAAA");
         in = bytes_slice(&text);
     }
     ASSERT(jwt_rules_new(a->heap, SLICE_NULL, &settings, NULL, 0, &rules) == E_OK);
-    ASSERT(!jwt_check(rules, keys, in, 0, a, &jwt, &why)); /* nobody guesses the signature */
+    ASSERT(!jwt_check(rules, keys, in, 0, a, &jwt, &why)); /* the fuzzer can't guess the signature */
     jwt_rules_drop(rules);
     jwt_keys_drop(keys);
     bytes_drop(&text);
 }
 
-static void stores(int what, struct slice in)
+static void stores(int parser, struct slice in)
 {
     STACK_OF(X509) *v = sk_X509_new_null();
     struct tls_keys k;
     char why[300];
 
-    if (what == TRUST)
+    if (parser == TRUST)
         (void)tls_trust_parse(in, "secret", v, why, sizeof(why));
     else if (tls_keys_parse(in, "secret", "secret", &k, why, sizeof(why)))
         tls_keys_drop(&k);
@@ -145,7 +146,7 @@ static void name(struct slice in, struct heap *h)
 }
 
 /* Settings come from the operator, not from an attacker, but a mistake in them must lead to an error message. */
-static void settings(int what, struct slice in, struct arena *a)
+static void settings(int parser, struct slice in, struct arena *a)
 {
     const char *text = arena_str(a, in);
     struct name_rules *rules;
@@ -154,7 +155,7 @@ static void settings(int what, struct slice in, struct arena *a)
     struct jaas j;
     char why[300];
 
-    if (what == LOGIN) {
+    if (parser == LOGIN) {
         (void)jaas_parse(text, a, &j, why, sizeof(why));
         return;
     }
@@ -171,7 +172,7 @@ static void settings(int what, struct slice in, struct arena *a)
     bytes_drop(&to);
 }
 
-/* Whoever has a ticket of any realm may have chosen this name. */
+/* Fuzzes a Kerberos principal name, which any holder of a ticket from any realm may have chosen. */
 static void principal(struct slice in, struct heap *h)
 {
     static const char text[] = "RULE:[1:$1;$0](.*;OTHER)s/;.*//L, RULE:[2:$1$2]s/[^a-z]*/-$0/g, DEFAULT";
@@ -187,7 +188,7 @@ static void principal(struct slice in, struct heap *h)
     bytes_drop(&to);
 }
 
-/* The answer of a server with keys, and its URL. */
+/* Parses the input as the HTTP response of a JWKS server, and as a URL. */
 static void http(struct slice in, struct arena *a)
 {
     struct http_url url;
@@ -202,13 +203,13 @@ static void http(struct slice in, struct arena *a)
     bytes_drop(&body);
 }
 
-/* Valid input for each of them. Random bytes alone seldom become a message that gets past its first character. */
-static const char *const valid[WHATS] = {
+/* A valid input for each parser. Random bytes seldom get past the first character of a message. */
+static const char *const valid[PARSER_COUNT] = {
     [SCRAM_USER] = "n,a=b=2Cc,n=b=2Cc,r=abc",
     [SCRAM_PROOF] =
         "c=biws,r=abcAQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA,p=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
     [SCRAM_SERVER] = "r=AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAxyz,s=c2FsdA==,i=4096",
-    [PLAIN] = "a|a|0123456789", /* with zero bytes in place of the lines */
+    [PLAIN] = "a|a|0123456789", /* the mutator replaces each | with a zero byte */
     [KEYS] = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n",
     [TRUST] = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
     [NAME] = "\x30\x0c\x31\x0a\x30\x08\x06\x03\x55\x04\x03\x0c\x01\x61", /* CN=a */
@@ -224,14 +225,14 @@ static const char *const valid[WHATS] = {
 
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
-    unsigned what = seed / 8 % WHATS;
-    size_t n = valid[what] ? strlen(valid[what]) : 0;
+    unsigned parser = seed / 8 % PARSER_COUNT;
+    size_t n = valid[parser] ? strlen(valid[parser]) : 0;
 
     if (seed % 8 || n == 0 || max <= n)
         return LLVMFuzzerMutate(data, len, max);
-    data[0] = (uint8_t)what;
-    memcpy(data + 1, valid[what], n);
-    for (size_t i = 1; i <= n && what == PLAIN; i++)
+    data[0] = (uint8_t)parser;
+    memcpy(data + 1, valid[parser], n);
+    for (size_t i = 1; i <= n && parser == PLAIN; i++)
         data[i] = data[i] == '|' ? 0 : data[i];
     return n + 1;
 }
@@ -240,29 +241,29 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
     struct heap *h = heap_new(false);
     struct arena a;
-    int what = len ? data[0] % WHATS : 0;
+    int parser = len ? data[0] % PARSER_COUNT : 0;
     uint8_t *copy = heap_alloc(h, len + 1);
     struct slice in = slice_of(copy, len ? len - 1 : 0);
 
     if (in.len)
         memcpy(copy, data + 1, in.len);
     arena_init(&a, h, SIZE_MAX);
-    if (what <= SCRAM_SERVER)
-        scram(what, in, &a);
-    else if (what == PLAIN)
+    if (parser <= SCRAM_SERVER)
+        scram(parser, in, &a);
+    else if (parser == PLAIN)
         plain(in, &a);
-    else if (what == TOKEN || what == TOKEN_HEADER || what == KEY_SET)
-        token(what, in, &a);
-    else if (what == KEYS || what == TRUST)
-        stores(what, in);
-    else if (what == NAME)
+    else if (parser == TOKEN || parser == TOKEN_HEADER || parser == KEY_SET)
+        token(parser, in, &a);
+    else if (parser == KEYS || parser == TRUST)
+        stores(parser, in);
+    else if (parser == NAME)
         name(in, h);
-    else if (what == HTTP)
+    else if (parser == HTTP)
         http(in, &a);
-    else if (what == PRINCIPAL)
+    else if (parser == PRINCIPAL)
         principal(in, h);
     else
-        settings(what, in, &a);
+        settings(parser, in, &a);
     arena_drop(&a);
     heap_free(h, copy);
     heap_drop(h);

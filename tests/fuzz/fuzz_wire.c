@@ -13,7 +13,7 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned s
 enum { HEAD = 3, ARENA_MAX = 64 << 20 };
 
 #ifdef FUZZ_CANARY
-/* A decoder that reads a string as long as its length says, whatever is there. */
+/* A decoder that trusts the length of a string and reads past the input. */
 static enum err decode(const struct proto_type *t, int version, struct slice in, struct arena *a, void *msg)
 {
     volatile uint8_t sum = 0;
@@ -65,7 +65,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     arena_init(&arena, heap, ARENA_MAX);
     bytes_init(&out, heap);
     msg = heap_alloc(heap, t->size);
-    in = heap_copy(heap, slice_of(data + HEAD, len - HEAD)); /* its end is the end of a block */
+    in = heap_copy(
+        heap,
+        slice_of(data + HEAD, len - HEAD)); /* an exact-size copy, so that ASan detects reads past its end */
     if (decode(t, version, in, &arena, msg) == E_OK) {
         arena.max = SIZE_MAX;
         round_trip(t, version, msg, &arena, &out);
@@ -78,8 +80,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     return 0;
 }
 
-/* Now and then a whole message of random values, so that no decoder waits for luck to get past its first count. */
-static size_t fresh(uint8_t *data, size_t max, unsigned seed)
+/* Generates a valid message with random values. Random bytes seldom get past a decoder's first count. */
+static size_t generate_input(uint8_t *data, size_t max, unsigned seed)
 {
     struct heap *heap = heap_new(false);
     struct test_random r;
@@ -112,6 +114,6 @@ static size_t fresh(uint8_t *data, size_t max, unsigned seed)
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     if (max >= HEAD && seed % 16 == 0)
-        return fresh(data, max, seed);
+        return generate_input(data, max, seed);
     return LLVMFuzzerMutate(data, len, max);
 }

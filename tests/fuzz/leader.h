@@ -4,7 +4,7 @@
 #include "metadata/change.h"
 #include "valid.h"
 
-/* Mostly different brokers of 1 to 4; only the first three can be alive. */
+/* Returns up to four broker ids, usually distinct and from 1 to 4. Only brokers 1 to 3 can be alive. */
 static struct ids make_brokers(struct maker *m)
 {
     int32_t *v = arena_alloc(m->arena, 4 * sizeof(*v));
@@ -15,7 +15,7 @@ static struct ids make_brokers(struct maker *m)
     return (struct ids){v, (int32_t)between(m, !one_in(m, 8), 4)};
 }
 
-/* Mostly a part of `all`. */
+/* Usually returns a part of `all`, and sometimes other brokers. */
 static struct ids make_some(struct maker *m, struct ids all)
 {
     int32_t n = (int32_t)between(m, 0, all.n);
@@ -96,7 +96,7 @@ static struct ConfigRecord make_config(struct maker *m)
     return c;
 }
 
-/* Any type of record, from its schema. A transaction needs a leader that knows of it, so there is none. */
+/* Makes a record of any type from its schema. It never begins a transaction, because the leader would have to know of that. */
 static void make_any_record(struct maker *m, const struct image *tip, struct meta_record *r)
 {
     const struct proto_metadata *kind = &proto_metadata[between(m, 0, proto_metadata_n - 1)];
@@ -115,7 +115,7 @@ static void make_any_record(struct maker *m, const struct image *tip, struct met
     }
 }
 
-/* A removed topic may return with its id, or with that of another one. */
+/* Makes a random record. A removed topic may be created again with its old id, or with another topic's. */
 static void make_record(struct maker *m, const struct image *tip, struct meta_record *r)
 {
     int topic = (int)between(m, 0, TOPICS - 1);

@@ -31,7 +31,7 @@ def fuzz(program, limit, artifacts, *arguments):
 
 @pytest.mark.parametrize("target", TARGETS)
 def test_target_finds_its_planted_bug(target, tmp_path):
-    """The input reaches the decoder: a bug in front of it is found within 60 s of processor time."""
+    """Each target finds a bug planted in front of its decoder within 60 s of processor time, so its input reaches the decoder."""
     _, output = fuzz(FUZZ / f"canary_{target}", "--cpu=60", f"{tmp_path}/")
     if not re.search("heap-buffer-overflow|assertion failed", output):
         pytest.fail(f"the planted bug wasn't found:\n{output[-3000:]}")

@@ -1,7 +1,7 @@
 /* Makes valid requests from their schemas, for fuzz_requests.c.
  *
  * Each value is either usual or odd. A usual value is one that a real client would send: a name from a small pool, a number from a
- * small range, or what an earlier answer has said. So most requests are accepted, and build on each other. An odd value is extreme,
+ * small range, or a value from a response. So most requests are accepted, and build on each other. An odd value is extreme,
  * negative, null, long or repeated. The fuzzer's input says which values are odd.
  *
  * A new API needs nothing here. The fuzzer gets deeper into it if the tables have usual values for its fields. */
@@ -20,7 +20,7 @@ enum { CLIENTS = 4, TOPICS = 5, FIRST_INTERNAL_TOPIC = 3, ODD_BYTES = 24, ODD_FR
 static const char *const topic_names[TOPICS] = {"a", "b", "c", "__consumer_offsets", "__transaction_state"};
 static const char *const group_names[] = {"g", "h", "i", "j"};
 
-/* What answers have told a client. */
+/* What a client has learned from responses. */
 struct client_state {
     int group;
     char member_id[80];
@@ -40,7 +40,7 @@ struct maker {
     struct known *known;
     int client;
     struct test_random random;
-    const uint8_t *odd; /* ODD_BYTES; the values take them in turn */
+    const uint8_t *odd; /* ODD_BYTES bytes; each value uses the next one to decide whether it is odd */
     unsigned values;
     int64_t now_ms;
     struct arena *arena;
@@ -124,7 +124,7 @@ static struct slice text(const char *s)
     return SLICE(s);
 }
 
-/* One of the words, which `separator` divides. */
+/* Returns a random one of the words, which are separated by `separator`. */
 static struct slice one_of(struct maker *m, const char *words, char separator)
 {
     int64_t n = 0;
@@ -136,7 +136,7 @@ static struct slice one_of(struct maker *m, const char *words, char separator)
     return slice_of(words, (size_t)(strchrnul(words, separator) - words));
 }
 
-/* True if one of `names` is the field's. They are divided by blanks. "Topic.name" is `name` in structs that have Topic in theirs. */
+/* True if the field's name is among the space-separated `names`. "Topic.name" matches `name` in any struct whose name contains Topic. */
 static bool is_named(const struct proto_type *t, const struct proto_field *f, const char *names)
 {
     size_t len = strlen(f->name);
@@ -205,7 +205,7 @@ static const struct usual_range usual_lengths[] = {
     {"features", 8, 8},
 };
 
-/* Fields that repeat what an answer has said. */
+/* Fields whose values come from an earlier response. */
 static const struct {
     const char *names;
     size_t at;
@@ -258,7 +258,7 @@ static int64_t make_number(struct maker *m, const struct proto_type *t, const st
     int bits = 8 * (int)proto_kind_size(f->kind);
     int64_t n = number_or_odd(m, bits, usual_number(m, t, f));
 
-    /* Bytes are stored now and read later, so the request is accepted with more odd numbers in them. */
+    /* Nested messages are stored now and parsed later. The request is accepted even if they are invalid, so they get more odd numbers. */
     if (m->nested && one_in(m, 4))
         n = odd_number(m, bits, n);
 
@@ -391,7 +391,7 @@ static struct slice make_member_id(struct maker *m, const struct proto_type *t)
     return arena_copy(m->arena, SLICE(id));
 }
 
-/* Null if the field usually is null. */
+/* Returns the usual value of a string field, which may be null. */
 static struct slice usual_string(struct maker *m, const struct proto_type *t, const struct proto_field *f)
 {
     if (is_named(t, f, "memberId leader"))
@@ -479,7 +479,7 @@ static void add_sized(struct bytes *to, struct slice s)
     bytes_add(to, s.p, s.len);
 }
 
-/* A record of a coordinator. It is loaded at the next restart. */
+/* Makes a record of a coordinator's internal topic. The coordinator loads it at the next restart. */
 static struct batch_record make_stored_record(struct maker *m)
 {
     const struct proto_record *row;
@@ -507,8 +507,8 @@ static int64_t large(struct maker *m)
     return one_in(m, 8) ? 1 << 20 : magnitude(m, 14);
 }
 
-/* *room: how many more bytes the batch may have in large values and in many headers. */
-static void add_record(struct maker *m, struct bytes *to, int32_t delta, int64_t *room)
+/* *budget: how many more bytes the batch may spend on large values and on headers. */
+static void add_record(struct maker *m, struct bytes *to, int32_t delta, int64_t *budget)
 {
     struct batch_record r = {.key = one_in(m, 2) ? SLICE("k")
                                                  : text(arena_printf(m->arena, "%d", (int)between(m, 0, 99))),
@@ -521,9 +521,9 @@ static void add_record(struct maker *m, struct bytes *to, int32_t delta, int64_t
     if (topic >= FIRST_INTERNAL_TOPIC)
         r = make_stored_record(m);
     m->topic = topic;
-    if (2 * headers + value_len > *room)
+    if (2 * headers + value_len > *budget)
         headers = value_len = 0;
-    *room -= 2 * headers + value_len;
+    *budget -= 2 * headers + value_len;
     bytes_init(&b, m->arena->heap);
     bytes_add(&b, "", 1);
     add_varint(&b, number_or_odd(m, 64, delta));
@@ -544,13 +544,13 @@ static struct slice make_batch(struct maker *m)
         (int32_t)(is_odd(m) ? magnitude(m, m->topic < FIRST_INTERNAL_TOPIC ? 10 : 4) : between(m, 1, 4));
     enum codec codec = (enum codec)between(m, CODEC_NONE, CODEC_ZSTD);
     bool idempotent = m->client > 0 && c->producer_id >= 0;
-    int64_t room = 3 << 20;
+    int64_t budget = 3 << 20;
     struct bytes plain, b;
 
     bytes_init(&plain, m->arena->heap);
     bytes_init(&b, m->arena->heap);
     for (int32_t i = 0; i < count; i++)
-        add_record(m, &plain, i, &room);
+        add_record(m, &plain, i, &budget);
     memset(bytes_more(&b, BATCH_HEAD), 0, BATCH_HEAD);
     if (codec == CODEC_NONE || count == 0)
         bytes_add(&b, plain.p, plain.len);
@@ -566,14 +566,14 @@ static struct slice make_batch(struct maker *m)
     put_be16(b.p + 51, (uint16_t)number_or_odd(m, 16, idempotent ? c->producer_epoch : -1));
     put_be32(b.p + 53, (uint32_t)number_or_odd(m, 32, idempotent ? *sequence : -1));
     put_be32(b.p + 57, (uint32_t)number_or_odd(m, 32, count));
-    fuzz_batches_mend(b.p, b.len, 7);
+    fuzz_batches_repair(b.p, b.len, 7);
     *sequence += count;
     return finish(m, &b);
 }
 
 /* ---- Messages inside of bytes ---- */
 
-/* The message follows its version. */
+/* Encodes a random message of type `t`, preceded by its version. */
 static struct slice make_nested(struct maker *m, const struct proto_type *t)
 {
     int version = (int)between(m, t->versions.first, t->versions.last);
@@ -644,10 +644,10 @@ static struct slice make_bytes(struct maker *m, const struct proto_type *t, cons
     else
         s.p[between(m, 0, (int64_t)s.len - 1)] = (uint8_t)odd_number(m, 8, 0);
     if (f->kind == PROTO_RECORDS) {
-        /* A frame of zstd may ask for a window of 128 MiB, as in Kafka. Its header stays, so that this is no finding. */
+        /* A zstd frame may request a window of 128 MiB, as in Kafka. Keep its header intact, so that this isn't reported as a finding. */
         if (s.len >= BATCH_HEAD + sizeof(frame_header))
             memcpy(s.p + BATCH_HEAD, frame_header, sizeof(frame_header));
-        fuzz_batches_mend(s.p, s.len, 7);
+        fuzz_batches_repair(s.p, s.len, 7);
     }
     return s;
 }
@@ -688,7 +688,7 @@ static void make_value(struct maker *m, const struct proto_type *t, const struct
     }
 }
 
-/* -1: null. */
+/* Returns the length of an array, or -1 for null. */
 static int32_t make_length(struct maker *m, const struct proto_type *t, const struct proto_field *f,
                            int version)
 {
@@ -731,7 +731,7 @@ static void make_struct(struct maker *m, const struct proto_type *t, int version
     }
 }
 
-/* ---- Learning from answers ---- */
+/* ---- Learning from responses ---- */
 
 static void learn_number(struct client_state *c, const struct proto_type *t, const struct proto_field *f,
                          const void *at)

@@ -11,7 +11,7 @@ struct fill {
 
 static void fill_struct(struct fill *c, const struct proto_type *t, void *msg);
 
-/* Small, large and extreme numbers alike. */
+/* Returns a random number that may be small, large or extreme. */
 static uint64_t random_number(struct fill *c)
 {
     uint64_t v = test_random_next(c->r);

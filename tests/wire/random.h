@@ -1,4 +1,4 @@
-/* Messages of random values: for round trips, the fuzzer's first corpus and the comparison with Kafka's classes. */
+/* Generates messages with random values, for round-trip tests, the fuzzer's first corpus and the comparison with Kafka's classes. */
 #pragma once
 #include "proto/wire.h"
 #include "tests/check.h"

@@ -1,4 +1,4 @@
-/* How the metadata benches speak: a line of a table, and one of JSON at the end of the file that WEIR_BENCH_JSON names. */
+/* Prints a result of the metadata benchmarks as a table row, and appends it as a JSON line to the file that WEIR_BENCH_JSON names. */
 #pragma once
 #include <stdint.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@ static inline int64_t now_us(void)
     return clock_us(CLOCK_MONOTONIC);
 }
 
-static inline void say(const char *name, double value, const char *unit)
+static inline void print_result(const char *name, double value, const char *unit)
 {
     const char *path = getenv("WEIR_BENCH_JSON");
     FILE *json = path ? fopen(path, "a") : NULL;

@@ -137,7 +137,7 @@ void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r))
         return;
     }
     a->call = control_call_of(a->r, decide_create_topics, &a->ask, decided, a);
-    a->call.handler = handler_find(API_CreateTopics);
+    a->call.api_key = API_CreateTopics;
     a->call.out = &a->answer;
     a->call.version = CREATE_TOPICS_VERSION;
     if (leader_apis_intersect(&a->r->net->controller, API_CreateTopics, &min, &max))

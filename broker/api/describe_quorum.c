@@ -178,7 +178,7 @@ void decide_describe_quorum(const struct image *tip, const void *in, void *respo
     p->leader_epoch = v.epoch;
     p->high_watermark = v.committed;
     add_voters(&v, o, p);
-    add_observers(d->call.node->observers, &v, o, p);
+    add_observers(control_observers(d->call.node->control), &v, o, p);
     if (o->version >= 2)
         add_nodes(tip, d->call.node, &v, o, out);
 }

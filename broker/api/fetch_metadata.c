@@ -3,6 +3,7 @@
  * Fetches that wait for new records are in voters/metadata_fetch_server.h. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/controller/control.h"
 #include "broker/peer/dial.h"
 #include "broker/voters/metadata_fetch_server.h"
 #include "broker/voters/metadata_messages.h"
@@ -52,11 +53,11 @@ static void add_leader_endpoint(struct request *r, int32_t leader)
     struct slice host = {0};
     uint16_t port = 0;
 
-    if (r->version < 16 || leader < 0 || !node->raft_transport)
+    if (r->version < 16 || leader < 0 || !control_transport(node->control))
         return;
     /* Only the cluster's loop may use the transport, and tools are served on another loop. */
     if (r->net->index == CLUSTER_LOOP
-            ? !raft_transport_find_address(node->raft_transport, leader, &host, &port)
+            ? !raft_transport_find_address(control_transport(node->control), leader, &host, &port)
             : !dial_find(r->net, DIAL_CONTROLLERS, leader, &host, &port))
         return;
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
@@ -103,7 +104,7 @@ static void fetch_begin(struct metadata_fetch *f)
     if (in->max_bytes < max)
         max = in->max_bytes;
     f->fetch = (struct observer_fetch){
-        .node = f->r->net->node,
+        .observers = control_observers(f->r->net->node->control),
         .replica = f->r->version >= 15 ? in->replica_state.replica_id : in->replica_id,
         .directory = f->asked->replica_directory_id,
         .offset = f->asked->fetch_offset,

@@ -72,7 +72,7 @@ static void allocate(struct producer_ids *ids)
     ids->request.broker_epoch = self ? self->reg.epoch : -1;
     ids->call = (struct control_call){.node = ids->net->node,
                                       .back = ids->net->loop,
-                                      .handler = handler_find(API_AllocateProducerIds),
+                                      .api_key = API_AllocateProducerIds,
                                       .decide = decide_allocate_producer_ids,
                                       .in = &ids->request,
                                       .out = &ids->response,

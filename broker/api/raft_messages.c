@@ -79,7 +79,7 @@ static enum err identity_check(struct request *r, const char **why)
         *why = "its node id or directory id is missing";
         return E_INVALID_VOTER_KEY;
     }
-    if ((in->node_id == node->id) != uuid_eq(in->directory_id, node->raft_transport->directory_id)) {
+    if ((in->node_id == node->id) != uuid_eq(in->directory_id, control_transport(node->control)->directory_id)) {
         *why = in->node_id == node->id ? "it has this node's id and another directory"
                                        : "it has a copy of this node's directory";
         return E_INVALID_VOTER_KEY;
@@ -108,7 +108,7 @@ static bool connected(const struct transport_peer *p)
 static enum err peer_check(struct request *r, struct transport_peer **peer, const char **why)
 {
     const struct RaftHelloRequest *in = r->in;
-    struct raft_transport *l = r->net->node->raft_transport;
+    struct raft_transport *l = control_transport(r->net->node->control);
     char a[UUID_TEXT_LEN + 1], b[UUID_TEXT_LEN + 1];
     struct transport_peer *p;
 
@@ -195,7 +195,7 @@ static enum err hello_check(struct request *r, struct transport_peer **p, const 
     enum err err = E_CLUSTER_AUTHORIZATION_FAILED;
 
     *why = "it isn't authorized as a controller";
-    if (!r->net->node->raft_transport)
+    if (!control_transport(r->net->node->control))
         return E_BROKER_NOT_AVAILABLE;
     if (allowed(r) && r->net->index == CLUSTER_LOOP) /* only there may the transport be used */
         err = identity_check(r, why);
@@ -214,7 +214,7 @@ void raft_hello(struct request *r)
     if (!err) {
         if (p)
             hello_take(r, p);
-        known_controllers_fill(r->net->node->raft_transport, &r->arena, out);
+        known_controllers_fill(control_transport(r->net->node->control), &r->arena, out);
     } else {
         TRACE_CLIENT(r->net->net, r->peer, controller_hello_refused,
                      ((const struct RaftHelloRequest *)r->in)->node_id, why);

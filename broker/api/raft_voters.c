@@ -118,7 +118,7 @@ static void change_done(struct quorum_change *change, enum err err)
 static void change_begun(struct msg *msg)
 {
     struct voter_change *c = container_of(msg, struct voter_change, begun);
-    struct raft_transport *link = c->node->raft_transport;
+    struct raft_transport *link = control_transport(c->node->control);
 
     c->has_begun = true;
     if (c->at.port && !c->over && link)
@@ -212,7 +212,7 @@ static void vet(struct control_call *call, const struct AddRaftVoterRequest_List
                                   .kraft_version = control_quorum(call->node->control).kraft_version,
                                   .timeout_ms = left > 0 ? left : 1,
                                   .done = vetted};
-    voter_check(call->node->raft_transport, &v->vet);
+    voter_check(control_transport(call->node->control), &v->vet);
 }
 
 static void add_here(struct control_call *call)
@@ -233,7 +233,7 @@ static void add_here(struct control_call *call)
         decided(v, E_INVALID_REQUEST);
         return;
     }
-    if (call->node->raft_transport && !refused_anyway(call))
+    if (control_transport(call->node->control) && !refused_anyway(call))
         vet(call, at);
     else
         (void)change(call, QUORUM_ADD, in->voter_id, &in->voter_directory_id, in->ack_when_committed);
@@ -368,7 +368,7 @@ static void update_with_quorum_view(struct msg *call)
     struct request *r = query->request;
     const struct UpdateRaftVoterRequest *in = r->in;
     struct UpdateRaftVoterResponse *out = r->out;
-    struct raft_transport *link = r->net->node->raft_transport;
+    struct raft_transport *link = control_transport(r->net->node->control);
     enum err err = update_check(r, &query->view);
     struct slice host;
     uint16_t port;

@@ -135,10 +135,10 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->image_trace = (struct image_trace){.node = node, .free_list = ctl_free_list(c->ctl)};
     c->publisher = publisher_new(node, c->loop, ctl_free_list(c->ctl), cfg);
     publisher_on_adopted(c->publisher, on_shown, c);
-    node->leader_apis = leader_apis_new(node, c->loop);
     c->channel = controller_channel_new(node, c->loop);
     c->forwarding = controller_channel_new(node, c->loop);
     c->liveness = liveness_client_new(node, c->loop, &present);
+    c->observers = observers_new(node, c->loop);
     c->tasks = controller_tasks_new(node, c->loop, &oversight);
     control_quorum_start(c);
     if (config_controls(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
@@ -166,6 +166,16 @@ void control_publish_end(struct control *c)
 {
     c->publishing = false;
     publisher_stop(c->publisher);
+}
+
+struct raft_transport *control_transport(const struct control *c)
+{
+    return c ? c->transport : NULL;
+}
+
+struct observers *control_observers(const struct control *c)
+{
+    return c->observers;
 }
 
 struct controller_tasks *control_tasks(const struct control *c)
@@ -211,14 +221,13 @@ static void quorum_stopped(struct msg *msg)
     controller_channel_drop(c->channel);
     controller_channel_drop(c->forwarding);
     liveness_client_drop(c->liveness);
-    leader_apis_drop(c->node->leader_apis);
     controller_tasks_drop(c->tasks);
+    observers_drop(c->observers);
     image_trace_end(&c->image_trace);
     publisher_drop(c->publisher);
     free_list_drain(ctl_free_list(c->ctl));
     ctl_drop(c->ctl);
     arena_drop(&c->bootstrap_arena);
-    c->node->control = NULL;
     heap_free(heap, c);
     loop_return(stopped);
 }
@@ -235,7 +244,7 @@ void control_end_calls(struct control *c, struct msg *call)
     controller_channel_stop(c->forwarding, call_group_add(g, NULL));
     controller_tasks_stop(c->tasks, call_group_add(g, NULL));
     liveness_client_stop(c->liveness, call_group_add(g, NULL));
-    observers_stop(c->node->observers);
+    observers_stop(c->observers);
     control_release_held(c, E_NOT_CONTROLLER);
     quorum_end_waits(c->quorum);
     send_waiting_answers(c); /* the connections of their clients close next */

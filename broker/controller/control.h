@@ -40,7 +40,8 @@ struct control_call {
     struct node *node;
     struct loop *back;
     struct request *request;       /* the client's request; NULL: this broker asks for itself */
-    const struct handler *handler; /* the row of api/handlers.def */
+    int16_t api_key;
+    const struct handler *handler; /* its row of api/handlers.def; set by control_call() */
     ctl_decide_fn decide;
     const void *in;
     const void *sent; /* the message to forward; NULL: `in` */
@@ -75,6 +76,8 @@ struct control_call control_call_of(struct request *r, ctl_decide_fn decide, con
                                     void (*done)(struct control_call *c), void *arg);
 
 struct controller_tasks;
+struct observers;
+struct raft_transport;
 
 struct control_settings {
     struct loop *loop;
@@ -131,6 +134,9 @@ void control_change_voters(struct control *c, struct quorum_change *change);
 void control_read_log(struct control *c, struct quorum_read *r);
 /* For messages to the control loop. */
 struct controller_tasks *control_tasks(const struct control *c);
+struct observers *control_observers(const struct control *c);
+/* NULL: this node has no connections to other voters, or c is NULL. */
+struct raft_transport *control_transport(const struct control *c);
 struct loop *control_loop(const struct control *c);
 /* The broker in this process has registered with that epoch. */
 void control_registered(struct control *c, int64_t epoch);

@@ -1,3 +1,4 @@
+#include "broker/net/net.h"
 #include "broker/controller/control_internal.h"
 
 /* Requests to the active controller, from clients and from this node itself. If this node is the active
@@ -19,17 +20,12 @@ static void call_back(struct msg *msg)
     c->done(c); /* may free c */
 }
 
-void control_return_call(struct control_call *call)
-{
-    loop_post(call->back, &call->msg, call_back); /* the call may be freed from now on */
-}
-
 static void call_answer(struct control_call *call)
 {
     if (call->request && call->err == E_NOT_CONTROLLER)
         call->request->abandoned = call->node->control->ending;
     if (!wait_for_image(call))
-        control_return_call(call); /* the call may be freed from now on */
+        loop_return(&call->msg); /* the call may be freed from now on */
 }
 
 void control_send_answers(struct control *c)
@@ -207,6 +203,7 @@ static void call_start(struct msg *msg)
 
 void control_call(struct control_call *c)
 {
+    c->handler = net_handler(c->node->net_shared, c->api_key);
     if (c->request) {
         c->peer = *c->request->peer;
         c->principal = *c->request->principal;
@@ -217,11 +214,10 @@ void control_call(struct control_call *c)
     c->err = allowance_exceeded(c->arena->allowance) ? E_NOMEM
              : forward_version_known(c)              ? E_OK
                                                      : E_UNSUPPORTED_VERSION;
-    if (!c->err) {
-        loop_post(c->node->control->loop, &c->msg, call_start);
-        return;
-    }
-    loop_post(c->back, &c->msg, call_back);
+    if (c->err)
+        loop_post(c->back, &c->msg, call_back);
+    else
+        loop_call(c->back, c->node->control->loop, &c->msg, call_start, call_back);
 }
 
 struct control_call control_call_of(struct request *r, ctl_decide_fn decide, const void *in,
@@ -230,7 +226,7 @@ struct control_call control_call_of(struct request *r, ctl_decide_fn decide, con
     return (struct control_call){.node = r->net->node,
                                  .back = r->net->loop,
                                  .request = r,
-                                 .handler = r->handler,
+                                 .api_key = r->handler->key,
                                  .decide = decide,
                                  .in = in,
                                  .out = r->out,

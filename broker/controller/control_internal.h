@@ -3,6 +3,7 @@
  * shows the change, control_quorum.c connects the metadata log.
  * Loop: the control loop, except for messages that name another one. */
 #pragma once
+#include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/controller/auto_join.h"
@@ -35,6 +36,8 @@ struct control {
     struct auto_join *auto_join;           /* NULL: controller.quorum.auto.join.enable is off */
     struct controller_tasks *tasks;
     struct liveness_client *liveness;
+    struct raft_transport *transport; /* NULL: this node is the only voter, or no voter */
+    struct observers *observers;
     struct metadata_fetch_client *fetch_client; /* NULL: this node is a voter */
     struct msg disconnect;                      /* fetch_client has stopped; raft_transport stops next */
     struct msg *disconnected;                   /* posted when both have stopped */
@@ -79,7 +82,6 @@ void control_bootstrap(struct control *c); /* this node leads: write the first r
 /* Ends the calls that wait for disk space with `err`; E_OK: decides them in order. */
 void control_release_held(struct control *c, enum err err);
 void control_send_answers(struct control *c);        /* sends all answers whose image has been published */
-void control_return_call(struct control_call *call); /* sends it to its loop, which may free it */
 
 /* ---- control_shown.c ---- */
 /* True: the answer must wait until this broker shows the change. */

@@ -22,7 +22,7 @@ static void flight_done(struct quorum_entry *e, enum err err)
     if (moved)
         control_publish_image(c);
     control_send_answers(c);
-    observers_wake(c->node->observers);
+    observers_wake(c->observers);
     control_turn(c);
 }
 
@@ -45,7 +45,7 @@ static void on_installed(void *arg, struct image *image)
     struct control *c = arg;
 
     ctl_load(c->ctl, image);
-    observers_wake(c->node->observers);
+    observers_wake(c->observers);
     control_publish_image(c);
     control_turn(c);
 }
@@ -115,7 +115,7 @@ static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEX
     struct control *c = arg;
     enum err err;
 
-    observers_wake(c->node->observers);
+    observers_wake(c->observers);
     if (c->leads) /* a control batch: ctl_skip() handles it */
         return E_OK;
     err = ctl_follow(c->ctl, batch, why);
@@ -158,7 +158,7 @@ static void on_failed(void *arg, enum err err, const char *what)
 {
     struct control *c = arg;
 
-    observers_wake(c->node->observers);
+    observers_wake(c->observers);
     if (c->leads)
         channels_set_leader(c, -1);
     leadership_lost(c);
@@ -210,7 +210,7 @@ void control_voter_dead(void *arg, int32_t node, bool is)
 {
     struct control *c = arg;
 
-    if (!c->node->raft_transport)
+    if (!c->transport)
         dead_voter_set(c, node, is);
 }
 
@@ -256,7 +256,7 @@ static bool on_send(void *arg, int32_t node, struct slice bytes)
 {
     const struct control *c = arg;
 
-    return c->node->raft_transport && raft_transport_send(c->node->raft_transport, node, bytes);
+    return c->transport && raft_transport_send(c->transport, node, bytes);
 }
 
 static void on_fetched(void *arg, const struct quorum_fetched *f)
@@ -273,7 +273,7 @@ static struct metadata_fetch_client *fetch_client_of(struct control *c)
 
     if (!c->fetch_client)
         c->fetch_client = metadata_fetch_client_start(c->node, c->loop, &c->settings.metadata_dir_id,
-                                                      c->node->raft_transport, &ops);
+                                                      c->transport, &ops);
     return c->fetch_client;
 }
 
@@ -304,8 +304,8 @@ static void on_voters(void *arg)
     check_quorum_lost(c);
     c->rules.kraft_version = v.kraft_version;
     atomic_store(&c->kraft_version, (int16_t)v.kraft_version);
-    if (c->node->raft_transport)
-        raft_transport_set_voters(c->node->raft_transport, v.voters, v.n_voters);
+    if (c->transport)
+        raft_transport_set_voters(c->transport, v.voters, v.n_voters);
     send_visible_answers(c);
 }
 
@@ -360,11 +360,11 @@ static void transport_start(struct control *c, const struct config_voter *voters
         .hello = on_hello, .came = on_message, .dead = on_dead, .alive = on_alive, .arg = c};
     const struct formatted *f = c->settings.formatted;
 
-    c->node->raft_transport = raft_transport_start(c->node, c->loop, &settings, &ops);
+    c->transport = raft_transport_start(c->node, c->loop, &settings, &ops);
     /* the addresses given to `weir format`, until the controllers send their own */
     for (int i = 0; i < f->n && n == 0; i++)
         if (f->v[i].node != c->node->id && f->v[i].port)
-            raft_transport_set_address(c->node->raft_transport, f->v[i].node, SLICE(f->v[i].host),
+            raft_transport_set_address(c->transport, f->v[i].node, SLICE(f->v[i].host),
                                        f->v[i].port);
 }
 
@@ -407,15 +407,15 @@ void control_quorum_start(struct control *c)
     if (!s.observes)
         transport_start(c, voters, n);
     c->quorum = quorum_start(c->node->io, c->loop, ctl_free_list(c->ctl), &s, &ops);
-    observers_open(c->node->observers, c->quorum);
+    observers_open(c->observers, c->quorum);
 }
 
 static void transport_stop(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, disconnect);
-    struct raft_transport *l = c->node->raft_transport;
+    struct raft_transport *l = c->transport;
 
-    c->node->raft_transport = NULL;
+    c->transport = NULL;
     if (l)
         raft_transport_stop(l, c->disconnected);
     else

@@ -38,7 +38,7 @@ static void on_image_timeout(struct timer *timer)
         TRACE(c->node->io, response_before_image, (long long)call->visible_from,
               (long long)publisher_adopted_offset(c->publisher));
     c->answered_before_image = true;
-    control_return_call(call);
+    loop_return(&call->msg);
 }
 
 bool wait_for_image(struct control_call *call)
@@ -60,7 +60,7 @@ static void send_answer(struct control_call *call)
 {
     list_remove(&call->ctl.link);
     timer_stop(&call->timer);
-    control_return_call(call);
+    loop_return(&call->msg);
 }
 
 void send_visible_answers(struct control *c)

@@ -103,7 +103,7 @@ void request_run_local(struct msg *call)
         loop_return(call);
         return;
     }
-    q = request_of_frame(net, frame, &head, local->net->node->handler_of(head.key));
+    q = request_of_frame(net, frame, &head, net_handler(net->shared, head.key));
     ASSERT(q->r.handler);
     q->local = local; /* request_free() returns the call */
     q->r.principal = &principal_anonymous;

@@ -299,6 +299,7 @@ struct ip_count {
 
 struct net_shared {
     struct node *node;
+    handler_lookup find_handler;
     struct io *io;
     struct heap *heap;
     struct net_limits limits;

@@ -424,11 +424,17 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits)
     admit_waiting(s);
 }
 
-struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits)
+const struct handler *net_handler(const struct net_shared *s, int16_t api_key)
+{
+    return s->find_handler(api_key);
+}
+
+struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits, handler_lookup find)
 {
     struct net_shared *s = heap_alloc(n->heap, sizeof(*s));
     uint64_t seed;
 
+    s->find_handler = find;
     s->node = n;
     s->io = n->io;
     s->heap = n->heap;

@@ -49,13 +49,15 @@ struct net_limits {
     int n_per_ip;
 };
 
+typedef const struct handler *(*handler_lookup)(int16_t api_key); /* finds a row of api/handlers.def */
+
 /* One listener to open. */
 struct listener_open {
     const struct config_listener *config; /* lent; requests from this listener point to it */
     struct addr at;                       /* port 0 is replaced by the port in use */
     struct listener_security *security;   /* NULL: plain text without SASL. listeners_open() takes it over */
     /* The APIs of this listener, from api/handlers.h. NULL: it doesn't serve that API. */
-    const struct handler *(*serve)(int16_t key);
+    handler_lookup serve;
     bool between_brokers;     /* other brokers connect to it */
     struct net_loop *cluster; /* the controller listener: the loop that serves other nodes; else NULL */
     int32_t send_bytes;       /* socket.send.buffer.bytes; -1: the kernel sizes it */
@@ -68,7 +70,8 @@ struct listener_open {
 void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct net_limits *out);
 
 /* Any thread, before the loops start. Copies `limits`, but not what it points to. */
-struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits);
+struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits, handler_lookup find);
+const struct handler *net_handler(const struct net_shared *s, int16_t api_key); /* of any listener; NULL: none */
 void net_shared_drop(struct net_shared *s); /* after every net has stopped and the listeners are closed */
 struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* after it has stopped */

@@ -29,14 +29,10 @@ struct authorizer;
 struct client_security;
 struct control;
 struct coordinators;
-struct observers;
-struct handler;
-struct isr_changes;
 struct leader_apis;
 struct monitor;
 struct net;
 struct net_shared;
-struct directory_reports;
 struct partitions;
 struct store;
 struct topic_rules_cache;
@@ -46,7 +42,6 @@ struct transaction_checks;
 struct producer_ids;
 struct quotas;
 struct fetch_sessions;
-struct raft_transport;
 struct node;
 struct disk_loop;
 
@@ -133,38 +128,37 @@ struct report_inbox {
     void *receiver;
 };
 
+/* Who this node is, and where its parts are. Only server/ sets these fields, while the node starts. Each part is changed by its own
+ * module, through the functions of the header that is named here. */
 struct node {
     struct io *io;
     struct heap *heap;
-    struct state_memory state_memory;
+    const struct config *config; /* as at the start; each loop's own copy has the dynamic settings too */
     int32_t id;
-    struct uuid incarnation; /* identifies this process in its registration as a broker; constant */
+    struct uuid incarnation; /* identifies this process in its registration as a broker */
     char cluster_id[64];
-    const struct config *config; /* at the start; a loop's own has the dynamic settings */
-    struct control *control;
-    struct leader_apis *leader_apis; /* peer/leader_apis.h; constant */
-    struct api_ranges controller;    /* the control loop's copy; each NET loop has its own */
-    struct observers *observers;     /* voters/metadata_fetch_server.h; used by the control loop */
-    struct report_inbox isr_inbox, directory_inbox; /* constant */
-    struct lost_brokers *lost_brokers;              /* node/lost_brokers.h; constant */
-    struct isr_changes *isr_changes;                /* registration/isr_changes.h */
-    struct directory_reports *directory_reports;    /* registration/directory_reports.h */
-    struct raft_transport *raft_transport; /* voters/raft_transport.h; NULL: this node is the only voter */
-    struct net_loop **net;                 /* used by the control loop; the array may move */
+
+    /* the loops */
+    struct net_loop **net; /* the array moves once, before the first image is published */
     int n_net;
-    struct disk_loops *disks;        /* constant from the first published image on; NULL: not a broker */
-    struct throttles *throttles;     /* storage/throttle.h; constant */
-    atomic_bool fetches_large_batch; /* a fetch stream holds the extra memory for a large batch: fetcher.h */
-    struct loop *reader;       /* a DISK loop that reads ahead for clients that are behind; owns nothing */
-    struct unpacker *unpacker; /* constant; NULL: not a broker */
-    const struct handler *(*handler_of)(int16_t api_key); /* the row of api/handlers.def; constant */
-    /* for connections to brokers (peer/client_security.h); NULL: plain text; constant */
-    struct client_security *to_brokers;
-    struct client_security *to_controllers; /* the same for controllers */
-    const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
-    struct quotas *quotas;                  /* security/quotas.h; shared by all NET loops */
-    struct net_shared *net_shared;          /* listeners and limits, shared by all NET loops (net/net.h) */
-    struct monitor *monitor;                /* NULL: metrics.listener isn't set; constant */
+    struct disk_loops *disks;  /* NULL: not a broker, or the metadata isn't loaded yet */
+    struct loop *reader;       /* reads ahead for clients that are behind; owns nothing */
+    struct unpacker *unpacker; /* base/unpacker.h; NULL if `disks` is */
+
+    /* shared by both wings */
+    struct net_shared *net_shared;                  /* net/net.h: listeners, limits and the table of APIs */
+    const struct authorizer *authorizer;            /* security/authorize.h; NULL: everything is allowed */
+    struct quotas *quotas;                          /* security/quotas.h */
+    struct client_security *to_brokers;             /* peer/dial.h; NULL: plain text */
+    struct client_security *to_controllers;         /* peer/dial.h; NULL: plain text */
+    struct leader_apis *leader_apis;                /* peer/leader_apis.h */
+    struct lost_brokers *lost_brokers;              /* node/lost_brokers.h */
+    struct state_memory state_memory;               /* node/state_memory.h */
+    struct report_inbox isr_inbox, directory_inbox; /* node/reports.h */
+
+    struct control *control;     /* the control plane: controller/control.h */
+    struct throttles *throttles; /* the data plane, as far as its DISK loops share it: storage/throttle.h */
+    struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
 };
 
 static inline int client_loops(const struct node *n)

@@ -1,5 +1,5 @@
 #include "broker/peer/leader_apis.h"
-#include "base/check.h"
+#include "broker/net/net.h"
 #include "broker/net/request.h"
 #include "broker/node/node.h"
 #include "proto_gen.h"
@@ -16,6 +16,7 @@ struct leader_apis {
     int32_t leader;
     int n, oldest;
     struct entry known[LEADER_APIS_BOOK];
+    struct api_ranges current; /* what the NET loops have been sent last */
     bool ended;
 };
 
@@ -64,9 +65,9 @@ static void update_post(struct leader_apis *r, const struct api_ranges *has)
 {
     struct node *n = r->node;
 
-    if (r->ended || same(&n->controller, has))
+    if (r->ended || same(&r->current, has))
         return;
-    n->controller = *has; /* loops that start later copy it */
+    r->current = *has;
     for (int i = 0; i < n->n_net; i++) {
         struct update *update = heap_alloc(n->heap, sizeof(*update));
 
@@ -81,6 +82,11 @@ static struct entry *known_find(struct leader_apis *r, int32_t controller)
         if (r->known[i].controller == controller)
             return &r->known[i];
     return NULL;
+}
+
+struct api_ranges leader_apis_current(const struct leader_apis *r)
+{
+    return r->current;
 }
 
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader)
@@ -132,8 +138,7 @@ void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsRe
     c->known = true;
     for (int i = 0; i < has->api_keys.n && c->n < FORWARDED_APIS_MAX; i++) {
         const struct ApiVersionsResponse_ApiVersion *v = &has->api_keys.v[i];
-
-        const struct handler *h = r->node->handler_of(v->api_key);
+        const struct handler *h = net_handler(r->node->net_shared, v->api_key);
 
         if (h && (h->traits & FORWARDED) && !range_of(c, v->api_key))
             c->v[c->n++] = (struct api_range){v->api_key, v->min_version, v->max_version};
@@ -160,6 +165,5 @@ void leader_apis_end(struct leader_apis *r)
 
 void leader_apis_drop(struct leader_apis *r)
 {
-    ASSERT(r->ended);
     heap_free(r->node->heap, r);
 }

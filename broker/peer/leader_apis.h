@@ -26,6 +26,8 @@ struct leader_apis *leader_apis_new(struct node *node, struct loop *control);
 void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsResponse *has);
 /* On the control loop; -1: no leader is known. */
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader);
+/* On the control loop, for a NET loop that starts now. */
+struct api_ranges leader_apis_current(const struct leader_apis *r);
 /* Sends nothing more to NET loops. Call it before the first of them stops. */
 void leader_apis_end(struct leader_apis *r);
 void leader_apis_drop(struct leader_apis *r); /* after the NET loops have stopped */

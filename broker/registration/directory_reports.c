@@ -81,7 +81,7 @@ static void ask(struct directory_reports *d, int16_t api_key, ctl_decide_fn deci
     d->asked_epoch = d->broker_epoch;
     d->call = (struct control_call){.node = d->node,
                                     .back = d->control,
-                                    .handler = d->node->handler_of(api_key),
+                                    .api_key = api_key,
                                     .decide = decide,
                                     .in = in,
                                     .sent = sent,
@@ -210,7 +210,6 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
 
     d->node = node;
     d->control = control;
-    node->directory_inbox = (struct report_inbox){.loop = control, .receive = report_receive, .receiver = d};
     d->ops = *ops;
     d->report_timer.fire = on_report_timeout;
     d->broker_epoch = -1;
@@ -220,6 +219,11 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
     list_init(&d->reported);
     arena_init(&d->arena, node->heap, SIZE_MAX);
     return d;
+}
+
+struct report_inbox directory_reports_inbox(struct directory_reports *d)
+{
+    return (struct report_inbox){.loop = d->control, .receive = report_receive, .receiver = d};
 }
 
 void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epoch)

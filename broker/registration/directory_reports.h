@@ -21,6 +21,7 @@ struct directory_reports_ops {
 };
 struct directory_reports *directory_reports_new(struct node *node, struct loop *control,
                                                 const struct directory_reports_ops *ops);
+struct report_inbox directory_reports_inbox(struct directory_reports *d); /* for node.directory_inbox */
 void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epoch);
 /* Sends the controller the ids of all cordoned directories, because they differ from those in the
  * metadata. */

@@ -110,7 +110,7 @@ static void changes_work(struct isr_changes *s)
     }
     s->call = (struct control_call){.node = s->node,
                                     .back = s->control,
-                                    .handler = s->node->handler_of(API_AlterPartition),
+                                    .api_key = API_AlterPartition,
                                     .decide = decide_alter_partition,
                                     .in = in,
                                     .out = proto_new(&AlterPartitionResponse_type, &s->arena, 1),
@@ -140,13 +140,17 @@ struct isr_changes *isr_changes_new(struct node *node, struct loop *control)
 
     s->node = node;
     s->control = control;
-    node->isr_inbox = (struct report_inbox){.loop = control, .receive = change_receive, .receiver = s};
     s->broker_epoch = -1;
     s->backoff.fire = backoff_over;
     list_init(&s->backoff.link);
     list_init(&s->changes);
     arena_init(&s->arena, node->heap, SIZE_MAX);
     return s;
+}
+
+struct report_inbox isr_changes_inbox(struct isr_changes *s)
+{
+    return (struct report_inbox){.loop = s->control, .receive = change_receive, .receiver = s};
 }
 
 void isr_changes_registered(struct isr_changes *s, int64_t broker_epoch)

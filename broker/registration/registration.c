@@ -46,7 +46,7 @@ static void ask(struct registration *r, int16_t api_key, ctl_decide_fn decide, c
     arena_reset(&r->arena);
     r->call = (struct control_call){.node = r->node,
                                     .back = r->loop,
-                                    .handler = r->node->handler_of(api_key),
+                                    .api_key = api_key,
                                     .decide = decide,
                                     .in = in,
                                     .sent = sent,
@@ -188,7 +188,7 @@ static void register_controller(struct registration *r, const struct image *imag
     proto_defaults(&ControllerRegistrationResponse_type, &t->answer);
     t->call = (struct control_call){.node = r->node,
                                     .back = r->loop,
-                                    .handler = r->node->handler_of(API_ControllerRegistration),
+                                    .api_key = API_ControllerRegistration,
                                     .decide = decide_controller_registration,
                                     .in = t->request,
                                     .out = &t->answer,

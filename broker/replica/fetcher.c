@@ -33,7 +33,7 @@ struct fetch_stream {
     int32_t session_epoch; /* of the next request; 0: it names all partitions */
     bool left;             /* a partition left the stream since the last request */
     int32_t batch_max;     /* the largest max.message.bytes of the partitions in the session */
-    bool large; /* the last response was too large; while `busy`, it has node.fetches_large_batch */
+    bool large; /* the last response was too large; while `busy`, it has throttles.large_batch_taken */
     bool busy;
     struct backoff backoff; /* after errors; its timer also serves the other waits of the stream */
     struct arena arena;
@@ -280,7 +280,7 @@ static void stream_go(struct fetch_stream *s)
     }
     if (list_empty(&s->followed) && list_empty(&s->unchanged))
         return;
-    if (s->large && atomic_exchange(&f->ps->disk->node->fetches_large_batch, true)) {
+    if (s->large && atomic_exchange(&f->ps->disk->node->throttles->large_batch_taken, true)) {
         stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
         return;
     }
@@ -460,7 +460,7 @@ static void call_over(struct fetch_stream *s)
     if (s->large && too_large)
         TRACE(ps->io, follower_response_too_large, s->leader, (long long)s->call.records_max);
     if (s->large)
-        atomic_store(&ps->disk->node->fetches_large_batch, false);
+        atomic_store(&ps->disk->node->throttles->large_batch_taken, false);
     s->large = too_large && !s->large;
     s->busy = false;
 }

@@ -375,7 +375,7 @@ static void begin(struct msg *msg)
         return;
     }
     f->listener.serve = serve;
-    f->node.net_shared = net_shared_new(&f->node, &f->limits);
+    f->node.net_shared = net_shared_new(&f->node, &f->limits, handler_find);
     f->net.node = &f->node;
     f->net.config = c;
     f->net.loop = loop_start(f->node.io, LOOP_NET, "net-0");
@@ -393,7 +393,6 @@ void forming_start(struct io *io, const struct forming_options *options)
     f->node.heap = io_heap(io);
     f->node.config = options->config;
     f->node.id = (int32_t)config_int(options->config, C_node_id);
-    f->node.handler_of = handler_find;
     arena_init(&f->arena, f->node.heap, SIZE_MAX);
     f->voters = config_voters_text(options->config, &f->arena);
     f->control = loop_start(io, LOOP_DISK, "forming");

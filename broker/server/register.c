@@ -90,7 +90,7 @@ void server_report_cordoned(struct server *s, const struct image *image)
     for (int i = 0; i < n && known; i++)
         known = uuids_have(self->reg.cordoned, dirs[i]);
     if (!known)
-        report_directories_cordoned(s->node.directory_reports, dirs, n);
+        report_directories_cordoned(s->directory_reports, dirs, n);
     heap_free(s->node.heap, dirs);
 }
 
@@ -100,9 +100,9 @@ static void on_joined(void *arg, int64_t broker_epoch)
 
     s->broker_epoch = broker_epoch;
     control_registered(s->node.control, broker_epoch);
-    isr_changes_registered(s->node.isr_changes, broker_epoch);
+    isr_changes_registered(s->isr_changes, broker_epoch);
     if (s->phase == RUNNING)
-        directory_reports_set_epoch(s->node.directory_reports, broker_epoch);
+        directory_reports_set_epoch(s->directory_reports, broker_epoch);
 }
 
 static void may_serve(struct server *s)
@@ -120,7 +120,7 @@ static void on_ready(void *arg)
 
     if (s->phase != STARTING)
         return;
-    directory_reports_set_epoch(s->node.directory_reports, s->broker_epoch);
+    directory_reports_set_epoch(s->directory_reports, s->broker_epoch);
     may_serve(s);
 }
 

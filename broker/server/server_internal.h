@@ -19,7 +19,7 @@
 #include "broker/server/server.h"
 #include "broker/storage/log_storage.h"
 #include "broker/storage/throttle.h"
-#include "broker/voters/metadata_fetch_server.h"
+#include "broker/peer/leader_apis.h"
 #include "proto_gen.h"
 
 enum {
@@ -62,6 +62,8 @@ struct server {
     char start_why[400];
     bool loaded; /* the metadata has been loaded */
     struct registration *registration;
+    struct isr_changes *isr_changes;
+    struct directory_reports *directory_reports;
     struct BrokerRegistrationRequest broker_request;
     struct ControllerRegistrationRequest controller_request;
     struct arena arena;

@@ -55,7 +55,7 @@ static void net_first_start(struct server *s)
 {
     struct node *n = &s->node;
 
-    n->net_shared = net_shared_new(n, &s->limits);
+    n->net_shared = net_shared_new(n, &s->limits, handler_find);
     n->net = heap_alloc(n->heap, FIRST_CLIENT_LOOP * sizeof(struct net_loop *));
     for (; n->n_net < FIRST_CLIENT_LOOP; n->n_net++)
         n->net[n->n_net] = net_loop_start(s, n->n_net);
@@ -416,7 +416,6 @@ struct node *server_start(struct io *io, const struct server_options *options)
     n->config = options->config;
     n->id = (int32_t)config_int(n->config, C_node_id);
     s->serves = config_serves(n->config);
-    n->handler_of = handler_find;
     io_random(io, &seed, sizeof(seed));
     n->quotas = quotas_new(n->heap, n->config, seed);
     if (authorizer_init(&s->authorizer, n->config))
@@ -424,12 +423,14 @@ struct node *server_start(struct io *io, const struct server_options *options)
     s->options = *options;
     arena_init(&s->arena, n->heap, SIZE_MAX);
     s->control_loop = loop_start(io, LOOP_DISK, "control");
-    n->directory_reports = directory_reports_new(
+    s->directory_reports = directory_reports_new(
         n, s->control_loop, &(struct directory_reports_ops){.failed = on_dir_failed, .arg = s});
     n->lost_brokers = lost_brokers_new(n->heap);
-    n->isr_changes = isr_changes_new(n, s->control_loop);
+    s->isr_changes = isr_changes_new(n, s->control_loop);
+    n->isr_inbox = isr_changes_inbox(s->isr_changes);
+    n->directory_inbox = directory_reports_inbox(s->directory_reports);
     server_registration_new(s);
-    n->observers = observers_new(n, s->control_loop);
+    n->leader_apis = leader_apis_new(n, s->control_loop);
     loop_post(s->control_loop, &s->stage_call, start_begin);
     io_on_stop(io, s->control_loop, &s->signal, signal_came);
     return n;

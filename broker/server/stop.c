@@ -120,6 +120,7 @@ static void close_metadata_log(struct server *s, struct msg *call)
 /* If a signal has come already, its message runs before this call is back. */
 static void stop_handling_signals(struct server *s, struct msg *call)
 {
+    s->node.control = NULL; /* the stage before has freed it */
     io_on_stop(s->node.io, NULL, NULL, NULL);
     loop_return(call);
 }
@@ -155,8 +156,8 @@ void server_stop(struct server *s, const char *why)
         return;
     s->phase = STOPPING;
     service_stops(s);
-    isr_changes_stop(s->node.isr_changes);
-    directory_reports_stop(s->node.directory_reports);
+    isr_changes_stop(s->isr_changes);
+    directory_reports_stop(s->directory_reports);
     registration_stop(s->registration);
     TRACE(s->node.io, server_stopping, why);
     if (s->stage)

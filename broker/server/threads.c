@@ -73,7 +73,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
     l->node = n;
     l->index = index;
     l->config = n->config;
-    l->controller = n->controller;
+    l->controller = leader_apis_current(n->leader_apis);
     list_init(&l->broker_connections);
     l->loop = loop_start(n->io, LOOP_NET, l->name);
     l->names = (struct host_lookups){.io = n->io, .net = l->loop};
@@ -122,10 +122,10 @@ void loops_free(struct server *s)
     heap_free(n->heap, n->throttles);
     if (n->net_shared)
         net_shared_drop(n->net_shared);
-    isr_changes_drop(n->isr_changes);
+    isr_changes_drop(s->isr_changes);
     heap_free(n->heap, n->lost_brokers);
-    directory_reports_drop(n->directory_reports);
-    observers_drop(n->observers);
+    directory_reports_drop(s->directory_reports);
+    leader_apis_drop(n->leader_apis);
 }
 
 static void log_thread_change(struct server *s, const char *name, int wanted, int *last, int running)

@@ -21,6 +21,8 @@ struct throttles {
     struct throttle leader;      /* for followers that copy from this broker */
     struct throttle follower;    /* for copying from leaders */
     struct throttle directories; /* for copying between log directories */
+    atomic_bool
+        large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetcher.h */
 };
 
 struct throttle_rate {

@@ -134,7 +134,7 @@ static void read_done(struct msg *call)
 {
     struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct observer_fetch *x = container_of(r, struct observer_fetch, read);
-    struct observers *f = x->node->observers;
+    struct observers *f = x->observers;
     struct quorum_view v;
 
     f->n_reading--;
@@ -169,13 +169,13 @@ static void on_timeout(struct timer *timer)
     if (list_empty(&x->link)) /* a read for it is in progress */
         return;
     list_remove(&x->link);
-    respond(x->node->observers, x);
+    respond(x->observers, x);
 }
 
 static void fetch_run(struct msg *msg)
 {
     struct observer_fetch *x = container_of(msg, struct observer_fetch, msg);
-    struct observers *f = x->node->observers;
+    struct observers *f = x->observers;
     struct quorum_view v = {.leader = -1, .epoch = -1};
     int64_t ms = x->wait_ms < OBSERVER_WAIT_MAX_MS ? x->wait_ms : OBSERVER_WAIT_MAX_MS;
     bool changed;
@@ -207,7 +207,7 @@ void observers_fetch(struct loop *here, struct observer_fetch *x)
 {
     x->read.range = (struct log_range){0};
     x->begins_later = false;
-    loop_call(here, x->node->observers->control, &x->msg, fetch_run, fetch_deliver);
+    loop_call(here, x->observers->control, &x->msg, fetch_run, fetch_deliver);
 }
 
 /* ---- commits and leader changes ---- */

@@ -19,7 +19,7 @@ enum { OBSERVERS_MAX = 256, OBSERVER_WAIT_MAX_MS = 10000 };
 
 struct observer_fetch {
     /* filled by the caller */
-    struct node *node;
+    struct observers *observers;
     int32_t replica; /* node id; -1: a tool, which isn't remembered */
     struct uuid directory;
     int64_t offset;

@@ -67,7 +67,7 @@ static void start(void *arg)
                                 .listeners[0] = {10, 100}};
 
     (void)arg;
-    shared = net_shared_new(&node, &limits);
+    shared = net_shared_new(&node, &limits, handler_find);
     net_loop.net = net_new(shared, &net_loop);
     at = (struct listener_open){.serve = handler_find_broker};
     at.at.ip[10] = at.at.ip[11] = 0xff;

@@ -72,7 +72,7 @@ static void make(struct msg *msg)
     a->in.topics.n = 1;
     a->call = (struct control_call){.node = a->net->node,
                                     .back = a->net->loop,
-                                    .handler = handler_find(API_CreateTopics),
+                                    .api_key = API_CreateTopics,
                                     .decide = decide_create_topics,
                                     .in = &a->in,
                                     .out = &a->out,

@@ -28,21 +28,6 @@ static void respond(struct request *r)
     request_respond(r);
 }
 
-static void run_test_handler(struct request *r)
-{
-    net_world_of(r)->run(r);
-}
-
-static const struct handler *handler_of(int16_t key)
-{
-    static const struct handler metadata = {.key = API_Metadata,
-                                            .in = &MetadataRequest_type,
-                                            .out = &MetadataResponse_type,
-                                            .run = run_test_handler};
-
-    return &metadata;
-}
-
 static void caller_init(struct caller *c, void (*handler)(struct request *r))
 {
     struct net_world *w = net_world_new(1);
@@ -53,7 +38,6 @@ static void caller_init(struct caller *c, void (*handler)(struct request *r))
     w->run = handler;
     w->node.id = SELF;
     w->node.config = small_config(&c->settings, "");
-    w->node.handler_of = handler_of;
     arena_init(&c->arena, c->settings.heap, SIZE_MAX);
     proto_defaults(&MetadataRequest_type, &c->in);
 }

@@ -65,7 +65,7 @@ static void begin(struct loop *loop, void *arg)
     controller_add(c, SILENT, "10.0.0.1", NET_WORLD_PORT);
     image_seal(c->image);
     arena_init(&c->arena, c->node.heap, SIZE_MAX);
-    c->node.handler_of = handler_find;
+    c->node.net_shared = net_shared_new(&c->node, &c->w->limits, handler_find);
     c->node.leader_apis = leader_apis_new(&c->node, loop);
     c->channel = controller_channel_new(&c->node, loop);
 }
@@ -174,6 +174,7 @@ static void drop_run(struct loop *loop, void *arg)
     controller_channel_drop(c->channel);
     host_lookup_stop(&c->net.names);
     leader_apis_drop(c->node.leader_apis);
+    net_shared_drop(c->node.net_shared);
     image_unref(c->image, &c->free_list);
     free_list_drain(&c->free_list);
     arena_drop(&c->arena);

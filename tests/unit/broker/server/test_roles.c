@@ -348,7 +348,7 @@ TEST(roles, observers_are_remembered)
     int64_t end;
 
     world_init(&w, 7);
-    f = w.controller->node->observers;
+    f = control_observers(w.controller->node->control);
     CHECK_EQ(observers_count(f), 0);
     end = fetch_all(&w, 0)->high_watermark;
     CHECK_EQ(observers_count(f), 1);

@@ -525,7 +525,7 @@ static bool is_known(const struct voting *w, int id)
     struct slice host;
     uint16_t port;
 
-    return raft_transport_find_address(w->v[0]->node->raft_transport, id, &host, &port);
+    return raft_transport_find_address(control_transport(w->v[0]->node->control), id, &host, &port);
 }
 
 /* The address of a new voter is noted only after the quorum has accepted the change. */

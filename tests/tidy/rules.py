@@ -172,6 +172,19 @@ def check_node_calls(root, files):
             yield f"{p} has a back-off of its own: use broker/peer/backoff.h"
 
 
+def check_loop_calls(root, files):
+    """Outside base/, the product uses no field of a struct msg. It passes functions to loop_post() and to base/call.h."""
+    for p in (p for p in sources(files) if not p.startswith(("base/", "tests/"))):
+        if re.search(r"\b(msg|call)(\.|->)(run|caller)\b|loop_post\w*\([^;]*(\.|->)run\)", read(root, p)):
+            yield f"{p} uses a field of struct msg: call a loop through base/call.h"
+
+
+def check_node_fields(root, files):
+    for p in (p for p in sources(files) if p.startswith("broker/") and not p.startswith("broker/server/")):
+        for name in sorted(set(re.findall(r"\bnode->(\w+) = ", read(root, p)))):
+            yield f"{p} sets node->{name}: only broker/server does"
+
+
 def check_owners(root, files):
     """Only NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
     for header in (p for p in sources(files) if os.path.dirname(p) in OWNED):

@@ -43,6 +43,11 @@ CASES = [
                               "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
     (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
                               "broker/api/c.c": "s->wait_ms = 2 * lag_ms;\n"}, ["a.c has a back-off", "b.c has a back-off"]),
+    (rules.check_loop_calls, {"log/a.c": "x->msg.run = f;\n", "log/b.c": "loop_post(l, &x->m, x->m.run);\n",
+                              "log/c.c": "loop_post(l, &x->msg, f);\njob->run(job);\n", "base/a.c": "msg->run = f;\n"},
+     ["log/a.c uses a field", "log/b.c uses a field"]),
+    (rules.check_node_fields, {"broker/api/a.c": "r->net->node->id = 1;\n", "broker/api/b.c": "x = node->id == 1;\n",
+                               "broker/server/a.c": "node->id = 1;\n"}, ["broker/api/a.c sets node->id"]),
     (rules.check_output_format, {"tools/admin/a.c": 'if (flag_given(&t->flags, "json"))', "tools/admin/b.c": "if (rows_are_text(r))",
                                  "tools/cli/a.c": "if (rows_are_text(r))"}, ["tools/admin/a.c asks", "tools/admin/b.c asks"]),
     (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"

@@ -160,7 +160,7 @@ static void start_run(struct loop *loop, void *arg)
     w->node.io = w->io;
     w->node.heap = io_heap(w->io);
     w->node.lost_brokers = lost_brokers_new(w->node.heap);
-    w->shared = net_shared_new(&w->node, &w->limits, test_serve);
+    w->shared = w->node.net_shared = net_shared_new(&w->node, &w->limits, test_serve);
     for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         struct net_loop *l = &w->loops[i];
 

@@ -1,4 +1,4 @@
-/* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: every scenario for every seed. -v prints the traces, -t the tallies.
+/* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: runs every scenario for every seed. -v prints the traces, -t the tallies.
  * A process runs seed after seed until one fails; the next process goes on with the seed after it. */
 #include "base/check.h"
 #include "scenario.h"
@@ -31,7 +31,7 @@ enum { SECONDS_MAX = 120 }; /* of processor time, for one seed: a busy machine o
 
 struct run {
     const struct row *row;
-    uint64_t seed, end; /* from, up to */
+    uint64_t seed, end; /* the range [seed, end) */
     bool print;
     const char *program;
 };
@@ -51,7 +51,7 @@ static void run_seed(const struct run *run, uint64_t seed)
     sim_drop(s);
 }
 
-/* Returns how many seeds went well before one failed or all were done. */
+/* Runs seeds in a child process until one fails. Returns how many passed. */
 static uint64_t run_some(const struct run *run)
 {
     uint64_t done, n = 0;
@@ -69,7 +69,7 @@ static uint64_t run_some(const struct run *run)
             done = seed;
             ASSERT(write(ends[1], &done, sizeof(done)) == sizeof(done));
         }
-        exit(0); /* leaks are looked for here */
+        exit(0); /* LeakSanitizer checks for leaks here */
     }
     close(ends[1]);
     while (read(ends[0], &done, sizeof(done)) == sizeof(done))

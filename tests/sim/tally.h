@@ -1,4 +1,4 @@
-/* Counts over all seeds of a run: tally.def. */
+/* Counts the events of tally.def over all seeds of a run. */
 #pragma once
 #include <stdint.h>
 
@@ -8,6 +8,6 @@ enum tally {
 #undef TALLY
     TALLIES
 };
-void tally_share(void); /* before processes part */
+void tally_share(void); /* call it before fork() */
 void tally_add(enum tally t, uint64_t n);
 uint64_t tally_of(enum tally t);

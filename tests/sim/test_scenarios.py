@@ -27,7 +27,7 @@ def chunks():
 
 @pytest.mark.parametrize("scenario, first, seeds", list(chunks()))
 def test_new_seeds(scenario, first, seeds):
-    """No judge objects to any seed."""
+    """All checks pass for each seed."""
     assert simulate(scenario, first, seeds) == f"{seeds} passed, 0 failed\n"
 
 

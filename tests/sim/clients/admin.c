@@ -1,4 +1,4 @@
-/* The administrating client: clients.h. One question at a time. */
+/* The admin client of clients.h. It sends one request at a time. */
 #include "base/check.h"
 #include "clients_internal.h"
 #include <stdio.h>
@@ -8,14 +8,14 @@ static const int64_t TICK_NS = 150000000;
 static void admin_done(struct wire_request *a);
 
 enum { NAME = 24 };
-enum { TOPIC = 2, BROKER = 4 }; /* what settings belong to */
+enum { TOPIC = 2, BROKER = 4 }; /* resource types of settings */
 
 static void churn_name(int i, char name[NAME])
 {
     snprintf(name, NAME, "churn%d", i);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void ask(struct admin *a, int version, const void *in)
 {
@@ -130,16 +130,16 @@ static void alter_something(struct admin *a)
     a->turns_durable = false;
     a->threads_asked = false;
     switch (sim_below(c->s, 4)) {
-    case 0: /* durable only between the answer that it is on and the request to turn it off */
-        a->turns_durable = !clients_book(c, "turns", 0)->durable;
-        clients_book(c, "turns", 0)->durable = false;
+    case 0: /* the topic counts as durable only from the response that enables it to the request that disables it */
+        a->turns_durable = !clients_history(c, "turns", 0)->durable;
+        clients_history(c, "turns", 0)->durable = false;
         alter(a, TOPIC, "turns", "log.durable", a->turns_durable ? "true" : "false");
         break;
     case 1:
         snprintf(value, sizeof(value), "%d", 100 + (int)sim_below(c->s, 3000));
         alter(a, TOPIC, sim_below(c->s, 2) ? "plain" : "durable", "segment.ms", value);
         break;
-    case 2: /* what isn't half or double is refused */
+    case 2: /* the broker rejects less than half or more than double the current value */
         a->threads_asked = true;
         snprintf(value, sizeof(value), "%d", 1 + (int)sim_below(c->s, 6));
         alter(a, BROKER, "1", "num.io.threads", value);
@@ -154,7 +154,7 @@ static void delete_records(struct admin *a)
 {
     struct DeleteRecordsRequest *in = wire_in(&a->ask, API_DeleteRecords);
     struct arena *m = &a->ask.arena;
-    struct book *b = clients_book(a->link.c, "short", 0);
+    struct history *b = clients_history(a->link.c, "short", 0);
 
     a->deleted_to = b->promised_end ? (int64_t)sim_below(a->link.c->s, (uint64_t)b->promised_end) : 0;
     in->timeout_ms = 5000;
@@ -177,7 +177,8 @@ static void grow(struct admin *a, const char *name, int partitions)
     ask(a, 3, in);
 }
 
-/* Topics come, grow and go while others are replicated. With a goal all that are left have to be well. */
+/* Creates, grows and deletes topics while others are replicated. Once a goal is set, it only polls Metadata to see whether all topics
+ * are healthy. */
 static void cluster_ticked(struct admin *a)
 {
     struct clients *c = a->link.c;
@@ -262,17 +263,17 @@ static void admin_ticked(struct link *l)
     }
 }
 
-/* ---- what comes back ---- */
+/* ---- responses ---- */
 
 static void fixed_created(struct admin *a, const struct CreateTopicsResponse_CreatableTopicResult *t)
 {
-    struct fixed *f = &a->link.c->topics[a->at];
+    struct client_topic *f = &a->link.c->topics[a->at];
 
-    JUDGE(t->error_code == 0 || t->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) ||
-              t->error_code == err_wire(E_NOT_CONTROLLER) || a->link.c->one_of_several ||
-              t->error_code == err_wire(E_REQUEST_TIMED_OUT),
-          "%s can't be made: %d %.*s", f->name, t->error_code, (int)t->error_message.len,
-          (const char *)t->error_message.p);
+    SIM_CHECK(t->error_code == 0 || t->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) ||
+                  t->error_code == err_wire(E_NOT_CONTROLLER) || a->link.c->one_of_several ||
+                  t->error_code == err_wire(E_REQUEST_TIMED_OUT),
+              "%s can't be created: %d %.*s", f->name, t->error_code, (int)t->error_message.len,
+              (const char *)t->error_message.p);
     f->made = t->error_code == 0 || t->error_code == err_wire(E_TOPIC_ALREADY_EXISTS);
     f->id = t->error_code ? f->id : t->topic_id;
 }
@@ -282,13 +283,13 @@ static void created(struct admin *a, const struct CreateTopicsResponse *out)
     const struct CreateTopicsResponse_CreatableTopicResult *t = &out->topics.v[0];
     char name[NAME];
 
-    JUDGE(out->topics.n == 1, "shape");
+    SIM_CHECK(out->topics.n == 1, "the response has the wrong number of entries");
     if (a->at < a->link.c->n_topics && slice_eq(t->name, SLICE(a->link.c->topics[a->at].name))) {
         fixed_created(a, t);
         return;
     }
     churn_name(a->at, name);
-    JUDGE(slice_eq(t->name, SLICE(name)), "another topic's answer");
+    SIM_CHECK(slice_eq(t->name, SLICE(name)), "the response names another topic");
     if (t->error_code)
         return;
     a->churn[a->at] = CHURN_SURE;
@@ -305,8 +306,8 @@ static const struct MetadataResponse_MetadataResponseTopic *seen(const struct Me
     return NULL;
 }
 
-/* A topic whose creation was answered is there, with its id. One whose deletion was answered isn't. */
-static void metadata_judge(struct admin *a, const struct MetadataResponse *out)
+/* Checks that a topic whose creation was acknowledged exists with its id, and that a topic whose deletion was acknowledged doesn't. */
+static void check_metadata(struct admin *a, const struct MetadataResponse *out)
 {
     const struct MetadataResponse_MetadataResponseTopic *t;
     struct clients *c = a->link.c;
@@ -315,32 +316,33 @@ static void metadata_judge(struct admin *a, const struct MetadataResponse *out)
     for (int i = 0; i < a->n_churn; i++) {
         churn_name(i, name);
         t = seen(out, name);
-        JUDGE(a->churn[i] != CHURN_SURE || (t && uuid_eq(t->topic_id, a->ids[i])),
-              "%s was made and isn't there", name);
-        JUDGE(a->churn[i] != CHURN_GONE || !t, "%s was deleted and is there", name);
+        SIM_CHECK(a->churn[i] != CHURN_SURE || (t && uuid_eq(t->topic_id, a->ids[i])),
+                  "%s was created but is missing", name);
+        SIM_CHECK(a->churn[i] != CHURN_GONE || !t, "%s was deleted but still exists", name);
     }
     for (int i = 0; i < c->n_topics; i++) {
         t = seen(out, c->topics[i].name);
-        JUDGE(t && t->partitions.n == c->topics[i].partitions, "%s was made and isn't whole",
-              c->topics[i].name);
+        SIM_CHECK(t && t->partitions.n == c->topics[i].partitions, "%s was created but lacks partitions",
+                  c->topics[i].name);
         if (uuid_eq(c->topics[i].id, (struct uuid){0}))
             c->topics[i].id = t->topic_id;
-        JUDGE(uuid_eq(c->topics[i].id, t->topic_id), "%s has another id", c->topics[i].name);
+        SIM_CHECK(uuid_eq(c->topics[i].id, t->topic_id), "%s has another id", c->topics[i].name);
     }
     c->tally.metadata++;
 }
 
-/* A dead broker isn't in an ISR, unless it is the last one in it: that is for the controller to decide. */
-static void isr_judge(const struct MetadataResponse_MetadataResponseTopic *t,
+/* Checks that a dead broker isn't in an ISR, unless it is the only member. */
+static void check_isr(const struct MetadataResponse_MetadataResponseTopic *t,
                       const struct MetadataResponse_MetadataResponsePartition *p)
 {
     for (int32_t i = 0; i < p->isr_nodes.n && p->isr_nodes.n > 1; i++)
         for (int32_t j = 0; j < p->offline_replicas.n; j++)
-            JUDGE(p->isr_nodes.v[i] != p->offline_replicas.v[j], "%.*s-%d: broker %d is dead, and in sync",
-                  (int)t->name.len, (const char *)t->name.p, p->partition_index, p->isr_nodes.v[i]);
+            SIM_CHECK(p->isr_nodes.v[i] != p->offline_replicas.v[j],
+                      "%.*s-%d: broker %d is dead but in the ISR", (int)t->name.len, (const char *)t->name.p,
+                      p->partition_index, p->isr_nodes.v[i]);
 }
 
-static void leaders_look(struct admin *a, const struct MetadataResponse *out)
+static void check_leaders(struct admin *a, const struct MetadataResponse *out)
 {
     struct clients *c = a->link.c;
     bool all = out->topics.n >= c->n_topics;
@@ -349,7 +351,7 @@ static void leaders_look(struct admin *a, const struct MetadataResponse *out)
         for (int32_t j = 0; j < out->topics.v[i].partitions.n; j++) {
             const struct MetadataResponse_MetadataResponsePartition *p = &out->topics.v[i].partitions.v[j];
 
-            isr_judge(&out->topics.v[i], p);
+            check_isr(&out->topics.v[i], p);
             all &= p->leader_id > 0 && p->isr_nodes.n >= c->replicas;
         }
     a->all_led = all && c->to_goal;
@@ -360,7 +362,7 @@ static void partitions_created(struct admin *a, const struct CreatePartitionsRes
 {
     struct clients *c = a->link.c;
 
-    JUDGE(out->results.n == 1, "shape");
+    SIM_CHECK(out->results.n == 1, "the response has the wrong number of entries");
     if (a->at < c->n_topics && slice_eq(out->results.v[0].name, SLICE(c->topics[a->at].name)))
         c->topics[a->at].grown = out->results.v[0].error_code == 0 ||
                                  out->results.v[0].error_code == err_wire(E_INVALID_PARTITIONS);
@@ -370,25 +372,27 @@ static void altered(struct admin *a, const struct IncrementalAlterConfigsRespons
 {
     struct clients *c = a->link.c;
 
-    JUDGE(out->responses.n == 1, "shape");
+    SIM_CHECK(out->responses.n == 1, "the response has the wrong number of entries");
     if (out->responses.v[0].error_code)
         return;
     c->tally.settings++;
     c->tally.threads += a->threads_asked;
     if (a->turns_durable)
-        clients_book(c, "turns", 0)->durable = true;
+        clients_history(c, "turns", 0)->durable = true;
 }
 
 static void records_deleted(struct admin *a, const struct DeleteRecordsResponse *out)
 {
     const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *p = &out->topics.v[0].partitions.v[0];
 
-    JUDGE(out->topics.n == 1 && out->topics.v[0].partitions.n == 1, "shape");
+    SIM_CHECK(out->topics.n == 1 && out->topics.v[0].partitions.n == 1,
+              "the response has the wrong number of entries");
     if (p->error_code)
         return;
     a->link.c->tally.deleted++;
-    JUDGE(p->low_watermark >= a->deleted_to, "deleted to %lld, the start is %lld", (long long)a->deleted_to,
-          (long long)p->low_watermark);
+    SIM_CHECK(p->low_watermark >= a->deleted_to,
+              "records were deleted up to %lld, but the log starts at %lld", (long long)a->deleted_to,
+              (long long)p->low_watermark);
 }
 
 static void admin_done(struct wire_request *ask)
@@ -410,9 +414,9 @@ static void admin_done(struct wire_request *ask)
         break;
     case API_Metadata:
         if (a->link.c->brokers)
-            leaders_look(a, ask->out);
+            check_leaders(a, ask->out);
         else
-            metadata_judge(a, ask->out);
+            check_metadata(a, ask->out);
         break;
     case API_CreatePartitions:
         partitions_created(a, ask->out);

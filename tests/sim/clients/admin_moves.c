@@ -7,7 +7,7 @@ enum { TOPIC = 2 };
 static struct slice any_topic(struct admin *a, int *partition)
 {
     struct clients *c = a->link.c;
-    const struct fixed *t = &c->topics[sim_below(c->s, (uint64_t)c->n_topics)];
+    const struct client_topic *t = &c->topics[sim_below(c->s, (uint64_t)c->n_topics)];
 
     *partition = (int)sim_below(c->s, (uint64_t)t->partitions);
     return SLICE(t->name);

@@ -2,21 +2,21 @@
 #include "base/check.h"
 #include <string.h>
 
-static const int64_t PAUSE_NS = 300000000, PATIENCE_NS = 8000000000;
+static const int64_t PAUSE_NS = 300000000, TIMEOUT_NS = 8000000000;
 
-static void go_on(struct caller *c)
+static void resume(struct caller *c)
 {
     fiber_enter(&c->fibers, c->fiber);
 }
 
 static void answered(struct wire_request *a)
 {
-    go_on(a->arg);
+    resume(a->arg);
 }
 
 static void timer_fires(struct timer *t)
 {
-    go_on(container_of(t, struct caller, timer));
+    resume(container_of(t, struct caller, timer));
 }
 
 static void opened(struct wire *w)
@@ -24,7 +24,7 @@ static void opened(struct wire *w)
     struct caller *c = w->arg;
 
     if (c->dials == w)
-        go_on(c);
+        resume(c);
 }
 
 static void lost(struct wire *w, enum err why)
@@ -33,7 +33,7 @@ static void lost(struct wire *w, enum err why)
 
     (void)why;
     if (c->dials == w)
-        go_on(c);
+        resume(c);
 }
 
 static void body(void *arg)
@@ -51,7 +51,7 @@ static void begin(struct msg *msg)
 
     for (int i = 1; i <= c->n; i++) {
         wire_init(&c->wires[i], c->io, c->loop);
-        c->wires[i].patience = PATIENCE_NS;
+        c->wires[i].timeout = TIMEOUT_NS;
         c->wires[i].opened = opened;
         c->wires[i].lost = lost;
         c->wires[i].arg = c;
@@ -62,7 +62,7 @@ static void begin(struct msg *msg)
     list_init(&c->timer.link);
     c->timer.fire = timer_fires;
     c->fiber = fiber_new(&c->fibers, body, c);
-    go_on(c);
+    resume(c);
 }
 
 void caller_start(struct caller *c, struct sim *s, struct io *io, struct loop *loop, int nodes,
@@ -100,7 +100,7 @@ void *caller_in(struct caller *c, int16_t key)
     return wire_in(&c->ask, key);
 }
 
-void *caller_ask(struct caller *c, int node, int version, const void *in)
+void *caller_request(struct caller *c, int node, int version, const void *in)
 {
     struct wire *w = &c->wires[node];
 
@@ -137,7 +137,7 @@ int caller_leader(struct caller *c, const char *topic, int32_t partition)
         PROTO_ARRAY_NEW(&c->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
         in->topics.v[0].name = SLICE(topic);
         in->allow_auto_topic_creation = false;
-        out = caller_ask(c, any_node(c), 9, in);
+        out = caller_request(c, any_node(c), 9, in);
         for (int32_t i = 0; out && out->topics.n == 1 && i < out->topics.v[0].partitions.n; i++)
             if (out->topics.v[0].partitions.v[i].partition_index == partition &&
                 out->topics.v[0].partitions.v[i].leader_id > 0)
@@ -155,7 +155,7 @@ int caller_coordinator(struct caller *c, int8_t key_type, const char *key)
 
         in->key = SLICE(key);
         in->key_type = key_type;
-        out = caller_ask(c, any_node(c), 3, in);
+        out = caller_request(c, any_node(c), 3, in);
         if (out && !out->error_code)
             return out->node_id;
         if (out)

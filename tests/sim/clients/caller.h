@@ -1,14 +1,14 @@
-/* A test client that is written as sequential code: a call waits for its answer, while the simulation goes on.
+/* A test client that is written as sequential code: a call blocks until its response arrives, while the simulation continues.
  *
  *     static void run(struct caller *c)
  *     {
  *         struct MetadataRequest *in = caller_in(c, API_Metadata);
- *         struct MetadataResponse *out = caller_ask(c, 2, 12, in);      node 2, version 12
+ *         struct MetadataResponse *out = caller_request(c, 2, 12, in);      node 2, version 12
  *         …
  *     }
  *
  * Loop:   a NET loop of the clients' machine, which never fails. run() has a stack of its own there, and may end.
- * Memory: a request lives until caller_ask(), an answer until the next caller_in(). */
+ * Memory: a request is valid until caller_request(), a response until the next caller_in(). */
 #pragma once
 #include "connection.h"
 #include "tests/sim/io/fiber.h"
@@ -24,7 +24,7 @@ struct caller {
     struct fiber *fiber;
     struct wire wires[CALLER_NODES]; /* by node */
     int n;                           /* nodes 1 .. n */
-    const struct wire *dials;        /* what run() waits for */
+    const struct wire *dials;        /* the connection that run() is waiting for */
     struct wire_request ask;
     struct timer timer;
     struct msg start;
@@ -32,14 +32,14 @@ struct caller {
 
 void caller_start(struct caller *c, struct sim *s, struct io *io, struct loop *loop, int nodes,
                   void (*run)(struct caller *c));
-void caller_drop(struct caller *c); /* after its machine has ended */
+void caller_drop(struct caller *c); /* call it after the clients' machine has ended */
 
-/* ---- from inside of run() ---- */
-void *caller_in(struct caller *c, int16_t key); /* a request with defaults */
-/* NULL: no connection, or it ended before the answer; a moment has passed then. */
-void *caller_ask(struct caller *c, int node, int version, const void *in);
+/* ---- to be called from run() ---- */
+void *caller_in(struct caller *c, int16_t key); /* returns a request with default values */
+/* Sends the request and returns its response. If the connection fails first, sleeps briefly and returns NULL. */
+void *caller_request(struct caller *c, int node, int version, const void *in);
 void caller_sleep(struct caller *c, int64_t ns);
-/* The leader of a partition, by whichever node answers; waits until there is one. */
+/* Asks random nodes for the partition's leader until there is one. */
 int caller_leader(struct caller *c, const char *topic, int32_t partition);
-/* The coordinator of a group (0) or a transactional id (1). */
+/* Finds the coordinator of a group (key_type 0) or of a transactional id (1). */
 int caller_coordinator(struct caller *c, int8_t key_type, const char *key);

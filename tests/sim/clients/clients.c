@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static const int64_t REDIAL_NS = 200000000, PATIENCE_NS = 8000000000;
+static const int64_t REDIAL_NS = 200000000, TIMEOUT_NS = 8000000000;
 
 /* ---- links ---- */
 
@@ -58,7 +58,7 @@ void link_init(struct link *l, struct clients *c)
     l->c = c;
     l->server = c->server;
     wire_init(&l->wire, c->io, c->loop);
-    l->wire.patience = PATIENCE_NS;
+    l->wire.timeout = TIMEOUT_NS;
     l->wire.opened = link_opened;
     l->wire.lost = link_lost;
     l->wire.arg = l;
@@ -92,18 +92,18 @@ struct clients *clients_new(struct sim *s, int node, int server)
     return c;
 }
 
-struct book *clients_book(struct clients *c, const char *topic, int partition)
+struct history *clients_history(struct clients *c, const char *topic, int partition)
 {
-    for (int i = 0; i < c->n_books; i++)
-        if (strcmp(c->books[i].topic, topic) == 0 && c->books[i].partition == partition)
-            return &c->books[i];
+    for (int i = 0; i < c->n_histories; i++)
+        if (strcmp(c->histories[i].topic, topic) == 0 && c->histories[i].partition == partition)
+            return &c->histories[i];
     ASSERT(false);
 }
 
-int clients_books(struct clients *c, struct book **v)
+int clients_histories(struct clients *c, struct history **v)
 {
-    *v = c->books;
-    return c->n_books;
+    *v = c->histories;
+    return c->n_histories;
 }
 
 const struct clients_tally *clients_tally(const struct clients *c)
@@ -111,14 +111,14 @@ const struct clients_tally *clients_tally(const struct clients *c)
     return &c->tally;
 }
 
-enum promise promise_of(const struct book *b, bool durable_then)
+enum promise promise_of(const struct history *b, bool durable_then)
 {
     return durable_then && b->durable ? PROMISED_DURABLE : PROMISED;
 }
 
-void clients_topic(struct clients *c, const char *topic, int partitions, const char *settings)
+void clients_add_topic(struct clients *c, const char *topic, int partitions, const char *settings)
 {
-    struct fixed *t = &c->topics[c->n_topics++];
+    struct client_topic *t = &c->topics[c->n_topics++];
 
     ASSERT(c->n_topics <= TOPICS_MAX && partitions <= PARTS_MAX);
     snprintf(t->name, sizeof(t->name), "%s", topic);
@@ -126,9 +126,9 @@ void clients_topic(struct clients *c, const char *topic, int partitions, const c
     t->settings = settings;
     t->grown = partitions == 1;
     for (int i = 0; i < partitions; i++) {
-        struct book *b = &c->books[c->n_books++];
-        ASSERT(c->n_books <= BOOKS_MAX);
-        book_init(b, topic, i);
+        struct history *b = &c->histories[c->n_histories++];
+        ASSERT(c->n_histories <= HISTORIES_MAX);
+        history_init(b, topic, i);
         b->durable = strstr(settings, "log.durable=true") != NULL;
         b->stamped = strstr(settings, "LogAppendTime") != NULL;
         b->compacted = strstr(settings, "cleanup.policy=compact") != NULL;
@@ -143,20 +143,20 @@ bool topics_ready(const struct clients *c)
     return true;
 }
 
-void clients_maker(struct clients *c, struct book *b, int16_t acks, bool idempotent)
+void clients_add_producer(struct clients *c, struct history *b, int16_t acks, bool idempotent)
 {
-    struct maker *m = heap_alloc(io_heap(c->io), sizeof(*m));
+    struct producer *m = heap_alloc(io_heap(c->io), sizeof(*m));
 
-    ASSERT(c->n_makers < MAKERS_MAX);
-    c->makers[c->n_makers++] = m;
+    ASSERT(c->n_producers < PRODUCERS_MAX);
+    c->producers[c->n_producers++] = m;
     link_init(&m->link, c);
-    m->book = b;
+    m->history = b;
     m->acks = acks;
     m->idempotent = idempotent;
     m->id = -1;
 }
 
-void clients_reader(struct clients *c, const char *topic)
+void clients_add_reader(struct clients *c, const char *topic)
 {
     struct reader *r = heap_alloc(io_heap(c->io), sizeof(*r));
 
@@ -164,12 +164,12 @@ void clients_reader(struct clients *c, const char *topic)
     c->readers[c->n_readers++] = r;
     link_init(&r->link, c);
     snprintf(r->topic, sizeof(r->topic), "%s", topic);
-    for (int i = 0; i < c->n_books; i++)
-        if (strcmp(c->books[i].topic, topic) == 0)
-            r->books[r->n++] = &c->books[i];
+    for (int i = 0; i < c->n_histories; i++)
+        if (strcmp(c->histories[i].topic, topic) == 0)
+            r->histories[r->n++] = &c->histories[i];
 }
 
-void clients_admin(struct clients *c)
+void clients_add_admin(struct clients *c)
 {
     c->admin = heap_alloc(io_heap(c->io), sizeof(*c->admin));
     link_init(&c->admin->link, c);
@@ -188,13 +188,13 @@ static void start_run(struct msg *msg)
     struct clients *c = container_of(msg, struct clients, start);
 
     admin_start(c->admin);
-    for (int i = 0; i < c->n_makers; i++)
-        maker_start(c->makers[i]);
+    for (int i = 0; i < c->n_producers; i++)
+        producer_start(c->producers[i]);
     for (int i = 0; i < c->n_readers; i++)
         reader_start(c->readers[i]);
 }
 
-void clients_one_of_several(struct clients *c)
+void clients_use_one_broker(struct clients *c)
 {
     c->one_of_several = true;
 }
@@ -212,22 +212,22 @@ void clients_of_cluster(struct clients *c, int brokers, int replicas)
 }
 
 /* Errors that a change of leader, or too few replicas, may cause. */
-static bool passing_of_cluster(int16_t code)
+static bool is_retriable_in_cluster(int16_t code)
 {
     return code == err_wire(E_NOT_ENOUGH_REPLICAS) || code == err_wire(E_NOT_ENOUGH_REPLICAS_AFTER_APPEND) ||
            code == err_wire(E_OFFSET_NOT_AVAILABLE) || code == err_wire(E_REQUEST_TIMED_OUT);
 }
 
-bool passing(const struct clients *c, int16_t code)
+bool is_retriable(const struct clients *c, int16_t code)
 {
     return code == err_wire(E_KAFKA_STORAGE_ERROR) ||
-           code == err_wire(E_NOT_LEADER_OR_FOLLOWER) || /* its directory is known to be lost */
+           code == err_wire(E_NOT_LEADER_OR_FOLLOWER) || /* the partition's log directory is offline */
            (c->one_of_several &&
             (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || code == err_wire(E_LEADER_NOT_AVAILABLE))) ||
-           (c->brokers && passing_of_cluster(code));
+           (c->brokers && is_retriable_in_cluster(code));
 }
 
-void clients_rest(struct clients *c)
+void clients_clear_goal(struct clients *c)
 {
     c->to_goal = false;
 }
@@ -239,12 +239,12 @@ void clients_start(struct clients *c)
 
 void clients_goal(struct clients *c, int n)
 {
-    for (int i = 0; i < c->n_makers; i++)
-        c->makers[i]->goal = n;
+    for (int i = 0; i < c->n_producers; i++)
+        c->producers[i]->goal = n;
     for (int i = 0; i < c->n_readers; i++)
         for (int p = 0; p < c->readers[i]->n; p++) {
             c->readers[i]->done[p] = c->readers[i]->from_start[p] = false;
-            c->readers[i]->lost_place[p] = true;
+            c->readers[i]->needs_reset[p] = true;
         }
     c->admin->goal = c->admin->rounds + 20;
     c->admin->all_led = false;
@@ -253,8 +253,8 @@ void clients_goal(struct clients *c, int n)
 
 bool clients_reached(const struct clients *c)
 {
-    for (int i = 0; i < c->n_makers; i++)
-        if (c->makers[i]->goal > 0)
+    for (int i = 0; i < c->n_producers; i++)
+        if (c->producers[i]->goal > 0)
             return false;
     for (int i = 0; i < c->n_readers; i++)
         for (int p = 0; p < c->readers[i]->n; p++)
@@ -263,17 +263,18 @@ bool clients_reached(const struct clients *c)
     return c->admin->rounds >= c->admin->goal && (!c->brokers || c->admin->all_led);
 }
 
-void clients_say(const struct clients *c)
+void clients_print_progress(const struct clients *c)
 {
-    for (int i = 0; i < c->n_makers; i++)
-        fprintf(stderr, "maker %d of %s-%d (acks %d%s): %d to go, %d in flight%s\n", i,
-                c->makers[i]->book->topic, c->makers[i]->book->partition, c->makers[i]->acks,
-                c->makers[i]->idempotent ? ", idempotent" : "", c->makers[i]->goal, c->makers[i]->flight,
-                c->makers[i]->link.wire.open ? "" : ", not connected");
+    for (int i = 0; i < c->n_producers; i++)
+        fprintf(stderr, "producer %d of %s-%d (acks %d%s): %d to go, %d in flight%s\n", i,
+                c->producers[i]->history->topic, c->producers[i]->history->partition, c->producers[i]->acks,
+                c->producers[i]->idempotent ? ", idempotent" : "", c->producers[i]->goal,
+                c->producers[i]->flight, c->producers[i]->link.wire.open ? "" : ", not connected");
     for (int i = 0; i < c->n_readers; i++)
         for (int p = 0; p < c->readers[i]->n; p++)
             fprintf(stderr, "reader %d of %s-%d at %lld of %lld%s%s\n", i, c->readers[i]->topic, p,
-                    (long long)c->readers[i]->position[p], (long long)c->readers[i]->books[p]->promised_end,
+                    (long long)c->readers[i]->position[p],
+                    (long long)c->readers[i]->histories[p]->promised_end,
                     c->readers[i]->from_start[p] ? ", from the start" : "",
                     c->readers[i]->done[p] ? ", done" : "");
     fprintf(stderr, "admin: %d of %d rounds%s\n", c->admin->rounds, c->admin->goal,
@@ -283,8 +284,8 @@ void clients_say(const struct clients *c)
 
 void clients_drop(struct clients *c)
 {
-    for (int i = 0; i < c->n_books; i++)
-        book_drop(&c->books[i]);
+    for (int i = 0; i < c->n_histories; i++)
+        history_drop(&c->histories[i]);
     sim_crash(c->s, c->node, SIM_PROCESS);
     free(c);
 }

@@ -2,9 +2,9 @@
 #include "base/check.h"
 #include "proto/bigend.h"
 
-static const int64_t PATIENCE_NS = 5000000000;
+static const int64_t TIMEOUT_NS = 5000000000;
 
-/* ---- asks ---- */
+/* ---- requests ---- */
 
 void wire_request_init(struct wire_request *a, struct io *io)
 {
@@ -30,32 +30,32 @@ void wire_request_drop(struct wire_request *a)
 }
 
 /* Calls `done` when the kernel has the request's bytes and the result is known. */
-static void ask_end(struct wire_request *a)
+static void request_finish(struct wire_request *a)
 {
     if (a->sending || !a->done_due)
         return;
     a->done_due = false;
     a->wire = NULL;
-    a->done(a); /* last touch */
+    a->done(a); /* may free `a` */
 }
 
-static void ask_answered(struct wire_request *a, enum err err)
+static void request_complete(struct wire_request *a, enum err err)
 {
     list_remove(&a->link);
     a->err = err;
     a->done_due = true;
-    ask_end(a);
+    request_finish(a);
 }
 
-static void ask_sent(struct out *out, enum err err)
+static void request_sent(struct out *out, enum err err)
 {
     struct wire_request *a = container_of(out, struct wire_request, sent);
 
     a->sending = false;
     if (a->silent && !a->done_due)
-        ask_answered(a, err);
+        request_complete(a, err);
     else
-        ask_end(a);
+        request_finish(a);
 }
 
 static void timer_again(struct wire *w)
@@ -64,7 +64,7 @@ static void timer_again(struct wire *w)
 
     timer_stop(&w->timer);
     if (a)
-        timer_set(w->loop, &w->timer, a->asked + (a->patience ? a->patience : w->patience));
+        timer_set(w->loop, &w->timer, a->asked + (a->timeout ? a->timeout : w->timeout));
 }
 
 bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in)
@@ -83,7 +83,7 @@ bool wire_send(struct wire *w, struct wire_request *a, int version, const void *
                                in, &a->frame, NULL) == E_OK);
     list_add(&w->asks, &a->link);
     a->part = (struct part){.mem = bytes_slice(&a->frame)};
-    a->sent = (struct out){.v = &a->part, .n = 1, .done = ask_sent};
+    a->sent = (struct out){.v = &a->part, .n = 1, .done = request_sent};
     a->sending = true;
     timer_again(w);
     sock_send(&w->sock, &a->sent);
@@ -92,8 +92,8 @@ bool wire_send(struct wire *w, struct wire_request *a, int version, const void *
 
 /* ---- the connection ---- */
 
-/* false: the connection is broken. */
-static bool wire_answer(struct wire *w, struct slice frame)
+/* Decodes a response and completes its request. Returns false if the response is invalid or unexpected. */
+static bool wire_handle_response(struct wire *w, struct slice frame)
 {
     struct wire_request *a = list_first(&w->asks, struct wire_request, link);
     struct slice own;
@@ -108,7 +108,7 @@ static bool wire_answer(struct wire *w, struct slice frame)
     a->out = proto_new(a->api->response, &a->arena, 1);
     if (proto_response_body(a->api, a->version, own, &a->arena, a->out) != E_OK)
         return false;
-    ask_answered(a, E_OK);
+    request_complete(a, E_OK);
     return true;
 }
 
@@ -122,24 +122,24 @@ static void wire_opened(struct sock *s)
         w->opened(w);
 }
 
-static struct slice wire_room(struct sock *s)
+static struct slice wire_buffer(struct sock *s)
 {
     struct wire *w = container_of(s, struct wire, sock);
 
-    return slice_of(w->room, sizeof(w->room));
+    return slice_of(w->buffer, sizeof(w->buffer));
 }
 
-static void wire_came(struct sock *s, size_t len)
+static void wire_received(struct sock *s, size_t len)
 {
     struct wire *w = container_of(s, struct wire, sock);
     size_t at = 0;
 
     if (w->closing)
         return;
-    bytes_add(&w->in, w->room, len);
+    bytes_add(&w->in, w->buffer, len);
     while (w->in.len - at >= 4 && w->in.len - at - 4 >= get_be32(w->in.p + at)) {
         size_t n = get_be32(w->in.p + at);
-        ASSERT(wire_answer(w, slice_of(w->in.p + at + 4, n)));
+        ASSERT(wire_handle_response(w, slice_of(w->in.p + at + 4, n)));
         if (w->closing)
             return;
         at += 4 + n;
@@ -157,21 +157,21 @@ static void wire_closed(struct sock *s, enum err why)
     w->open = w->dialled = w->closing = false;
     w->in.len = 0;
     while (!list_empty(&w->asks))
-        ask_answered(list_first(&w->asks, struct wire_request, link), why ? why : E_EOF);
+        request_complete(list_first(&w->asks, struct wire_request, link), why ? why : E_EOF);
     if (w->lost)
         w->lost(w, why);
 }
 
-static const struct sock_ops wire_ops = {wire_opened, wire_room, wire_came, wire_closed};
+static const struct sock_ops wire_ops = {wire_opened, wire_buffer, wire_received, wire_closed};
 
-static void wire_late(struct timer *t)
+static void wire_timed_out(struct timer *t)
 {
     wire_cut(container_of(t, struct wire, timer));
 }
 
 void wire_init(struct wire *w, struct io *io, struct loop *loop)
 {
-    *w = (struct wire){.io = io, .loop = loop, .patience = PATIENCE_NS, .timer.fire = wire_late};
+    *w = (struct wire){.io = io, .loop = loop, .timeout = TIMEOUT_NS, .timer.fire = wire_timed_out};
     list_init(&w->asks);
     list_init(&w->timer.link);
     bytes_init(&w->in, io_heap(io));
@@ -184,7 +184,8 @@ void wire_dial(struct wire *w, const struct addr *to)
     w->closing = false;
     w->next = 0;
     sock_dial(w->loop, &w->sock, &wire_ops, to);
-    timer_set(w->loop, &w->timer, loop_now(w->loop) + w->patience); /* nobody may be there */
+    timer_set(w->loop, &w->timer,
+              loop_now(w->loop) + w->timeout); /* the connection attempt may get no response */
 }
 
 void wire_cut(struct wire *w)

@@ -1,7 +1,7 @@
-/* A Kafka connection as a client sees it, for tests: frames by the generated codec, answers in order, nothing retried.
- * Loop:   the wire's own; wire_send() and all callbacks there.
- * Memory: an ask is embedded in its owner and lent, with its answer, until wire_request_drop().
- * Order:  answers come in the order asked. `done` runs once for each: E_OK with `out`, or why the connection ended. */
+/* The client side of a Kafka connection, for tests. It encodes requests, decodes responses, and retries nothing.
+ * Loop:   call everything on the connection's loop; callbacks run there too.
+ * Memory: a request is embedded in its owner. It and its response stay valid until wire_request_drop().
+ * Order:  responses arrive in request order. `done` runs once per request: with E_OK and `out`, or with the connection's error. */
 #pragma once
 #include "proto/wire.h"
 #include "tests/sim/sim.h"
@@ -10,20 +10,20 @@
 struct wire;
 
 struct wire_request {
-    struct list link; /* of the wire's, while it waits */
+    struct list link; /* in the connection's list of pending requests */
     struct wire *wire;
     const struct proto_api *api;
     int16_t version;
     int32_t correlation;
-    bool silent; /* acks=0: no answer comes; done when the kernel has it */
+    bool silent; /* acks=0: there is no response; done when the kernel has the bytes */
     bool sending, done_due;
     enum err err;
-    struct arena arena; /* the request's arrays, the answer */
+    struct arena arena; /* for the request's arrays and the response */
     struct bytes frame;
     void *out;
-    size_t out_bytes; /* of the answer's frame */
-    int64_t asked;    /* ns */
-    int64_t patience; /* ns, 0: the wire's */
+    size_t out_bytes; /* size of the response's frame */
+    int64_t asked;    /* when it was sent, in ns */
+    int64_t timeout;  /* in ns; 0: the connection's timeout */
     struct part part;
     struct out sent;
     void (*done)(struct wire_request *a);
@@ -36,24 +36,25 @@ struct wire {
     struct loop *loop;
     struct list asks;
     struct bytes in;
-    uint8_t room[16384];
+    uint8_t buffer[16384];
     int32_t next;
     bool dialled, open, closing;
     const char *client_id; /* NULL: "sim" */
     int opens;             /* how often it was opened */
-    int64_t patience;      /* the connection is closed if a response takes longer, in ns */
+    int64_t timeout;       /* the connection is closed if a response takes longer, in ns */
     struct timer timer;
-    void (*opened)(struct wire *w);             /* may be NULL */
-    void (*lost)(struct wire *w, enum err why); /* after every ask has ended; may be NULL */
+    void (*opened)(struct wire *w); /* may be NULL */
+    void (*lost)(struct wire *w,
+                 enum err why); /* called after all pending requests have failed; may be NULL */
     void *arg;
 };
 
 void wire_init(struct wire *w, struct io *io, struct loop *loop);
-void wire_dial(struct wire *w, const struct addr *to); /* only while it isn't dialled */
-void wire_cut(struct wire *w);                         /* at once */
+void wire_dial(struct wire *w, const struct addr *to); /* it must not be connected or connecting */
+void wire_cut(struct wire *w);                         /* closes the connection at once */
 void wire_request_init(struct wire_request *a, struct io *io);
-/* A request with defaults in the ask's arena; what the ask held before is gone. */
+/* Returns a request body with default values. Frees the previous request and response of `a`. */
 void *wire_in(struct wire_request *a, int16_t key);
-/* false: not open; `done` won't run. version -1: our newest stable. */
+/* Sends the request. If the connection isn't open, returns false and `done` won't run. Version -1 is our newest stable version. */
 bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in);
 void wire_request_drop(struct wire_request *a);

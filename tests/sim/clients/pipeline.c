@@ -9,25 +9,25 @@ enum { LONG_BYTES = 64 * 1024, WAIT_MS_MAX = 1000 };
 
 /* ---- sending ---- */
 
-static void ask_done(struct wire_request *a)
+static void request_done(struct wire_request *a)
 {
     struct pipeline *p = a->arg;
 
     p->answered += a->err == E_OK;
-    p->long_answers += a->err == E_OK && !a->silent && a->out_bytes > LONG_BYTES;
+    p->long_responses += a->err == E_OK && !a->silent && a->out_bytes > LONG_BYTES;
     arena_reset(&a->arena);
     if (--p->in_flight == 0 && p->empty)
         p->empty(p);
 }
 
-/* The oldest request wasn't answered in time. If there is none, the connection couldn't be opened. */
+/* Fails if the oldest request got no response in time. Without a pending request, it was the connection attempt that timed out. */
 static void overdue(struct timer *t)
 {
     struct wire *w = container_of(t, struct wire, timer);
     const struct wire_request *a = list_first(&w->asks, struct wire_request, link);
 
-    JUDGE(!a, "%s version %d is unanswered after %d s, and its connection open", a->api->name, a->version,
-          PIPELINE_BOUND_S);
+    SIM_CHECK(!a, "%s version %d has no response after %d s, and its connection is still open", a->api->name,
+              a->version, PIPELINE_BOUND_S);
     wire_cut(w);
 }
 
@@ -35,11 +35,11 @@ void pipeline_init(struct pipeline *p, struct io *io, struct loop *loop)
 {
     *p = (struct pipeline){0};
     wire_init(&p->wire, io, loop);
-    p->wire.patience = PIPELINE_BOUND_S * INT64_C(1000000000);
+    p->wire.timeout = PIPELINE_BOUND_S * INT64_C(1000000000);
     p->wire.timer.fire = overdue;
     for (int i = 0; i < PIPELINE_MAX; i++) {
         wire_request_init(&p->asks[i], io);
-        p->asks[i].done = ask_done;
+        p->asks[i].done = request_done;
         p->asks[i].arg = p;
     }
 }

@@ -1,7 +1,7 @@
-/* A client that sends many requests of every kind on one connection without waiting for answers. It judges that each of them
- * is answered, or the connection closed, within PIPELINE_BOUND_S.
- * Loop:   the one it was made for.
- * Memory: pipeline_end() before the loop's machine ends; the connection is closed by then. */
+/* A client that sends many requests of every kind on one connection without waiting for responses. It checks that within
+ * PIPELINE_BOUND_S each request gets a response or the connection is closed.
+ * Loop:   the loop passed to pipeline_init().
+ * Memory: call pipeline_end() after the connection is closed and before the loop's machine ends. */
 #pragma once
 #include "connection.h"
 #include "tests/check.h"
@@ -12,19 +12,19 @@ struct pipeline {
     struct wire wire;
     struct wire_request asks[PIPELINE_MAX];
     int in_flight;
-    uint64_t sent, answered, long_answers;
-    void (*empty)(struct pipeline *p); /* nothing is in flight any more; may be NULL */
+    uint64_t sent, answered, long_responses;
+    void (*empty)(struct pipeline *p); /* called when no request is in flight any more; may be NULL */
     void *arg;
 };
 
 void pipeline_init(struct pipeline *p, struct io *io, struct loop *loop);
 void pipeline_end(struct pipeline *p);
-/* For the next request; NULL: so many are in flight already. */
+/* Returns a free request; NULL: PIPELINE_MAX are in flight. */
 struct wire_request *pipeline_next(struct pipeline *p);
-/* Sends it. What the broker may wait for (timeoutMs, maxWaitMs) is made a second at most. False: the connection is closed. */
+/* Sends the request, with timeoutMs and maxWaitMs reduced to less than a second. False: the connection is closed. */
 bool pipeline_send(struct pipeline *p, struct wire_request *a, int version, void *in);
-/* Chooses an API that a broker serves its clients, and one of its versions, by any two numbers. */
+/* Maps two arbitrary numbers to an API that brokers serve and to one of its versions. */
 const struct proto_api *request_choose(uint64_t api, uint64_t version, int *chosen);
-/* A message of random values, where half of the topics are `topic` and half of the partitions 0. */
+/* Fills a message with random values. Half of the topic names are `topic`, and half of the partitions are 0. */
 void request_random(const struct proto_type *t, int version, struct test_random *r, struct slice topic,
                     struct arena *a, void *msg);

@@ -1,4 +1,4 @@
-/* The producing client: clients.h. Batches are sent in order. Those whose result isn't known are sent again, in
+/* The producer of clients.h. Batches are sent in order. Those whose result isn't known are sent again, in
  * order, when no other is in flight. */
 #include "base/check.h"
 #include "clients_internal.h"
@@ -9,16 +9,16 @@ static const int64_t TICK_NS = 100000000;
 
 static void batch_done(struct wire_request *a);
 
-static struct batch *batch_new(struct maker *m)
+static struct batch *batch_new(struct producer *m)
 {
     struct clients *c = m->link.c;
     struct batch *b = heap_alloc(io_heap(c->io), sizeof(*b));
 
-    b->maker = m;
+    b->producer = m;
     b->n = 1 + (int)sim_below(c->s, RECORDS_MAX);
-    b->number = book_number(m->book);
+    b->number = history_next_number(m->history);
     for (int i = 1; i < b->n; i++)
-        (void)book_number(m->book);
+        (void)history_next_number(m->history);
     b->sequence = m->sequence;
     m->sequence += b->n;
     wire_request_init(&b->ask, c->io);
@@ -36,7 +36,7 @@ static struct batch *batch_new(struct maker *m)
 
 static void batch_forget(struct batch *b)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
     struct batch **at = &m->first, *before = NULL;
 
     while (*at != b) {
@@ -53,7 +53,7 @@ static void batch_forget(struct batch *b)
 
 static struct slice batch_encode(struct batch *b, struct arena *a)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
     struct batch_record v[RECORDS_MAX] = {0};
     struct batch_spec spec;
     struct bytes bytes;
@@ -61,12 +61,13 @@ static struct slice batch_encode(struct batch *b, struct arena *a)
 
     batch_spec_init(&spec);
     for (int i = 0; i < b->n; i++) {
-        uint8_t *value = arena_alloc(a, BOOK_VALUE_MAX);
+        uint8_t *value = arena_alloc(a, HISTORY_VALUE_MAX);
         v[i].timestamp = io_wall_ms(m->link.c->io);
-        v[i].value = slice_of(value, book_value(m->book, b->number + (uint32_t)i, value, BOOK_VALUE_MAX));
-        if (m->book->compacted) {
+        v[i].value =
+            slice_of(value, history_value(m->history, b->number + (uint32_t)i, value, HISTORY_VALUE_MAX));
+        if (m->history->compacted) {
             uint32_t *key = arena_alloc(a, sizeof(*key));
-            *key = book_key(b->number + (uint32_t)i);
+            *key = history_key(b->number + (uint32_t)i);
             v[i].key = slice_of(key, sizeof(*key));
         }
     }
@@ -84,32 +85,32 @@ static struct slice batch_encode(struct batch *b, struct arena *a)
 
 static void batch_send(struct batch *b)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
     struct ProduceRequest *in = wire_in(&b->ask, API_Produce);
     struct arena *a = &b->ask.arena;
 
     in->acks = m->acks;
     in->timeout_ms = 5000;
     PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(m->book->topic);
+    in->topic_data.v[0].name = SLICE(m->history->topic);
     PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
-    in->topic_data.v[0].partition_data.v[0].index = m->book->partition;
+    in->topic_data.v[0].partition_data.v[0].index = m->history->partition;
     in->topic_data.v[0].partition_data.v[0].records = batch_encode(b, a);
-    b->durable = m->book->durable;
-    b->era = m->book->era;
+    b->durable = m->history->durable;
+    b->power_losses = m->history->power_losses;
     b->ask.silent = m->acks == 0;
-    sim_note(m->link.c->s, "%s-%d: sends %u, %d records, id %lld sequence %d, try %d", m->book->topic,
-             m->book->partition, b->number, b->n, (long long)m->id, b->sequence, b->tries);
+    sim_note(m->link.c->s, "%s-%d: sends %u, %d records, id %lld sequence %d, try %d", m->history->topic,
+             m->history->partition, b->number, b->n, (long long)m->id, b->sequence, b->tries);
     b->out = wire_send(&m->link.wire, &b->ask, m->link.c->brokers ? 10 : 9, in);
     if (b->tries == 0)
         b->opens = m->link.wire.opens;
     m->link.c->tally.retried += b->tries++ > 0;
-    JUDGE(b->tries < TRIES_MAX || m->link.c->one_of_several, "a batch is refused for ever");
+    SIM_CHECK(b->tries < TRIES_MAX || m->link.c->one_of_several, "a batch is refused for ever");
 }
 
 static void id_done(struct wire_request *ask)
 {
-    struct maker *m = ask->arg;
+    struct producer *m = ask->arg;
     const struct InitProducerIdResponse *out = ask->out;
 
     m->asking_id = false;
@@ -117,7 +118,7 @@ static void id_done(struct wire_request *ask)
         return;
     m->id = out->producer_id;
     m->epoch = out->producer_epoch;
-    m->id_era = m->book->era;
+    m->id_era = m->history->power_losses;
     m->overtaken = false;
     m->sequence = 0;
     for (struct batch *b = m->first; b; b = b->next) {
@@ -127,7 +128,7 @@ static void id_done(struct wire_request *ask)
     m->link.c->tally.new_ids++;
 }
 
-static void id_ask(struct maker *m)
+static void send_id_request(struct producer *m)
 {
     struct InitProducerIdRequest *in = wire_in(&m->ask_id, API_InitProducerId);
 
@@ -135,9 +136,9 @@ static void id_ask(struct maker *m)
     m->asking_id = wire_send(&m->link.wire, &m->ask_id, 4, in);
 }
 
-static void maker_ticked(struct link *l)
+static void producer_ticked(struct link *l)
 {
-    struct maker *m = container_of(l, struct maker, link);
+    struct producer *m = container_of(l, struct producer, link);
     bool out = false, again = false;
 
     link_tick(l, TICK_NS);
@@ -152,7 +153,7 @@ static void maker_ticked(struct link *l)
     m->gives_up &= m->first != NULL;
     if (m->idempotent && m->id < 0) {
         if (!out)
-            id_ask(m);
+            send_id_request(m);
         return;
     }
     if (again && out)
@@ -160,17 +161,17 @@ static void maker_ticked(struct link *l)
     for (struct batch *b = m->first; b && again; b = b->next)
         batch_send(b);
     for (uint64_t n = sim_below(l->c->s, l->c->to_goal && m->goal == 0 ? 1 : 3);
-         n > 0 && m->flight < MAKER_FLIGHT; n--)
+         n > 0 && m->flight < PRODUCER_FLIGHT; n--)
         batch_send(batch_new(m));
 }
 
-/* ---- what comes back ---- */
+/* ---- responses ---- */
 
-/* A server whose clock is more than message.timestamp.after.max.ms behind refuses records from its future, and
- * accepts them as soon as it isn't. Records that the server stamps have its time. */
-static void clock_judge(struct batch *b, const struct ProduceResponse_PartitionProduceResponse *p)
+/* Checks that the server rejects timestamps only while its clock is more than message.timestamp.after.max.ms behind, and that
+ * LogAppendTime is the server's time. */
+static void check_clock(struct batch *b, const struct ProduceResponse_PartitionProduceResponse *p)
 {
-    const struct clients *c = b->maker->link.c;
+    const struct clients *c = b->producer->link.c;
     bool changed = c->clock_changed >= b->ask.asked;
     int64_t now = sim_up(c->s, c->server) ? sim_wall_ms(c->s, c->server) : -1;
     int64_t asked = (sim_now(c->s) - b->ask.asked) / 1000000 + 1;
@@ -178,37 +179,40 @@ static void clock_judge(struct batch *b, const struct ProduceResponse_PartitionP
     if (c->brokers)
         return;
     if (p->error_code == err_wire(E_INVALID_TIMESTAMP))
-        JUDGE(c->ahead_ms < -AFTER_MAX_MS / 2 || c->behind_until >= b->ask.asked,
-              "the clock isn't behind: %lld ms", (long long)c->ahead_ms);
+        SIM_CHECK(c->ahead_ms < -AFTER_MAX_MS / 2 || c->behind_until >= b->ask.asked,
+                  "the timestamp was rejected, but the clock is %lld ms ahead", (long long)c->ahead_ms);
     if (p->error_code || changed || now < 0)
         return;
-    if (!b->maker->book->stamped)
-        JUDGE(c->ahead_ms > -2 * AFTER_MAX_MS, "stored, and the clock is %lld ms ahead",
-              (long long)c->ahead_ms);
+    if (!b->producer->history->stamped)
+        SIM_CHECK(c->ahead_ms > -2 * AFTER_MAX_MS, "the batch was stored, but the clock is %lld ms ahead",
+                  (long long)c->ahead_ms);
     else if (b->tries == 1)
-        JUDGE(p->log_append_time_ms <= now && p->log_append_time_ms >= now - asked,
-              "appended at %lld, it is %lld, asked %lld ms ago", (long long)p->log_append_time_ms,
-              (long long)now, (long long)asked);
+        SIM_CHECK(p->log_append_time_ms <= now && p->log_append_time_ms >= now - asked,
+                  "appended at %lld, but it is %lld and the request is %lld ms old",
+                  (long long)p->log_append_time_ms, (long long)now, (long long)asked);
 }
 
 static void batch_stored(struct batch *b, int64_t base)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
 
     if (m->goal > 0)
         m->goal--;
     m->overtaken = b != m->first;
     m->link.c->tally.answered++;
-    /* of several replicas only acks=all promises anything */
-    for (int i = 0; i < b->n && b->era == m->book->era && (!m->link.c->brokers || m->acks == -1); i++)
-        book_met(m->book, base + i, b->number + (uint32_t)i, promise_of(m->book, b->durable));
+    /* with several replicas, only acks=all promises anything */
+    for (int i = 0;
+         i < b->n && b->power_losses == m->history->power_losses && (!m->link.c->brokers || m->acks == -1);
+         i++)
+        history_record_seen(m->history, base + i, b->number + (uint32_t)i,
+                            promise_of(m->history, b->durable));
     batch_forget(b);
 }
 
-/* An old leader that hasn't heard of its successor lacks batches that the new one has stored, and refuses the next
- * ones. Nothing that was sent on this connection is stored then, so the client tries another broker. If the true
- * leader has forgotten the producer, it always refuses, and the goal isn't reached. */
-static void maker_looks_elsewhere(struct maker *m)
+/* A deposed leader that doesn't know it yet lacks batches that the new leader has stored, and rejects the following ones. Nothing sent
+ * on this connection is stored then, so the producer tries another broker. If the real leader has forgotten the producer, it keeps
+ * rejecting, and the goal is never reached. */
+static void producer_try_other_broker(struct producer *m)
 {
     for (struct batch *b = m->first; b; b = b->next)
         if (b->opens == m->link.wire.opens)
@@ -216,40 +220,39 @@ static void maker_looks_elsewhere(struct maker *m)
     link_move(&m->link, -1);
 }
 
-/* The node doesn't know this producer's last batches. A power cut made it forget them; or there are several, and a
- * new process read Kafka's producer snapshot, which has only the last one. Or it never knew the first one: like
- * Kafka, it takes any sequence from an unknown producer. So if a first batch fails while others follow it, it comes
- * too late. */
-static void maker_forgotten(struct batch *b, int16_t code)
+/* Handles a response that shows that the node doesn't know this producer's last batches. The valid causes: a power failure lost them; a
+ * restarted node read Kafka's producer snapshot, which has only the last batch; or the first batch failed and later ones overtook it,
+ * because the node, like Kafka, accepts any sequence from an unknown producer. */
+static void producer_handle_unknown_sequence(struct batch *b, int16_t code)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
 
-    if (b != m->first || b->era != m->book->era)
-        return; /* earlier ones failed, and all are sent again; or the answer is older than a crash */
+    if (b != m->first || b->power_losses != m->history->power_losses)
+        return; /* earlier batches failed and all are resent, or the response predates a crash */
     m->gives_up = (b->next || m->overtaken) && (b->opens != m->link.wire.opens || b->sequence == 0);
     if (m->link.c->brokers && !m->gives_up) {
-        maker_looks_elsewhere(m);
+        producer_try_other_broker(m);
         return;
     }
-    JUDGE(m->gives_up || (m->book->era > m->id_era && !m->book->durable),
-          "%s-%d: number %u, sequence %d: error %d", m->book->topic, m->book->partition, b->number,
-          b->sequence, code);
+    SIM_CHECK(m->gives_up || (m->history->power_losses > m->id_era && !m->history->durable),
+              "%s-%d: number %u, sequence %d: error %d", m->history->topic, m->history->partition, b->number,
+              b->sequence, code);
     m->id = -1;
 }
 
 static void batch_refused(struct batch *b, int16_t code)
 {
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
 
     m->link.c->tally.refused++;
     m->link.c->tally.too_early += code == err_wire(E_INVALID_TIMESTAMP);
     if (code == err_wire(E_OUT_OF_ORDER_SEQUENCE_NUMBER) || code == err_wire(E_UNKNOWN_PRODUCER_ID))
-        maker_forgotten(b, code);
+        producer_handle_unknown_sequence(b, code);
     else
-        JUDGE(passing(m->link.c, code) || code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) ||
-                  code == err_wire(E_REQUEST_TIMED_OUT) ||
-                  code == err_wire(E_INVALID_TIMESTAMP), /* clock_judge() */
-              "%s-%d: produce is answered with error %d", m->book->topic, m->book->partition, code);
+        SIM_CHECK(is_retriable(m->link.c, code) || code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) ||
+                      code == err_wire(E_REQUEST_TIMED_OUT) ||
+                      code == err_wire(E_INVALID_TIMESTAMP), /* see check_clock() */
+                  "%s-%d: produce failed with error %d", m->history->topic, m->history->partition, code);
     b->out = false;
     if (!m->idempotent)
         batch_forget(b);
@@ -258,7 +261,7 @@ static void batch_refused(struct batch *b, int16_t code)
 static void batch_done(struct wire_request *a)
 {
     struct batch *b = a->arg;
-    struct maker *m = b->maker;
+    struct producer *m = b->producer;
     const struct ProduceResponse *out = a->out;
 
     b->out = false;
@@ -272,12 +275,13 @@ static void batch_done(struct wire_request *a)
             batch_forget(b);
     } else {
         const struct ProduceResponse_PartitionProduceResponse *p;
-        JUDGE(out->responses.n == 1 && out->responses.v[0].partition_responses.n == 1, "shape");
+        SIM_CHECK(out->responses.n == 1 && out->responses.v[0].partition_responses.n == 1,
+                  "the response has the wrong number of entries");
         p = &out->responses.v[0].partition_responses.v[0];
-        JUDGE(p->index == m->book->partition, "partition");
-        sim_note(m->link.c->s, "%s-%d: %u is at %lld, error %d", m->book->topic, m->book->partition,
+        SIM_CHECK(p->index == m->history->partition, "the response names another partition");
+        sim_note(m->link.c->s, "%s-%d: %u is at %lld, error %d", m->history->topic, m->history->partition,
                  b->number, (long long)p->base_offset, p->error_code);
-        clock_judge(b, p);
+        check_clock(b, p);
         if (p->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER))
             link_move(&m->link, p->current_leader.leader_id);
         if (p->error_code)
@@ -287,9 +291,9 @@ static void batch_done(struct wire_request *a)
     }
 }
 
-void maker_start(struct maker *m)
+void producer_start(struct producer *m)
 {
-    m->link.ticked = maker_ticked;
+    m->link.ticked = producer_ticked;
     wire_request_init(&m->ask_id, m->link.c->io);
     m->ask_id.done = id_done;
     m->ask_id.arg = m;

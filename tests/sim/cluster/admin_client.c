@@ -6,27 +6,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static const int64_t TICK_NS = 200000000, REDIAL_NS = 200000000, PATIENCE_NS = 9000000000;
+static const int64_t TICK_NS = 200000000, REDIAL_NS = 200000000, TIMEOUT_NS = 9000000000;
 enum { BELOW_BROKERS = 16 };
 
-void owned_name(const struct asker *a, int i, char name[TRUTH_NAME])
+void owned_name(const struct admin_client *a, int i, char name[MODEL_NAME])
 {
-    snprintf(name, TRUTH_NAME, "of%d-%d", a->number, i);
+    snprintf(name, MODEL_NAME, "of%d-%d", a->number, i);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
-void asker_ask(struct asker *a, enum question q, int version, const void *in)
+void admin_client_send(struct admin_client *a, enum request_kind q, int version, const void *in)
 {
-    a->question = q;
-    a->since = cbook_truth(a->c->book)->offset;
+    a->request_kind = q;
+    a->since = metadata_check_model(a->c->history)->offset;
     a->c->tally.asked++;
-    sim_note(a->c->s, "client %d asks node %d: question %d about %d", a->number, a->broker, q, a->at);
+    sim_note(a->c->s, "client %d to node %d: request %d about topic %d", a->number, a->broker, q, a->at);
     (void)wire_send(&a->wire, &a->ask, version, in);
 }
 
-/* With more than one, replicas that fall out of sync may be eligible. */
-static void min_isr_set(struct asker *a, struct CreateTopicsRequest_CreatableTopic *t, int replicas)
+/* Sets a random min.insync.replicas. Above 1, replicas that leave the ISR may become eligible leader replicas. */
+static void min_isr_set(struct admin_client *a, struct CreateTopicsRequest_CreatableTopic *t, int replicas)
 {
     struct arena *m = &a->ask.arena;
 
@@ -35,24 +35,25 @@ static void min_isr_set(struct asker *a, struct CreateTopicsRequest_CreatableTop
     t->configs.v[0].value = SLICE(arena_printf(m, "%d", 1 + (int)sim_below(a->c->s, (uint64_t)replicas)));
 }
 
-static void create(struct asker *a, enum question q, int partitions, int replicas, bool only_look)
+static void create(struct admin_client *a, enum request_kind q, int partitions, int replicas,
+                   bool validate_only)
 {
     struct CreateTopicsRequest *in = wire_in(&a->ask, API_CreateTopics);
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
     in->timeout_ms = TIMEOUT_MS;
-    a->only_look = in->validate_only = only_look;
+    a->validate_only = in->validate_only = validate_only;
     PROTO_ARRAY_NEW(&a->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
     in->topics.v[0].num_partitions = partitions;
     in->topics.v[0].replication_factor = (int16_t)replicas;
     if (replicas > 1)
         min_isr_set(a, &in->topics.v[0], replicas);
-    asker_ask(a, q, CREATE_VERSION, in);
+    admin_client_send(a, q, CREATE_VERSION, in);
 }
 
-static void create_new(struct asker *a, int replicas)
+static void create_new(struct admin_client *a, int replicas)
 {
     struct owned *o;
 
@@ -61,43 +62,43 @@ static void create_new(struct asker *a, int replicas)
     a->at = a->n_owned++;
     o = &a->owned[a->at];
     *o = (struct owned){.is = OWN_MAYBE, .parts = 1 + (int)sim_below(a->c->s, PARTS_START_MAX)};
-    create(a, ASK_CREATE, o->parts, replicas, false);
+    create(a, REQ_CREATE, o->parts, replicas, false);
 }
 
-static void create_again(struct asker *a)
+static void create_again(struct admin_client *a)
 {
     struct owned *o = &a->owned[a->at];
-    bool only_look = sim_below(a->c->s, 2) || o->asked_again;
+    bool validate_only = sim_below(a->c->s, 2) || o->create_pending;
 
-    o->asked_again |= !only_look;
-    create(a, ASK_CREATE_AGAIN, 1, 1, only_look);
+    o->create_pending |= !validate_only;
+    create(a, REQ_CREATE_AGAIN, 1, 1, validate_only);
 }
 
-static void delete (struct asker *a, enum question q)
+static void delete (struct admin_client *a, enum request_kind q)
 {
     struct DeleteTopicsRequest *in = wire_in(&a->ask, API_DeleteTopics);
     struct slice *names = arena_alloc(&a->ask.arena, sizeof(*names));
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
-    if (q == ASK_DELETE && (a->owned[a->at].asked_again || a->owned[a->at].stays))
+    if (q == REQ_DELETE && (a->owned[a->at].create_pending || a->owned[a->at].stays))
         return;
     owned_name(a, a->at, name);
     names[0] = arena_copy(&a->ask.arena, SLICE(name));
     in->topic_names.v = names;
     in->topic_names.n = 1;
     in->timeout_ms = TIMEOUT_MS;
-    if (q == ASK_DELETE)
+    if (q == REQ_DELETE)
         a->owned[a->at].is = OWN_LEAVING;
-    asker_ask(a, q, 5, in);
+    admin_client_send(a, q, 5, in);
 }
 
-static void grow(struct asker *a)
+static void grow(struct admin_client *a)
 {
     struct CreatePartitionsRequest *in = wire_in(&a->ask, API_CreatePartitions);
     struct owned *o = &a->owned[a->at];
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
-    if (o->growing || o->parts + 1 >= TRUTH_PARTS)
+    if (o->growing || o->parts + 1 >= MODEL_PARTS)
         return;
     o->growing = true;
     owned_name(a, a->at, name);
@@ -106,14 +107,14 @@ static void grow(struct asker *a)
     in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
     in->topics.v[0].count = o->parts + 1;
     in->topics.v[0].assignments.n = -1;
-    asker_ask(a, ASK_GROW, 3, in);
+    admin_client_send(a, REQ_GROW, 3, in);
 }
 
-static void setting(struct asker *a)
+static void setting(struct admin_client *a)
 {
     struct IncrementalAlterConfigsRequest *in = wire_in(&a->ask, API_IncrementalAlterConfigs);
     struct arena *m = &a->ask.arena;
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
     snprintf(a->value, sizeof(a->value), "%lld", 1000000 + (long long)a->c->values++);
@@ -123,15 +124,15 @@ static void setting(struct asker *a)
     PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE("retention.ms");
     in->resources.v[0].configs.v[0].value = arena_copy(m, SLICE(a->value));
-    asker_ask(a, ASK_SETTING, 1, in);
+    admin_client_send(a, REQ_SETTING, 1, in);
 }
 
-static void describe(struct asker *a)
+static void describe(struct admin_client *a)
 {
     struct DescribeConfigsRequest *in = wire_in(&a->ask, API_DescribeConfigs);
     struct arena *m = &a->ask.arena;
     struct slice *keys = arena_alloc(m, sizeof(*keys));
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
     keys[0] = SLICE("retention.ms");
@@ -140,24 +141,24 @@ static void describe(struct asker *a)
     in->resources.v[0].resource_name = arena_copy(m, SLICE(name));
     in->resources.v[0].configuration_keys.v = keys;
     in->resources.v[0].configuration_keys.n = 1;
-    asker_ask(a, ASK_DESCRIBE, 4, in);
+    admin_client_send(a, REQ_DESCRIBE, 4, in);
 }
 
-static void metadata(struct asker *a)
+static void metadata(struct admin_client *a)
 {
     struct MetadataRequest *in = wire_in(&a->ask, API_Metadata);
 
     in->topics.n = -1;
     in->allow_auto_topic_creation = false;
-    asker_ask(a, ASK_METADATA, 12, in);
+    admin_client_send(a, REQ_METADATA, 12, in);
 }
 
-static void cluster(struct asker *a)
+static void cluster(struct admin_client *a)
 {
-    asker_ask(a, ASK_CLUSTER, 2, wire_in(&a->ask, API_DescribeCluster));
+    admin_client_send(a, REQ_CLUSTER, 2, wire_in(&a->ask, API_DescribeCluster));
 }
 
-bool asker_pick(struct asker *a, enum ownership is)
+bool admin_client_pick_topic(struct admin_client *a, enum ownership is)
 {
     uint64_t n = 0;
 
@@ -167,8 +168,8 @@ bool asker_pick(struct asker *a, enum ownership is)
     return n > 0;
 }
 
-/* Few at a time: judges compare whole images often. */
-static void create_or_delete(struct asker *a)
+/* Keeps the number of topics small, because the checks often compare whole images. */
+static void create_or_delete(struct admin_client *a)
 {
     int n = 0;
 
@@ -176,11 +177,11 @@ static void create_or_delete(struct asker *a)
         n += a->owned[i].is == OWN_SURE && !a->owned[i].stays;
     if (n < OWNED_SURE)
         create_new(a, 1 + (int)sim_below(a->c->s, (uint64_t)a->c->n_brokers));
-    else if (asker_pick(a, OWN_SURE))
-        delete (a, ASK_DELETE);
+    else if (admin_client_pick_topic(a, OWN_SURE))
+        delete (a, REQ_DELETE);
 }
 
-static void ask_about_topics(struct asker *a)
+static void send_topic_request(struct admin_client *a)
 {
     struct sim *s = a->c->s;
 
@@ -192,38 +193,38 @@ static void ask_about_topics(struct asker *a)
         break;
     case 3:
     case 4:
-        if (asker_pick(a, OWN_SURE))
-            delete (a, ASK_DELETE);
+        if (admin_client_pick_topic(a, OWN_SURE))
+            delete (a, REQ_DELETE);
         break;
     case 5:
-        if (asker_pick(a, OWN_GONE))
-            delete (a, ASK_DELETE_GONE);
+        if (admin_client_pick_topic(a, OWN_GONE))
+            delete (a, REQ_DELETE_GONE);
         break;
     case 6:
     case 7:
-        if (asker_pick(a, OWN_SURE))
+        if (admin_client_pick_topic(a, OWN_SURE))
             create_again(a);
         break;
     case 8:
-        if (asker_pick(a, OWN_GONE))
-            create(a, ASK_CREATE_GONE, 1, 1, true);
+        if (admin_client_pick_topic(a, OWN_GONE))
+            create(a, REQ_CREATE_GONE, 1, 1, true);
         break;
     case 9:
-        if (asker_pick(a, OWN_SURE))
+        if (admin_client_pick_topic(a, OWN_SURE))
             grow(a);
         break;
     default:
-        if (asker_pick(a, OWN_SURE))
+        if (admin_client_pick_topic(a, OWN_SURE))
             setting(a);
     }
 }
 
-/* Asks for something that the node answers from its image. */
-static void ask_to_see(struct asker *a)
+/* Sends a request that the node serves from its metadata image. */
+static void send_read_request(struct admin_client *a)
 {
     switch (sim_below(a->c->s, 5)) {
     case 0:
-        if (asker_pick(a, OWN_SURE))
+        if (admin_client_pick_topic(a, OWN_SURE))
             describe(a);
         break;
     case 1:
@@ -234,21 +235,21 @@ static void ask_to_see(struct asker *a)
     }
 }
 
-static void ask_anything(struct asker *a)
+static void send_random_request(struct admin_client *a)
 {
     uint64_t what = sim_below(a->c->s, 20);
 
     if (what < 5 && !a->direct)
-        ask_to_see(a);
+        send_read_request(a);
     else if (what < 15)
-        ask_about_topics(a);
+        send_topic_request(a);
     else
-        asker_ask_more(a);
+        admin_client_send_other(a);
 }
 
 /* ---- connections ---- */
 
-static int broker_next(struct asker *a)
+static int broker_next(struct admin_client *a)
 {
     uint32_t among = a->c->brokers, wanted = a->c->to_goal ? a->to_ask | a->to_see : 0;
     int n;
@@ -264,7 +265,7 @@ static int broker_next(struct asker *a)
 
 static void dial(struct timer *t)
 {
-    struct asker *a = container_of(t, struct asker, again);
+    struct admin_client *a = container_of(t, struct admin_client, again);
     struct addr to;
 
     a->broker = broker_next(a);
@@ -275,7 +276,7 @@ static void dial(struct timer *t)
     wire_dial(&a->wire, &to);
 }
 
-static void dial_soon(struct asker *a)
+static void dial_soon(struct admin_client *a)
 {
     timer_set(a->c->loop, &a->again, loop_now(a->c->loop) + (int64_t)sim_below(a->c->s, (uint64_t)REDIAL_NS));
 }
@@ -285,9 +286,9 @@ static void lost(struct wire *w, enum err why)
     dial_soon(w->arg);
 }
 
-/* Should the client go to another node? With a goal: if this one has shown all that the goal wants. Otherwise if it
- * isn't the controller, or for no reason. */
-static bool moves_on(struct asker *a)
+/* True if the client should connect to another node. With a goal: when this node has done its part of the goal. Otherwise: after
+ * NOT_CONTROLLER, or at random. */
+static bool should_reconnect(struct admin_client *a)
 {
     if (a->c->to_goal && !a->direct)
         return (a->to_ask | a->to_see) && !((a->to_ask | a->to_see) >> a->broker & 1);
@@ -296,15 +297,15 @@ static bool moves_on(struct asker *a)
 
 static void ticked(struct timer *t)
 {
-    struct asker *a = container_of(t, struct asker, tick);
+    struct admin_client *a = container_of(t, struct admin_client, tick);
 
     timer_set(a->c->loop, t, loop_now(a->c->loop) + (int64_t)sim_below(a->c->s, (uint64_t)TICK_NS));
     if (a->ask.wire || !a->wire.open)
         return;
-    if (moves_on(a))
+    if (should_reconnect(a))
         wire_cut(&a->wire);
     else if (!a->c->to_goal)
-        ask_anything(a);
+        send_random_request(a);
     else if (a->to_ask >> a->broker & 1)
         create_new(a, a->c->n_brokers);
     else if (!a->direct)
@@ -313,28 +314,28 @@ static void ticked(struct timer *t)
 
 static void done(struct wire_request *ask)
 {
-    struct asker *a = ask->arg;
+    struct admin_client *a = ask->arg;
 
     a->may_arrive_late = !a->direct && loop_now(a->c->loop) - ask->asked >= FORMER_LEADER_WAIT_MS * NS_PER_MS;
     if (ask->err)
         a->c->tally.unanswered++;
     else
-        asker_answered(a);
+        admin_client_check_response(a);
 }
 
-/* ---- the set ---- */
+/* ---- the set of clients ---- */
 
 static void start_run(struct msg *msg)
 {
-    struct cclients *c = container_of(msg, struct cclients, start);
+    struct admin_clients *c = container_of(msg, struct admin_clients, start);
 
-    for (int i = 0; i < ALL_ASKERS; i++) {
-        struct asker *a = &c->askers[i];
+    for (int i = 0; i < ALL_CLIENTS; i++) {
+        struct admin_client *a = &c->clients[i];
         a->c = c;
         a->number = i;
-        a->direct = i >= ASKERS;
+        a->direct = i >= BROKER_CLIENTS;
         wire_init(&a->wire, c->io, c->loop);
-        a->wire.patience = PATIENCE_NS;
+        a->wire.timeout = TIMEOUT_NS;
         a->wire.lost = lost;
         a->wire.arg = a;
         wire_request_init(&a->ask, c->io);
@@ -349,61 +350,65 @@ static void start_run(struct msg *msg)
     }
 }
 
-struct cclients *cclients_new(struct sim *s, int node, int voters, uint32_t brokers, struct cbook *book)
+struct admin_clients *admin_clients_new(struct sim *s, int node, int voters, uint32_t brokers,
+                                        struct metadata_check *history)
 {
-    struct cclients *c = calloc(1, sizeof(*c));
+    struct admin_clients *c = calloc(1, sizeof(*c));
 
-    *c = (struct cclients){.s = s, .node = node, .voters = voters, .brokers = brokers, .book = book};
+    *c = (struct admin_clients){
+        .s = s, .node = node, .voters = voters, .brokers = brokers, .history = history};
     c->n_brokers = __builtin_popcount(brokers);
     c->io = sim_node(s, node);
     c->loop = loop_start(c->io, LOOP_NET, "clients");
     return c;
 }
 
-void cclients_start(struct cclients *c)
+void admin_clients_start(struct admin_clients *c)
 {
     loop_post(c->loop, &c->start, start_run);
 }
 
-void cclients_spare(struct cclients *c, int broker)
+void admin_clients_spare(struct admin_clients *c, int broker)
 {
     c->spared = broker;
 }
 
-void cclients_goal(struct cclients *c)
+void admin_clients_goal(struct admin_clients *c)
 {
     c->to_goal = true;
-    for (int i = 0; i < ASKERS; i++)
-        c->askers[i].to_ask = c->askers[i].to_see = c->brokers;
+    for (int i = 0; i < BROKER_CLIENTS; i++)
+        c->clients[i].to_ask = c->clients[i].to_see = c->brokers;
 }
 
-bool cclients_reached(const struct cclients *c)
+bool admin_clients_reached(const struct admin_clients *c)
 {
-    for (int i = 0; i < ASKERS; i++)
-        if (c->askers[i].to_ask | c->askers[i].to_see)
+    for (int i = 0; i < BROKER_CLIENTS; i++)
+        if (c->clients[i].to_ask | c->clients[i].to_see)
             return false;
     return true;
 }
 
-void cclients_rest(struct cclients *c)
+void admin_clients_clear_goal(struct admin_clients *c)
 {
     c->to_goal = false;
 }
 
-void cclients_say(const struct cclients *c)
+void admin_clients_print_progress(const struct admin_clients *c)
 {
-    for (int i = 0; i < ASKERS; i++)
-        fprintf(stderr, "client %d at node %d%s%s: brokers to ask %x, to see well %x\n", i,
-                c->askers[i].broker, c->askers[i].wire.open ? "" : ", not connected",
-                c->askers[i].ask.wire ? ", waits" : "", c->askers[i].to_ask, c->askers[i].to_see);
+    for (int i = 0; i < BROKER_CLIENTS; i++)
+        fprintf(
+            stderr,
+            "client %d at node %d%s%s: still to create through brokers %x, to see current metadata on %x\n",
+            i, c->clients[i].broker, c->clients[i].wire.open ? "" : ", not connected",
+            c->clients[i].ask.wire ? ", waits" : "", c->clients[i].to_ask, c->clients[i].to_see);
 }
 
-const struct cclients_tally *cclients_tally(const struct cclients *c)
+const struct admin_clients_tally *admin_clients_tally(const struct admin_clients *c)
 {
     return &c->tally;
 }
 
-void cclients_drop(struct cclients *c)
+void admin_clients_drop(struct admin_clients *c)
 {
     sim_crash(c->s, c->node, SIM_PROCESS);
     free(c);

@@ -1,42 +1,42 @@
-/* Requests about leaders, replicas, features and brokers, and what may be answered. Some are requests that only
- * brokers send, such as AlterPartition: here a client sends them in a broker's name. */
+/* Sends requests about leaders, replicas, features and brokers, and checks the responses. Some, such as AlterPartition, are normally
+ * sent only by brokers; here a client sends them in a broker's name. */
 #include "admin_client_internal.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 
 enum { PREFERRED, UNCLEAN, UPGRADE = 1, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE, MOVE_MAX = 4 };
 
-static const struct truth_topic *own_topic(const struct asker *a)
+static const struct model_topic *own_topic(const struct admin_client *a)
 {
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
-    return truth_topic(cbook_truth(a->c->book), name);
+    return model_topic(metadata_check_model(a->c->history), name);
 }
 
 /* Chooses an existing topic of this client, and a partition of it. */
-static const struct truth_topic *pick_part(struct asker *a)
+static const struct model_topic *pick_part(struct admin_client *a)
 {
-    const struct truth_topic *t = asker_pick(a, OWN_SURE) ? own_topic(a) : NULL;
+    const struct model_topic *t = admin_client_pick_topic(a, OWN_SURE) ? own_topic(a) : NULL;
 
     a->part = t ? (int)sim_below(a->c->s, (uint64_t)t->n_parts) : 0;
     return t;
 }
 
-static const struct truth_part *now_of(const struct truth_topic *t, int part)
+static const struct model_part *now_of(const struct model_topic *t, int part)
 {
     return &t->part[part][t->n_part[part] - 1];
 }
 
-static struct slice topic_name(struct asker *a)
+static struct slice topic_name(struct admin_client *a)
 {
-    char name[TRUTH_NAME];
+    char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
     return arena_copy(&a->ask.arena, SLICE(name));
 }
 
-static int any_broker(const struct asker *a)
+static int any_broker(const struct admin_client *a)
 {
     uint32_t among = a->c->brokers;
 
@@ -47,11 +47,11 @@ static int any_broker(const struct asker *a)
 
 /* ---- leaders ---- */
 
-static void elect(struct asker *a)
+static void elect(struct admin_client *a)
 {
     struct ElectLeadersRequest *in = wire_in(&a->ask, API_ElectLeaders);
     struct arena *m = &a->ask.arena;
-    const struct truth_topic *t = pick_part(a);
+    const struct model_topic *t = pick_part(a);
 
     if (!t)
         return;
@@ -63,39 +63,39 @@ static void elect(struct asker *a)
     in->topic_partitions.v[0].partitions.v = arena_alloc(m, sizeof(int32_t));
     in->topic_partitions.v[0].partitions.v[0] = a->part;
     in->topic_partitions.v[0].partitions.n = 1;
-    asker_ask(a, ASK_ELECT, 2, in);
+    admin_client_send(a, REQ_ELECT, 2, in);
 }
 
-static void elected(struct asker *a)
+static void elected(struct admin_client *a)
 {
     const struct ElectLeadersResponse *out = a->ask.out;
     int16_t code = out->error_code;
 
     if (code == 0) {
-        JUDGE(out->replica_election_results.n == 1 &&
-                  out->replica_election_results.v[0].partition_result.n == 1,
-              "shape");
+        SIM_CHECK(out->replica_election_results.n == 1 &&
+                      out->replica_election_results.v[0].partition_result.n == 1,
+                  "the response has the wrong number of entries");
         code = out->replica_election_results.v[0].partition_result.v[0].error_code;
     }
     if (code == err_wire(E_ELECTION_NOT_NEEDED) || code == err_wire(E_PREFERRED_LEADER_NOT_AVAILABLE))
         return;
-    asker_unknown(a, code, E_ELIGIBLE_LEADERS_NOT_AVAILABLE);
-    if (!asker_went_well(a, code))
+    admin_client_check_error(a, code, E_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    if (!admin_client_succeeded(a, code))
         return;
-    JUDGE(a->target == UNCLEAN || truth_elected(own_topic(a), a->part, a->since),
-          "client %d: an election of topic %d-%d was told, and nothing came of it in the log", a->number,
-          a->at, a->part);
+    SIM_CHECK(a->target == UNCLEAN || model_elected(own_topic(a), a->part, a->since),
+              "client %d: an election of topic %d-%d was acknowledged but isn't in the log", a->number, a->at,
+              a->part);
     a->c->tally.elections++;
 }
 
 /* ---- replicas ---- */
 
-static void move(struct asker *a)
+static void move(struct admin_client *a)
 {
     struct AlterPartitionReassignmentsRequest *in = wire_in(&a->ask, API_AlterPartitionReassignments);
     struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
     struct arena *m = &a->ask.arena;
-    const struct truth_topic *t = pick_part(a);
+    const struct model_topic *t = pick_part(a);
     int most = a->c->n_brokers < MOVE_MAX ? a->c->n_brokers : MOVE_MAX,
         n = (int)sim_below(a->c->s, (uint64_t)most + 1);
 
@@ -108,7 +108,7 @@ static void move(struct asker *a)
                     1);
     p = &in->topics.v[0].partitions.v[0];
     p->partition_index = a->part;
-    p->replicas.n = n ? n : -1; /* none: it is cancelled */
+    p->replicas.n = n ? n : -1; /* a null list cancels the reassignment */
     p->replicas.v = arena_alloc(m, MOVE_MAX * sizeof(int32_t));
     a->targets = 0;
     for (int i = 0; i < n; i++) {
@@ -117,32 +117,33 @@ static void move(struct asker *a)
         while (a->targets >> p->replicas.v[i] & 1);
         a->targets |= 1u << p->replicas.v[i];
     }
-    asker_ask(a, ASK_MOVE, 1, in);
+    admin_client_send(a, REQ_MOVE, 1, in);
 }
 
-static void moved(struct asker *a)
+static void moved(struct admin_client *a)
 {
     const struct AlterPartitionReassignmentsResponse *out = a->ask.out;
     int16_t code = out->error_code;
 
     if (code == 0) {
-        JUDGE(out->responses.n == 1 && out->responses.v[0].partitions.n == 1, "shape");
+        SIM_CHECK(out->responses.n == 1 && out->responses.v[0].partitions.n == 1,
+                  "the response has the wrong number of entries");
         code = out->responses.v[0].partitions.v[0].error_code;
     }
-    if (code == err_wire(E_INVALID_REPLICA_ASSIGNMENT)) /* a broker that isn't registered */
+    if (code == err_wire(E_INVALID_REPLICA_ASSIGNMENT)) /* a target broker isn't registered */
         return;
-    asker_unknown(a, code, E_NO_REASSIGNMENT_IN_PROGRESS);
-    if (!asker_went_well(a, code))
+    admin_client_check_error(a, code, E_NO_REASSIGNMENT_IN_PROGRESS);
+    if (!admin_client_succeeded(a, code))
         return;
-    JUDGE(truth_replicated(own_topic(a), a->part, a->targets, a->since),
-          "client %d: topic %d-%d was told to move to %x, and doesn't in the log", a->number, a->at, a->part,
-          a->targets);
+    SIM_CHECK(model_replicated(own_topic(a), a->part, a->targets, a->since),
+              "client %d: the move of topic %d-%d to %x was acknowledged but isn't in the log", a->number,
+              a->at, a->part, a->targets);
     a->c->tally.moves++;
 }
 
 /* ---- features ---- */
 
-static void feature(struct asker *a)
+static void feature(struct admin_client *a)
 {
     struct UpdateFeaturesRequest *in = wire_in(&a->ask, API_UpdateFeatures);
 
@@ -150,68 +151,69 @@ static void feature(struct asker *a)
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = sim_below(a->c->s, 4) == 0;
     PROTO_ARRAY_NEW(&a->ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 1);
-    in->feature_updates.v[0].feature = SLICE(TRUTH_ELR);
+    in->feature_updates.v[0].feature = SLICE(MODEL_ELR);
     in->feature_updates.v[0].max_version_level = (int16_t)a->target;
     in->feature_updates.v[0].upgrade_type = a->target                               ? UPGRADE
                                             : a->c->spared || sim_below(a->c->s, 2) ? SAFE_DOWNGRADE
                                                                                     : UNSAFE_DOWNGRADE;
     a->part = in->validate_only;
-    asker_ask(a, ASK_FEATURE, 2, in);
+    admin_client_send(a, REQ_FEATURE, 2, in);
 }
 
-static void levelled(struct asker *a)
+static void check_feature_response(struct admin_client *a)
 {
     const struct UpdateFeaturesResponse *out = a->ask.out;
 
-    asker_unknown(a, out->error_code, E_INVALID_UPDATE_VERSION);
-    if (!asker_went_well(a, out->error_code) || a->part)
+    admin_client_check_error(a, out->error_code, E_INVALID_UPDATE_VERSION);
+    if (!admin_client_succeeded(a, out->error_code) || a->part)
         return;
-    JUDGE(truth_level(cbook_truth(a->c->book), TRUTH_ELR, a->target, a->since),
-          "client %d: " TRUTH_ELR " was told to be %d, and isn't in the log", a->number, a->target);
+    SIM_CHECK(model_level(metadata_check_model(a->c->history), MODEL_ELR, a->target, a->since),
+              "client %d: " MODEL_ELR " = %d was acknowledged but isn't in the log", a->number, a->target);
     a->c->tally.levels++;
 }
 
 /* ---- brokers ---- */
 
-static void unregister(struct asker *a)
+static void unregister(struct admin_client *a)
 {
     struct UnregisterBrokerRequest *in = wire_in(&a->ask, API_UnregisterBroker);
 
-    if (sim_below(a->c->s, 6)) /* rarely, because a broker that lives registers again at once */
+    if (sim_below(a->c->s, 6)) /* rarely, because a live broker registers again at once */
         return;
     a->target = any_broker(a);
     if (a->target == a->c->spared)
         return;
     in->broker_id = a->target;
-    asker_ask(a, ASK_UNREGISTER, 0, in);
+    admin_client_send(a, REQ_UNREGISTER, 0, in);
 }
 
-static void unregistered(struct asker *a)
+static void unregistered(struct admin_client *a)
 {
     const struct UnregisterBrokerResponse *out = a->ask.out;
 
-    asker_unknown(a, out->error_code, E_BROKER_ID_NOT_REGISTERED);
-    if (!asker_went_well(a, out->error_code))
+    admin_client_check_error(a, out->error_code, E_BROKER_ID_NOT_REGISTERED);
+    if (!admin_client_succeeded(a, out->error_code))
         return;
-    JUDGE(cbook_truth(a->c->book)->brokers[a->target].removed_at > a->since,
-          "client %d: broker %d was told to be unregistered, and isn't in the log", a->number, a->target);
+    SIM_CHECK(metadata_check_model(a->c->history)->brokers[a->target].removed_at > a->since,
+              "client %d: unregistering broker %d was acknowledged but isn't in the log", a->number,
+              a->target);
     a->c->tally.removals++;
 }
 
-/* Proposes an ISR: the leader and some of the replicas, of which some are fenced. */
-static void in_sync(struct asker *a)
+/* Proposes an ISR of the leader and random replicas, which may be fenced. */
+static void in_sync(struct admin_client *a)
 {
     struct AlterPartitionRequest *in = wire_in(&a->ask, API_AlterPartition);
     struct AlterPartitionRequest_PartitionData *d;
     struct arena *m = &a->ask.arena;
-    const struct truth_topic *t = pick_part(a);
-    const struct truth_part *p = t ? now_of(t, a->part) : NULL;
+    const struct model_topic *t = pick_part(a);
+    const struct model_part *p = t ? now_of(t, a->part) : NULL;
     bool all = sim_below(a->c->s, 2);
 
     if (!p || p->leader < 0)
         return;
     in->broker_id = p->leader;
-    in->broker_epoch = cbook_truth(a->c->book)->brokers[p->leader].epoch;
+    in->broker_epoch = metadata_check_model(a->c->history)->brokers[p->leader].epoch;
     PROTO_ARRAY_NEW(m, AlterPartitionRequest_TopicData, in->topics, 1);
     in->topics.v[0].topic_id = t->id;
     PROTO_ARRAY_NEW(m, AlterPartitionRequest_PartitionData, in->topics.v[0].partitions, 1);
@@ -219,68 +221,73 @@ static void in_sync(struct asker *a)
     d->partition_index = a->part;
     d->leader_epoch = p->leader_epoch;
     d->partition_epoch = p->partition_epoch;
-    d->new_isr.v = arena_alloc(m, TRUTH_NODES * sizeof(int32_t));
+    d->new_isr.v = arena_alloc(m, MODEL_NODES * sizeof(int32_t));
     d->new_isr.n = 0;
-    for (int i = 1; i < TRUTH_NODES; i++)
+    for (int i = 1; i < MODEL_NODES; i++)
         if (p->replicas >> i & 1 && (i == p->leader || all || sim_below(a->c->s, 2)))
             d->new_isr.v[d->new_isr.n++] = i;
-    asker_ask(a, ASK_ISR, 2, in);
+    admin_client_send(a, REQ_ISR, 2, in);
 }
 
-static void in_sync_told(struct asker *a)
+static void check_isr_response(struct admin_client *a)
 {
     const struct AlterPartitionResponse *out = a->ask.out;
     int16_t code = out->error_code;
 
     if (code == 0 && out->topics.n == 1 && out->topics.v[0].partitions.n == 1)
         code = out->topics.v[0].partitions.v[0].error_code;
-    a->c->tally.isrs += asker_went_well(a, code); /* the log is judged by itself */
+    a->c->tally.isrs +=
+        admin_client_succeeded(a, code); /* committed_metadata.c checks the resulting records */
 }
 
-static void stale_beat(struct asker *a)
+static void send_stale_heartbeat(struct admin_client *a)
 {
     struct BrokerHeartbeatRequest *in = wire_in(&a->ask, API_BrokerHeartbeat);
-    const struct truth_broker *b;
+    const struct model_broker *b;
 
     a->target = any_broker(a);
-    b = &cbook_truth(a->c->book)->brokers[a->target];
+    b = &metadata_check_model(a->c->history)->brokers[a->target];
     if (b->epoch == 0)
         return;
     in->broker_id = a->target;
     in->broker_epoch = b->epoch - 1;
     in->want_fence = sim_below(a->c->s, 2);
     in->want_shut_down = sim_below(a->c->s, 2);
-    asker_ask(a, ASK_STALE_BEAT, 1, in);
+    admin_client_send(a, REQ_STALE_BEAT, 1, in);
 }
 
-static void stale_beaten(struct asker *a)
+static void check_stale_heartbeat(struct admin_client *a)
 {
     const struct BrokerHeartbeatResponse *out = a->ask.out;
 
-    JUDGE(out->error_code != 0, "node %d takes a heartbeat of broker %d in an epoch that isn't its",
-          a->broker, a->target);
-    asker_unknown(a, out->error_code, E_STALE_BROKER_EPOCH);
-    (void)asker_went_well(a, out->error_code);
+    SIM_CHECK(out->error_code != 0, "node %d accepts a heartbeat of broker %d with a stale epoch", a->broker,
+              a->target);
+    admin_client_check_error(a, out->error_code, E_STALE_BROKER_EPOCH);
+    (void)admin_client_succeeded(a, out->error_code);
     a->c->tally.stale_beats += out->error_code == err_wire(E_STALE_BROKER_EPOCH);
 }
 
-/* ---- all of these ---- */
+/* ---- dispatch ---- */
 
-void asker_ask_more(struct asker *a)
+void admin_client_send_other(struct admin_client *a)
 {
-    static void (*const asks[])(struct asker * a) = {elect,   elect,      move,       move,
-                                                     feature, unregister, stale_beat, in_sync,
-                                                     in_sync, in_sync,    in_sync,    in_sync};
+    static void (*const asks[])(struct admin_client * a) = {
+        elect,   elect,   move,    move,    feature, unregister, send_stale_heartbeat,
+        in_sync, in_sync, in_sync, in_sync, in_sync};
     enum { FORWARDED = 6, ALL = sizeof(asks) / sizeof(asks[0]) };
 
     asks[sim_below(a->c->s, a->direct ? ALL : FORWARDED)](a);
 }
 
-void asker_judge_more(struct asker *a)
+void admin_client_check_other(struct admin_client *a)
 {
-    static void (*const judges[QUESTIONS])(struct asker * a) = {
-        [ASK_ELECT] = elected,           [ASK_MOVE] = moved,       [ASK_FEATURE] = levelled,
-        [ASK_UNREGISTER] = unregistered, [ASK_ISR] = in_sync_told, [ASK_STALE_BEAT] = stale_beaten};
+    static void (*const checks[REQUEST_KINDS])(struct admin_client *
+                                               a) = {[REQ_ELECT] = elected,
+                                                     [REQ_MOVE] = moved,
+                                                     [REQ_FEATURE] = check_feature_response,
+                                                     [REQ_UNREGISTER] = unregistered,
+                                                     [REQ_ISR] = check_isr_response,
+                                                     [REQ_STALE_BEAT] = check_stale_heartbeat};
 
-    judges[a->question](a);
+    checks[a->request_kind](a);
 }

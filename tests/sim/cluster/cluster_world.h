@@ -1,8 +1,7 @@
-/* The parts of the scenario `cluster`: topology.c draws its nodes, faults.c causes faults,
- * scenario_cluster.c runs it. */
+/* The parts of the `cluster` scenario: topology.c chooses its nodes, faults.c injects faults, and scenario_cluster.c runs it. */
 #pragma once
 #include "admin_client.h"
-#include "judge_messages.h"
+#include "check_messages.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/node/weir_node.h"
 
@@ -10,37 +9,37 @@ enum { NODES_MAX = 13, CLIENTS = 20, RECORDS };
 
 struct world {
     struct sim *s;
-    int voters, n;    /* nodes 1 .. voters vote; the others, up to n, are brokers outside */
-    uint32_t brokers; /* as bits */
+    int voters, n;    /* nodes 1 .. voters vote; the others, up to n, are only brokers */
+    uint32_t brokers; /* a bit set of nodes */
     struct whole *nodes[NODES_MAX + 1];
     bool stopping[NODES_MAX + 1];
-    /* Disks fail. Then the power doesn't: data whose sync failed may stay in the page cache, where a new
-     * process reads it and can't know that it isn't on the disk. */
+    /* Disk errors are injected. That excludes power failures: data whose sync failed may stay in the page cache, and a new process can't
+     * know that it isn't on the disk. */
     bool errors;
     bool calm;
     int64_t settled_ns; /* until then, ended faults may still have effects */
     int64_t session_ms;
-    struct cbook *book;
-    struct cwire *wire;
-    struct cclients *clients;
+    struct metadata_check *history;
+    struct traffic_check *wire;
+    struct admin_clients *clients;
     /* Clients of partitions whose only replica is on `keeper`; NULL: there are none. */
     struct clients *records;
-    int keeper; /* that broker */
+    int keeper; /* the broker that `records` uses */
 };
 
-/* Draws three or five voters, and brokers: among the voters, up to eight apart from them, or both. Starts none. */
+/* Chooses three or five voters, and the brokers: the voters themselves, up to eight other nodes, or both. Starts no node. */
 void cworld_shape(struct world *w);
 
-/* Starts clients that produce and read, in some worlds. */
+/* Starts producers and consumers, for a third of the seeds. */
 void cworld_records(struct world *w);
-void cworld_records_judge(struct world *w, int i, bool power); /* it is down */
-void cworld_records_clock(struct world *w, int i);             /* its wall clock has jumped */
+void cworld_records_check(struct world *w, int i, bool power); /* checks the disk of node i, which is down */
+void cworld_records_clock(struct world *w, int i); /* call it after node i's wall clock has jumped */
 
-void cworld_start(struct world *w, int i); /* if it is down */
-void cworld_stop(struct world *w, int i);  /* in order, if it is up */
+void cworld_start(struct world *w, int i); /* does nothing if the node is up */
+void cworld_stop(struct world *w, int i);  /* a clean shutdown, if the node is up */
 void cworld_crash(struct world *w, int i, enum sim_crash how);
-/* Returns true if the node is down, also by a planned fault. Its disk is judged then. */
+/* Returns true if the node is down, e.g. after a fault set by sim_fail_at(). Checks its disk when it first notices that. */
 bool cworld_down(struct world *w, int i);
-void cworld_chaos(struct world *w);     /* causes one fault */
-void cworld_calm_some(struct world *w); /* ends some faults */
-void cworld_heal(struct world *w);      /* ends all faults and starts all nodes */
+void cworld_random_fault(struct world *w); /* causes one fault */
+void cworld_calm_some(struct world *w);    /* ends some faults */
+void cworld_heal(struct world *w);         /* ends all faults and starts all nodes */

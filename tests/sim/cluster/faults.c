@@ -13,14 +13,14 @@ static int any(struct world *w)
 }
 
 /* Chooses a node, often the leader. */
-static int victim(struct world *w)
+static int choose_node(struct world *w)
 {
-    int leader = cbook_leader(w->book);
+    int leader = metadata_check_leader(w->history);
 
     return leader && sim_below(w->s, 2) ? leader : any(w);
 }
 
-/* ---- lives ---- */
+/* ---- starts, stops and crashes ---- */
 
 void cworld_crash(struct world *w, int i, enum sim_crash how)
 {
@@ -34,12 +34,11 @@ void cworld_crash(struct world *w, int i, enum sim_crash how)
         tally_add(how == SIM_POWER ? TALLY_cluster_crashes_of_power : TALLY_cluster_crashes_of_process, 1);
     sim_note(w->s, "node %d: crash of the %s", i, how == SIM_POWER ? "power" : "process");
     whole_crash(w->nodes[i], how);
-    torn = cbook_judge_disk(w->book, i);
-    cworld_records_judge(w, i, how == SIM_POWER);
+    torn = metadata_check_disk(w->history, i);
+    cworld_records_check(w, i, how == SIM_POWER);
     tally_add(TALLY_cluster_torn_writes, torn && how == SIM_POWER);
 }
 
-/* Returns true if the node is down, also by a planned fault. Its disk is judged then. */
 bool cworld_down(struct world *w, int i)
 {
     struct whole *n = w->nodes[i];
@@ -55,8 +54,8 @@ bool cworld_down(struct world *w, int i)
         return false;
     tally_add(n->why ? TALLY_cluster_gave_up : TALLY_cluster_clean_stops, 1);
     sim_note(w->s, "node %d is down: %s", i, n->text);
-    (void)cbook_judge_disk(w->book, i);
-    cworld_records_judge(w, i, false);
+    (void)metadata_check_disk(w->history, i);
+    cworld_records_check(w, i, false);
     return true;
 }
 
@@ -65,7 +64,7 @@ void cworld_stop(struct world *w, int i)
     if (cworld_down(w, i) || w->stopping[i])
         return;
     w->stopping[i] = true;
-    cwire_ending(w->wire, i);
+    traffic_check_node_stopping(w->wire, i);
     whole_stop(w->nodes[i]);
 }
 
@@ -78,8 +77,8 @@ static void begins(void *arg, int node)
 {
     const struct world *w = arg;
 
-    cbook_life(w->book, node);
-    cwire_life(w->wire, node);
+    metadata_check_node_started(w->history, node);
+    traffic_check_node_started(w->wire, node);
 }
 
 void cworld_start(struct world *w, int i)
@@ -100,7 +99,7 @@ void cworld_start(struct world *w, int i)
 
 /* ---- faults ---- */
 
-static void arm(struct world *w, int i)
+static void arm_file_fault(struct world *w, int i)
 {
     static const enum sim_fault with[] = {SIM_CRASH_PROCESS, SIM_EIO, SIM_FULL};
     static const enum sim_fault without[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_CRASH_POWER};
@@ -140,7 +139,7 @@ static void disk_lost(struct world *w)
     sim_note(w->s, "node %d: its disk is empty", i);
     whole_new_disk(w->nodes[i]);
     whole_dir(w->nodes[i], "/" QUORUM_DIR, 0x80);
-    cbook_new_disk(w->book, i);
+    metadata_check_new_disk(w->history, i);
 }
 
 static void all_crash(struct world *w)
@@ -167,8 +166,8 @@ static bool one_up(void *arg)
     return whole_up(x->w->nodes[x->i]);
 }
 
-/* Restarts all nodes in order, one after the other. Other faults go on. */
-static void roll(struct world *w)
+/* A rolling restart of all nodes, while other faults continue. */
+static void rolling_restart(struct world *w)
 {
     tally_add(TALLY_cluster_rolls, 1);
     for (int i = 1; i <= w->n; i++) {
@@ -221,9 +220,9 @@ static void disk_fault(struct world *w, int i)
     }
 }
 
-void cworld_chaos(struct world *w)
+void cworld_random_fault(struct world *w)
 {
-    int i = victim(w);
+    int i = choose_node(w);
 
     switch (sim_below(w->s, 21)) {
     case 0:
@@ -234,7 +233,7 @@ void cworld_chaos(struct world *w)
         break;
     case 4:
     case 5:
-        arm(w, i);
+        arm_file_fault(w, i);
         break;
     case 6:
     case 7:
@@ -266,7 +265,7 @@ void cworld_chaos(struct world *w)
         break;
     default:
         if (sim_below(w->s, 2))
-            roll(w);
+            rolling_restart(w);
         else
             all_crash(w);
     }
@@ -295,7 +294,7 @@ void cworld_heal(struct world *w)
             cworld_crash(w, i, SIM_PROCESS);
         cworld_start(w, i);
     }
-    if (w->records) { /* a broker whose clock is far behind refuses records from its future */
+    if (w->records) { /* a broker whose clock is far behind rejects records as being from the future */
         sim_wall_jump(w->s, w->keeper, sim_wall_ms(w->s, RECORDS) - sim_wall_ms(w->s, w->keeper));
         cworld_records_clock(w, w->keeper);
     }

@@ -1,5 +1,5 @@
-/* Records on a cluster: clients of one broker, at partitions of which it has the only replica. What they were promised is on
- * its disk after each crash, and is read at the end of each act. */
+/* Producers and consumers for the `cluster` scenario. They use partitions whose only replica is on one broker. Acknowledged records must
+ * be on its disk after each crash, and are read back after each phase of faults. */
 #include "cluster_world.h"
 #include "tests/sim/tally.h"
 
@@ -14,25 +14,25 @@ void cworld_records(struct world *w)
         among &= among - 1;
     w->keeper = __builtin_ctz(among);
     c = w->records = clients_new(w->s, RECORDS, w->keeper);
-    clients_one_of_several(c);
-    cclients_spare(w->clients, w->keeper);
-    clients_topic(c, "durable", 1, "log.durable=true,segment.ms=1900");
-    clients_topic(c, "plain", 1, "segment.ms=1500");
-    clients_maker(c, clients_book(c, "durable", 0), -1, true);
-    clients_maker(c, clients_book(c, "plain", 0), 1, false);
-    clients_reader(c, "durable");
-    clients_reader(c, "plain");
-    clients_admin(c);
+    clients_use_one_broker(c);
+    admin_clients_spare(w->clients, w->keeper);
+    clients_add_topic(c, "durable", 1, "log.durable=true,segment.ms=1900");
+    clients_add_topic(c, "plain", 1, "segment.ms=1500");
+    clients_add_producer(c, clients_history(c, "durable", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "plain", 0), 1, false);
+    clients_add_reader(c, "durable");
+    clients_add_reader(c, "plain");
+    clients_add_admin(c);
     clients_start(c);
 }
 
-void cworld_records_judge(struct world *w, int i, bool power)
+void cworld_records_check(struct world *w, int i, bool power)
 {
-    struct book *books;
+    struct history *histories;
     bool torn;
 
-    for (int k = w->records && i == w->keeper ? clients_books(w->records, &books) : 0; k > 0; k--)
-        (void)book_judge_disk(&books[k - 1], w->s, i, w->nodes[i]->n_dirs, power, &torn);
+    for (int k = w->records && i == w->keeper ? clients_histories(w->records, &histories) : 0; k > 0; k--)
+        (void)history_check_disk(&histories[k - 1], w->s, i, w->nodes[i]->n_dirs, power, &torn);
 }
 
 void cworld_records_clock(struct world *w, int i)

@@ -8,14 +8,14 @@ enum { SETS = 12, WORDS = 128, APART_MAX = 8 };
 
 /* ---- the nodes ---- */
 
-static void combined(struct world *w)
+static void combined_roles(struct world *w)
 {
     tally_add(TALLY_cluster_shapes_combined, 1);
     w->n = w->voters;
     w->brokers = (2u << w->n) - 2;
 }
 
-static void apart(struct world *w)
+static void separate_roles(struct world *w)
 {
     int most = sim_below(w->s, 4) ? 4 : APART_MAX;
 
@@ -24,8 +24,8 @@ static void apart(struct world *w)
     w->brokers = (2u << w->n) - (2u << w->voters);
 }
 
-/* At least one voter is a broker too, and one broker no voter. */
-static void mixed(struct world *w)
+/* At least one voter is also a broker, and at least one broker isn't a voter. */
+static void mixed_roles(struct world *w)
 {
     tally_add(TALLY_cluster_shapes_mixed, 1);
     w->n = w->voters + 1 + (int)sim_below(w->s, 3);
@@ -71,7 +71,8 @@ static int settings(struct world *w, char text[SETS][WORDS])
 
 void cworld_shape(struct world *w)
 {
-    static void (*const shapes[])(struct world * w) = {combined, apart, apart, mixed};
+    static void (*const shapes[])(struct world * w) = {combined_roles, separate_roles, separate_roles,
+                                                       mixed_roles};
     char text[SETS][WORDS];
     const char *sets[SETS];
     int n;

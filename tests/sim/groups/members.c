@@ -7,36 +7,36 @@
 enum { GROUPS = 2, MEMBERS = 3, EPOCHS_MAX = 4096, ID_MAX = 96, SESSION_MS = 15000, REBALANCE_MS = 6000 };
 enum { CLASSIC, CONSUMER }; /* the groups, by their protocols */
 static const int64_t TICK_NS = 400000000, STALE_NS = 20000000000, QUIET_NS = 25000000000,
-                     JOIN_PATIENCE_NS = 20000000000, SILENT_NS = 5000000000, NEVER_NS = INT64_MAX;
+                     JOIN_TIMEOUT_NS = 20000000000, SILENT_NS = 5000000000, NEVER_NS = INT64_MAX;
 static const char *const names[GROUPS] = {"classic", "consumer"};
 
-/* What is known of a partition's committed offset. If the connection ends before a commit is answered, the commit may
- * take effect as long as its member owns the partition, even after later ones. `loose` is the smallest such offset. */
+/* What is known about a partition's committed offset. A commit whose connection ended before the response may still take effect while
+ * its member owns the partition, even after later commits. `in_doubt` is the smallest such offset. */
 struct committed {
-    int32_t since; /* the generation or epoch in which its owner got it */
-    int64_t confirmed, loose, tried;
+    int32_t since; /* the generation or epoch in which the owner was assigned the partition */
+    int64_t confirmed, in_doubt, tried;
 };
 
 struct member {
     struct link link;
     struct members *all;
     int group;
-    int who; /* another number for each member id */
+    int who; /* a number that changes with each new member id */
     char id[ID_MAX];
-    int32_t epoch; /* or generation */
-    bool found;    /* its connection leads to the coordinator */
+    int32_t epoch; /* member epoch or generation */
+    bool found;    /* it is connected to the coordinator */
     bool joined;
     bool leaving;
     bool has[PARTS_MAX];
     int32_t since[PARTS_MAX];
-    int64_t at[PARTS_MAX]; /* committed; -1: to be asked for */
-    int64_t loose[PARTS_MAX];
-    int64_t low_since[PARTS_MAX]; /* ns: it was told too little from then on; 0: no */
-    int64_t floor[PARTS_MAX];     /* when the question was asked */
-    int64_t heard;                /* ns: the last answer as a member */
-    int64_t beaten;               /* … to a heartbeat, which would have told it to give up partitions */
-    int64_t settled;              /* … which didn't tell it so */
-    int commits;                  /* since it got its partitions */
+    int64_t at[PARTS_MAX]; /* the committed offset; -1: must be fetched */
+    int64_t in_doubt[PARTS_MAX];
+    int64_t low_since[PARTS_MAX]; /* since when OffsetFetch has returned stale offsets, in ns; 0: it hasn't */
+    int64_t floor[PARTS_MAX];     /* the lowest valid offset when OffsetFetch was sent */
+    int64_t responded_at;         /* time of the last successful response, in ns */
+    int64_t heartbeat_at;         /* time of the last heartbeat response, which can revoke partitions */
+    int64_t settled;              /* time of the last heartbeat response that revoked nothing */
+    int commits;                  /* commits since its assignment last changed */
     int32_t noted_epoch;
     int noted_who;
     struct wire_request ask;
@@ -50,7 +50,7 @@ struct members {
     int next_who;
     struct uuid topic_id;
     struct member v[GROUPS * MEMBERS];
-    struct committed books[GROUPS][PARTS_MAX];
+    struct committed histories[GROUPS][PARTS_MAX];
     int owners[GROUPS][EPOCHS_MAX][PARTS_MAX];
     int64_t changed[GROUPS]; /* ns: the last change of a member's epoch or partitions */
     int64_t noted_at;
@@ -76,22 +76,22 @@ static void changed(struct member *m)
     m->commits = 0;
 }
 
-/* ---- judges ---- */
+/* ---- checks ---- */
 
-/* In the new protocol a member gets a partition only when its owner has given it up, or has been silent for too long, or hasn't given up
- * another one within the rebalance timeout.
- * Members whose answers come from different brokers aren't compared: one of these may not know yet that it isn't the
- * coordinator any more. */
-static void given_up_judge(const struct member *m, int p)
+/* In the consumer protocol, a member gets a partition only if the previous owner has released it, has been silent for too long, or has
+ * missed the rebalance timeout. Members that talk to different brokers aren't compared, because one broker may not know yet that it is
+ * no longer the coordinator. */
+static void check_released(const struct member *m, int p)
 {
     for (int i = CONSUMER; i < GROUPS * MEMBERS; i += GROUPS) {
         const struct member *other = &m->all->v[i];
         int64_t now = loop_now(m->link.c->loop);
 
-        JUDGE(other == m || !other->has[p] || other->link.server != m->link.server ||
-                  now - other->beaten > SILENT_NS || now - other->settled > (int64_t)REBALANCE_MS * 1000000,
-              "group %s: member %d gets partition %d, which member %d hasn't given up", names[m->group],
-              m->who, p, other->who);
+        SIM_CHECK(other == m || !other->has[p] || other->link.server != m->link.server ||
+                      now - other->heartbeat_at > SILENT_NS ||
+                      now - other->settled > (int64_t)REBALANCE_MS * 1000000,
+                  "group %s: member %d gets partition %d, which member %d hasn't given up", names[m->group],
+                  m->who, p, other->who);
     }
 }
 
@@ -99,20 +99,20 @@ static void owns(struct member *m, int p, int32_t since)
 {
     int *owner;
 
-    JUDGE(m->epoch >= 0 && m->epoch < EPOCHS_MAX && p >= 0 && p < m->all->partitions,
-          "epoch %d, partition %d", m->epoch, p);
+    SIM_CHECK(m->epoch >= 0 && m->epoch < EPOCHS_MAX && p >= 0 && p < m->all->partitions,
+              "epoch %d, partition %d", m->epoch, p);
     owner = &m->all->owners[m->group][m->epoch][p];
-    JUDGE(!*owner || *owner == m->who, "group %s, epoch %d: members %d and %d both own partition %d",
-          names[m->group], m->epoch, *owner, m->who, p);
+    SIM_CHECK(!*owner || *owner == m->who, "group %s, epoch %d: members %d and %d both own partition %d",
+              names[m->group], m->epoch, *owner, m->who, p);
     *owner = m->who;
     if (m->has[p] && m->since[p] == since)
         return;
     if (m->group == CONSUMER && !m->has[p])
-        given_up_judge(m, p);
+        check_released(m, p);
     m->has[p] = true;
     m->since[p] = since;
     m->at[p] = -1;
-    m->loose[p] = NEVER_NS;
+    m->in_doubt[p] = NEVER_NS;
     m->low_since[p] = 0;
     changed(m);
 }
@@ -126,33 +126,35 @@ static void gives_up(struct member *m, int p)
 
 static void confirmed(struct member *m, int p, int64_t offset)
 {
-    struct committed *b = &m->all->books[m->group][p];
+    struct committed *b = &m->all->histories[m->group][p];
 
     m->at[p] = offset;
     m->commits++;
     m->all->tally.commits++;
-    if (m->since[p] < b->since) /* an answer that was long under way */
+    if (m->since[p] < b->since) /* a delayed response to a previous owner */
         return;
     b->confirmed = m->since[p] > b->since || offset > b->confirmed ? offset : b->confirmed;
     b->since = m->since[p];
-    b->loose = m->loose[p];
+    b->in_doubt = m->in_doubt[p];
 }
 
 /* A paused coordinator may return old offsets until it learns that it isn't the coordinator any more. If they stay
  * old, a commit was lost. */
-static void told_offset(struct member *m, int p, int64_t offset)
+static void check_fetched_offset(struct member *m, int p, int64_t offset)
 {
-    struct committed *b = &m->all->books[m->group][p];
+    struct committed *b = &m->all->histories[m->group][p];
     int64_t now = loop_now(m->link.c->loop);
 
-    JUDGE(offset <= b->tried, "group %s, partition %d: %lld is committed, nobody committed more than %lld",
-          names[m->group], p, (long long)offset, (long long)b->tried);
+    SIM_CHECK(offset <= b->tried,
+              "group %s, partition %d: %lld is committed, nobody committed more than %lld", names[m->group],
+              p, (long long)offset, (long long)b->tried);
     if (m->since[p] >= b->since && offset < m->floor[p]) {
         sim_note(m->link.c->s, "group %s, partition %d: node %d tells member %d offset %lld, not %lld",
                  names[m->group], p, m->link.server, m->who, (long long)offset, (long long)m->floor[p]);
         m->low_since[p] = m->low_since[p] ? m->low_since[p] : now;
-        JUDGE(now - m->low_since[p] < STALE_NS, "group %s, partition %d: %lld was committed, now it is %lld",
-              names[m->group], p, (long long)m->floor[p], (long long)offset);
+        SIM_CHECK(now - m->low_since[p] < STALE_NS,
+                  "group %s, partition %d: %lld was committed, now it is %lld", names[m->group], p,
+                  (long long)m->floor[p], (long long)offset);
         m->at[p] = -1;
         return;
     }
@@ -162,7 +164,7 @@ static void told_offset(struct member *m, int p, int64_t offset)
 
 /* ---- joining, owning partitions, leaving ---- */
 
-static void out(struct member *m)
+static void leave_assignment(struct member *m)
 {
     for (int p = 0; p < PARTS_MAX; p++)
         gives_up(m, p);
@@ -173,18 +175,18 @@ static void out(struct member *m)
 
 static void new_id(struct member *m)
 {
-    out(m);
+    leave_assignment(m);
     m->who = ++m->all->next_who;
     m->id[0] = 0;
     if (m->group == CONSUMER)
         snprintf(m->id, sizeof(m->id), "member-%d", m->who);
 }
 
-/* Returns true if the answer can be used. Otherwise handles the error. */
-static bool went_well(struct member *m, int16_t code)
+/* Returns true if the response can be used. Otherwise handles the error. */
+static bool handle_error_code(struct member *m, int16_t code)
 {
     if (code == 0) {
-        m->heard = loop_now(m->link.c->loop);
+        m->responded_at = loop_now(m->link.c->loop);
         return true;
     }
     if (IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE))
@@ -193,22 +195,22 @@ static bool went_well(struct member *m, int16_t code)
         new_id(m);
     else if (IS(code, E_ILLEGAL_GENERATION) || IS(code, E_REBALANCE_IN_PROGRESS) ||
              IS(code, E_FENCED_MEMBER_EPOCH))
-        out(m);
+        leave_assignment(m);
     else
-        JUDGE(IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_STALE_MEMBER_EPOCH) ||
-                  IS(code, E_UNKNOWN_TOPIC_OR_PARTITION),
-              "group %s: API %d is answered with error %d", names[m->group], m->ask.api->key, code);
+        SIM_CHECK(IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_STALE_MEMBER_EPOCH) ||
+                      IS(code, E_UNKNOWN_TOPIC_OR_PARTITION),
+                  "group %s: API %d failed with error %d", names[m->group], m->ask.api->key, code);
     return false;
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void ask(struct member *m, int version, const void *in)
 {
     (void)wire_send(&m->link.wire, &m->ask, version, in);
 }
 
-static void find_ask(struct member *m)
+static void send_find_request(struct member *m)
 {
     struct FindCoordinatorRequest *in = wire_in(&m->ask, API_FindCoordinator);
 
@@ -216,7 +218,7 @@ static void find_ask(struct member *m)
     ask(m, 3, in);
 }
 
-static void join_ask(struct member *m)
+static void send_join_request(struct member *m)
 {
     struct JoinGroupRequest *in = wire_in(&m->ask, API_JoinGroup);
 
@@ -228,19 +230,19 @@ static void join_ask(struct member *m)
     PROTO_ARRAY_NEW(&m->ask.arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, 1);
     in->protocols.v[0].name = SLICE("turns");
     in->protocols.v[0].metadata = SLICE("");
-    m->ask.patience = JOIN_PATIENCE_NS;
+    m->ask.timeout = JOIN_TIMEOUT_NS;
     ask(m, 9, in);
 }
 
-/* The group's leader assigns each partition to the next member. */
-static void sync_ask(struct member *m, const struct JoinGroupResponse *joined)
+/* Sends SyncGroup. The group's leader assigns the partitions round-robin. */
+static void send_sync_request(struct member *m, const struct JoinGroupResponse *joined)
 {
     int32_t n = slice_eq(joined->leader, joined->member_id) ? joined->members.n : 0;
     uint8_t parts[MEMBERS * 8][PARTS_MAX];
     char ids[MEMBERS * 8][ID_MAX];
     struct SyncGroupRequest *in;
 
-    JUDGE(n <= MEMBERS * 8, "%d members", n);
+    SIM_CHECK(n <= MEMBERS * 8, "%d members", n);
     for (int32_t i = 0; i < n; i++)
         id_copy(ids[i], joined->members.v[i].member_id);
     in = wire_in(&m->ask, API_SyncGroup);
@@ -258,11 +260,11 @@ static void sync_ask(struct member *m, const struct JoinGroupResponse *joined)
         in->assignments.v[i].member_id = arena_copy(&m->ask.arena, SLICE(ids[i]));
         in->assignments.v[i].assignment = arena_copy(&m->ask.arena, slice_of(parts[i], len));
     }
-    m->ask.patience = JOIN_PATIENCE_NS;
+    m->ask.timeout = JOIN_TIMEOUT_NS;
     ask(m, 5, in);
 }
 
-static void heartbeat_ask(struct member *m)
+static void send_heartbeat_request(struct member *m)
 {
     struct HeartbeatRequest *in = wire_in(&m->ask, API_Heartbeat);
 
@@ -272,7 +274,7 @@ static void heartbeat_ask(struct member *m)
     ask(m, 4, in);
 }
 
-static void leave_ask(struct member *m)
+static void send_leave_request(struct member *m)
 {
     struct LeaveGroupRequest *in = wire_in(&m->ask, API_LeaveGroup);
 
@@ -282,8 +284,8 @@ static void leave_ask(struct member *m)
     ask(m, 5, in);
 }
 
-/* Sends all fields each time, as after a lost answer. */
-static void consumer_ask(struct member *m)
+/* Sends all fields each time, as after a lost response. */
+static void send_consumer_request(struct member *m)
 {
     struct ConsumerGroupHeartbeatRequest *in = wire_in(&m->ask, API_ConsumerGroupHeartbeat);
     struct arena *a = &m->ask.arena;
@@ -307,7 +309,7 @@ static void consumer_ask(struct member *m)
     ask(m, 1, in);
 }
 
-static void commit_ask(struct member *m)
+static void send_commit_request(struct member *m)
 {
     struct OffsetCommitRequest *in = wire_in(&m->ask, API_OffsetCommit);
     int n = 0;
@@ -321,7 +323,7 @@ static void commit_ask(struct member *m)
                     in->topics.v[0].partitions, m->all->partitions);
     for (int p = 0; p < m->all->partitions; p++) {
         struct OffsetCommitRequest_OffsetCommitRequestPartition *to = &in->topics.v[0].partitions.v[n];
-        struct committed *b = &m->all->books[m->group][p];
+        struct committed *b = &m->all->histories[m->group][p];
         if (!m->has[p])
             continue;
         to->partition_index = p;
@@ -333,16 +335,16 @@ static void commit_ask(struct member *m)
     ask(m, 9, in);
 }
 
-static void fetch_ask(struct member *m)
+static void send_fetch_request(struct member *m)
 {
     struct OffsetFetchRequest *in = wire_in(&m->ask, API_OffsetFetch);
 
     PROTO_ARRAY_NEW(&m->ask.arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
     in->groups.v[0].group_id = SLICE(names[m->group]);
-    in->groups.v[0].topics.n = -1; /* all */
+    in->groups.v[0].topics.n = -1; /* all topics */
     for (int p = 0; p < m->all->partitions; p++) {
-        const struct committed *b = &m->all->books[m->group][p];
-        m->floor[p] = min64(b->confirmed, b->loose);
+        const struct committed *b = &m->all->histories[m->group][p];
+        m->floor[p] = min64(b->confirmed, b->in_doubt);
     }
     ask(m, 8, in);
 }
@@ -362,29 +364,31 @@ static void ticked(struct link *l)
     if (!topics_ready(l->c)) {
         link_tick(l, TICK_NS);
     } else if (!m->found) {
-        find_ask(m);
+        send_find_request(m);
     } else if (!m->joined) {
-        m->group == CLASSIC ? join_ask(m) : consumer_ask(m);
+        m->group == CLASSIC ? send_join_request(m) : send_consumer_request(m);
     } else if (m->leaving || (!m->all->rest && sim_below(s, 150) == 0)) {
         m->leaving = true;
         for (int p = 0; p < PARTS_MAX; p++)
             gives_up(m, p);
-        m->group == CLASSIC ? leave_ask(m) : consumer_ask(m);
+        m->group == CLASSIC ? send_leave_request(m) : send_consumer_request(m);
     } else if (unknown || (owner && sim_below(s, 6) == 0)) {
-        sim_below(s, 4) ? fetch_ask(m) : m->group == CLASSIC ? heartbeat_ask(m) : consumer_ask(m);
+        sim_below(s, 4)       ? send_fetch_request(m)
+        : m->group == CLASSIC ? send_heartbeat_request(m)
+                              : send_consumer_request(m);
     } else if (owner && sim_below(s, 2)) {
-        commit_ask(m);
+        send_commit_request(m);
     } else {
-        m->group == CLASSIC ? heartbeat_ask(m) : consumer_ask(m);
+        m->group == CLASSIC ? send_heartbeat_request(m) : send_consumer_request(m);
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void found(struct member *m, const struct FindCoordinatorResponse *r)
 {
     if (r->error_code) {
-        JUDGE(IS(r->error_code, E_COORDINATOR_NOT_AVAILABLE), "FindCoordinator: error %d", r->error_code);
+        SIM_CHECK(IS(r->error_code, E_COORDINATOR_NOT_AVAILABLE), "FindCoordinator: error %d", r->error_code);
         return;
     }
     m->found = r->node_id == m->link.server;
@@ -400,17 +404,17 @@ static void joined(struct member *m, const struct JoinGroupResponse *r)
         m->who = ++m->all->next_who;
         id_copy(m->id, r->member_id);
     }
-    if (IS(r->error_code, E_MEMBER_ID_REQUIRED) || !went_well(m, r->error_code))
+    if (IS(r->error_code, E_MEMBER_ID_REQUIRED) || !handle_error_code(m, r->error_code))
         return;
     if (m->epoch != r->generation_id)
         changed(m);
     m->epoch = r->generation_id;
-    sync_ask(m, r);
+    send_sync_request(m, r);
 }
 
 static void synced(struct member *m, const struct SyncGroupResponse *r)
 {
-    if (!went_well(m, r->error_code))
+    if (!handle_error_code(m, r->error_code))
         return;
     m->joined = true;
     m->all->tally.joined++;
@@ -422,9 +426,9 @@ static void consumer_answered(struct member *m, const struct ConsumerGroupHeartb
 {
     bool now[PARTS_MAX], loses = false;
 
-    if (!went_well(m, r->error_code))
+    if (!handle_error_code(m, r->error_code))
         return;
-    m->beaten = m->heard;
+    m->heartbeat_at = m->responded_at;
     if (m->leaving) {
         m->all->tally.left++;
         new_id(m);
@@ -448,7 +452,7 @@ static void consumer_answered(struct member *m, const struct ConsumerGroupHeartb
     }
     for (int p = 0; p < m->all->partitions; p++)
         loses |= m->has[p] && !now[p];
-    m->settled = loses ? m->settled : m->heard;
+    m->settled = loses ? m->settled : m->responded_at;
     for (int p = 0; p < m->all->partitions; p++)
         if (now[p])
             owns(m, p, m->has[p] ? m->since[p] : m->epoch);
@@ -462,7 +466,7 @@ static void committed(struct member *m, const struct OffsetCommitResponse *r)
         int p = r->topics.v[0].partitions.v[i].partition_index;
         int16_t code = r->topics.v[0].partitions.v[i].error_code;
         if (code) {
-            (void)went_well(m, code);
+            (void)handle_error_code(m, code);
             return;
         }
         confirmed(m, p, m->at[p] + 1);
@@ -471,18 +475,18 @@ static void committed(struct member *m, const struct OffsetCommitResponse *r)
 
 static void fetched(struct member *m, const struct OffsetFetchResponse *r)
 {
-    int64_t told[PARTS_MAX] = {0}; /* none is committed */
+    int64_t returned[PARTS_MAX] = {0}; /* 0 if no offset is committed */
     const struct OffsetFetchResponse_OffsetFetchResponseGroup *g = &r->groups.v[0];
 
-    if (!went_well(m, g->error_code))
+    if (!handle_error_code(m, g->error_code))
         return;
     m->all->tally.fetches++;
     for (int32_t i = 0; g->topics.n == 1 && i < g->topics.v[0].partitions.n; i++)
-        told[g->topics.v[0].partitions.v[i].partition_index] =
+        returned[g->topics.v[0].partitions.v[i].partition_index] =
             g->topics.v[0].partitions.v[i].committed_offset;
     for (int p = 0; p < m->all->partitions; p++)
         if (m->has[p])
-            told_offset(m, p, told[p]);
+            check_fetched_offset(m, p, returned[p]);
 }
 
 static void answered(struct wire_request *a)
@@ -491,10 +495,10 @@ static void answered(struct wire_request *a)
 
     if (a->err) {
         for (int p = 0; p < PARTS_MAX && a->api->key == API_OffsetCommit; p++) {
-            struct committed *b = &m->all->books[m->group][p];
-            m->loose[p] = min64(m->loose[p], m->at[p] + 1);
+            struct committed *b = &m->all->histories[m->group][p];
+            m->in_doubt[p] = min64(m->in_doubt[p], m->at[p] + 1);
             if (m->has[p] && m->since[p] == b->since)
-                b->loose = m->loose[p];
+                b->in_doubt = m->in_doubt[p];
         }
         return;
     }
@@ -509,10 +513,10 @@ static void answered(struct wire_request *a)
         synced(m, a->out);
         break;
     case API_Heartbeat:
-        (void)went_well(m, ((const struct HeartbeatResponse *)a->out)->error_code);
+        (void)handle_error_code(m, ((const struct HeartbeatResponse *)a->out)->error_code);
         break;
     case API_LeaveGroup:
-        if (went_well(m, ((const struct LeaveGroupResponse *)a->out)->error_code)) {
+        if (handle_error_code(m, ((const struct LeaveGroupResponse *)a->out)->error_code)) {
             m->all->tally.left++;
             new_id(m);
         }
@@ -534,7 +538,7 @@ static void fresh(struct link *l)
     container_of(l, struct member, link)->found = false;
 }
 
-/* ---- all of them ---- */
+/* ---- the set of members ---- */
 
 static void start(struct msg *msg)
 {
@@ -564,12 +568,12 @@ struct members *members_new(struct clients *c, const char *topic, int partitions
     ms->partitions = partitions;
     for (int g = 0; g < GROUPS; g++)
         for (int p = 0; p < PARTS_MAX; p++)
-            ms->books[g][p].loose = NEVER_NS;
+            ms->histories[g][p].in_doubt = NEVER_NS;
     loop_post(c->loop, &ms->start, start);
     return ms;
 }
 
-void members_rest(struct members *ms, bool rest)
+void members_stop_leaving(struct members *ms, bool rest)
 {
     ms->rest = rest;
 }
@@ -594,14 +598,14 @@ bool members_settled(void *members)
     return true;
 }
 
-void members_say(const struct members *ms)
+void members_print_progress(const struct members *ms)
 {
     for (int i = 0; i < GROUPS * MEMBERS; i++) {
         const struct member *m = &ms->v[i];
         fprintf(stderr, "member %d of %s at node %d%s%s: %s, epoch %d, %d commits, heard %lld s ago, owns",
                 m->who, names[m->group], m->link.server, m->link.wire.open ? "" : ", not connected",
                 m->found ? "" : ", looks for its coordinator", m->joined ? "joined" : "out", m->epoch,
-                m->commits, (long long)((sim_now(ms->c->s) - m->heard) / 1000000000));
+                m->commits, (long long)((sim_now(ms->c->s) - m->responded_at) / 1000000000));
         for (int p = 0; p < ms->partitions; p++)
             if (m->has[p])
                 fprintf(stderr, " %d", p);
@@ -623,23 +627,23 @@ void members_note_generations(struct members *ms)
     }
 }
 
-void members_judge_generations(const struct members *ms)
+void members_check_generations(const struct members *ms)
 {
     for (int i = 0; i < GROUPS * MEMBERS; i++) {
         const struct member *m = &ms->v[i];
-        JUDGE(
+        SIM_CHECK(
             m->joined && m->epoch == m->noted_epoch && m->who == m->noted_who,
             "group %s: member %d was in epoch %d, then its coordinator died, and it is member %d in epoch %d",
             names[m->group], m->noted_who, m->noted_epoch, m->who, m->epoch);
     }
 }
 
-bool members_heard_all(void *members)
+bool members_all_got_response(void *members)
 {
     const struct members *ms = members;
 
     for (int i = 0; i < GROUPS * MEMBERS; i++)
-        if (ms->v[i].heard <= ms->noted_at || !ms->v[i].found)
+        if (ms->v[i].responded_at <= ms->noted_at || !ms->v[i].found)
             return false;
     return true;
 }

@@ -1,11 +1,11 @@
-/* Consumers of one topic in two groups, one of each protocol. They join, own partitions, commit ever larger offsets, read them back,
- * and at times leave and come again.
+/* Consumers of one topic in two groups, one for each protocol. They join, own partitions, commit increasing offsets, read them back, and
+ * sometimes leave and rejoin.
  *
- * Judges, by what members were told:
- *   - within a generation or epoch a partition has one owner
- *   - a committed offset is neither lost nor goes back
- *   - a stable group outlives its coordinator without a rebalance: members_note_generations(), members_judge_generations()
- * Loop: that of the clients (clients/clients.h), who make the topic. */
+ * Checks, based on the responses:
+ *   - within a generation or epoch, a partition has one owner
+ *   - a committed offset is never lost and never decreases
+ *   - a stable group survives the death of its coordinator without a rebalance (members_check_generations())
+ * Loop: the loop of the clients (clients/clients.h), which create the topic. */
 #pragma once
 #include "tests/sim/clients/clients.h"
 
@@ -16,14 +16,14 @@ struct members_tally {
 };
 
 struct members *members_new(struct clients *c, const char *topic, int partitions);
-void members_rest(struct members *ms, bool rest); /* true: no member leaves any more */
-/* Everybody is in its group, every partition has an owner, whose commits go through, and no group has changed for a while. */
+void members_stop_leaving(struct members *ms, bool rest); /* true: members stop leaving their group */
+/* True if all members have joined, every partition has an owner that commits successfully, and no group has changed for a while. */
 bool members_settled(void *members);
-void members_say(const struct members *ms); /* on standard error */
+void members_print_progress(const struct members *ms); /* prints each member's state to stderr */
 int members_coordinator(const struct members *ms, int group);
 void members_note_generations(struct members *ms);
-void members_judge_generations(const struct members *ms);
-/* Each has had an answer of its coordinator since members_note_generations(). */
-bool members_heard_all(void *members);
+void members_check_generations(const struct members *ms);
+/* True if every member has had a response from its coordinator since members_note_generations(). */
+bool members_all_got_response(void *members);
 const struct members_tally *members_tally(const struct members *ms);
 void members_drop(struct members *ms); /* after clients_drop() */

@@ -1,6 +1,6 @@
 /* Consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
- * fill. Judges: members.h. When all is healed, every partition has an owner within a bound, and a group that is stable then
- * outlives its coordinator. */
+ * fill. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
+ * death of its coordinator. */
 #include "members.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/weir_node.h"
@@ -60,7 +60,7 @@ static void crash(struct world *w, int i)
     whole_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
-static void chaos(struct world *w)
+static void random_fault(struct world *w)
 {
     int i = sim_below(w->s, 2) ? members_coordinator(w->members, (int)sim_below(w->s, 2))
                                : 1 + (int)sim_below(w->s, NODES);
@@ -113,32 +113,32 @@ static void settle(struct world *w)
 {
     int64_t end = sim_now(w->s) + SETTLED_S * NS_PER_S;
 
-    members_rest(w->members, true);
+    members_stop_leaving(w->members, true);
     do {
         heal(w, true);
         if (sim_now(w->s) > end) {
-            members_say(w->members);
-            JUDGE(false, "all is healed, and groups don't become stable");
+            members_print_progress(w->members);
+            SIM_CHECK(false, "the faults have ended, but the groups don't become stable");
         }
     } while (!sim_run(w->s, members_settled, w->members, 3 * NS_PER_S));
 }
 
 /* Kills a group's coordinator. Another broker must take over without a rebalance. */
-static void outlive(struct world *w, int group)
+static void kill_coordinator(struct world *w, int group)
 {
     int i;
 
-    (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S); /* replicas come into sync */
+    (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S); /* lets the replicas catch up */
     settle(w);
     i = members_coordinator(w->members, group);
     members_note_generations(w->members);
     whole_crash(w->nodes[i], SIM_PROCESS);
-    if (!sim_run(w->s, members_heard_all, w->members, HEARD_NS)) {
-        members_say(w->members);
-        JUDGE(false, "the coordinator died, and members hear from no other");
+    if (!sim_run(w->s, members_all_got_response, w->members, HEARD_NS)) {
+        members_print_progress(w->members);
+        SIM_CHECK(false, "the coordinator died, and no other coordinator responds to the members");
     }
     (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S);
-    members_judge_generations(w->members);
+    members_check_generations(w->members);
     start(w, i);
 }
 
@@ -155,23 +155,23 @@ void scenario_groups(struct sim *s)
         start(&w, i);
     w.clients = clients_new(s, CLIENTS, 1);
     clients_of_cluster(w.clients, NODES, NODES);
-    clients_topic(w.clients, "read", PARTITIONS, "min.insync.replicas=1");
-    clients_admin(w.clients);
+    clients_add_topic(w.clients, "read", PARTITIONS, "min.insync.replicas=1");
+    clients_add_admin(w.clients);
     clients_start(w.clients);
     w.members = members_new(w.clients, "read", PARTITIONS);
     settle(&w);
     for (int act = 1; act <= ACTS; act++) {
-        members_rest(w.members, false);
+        members_stop_leaving(w.members, false);
         for (int round = 0; round < ROUNDS; round++) {
             heal(&w, false);
             (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            chaos(&w);
+            random_fault(&w);
         }
         if (act == ACTS)
             sim_calm(s);
         settle(&w);
     }
-    outlive(&w, (int)sim_below(s, 2));
+    kill_coordinator(&w, (int)sim_below(s, 2));
     t = members_tally(w.members);
     tally_add(TALLY_groups_commits, t->commits);
     tally_add(TALLY_groups_offsets_read, t->fetches);

@@ -1,13 +1,13 @@
 #include "disk_impl.h"
 #include <stdlib.h>
 
-void *disk_must(void *p)
+void *disk_check_allocation(void *p)
 {
     ASSERT(p);
     return p;
 }
 
-uint64_t chance_next(struct chance *c)
+uint64_t rng_next(struct rng *c)
 {
     uint64_t z = (c->state += 0x9e3779b97f4a7c15u);
 
@@ -16,20 +16,20 @@ uint64_t chance_next(struct chance *c)
     return z ^ (z >> 31);
 }
 
-uint64_t chance_below(struct chance *c, uint64_t n)
+uint64_t rng_below(struct rng *c, uint64_t n)
 {
     ASSERT(n > 0);
-    return chance_next(c) % n;
+    return rng_next(c) % n;
 }
 
-bool chance_hit(struct chance *c, uint32_t ppm)
+bool rng_chance(struct rng *c, uint32_t ppm)
 {
-    return ppm > 0 && chance_below(c, 1000000) < ppm;
+    return ppm > 0 && rng_below(c, 1000000) < ppm;
 }
 
 struct disk *disk_new(void)
 {
-    struct disk *d = disk_must(calloc(1, sizeof(*d)));
+    struct disk *d = disk_check_allocation(calloc(1, sizeof(*d)));
 
     d->limit = -1;
     d->root = inode_new(d, true);
@@ -64,37 +64,36 @@ void disk_drop(struct disk *d)
     free(d);
 }
 
-static void see_live(struct inode *ino)
+static void mark_live(struct inode *ino)
 {
     ino->seen_live = true;
     for (int i = 0; i < ino->live_names.n; i++)
-        see_live(ino->live_names.v[i].ino);
+        mark_live(ino->live_names.v[i].ino);
 }
 
-static void see(struct inode *ino)
+static void mark_reachable(struct inode *ino)
 {
     if (!ino || ino->seen)
         return;
     ino->seen = true;
     for (int i = 0; i < ino->live_names.n; i++)
-        see(ino->live_names.v[i].ino);
+        mark_reachable(ino->live_names.v[i].ino);
     for (int i = 0; i < ino->durable_names.n; i++)
-        see(ino->durable_names.v[i].ino);
+        mark_reachable(ino->durable_names.v[i].ino);
 }
 
-/* Frees the live bytes of files that have no name and aren't open, and the files that not even a power cut could
- * bring back. */
+/* Frees the cached data of files that are deleted and closed, and the inodes that not even a power failure could bring back. */
 void disk_collect(struct disk *d)
 {
     d->garbage = 0;
     for (struct inode *ino = d->inodes; ino; ino = ino->next)
         ino->seen = ino->seen_live = false;
-    see_live(d->root);
-    see(d->root);
+    mark_live(d->root);
+    mark_reachable(d->root);
     for (int i = 0; i < d->n_names; i++) {
-        see(d->names[i].dir);
-        see(d->names[i].dir2);
-        see(d->names[i].ino);
+        mark_reachable(d->names[i].dir);
+        mark_reachable(d->names[i].dir2);
+        mark_reachable(d->names[i].ino);
     }
     for (struct inode **at = &d->inodes; *at;) {
         struct inode *ino = *at;
@@ -124,46 +123,46 @@ void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes)
 }
 
 /* A torn write: each of its sectors has the old content or the new one. */
-static void tear(struct inode *ino, const struct change *c, struct chance *chance)
+static void tear(struct inode *ino, const struct change *c, struct rng *rng)
 {
     for (size_t done = 0; done < c->len;) {
         size_t n = DISK_SECTOR - (size_t)((c->at + (int64_t)done) % DISK_SECTOR);
         if (n > c->len - done)
             n = c->len - done;
-        if (chance_below(chance, 2))
+        if (rng_below(rng, 2))
             ASSERT(pages_write(&ino->durable, c->at + (int64_t)done, c->p + done, n, NULL, -1) == n);
         done += n;
     }
 }
 
-static void inode_power(struct inode *ino, struct chance *chance)
+static void inode_power(struct inode *ino, struct rng *rng)
 {
-    uint64_t mood = chance_below(chance, 4); /* 0: all lost; 1: all kept; else each for itself */
+    uint64_t policy = rng_below(rng, 4); /* 0: all writes are lost; 1: all are kept; else: decided for each */
 
     while (ino->first) {
         struct change *c = change_take(ino);
-        uint64_t fate = mood < 2 ? mood : chance_below(chance, 3);
-        if (fate == 1)
+        uint64_t outcome = policy < 2 ? policy : rng_below(rng, 3);
+        if (outcome == 1)
             change_apply(ino, c);
-        else if (fate == 2 && c->p)
-            tear(ino, c, chance);
+        else if (outcome == 2 && c->p)
+            tear(ino, c, rng);
         change_free(c);
     }
 }
 
-void disk_power(struct disk *d, struct chance *chance)
+void disk_power(struct disk *d, struct rng *rng)
 {
-    uint64_t mood = chance_below(chance, 4); /* as for writes */
+    uint64_t policy =
+        rng_below(rng, 4); /* 0: all changes are lost; 1: all are kept; else: decided for each */
 
     moved_clear(d);
     for (int i = 0; i < d->n_names; i++) {
         struct name_change *nc = &d->names[i];
-        bool kept = mood == 1 || (mood > 1 && chance_below(chance, 2));
+        bool kept = policy == 1 || (policy > 1 && rng_below(rng, 2));
         if (kept && !(nc->ino && nc->ino->moved))
             name_apply(nc);
         else if (nc->ino)
-            nc->ino->moved =
-                true; /* where a move was lost, the next one of the same file has nothing to move */
+            nc->ino->moved = true; /* once a rename is lost, later renames of the same file are lost too */
         free(nc->name);
         free(nc->name2);
     }
@@ -172,7 +171,7 @@ void disk_power(struct disk *d, struct chance *chance)
     for (struct inode *ino = d->inodes; ino; ino = ino->next) {
         ASSERT(ino->opens == 0);
         ino->locked = ino->failed = false;
-        inode_power(ino, chance);
+        inode_power(ino, rng);
         pages_copy(&ino->live, &ino->durable);
         names_copy(&ino->live_names, &ino->durable_names);
         d->used += pages_used(&ino->live);

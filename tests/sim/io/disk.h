@@ -1,16 +1,16 @@
-/* A model of a disk under a page cache. Two trees: the live one, which the node sees, and the durable one, which a
- * power crash leaves. Between them lie the writes, resizes and changes of names that no sync has covered yet.
- * Pure: no clock, no io.h; chance comes in. One thread. */
+/* A model of a disk under a page cache. It has two trees: the live one, which the node sees, and the durable one, which survives a power
+ * failure. They differ by the writes, resizes and directory changes that aren't synced yet.
+ * It uses no clock and no io.h; the caller provides the random numbers. One thread. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
 
-struct chance {
+struct rng {
     uint64_t state;
 };
-uint64_t chance_next(struct chance *c);
-uint64_t chance_below(struct chance *c, uint64_t n);
-bool chance_hit(struct chance *c, uint32_t ppm);
+uint64_t rng_next(struct rng *c);
+uint64_t rng_below(struct rng *c, uint64_t n);
+bool rng_chance(struct rng *c, uint32_t ppm);
 
 enum { DISK_PAGE = 4096, DISK_SECTOR = 512 };
 enum page_state { PAGE_COLD, PAGE_WRITTEN, PAGE_WARM };
@@ -20,15 +20,16 @@ struct inode;
 struct disk *disk_new(void);
 void disk_drop(struct disk *d);
 
-/* Paths are normalised here: empty and "." parts vanish, relative ones begin at the root. */
+/* Paths are normalised: empty and "." components are dropped, and relative paths start at the root. */
 struct inode *disk_find(struct disk *d, const char *path); /* NULL: no such file */
 enum err disk_create(struct disk *d, const char *path, bool is_dir, struct inode **out); /* NOENT EXISTS */
 enum err disk_move(struct disk *d, const char *from, const char *to);
-/* Removes a tree, children first, at most `names` of them. */
+/* Removes a tree, children first, but at most `names` entries. */
 enum err disk_remove(struct disk *d, const char *path, int64_t names);
-int64_t disk_names(struct disk *d, const char *path); /* in the tree below and with path; 0: no such file */
+int64_t disk_names(struct disk *d,
+                   const char *path); /* entries in the tree, including path; 0: no such file */
 void disk_sync_dir(struct disk *d, struct inode *dir);
-/* All live names below path in name order, depth first. */
+/* Calls each() for all live entries below path, depth first, in name order. */
 void disk_walk(struct disk *d, const char *path, void (*each)(void *arg, const char *path, struct inode *ino),
                void *arg);
 
@@ -42,14 +43,14 @@ size_t inode_write(struct disk *d, struct inode *ino, int64_t at,
 void inode_resize(struct disk *d, struct inode *ino, int64_t size);
 enum page_state inode_page(const struct inode *ino, int64_t at); /* WARM past the end */
 void inode_page_set(struct inode *ino, int64_t at, size_t len, enum page_state st);
-void inode_flip(struct inode *ino, int64_t at, uint8_t bits); /* in the durable copy too */
+void inode_flip(struct inode *ino, int64_t at, uint8_t bits); /* flips the bits in the durable copy too */
 
-uint64_t inode_mark(const struct inode *ino);                /* what a sync that begins now must cover */
-void inode_sync(struct inode *ino, uint64_t mark);           /* everything up to the mark is durable */
-void inode_write_back(struct inode *ino, struct chance *c);  /* some of the oldest are */
-void inode_sync_failed(struct inode *ino, struct chance *c); /* some are, the rest never will be */
+uint64_t inode_mark(const struct inode *ino);             /* what a sync that begins now must cover */
+void inode_sync(struct inode *ino, uint64_t mark);        /* makes the changes up to the mark durable */
+void inode_write_back(struct inode *ino, struct rng *c);  /* makes some of the oldest changes durable */
+void inode_sync_failed(struct inode *ino, struct rng *c); /* makes some changes durable and drops the rest */
 
-/* Handles. `failed`: a sync failed while it was open; it is forgotten when the last handle closes. */
+/* File handles. inode_failed() is true from a failed sync until the last handle closes. */
 void inode_open(struct inode *ino);
 void inode_close(struct inode *ino);
 bool inode_failed(const struct inode *ino);
@@ -58,6 +59,6 @@ void inode_lock(struct inode *ino, bool on);
 
 void disk_limit(struct disk *d, int64_t bytes); /* -1: none */
 void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes);
-/* Power fails: each unsynced write is kept, lost or torn at sectors, each change of a name kept or lost. Nothing
+/* Simulates a power failure: each unsynced write is kept, lost or torn at sectors, and each directory change is kept or lost. No file
  * may be open. */
-void disk_power(struct disk *d, struct chance *c);
+void disk_power(struct disk *d, struct rng *c);

@@ -1,4 +1,4 @@
-/* The bytes of files: live pages, durable ones, and the changes between them. */
+/* File contents: live pages, durable pages, and the unsynced changes. */
 #include "disk_impl.h"
 #include <stdlib.h>
 
@@ -27,8 +27,8 @@ static void pages_resize(struct pages *p, int64_t size)
 
     ASSERT(size >= 0);
     if (n > p->n) {
-        p->v = disk_must(realloc(p->v, n * sizeof(*p->v)));
-        p->state = disk_must(realloc(p->state, n));
+        p->v = disk_check_allocation(realloc(p->v, n * sizeof(*p->v)));
+        p->state = disk_check_allocation(realloc(p->state, n));
         memset(p->v + p->n, 0, (n - p->n) * sizeof(*p->v));
         memset(p->state + p->n, PAGE_WRITTEN, n - p->n);
         p->n = n;
@@ -40,7 +40,7 @@ static void pages_resize(struct pages *p, int64_t size)
     p->size = size;
 }
 
-/* used: NULL where space doesn't matter. Returns how many bytes found room. */
+/* Returns how many bytes fit under the limit. used may be NULL to ignore the limit. */
 size_t pages_write(struct pages *p, int64_t at, const uint8_t *from, size_t len, int64_t *used, int64_t limit)
 {
     size_t done = 0;
@@ -53,7 +53,7 @@ size_t pages_write(struct pages *p, int64_t at, const uint8_t *from, size_t len,
         if (!p->v[i]) {
             if (used && limit >= 0 && *used + DISK_PAGE > limit)
                 break;
-            p->v[i] = disk_must(calloc(1, DISK_PAGE));
+            p->v[i] = disk_check_allocation(calloc(1, DISK_PAGE));
             if (used)
                 *used += DISK_PAGE;
         }
@@ -81,7 +81,7 @@ void pages_copy(struct pages *to, const struct pages *from)
     for (size_t i = 0; i < from->n; i++) {
         to->state[i] = PAGE_COLD;
         if (from->v[i])
-            memcpy(to->v[i] = disk_must(malloc(DISK_PAGE)), from->v[i], DISK_PAGE);
+            memcpy(to->v[i] = disk_check_allocation(malloc(DISK_PAGE)), from->v[i], DISK_PAGE);
     }
 }
 
@@ -118,7 +118,7 @@ size_t inode_read(const struct inode *ino, int64_t at, void *to, size_t len)
 
 static struct change *change_add(struct inode *ino, int64_t at, size_t len)
 {
-    struct change *c = disk_must(calloc(1, sizeof(*c)));
+    struct change *c = disk_check_allocation(calloc(1, sizeof(*c)));
 
     *c = (struct change){.seq = ++ino->seq, .at = at, .len = len};
     *ino->last = c;
@@ -163,13 +163,13 @@ size_t inode_write(struct disk *d, struct inode *ino, int64_t at, struct slice b
     if (d->limit >= 0 && d->used + (int64_t)bytes.len + 2 * DISK_PAGE > d->limit)
         disk_collect(d);
     n = pages_write(&ino->live, at, bytes.p, bytes.len, &d->used, d->limit);
-    if (n < bytes.len) /* what found no room wasn't appended */
+    if (n < bytes.len) /* the bytes that didn't fit don't extend the file */
         pages_resize(&ino->live, size > at + (int64_t)n ? size : n > 0 ? at + (int64_t)n : size);
     if (n == 0)
         return 0;
     struct change *c = change_add(ino, at, n);
-    memcpy(c->p = disk_must(malloc(n)), bytes.p, n);
-    while (ino->pending > PENDING_MAX) { /* the kernel writes old data to the disk by itself at some time */
+    memcpy(c->p = disk_check_allocation(malloc(n)), bytes.p, n);
+    while (ino->pending > PENDING_MAX) { /* the kernel eventually writes old dirty data back by itself */
         c = change_take(ino);
         change_apply(ino, c);
         change_free(c);
@@ -235,18 +235,18 @@ void inode_sync(struct inode *ino, uint64_t mark)
     }
 }
 
-void inode_write_back(struct inode *ino, struct chance *c)
+void inode_write_back(struct inode *ino, struct rng *c)
 {
-    while (ino->first && chance_below(c, 4) != 0)
+    while (ino->first && rng_below(c, 4) != 0)
         inode_sync(ino, ino->first->seq);
 }
 
-void inode_sync_failed(struct inode *ino, struct chance *c)
+void inode_sync_failed(struct inode *ino, struct rng *c)
 {
     ino->failed = true;
     while (ino->first) {
         struct change *ch = change_take(ino);
-        if (chance_below(c, 2))
+        if (rng_below(c, 2))
             change_apply(ino, ch);
         change_free(ch);
     }

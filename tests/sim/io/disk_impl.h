@@ -24,10 +24,10 @@ struct entry {
 
 struct table {
     struct entry *v;
-    int n, room;
+    int n, capacity;
 };
 
-/* A write (p) or a resize (p == NULL, at: the size) that isn't durable. */
+/* An unsynced write, or, if p is NULL, an unsynced resize to `at` bytes. */
 struct change {
     struct change *next;
     uint64_t seq;
@@ -41,13 +41,13 @@ struct inode {
     bool is_dir;
     bool failed;
     bool locked;
-    bool seen, seen_live; /* by collect() */
-    bool moved;           /* scratch of one look at the pending names */
+    bool seen, seen_live; /* marks for disk_collect() */
+    bool moved;           /* a temporary mark while the pending directory changes are scanned */
     int opens;
     struct pages live, durable;
     struct table live_names, durable_names;
     struct change *first, **last;
-    size_t pending; /* bytes */
+    size_t pending; /* unsynced bytes */
     uint64_t seq;
 };
 
@@ -62,13 +62,13 @@ struct disk {
     struct inode *root;
     struct inode *inodes;
     struct name_change *names;
-    int n_names, names_room;
+    int n_names, names_capacity;
     int64_t used, limit; /* bytes */
     int garbage;
 };
 
-void *disk_must(void *p);          /* p, which isn't NULL */
-void disk_collect(struct disk *d); /* gives back what is neither named nor open */
+void *disk_check_allocation(void *p); /* asserts that p isn't NULL, and returns it */
+void disk_collect(struct disk *d);    /* frees files that are deleted and closed */
 
 /* disk_bytes.c */
 int64_t pages_used(const struct pages *p);

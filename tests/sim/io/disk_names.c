@@ -1,4 +1,4 @@
-/* Names: directories, paths, and the changes that no sync of a directory has covered. */
+/* Directories, paths, and the directory changes that aren't synced yet. */
 #include "disk_impl.h"
 #include <stdlib.h>
 
@@ -40,12 +40,12 @@ static void table_put(struct table *t, const char *name, struct inode *ino)
         t->v[i].ino = ino;
         return;
     }
-    if (t->n == t->room) {
-        t->room = t->room ? t->room * 2 : 8;
-        t->v = disk_must(realloc(t->v, (size_t)t->room * sizeof(*t->v)));
+    if (t->n == t->capacity) {
+        t->capacity = t->capacity ? t->capacity * 2 : 8;
+        t->v = disk_check_allocation(realloc(t->v, (size_t)t->capacity * sizeof(*t->v)));
     }
     memmove(t->v + i + 1, t->v + i, (size_t)(t->n - i) * sizeof(*t->v));
-    t->v[i] = (struct entry){.name = disk_must(strdup(name)), .ino = ino};
+    t->v[i] = (struct entry){.name = disk_check_allocation(strdup(name)), .ino = ino};
     t->n++;
 }
 
@@ -87,7 +87,7 @@ const char *inode_name(const struct inode *dir, int i, struct inode **out)
     return dir->live_names.v[i].name;
 }
 
-/* The next part of a path into `part`; false at its end. */
+/* Copies the next component of a path to `part`. Returns false at the end of the path. */
 static bool path_next(const char **at, char *part)
 {
     for (;;) {
@@ -136,12 +136,12 @@ struct inode *disk_find(struct disk *d, const char *path)
 
 static void name_change(struct disk *d, struct name_change nc)
 {
-    if (d->n_names == d->names_room) {
-        d->names_room = d->names_room ? d->names_room * 2 : 16;
-        d->names = disk_must(realloc(d->names, (size_t)d->names_room * sizeof(*d->names)));
+    if (d->n_names == d->names_capacity) {
+        d->names_capacity = d->names_capacity ? d->names_capacity * 2 : 16;
+        d->names = disk_check_allocation(realloc(d->names, (size_t)d->names_capacity * sizeof(*d->names)));
     }
-    nc.name = disk_must(strdup(nc.name));
-    nc.name2 = nc.name2 ? disk_must(strdup(nc.name2)) : NULL;
+    nc.name = disk_check_allocation(strdup(nc.name));
+    nc.name2 = nc.name2 ? disk_check_allocation(strdup(nc.name2)) : NULL;
     d->names[d->n_names++] = nc;
 }
 
@@ -160,7 +160,7 @@ void name_apply(const struct name_change *nc)
 
 struct inode *inode_new(struct disk *d, bool is_dir)
 {
-    struct inode *ino = disk_must(calloc(1, sizeof(*ino)));
+    struct inode *ino = disk_check_allocation(calloc(1, sizeof(*ino)));
 
     ino->is_dir = is_dir;
     ino->last = &ino->first;

@@ -17,14 +17,14 @@
 struct fiber {
     struct fiber *next;
     struct fibers *fs;
-    char *stack; /* above its guard */
+    char *stack; /* the bottom of the stack, above the guard area */
     void *sp;
     void *fake;
     void (*run)(void *arg);
     void *arg;
 };
 
-/* Saves the registers that a call preserves, keeps the stack pointer in *save and goes on at `to`. */
+/* Saves the callee-saved registers, stores the stack pointer in *save, and switches to the stack `to`. */
 void fiber_switch(void **save, void *to);
 #if defined(__x86_64__)
 __asm__(".text\n.globl fiber_switch\n.type fiber_switch,@function\nfiber_switch:\n"
@@ -50,7 +50,7 @@ enum { SAVED_WORDS = 20, RETURN_WORD = 1 };
 #error "fiber_switch() needs a few lines for this processor"
 #endif
 
-/* The first code on a new stack; it finds its fiber where fiber_enter() left it. */
+/* Passes the fiber from fiber_enter() to fiber_first(), the first code on a new stack. */
 static struct fiber *starting;
 
 static void fiber_first(void)
@@ -92,7 +92,7 @@ struct fiber *fiber_new(struct fibers *fs, void (*run)(void *arg), void *arg)
     top -= SAVED_WORDS + SAVED_WORDS % 2;
     for (int i = 0; i < SAVED_WORDS; i++)
         top[i] = NULL;
-    /* x86: 7 words above a multiple of 16 is where a called function expects its stack. */
+    /* On x86 this gives fiber_first() the stack alignment that a called function expects. */
     top[RETURN_WORD] = (void *)(uintptr_t)fiber_first;
     f->sp = top;
     return f;
@@ -122,7 +122,7 @@ void fiber_leave(struct fibers *fs)
 void fiber_drop(struct fibers *fs, struct fiber *f)
 {
     ASSERT(fs->cur != f);
-    ASAN_UNPOISON_MEMORY_REGION(f->stack, LOOP_STACK_BYTES); /* frames that were left standing */
+    ASAN_UNPOISON_MEMORY_REGION(f->stack, LOOP_STACK_BYTES); /* abandoned frames are still poisoned */
     f->next = fs->spare;
     fs->spare = f;
 }

@@ -1,5 +1,5 @@
-/* Implements the files of base/io.h on disk.c. Each call is counted, may be chosen or drawn to fail, and takes
- * virtual time. Only then it has its effect: what happens on other loops meanwhile comes before it. */
+/* Implements the file calls of base/io.h on disk.c. Each call is counted, may fail on demand or at random, and takes virtual time. It
+ * takes effect at the end of that time, after whatever other loops did meanwhile. */
 #include "sim_impl.h"
 #include <stdlib.h>
 
@@ -25,11 +25,11 @@ static struct disk *disk_of(struct io *io)
 
 enum cost { COST_FILE, COST_DISK };
 
-/* How a file call ends. */
-struct fate {
-    enum err err; /* what it returns, if not E_OK */
-    bool crash;   /* in the middle of it */
-    bool half;    /* a crash: part of its effect comes first */
+/* The outcome of a file call. */
+struct outcome {
+    enum err err; /* the injected error, or E_OK */
+    bool crash;   /* the node crashes during the call */
+    bool half;    /* the call takes partial effect before the crash */
     enum sim_crash how;
 };
 
@@ -37,7 +37,7 @@ static struct loop *disk_loop(struct io *io)
 {
     struct loop *l = io->s->cur;
 
-    ASSERT(l && l->kind == LOOP_DISK && l->io == io); /* file calls are for a DISK loop of the node */
+    ASSERT(l && l->kind == LOOP_DISK && l->io == io); /* only the node's own DISK loops may make file calls */
     return l;
 }
 
@@ -49,35 +49,35 @@ static int64_t call_cost(struct sim *s, const struct host *h, enum cost cost)
 }
 
 /* can_fail: the call may return E_IO and E_FULL. */
-static struct fate disk_call_begin(struct io *io, const char *what, enum cost cost, bool can_fail)
+static struct outcome disk_call_begin(struct io *io, const char *what, enum cost cost, bool can_fail)
 {
     struct loop *l = disk_loop(io);
     struct sim *s = io->s;
     struct host *h = host_of(io);
-    struct fate fate = {0};
+    struct outcome outcome = {0};
     int64_t at;
 
     h->file_calls++;
     world_event(s, what, io->node, l->id, h->file_calls);
     if (h->fail_at == h->file_calls) {
-        fate.crash = h->fault <= SIM_CRASH_POWER;
-        fate.how = h->fault == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS;
-        fate.half = fate.crash && sim_below(s, 2);
-        if (!fate.crash && can_fail)
-            fate.err = h->fault == SIM_FULL ? E_FULL : E_IO;
+        outcome.crash = h->fault <= SIM_CRASH_POWER;
+        outcome.how = h->fault == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS;
+        outcome.half = outcome.crash && sim_below(s, 2);
+        if (!outcome.crash && can_fail)
+            outcome.err = h->fault == SIM_FULL ? E_FULL : E_IO;
         h->fail_at = 0;
     }
     if (can_fail && sim_chance(s, s->opt.disk_error_ppm))
-        fate.err = E_IO;
+        outcome.err = E_IO;
     at = (h->stall_until > s->now ? h->stall_until : s->now) + call_cost(s, h, cost);
     if (sim_chance(s, s->opt.disk_stall_ppm))
         at += world_draw(s, s->opt.stall);
     if (h->calls_until < at)
         h->calls_until = at;
     loop_wait(l, at);
-    if (fate.crash && !fate.half)
-        sim_crash(s, io->node, fate.how);
-    return fate;
+    if (outcome.crash && !outcome.half)
+        sim_crash(s, io->node, outcome.how);
+    return outcome;
 }
 
 static bool is_broken(struct io *io, const char *path)
@@ -87,20 +87,20 @@ static bool is_broken(struct io *io, const char *path)
     return broken && strncmp(path, broken, strlen(broken)) == 0;
 }
 
-static struct fate call_on(struct io *io, const char *path, const char *what, enum cost cost)
+static struct outcome call_on(struct io *io, const char *path, const char *what, enum cost cost)
 {
-    struct fate fate = disk_call_begin(io, what, cost, true);
+    struct outcome outcome = disk_call_begin(io, what, cost, true);
 
-    if (!fate.crash && is_broken(io, path))
-        fate.err = E_IO;
-    return fate;
+    if (!outcome.crash && is_broken(io, path))
+        outcome.err = E_IO;
+    return outcome;
 }
 
-/* Called after the effect of a call, or after a part of it if the node crashes. */
-static enum err call_end(struct io *io, struct fate fate, enum err err)
+/* Ends a file call after it has taken effect, and crashes the node if that was planned. */
+static enum err call_end(struct io *io, struct outcome outcome, enum err err)
 {
-    if (fate.crash)
-        sim_crash(io->s, io->node, fate.how);
+    if (outcome.crash)
+        sim_crash(io->s, io->node, outcome.how);
     if (err)
         world_event(io->s, "failed", io->node, err, 0);
     return err;
@@ -164,14 +164,14 @@ static enum err open_ino(struct io *io, const char *path, int how, struct inode 
 
 enum err file_open(struct io *io, const char *path, int how, struct file **out)
 {
-    struct fate fate = call_on(io, path, "open", COST_FILE);
+    struct outcome outcome = call_on(io, path, "open", COST_FILE);
     struct inode *ino;
-    enum err err = fate.err;
+    enum err err = outcome.err;
 
     ASSERT((how & FILE_WRITE) || !(how & (FILE_CREATE | FILE_NEW)));
     if (err == E_OK)
         err = open_ino(io, path, how, &ino);
-    err = call_end(io, fate, err);
+    err = call_end(io, outcome, err);
     if (err)
         return err;
     *out = handle_new(io, path, ino, (how & FILE_WRITE) != 0);
@@ -180,15 +180,15 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
 
 enum err path_lock(struct io *io, const char *path, struct file **out)
 {
-    struct fate fate = call_on(io, path, "lock", COST_FILE);
+    struct outcome outcome = call_on(io, path, "lock", COST_FILE);
     struct inode *ino;
-    enum err err = fate.err;
+    enum err err = outcome.err;
 
     if (err == E_OK)
         err = open_ino(io, path, FILE_WRITE | FILE_CREATE, &ino);
     if (err == E_OK && inode_locked(ino))
         err = E_BUSY;
-    err = call_end(io, fate, err);
+    err = call_end(io, outcome, err);
     if (err)
         return err;
     *out = handle_new(io, path, ino, true);
@@ -220,14 +220,14 @@ static bool is_warm(const struct file *f, int64_t at, size_t len)
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     ASSERT(f->refs > 0 && at >= 0);
-    struct fate fate = call_on(f->io, f->path, "read", is_warm(f, at, len) ? COST_FILE : COST_DISK);
+    struct outcome outcome = call_on(f->io, f->path, "read", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
     *got = 0;
-    if (fate.err == E_OK) {
+    if (outcome.err == E_OK) {
         *got = inode_read(f->ino, at, to, len);
         inode_page_set(f->ino, at, *got, PAGE_WARM);
     }
-    return call_end(f->io, fate, fate.err);
+    return call_end(f->io, outcome, outcome.err);
 }
 
 static size_t total(const struct slice *v, int n)
@@ -239,7 +239,7 @@ static size_t total(const struct slice *v, int n)
     return len;
 }
 
-/* The first `most` bytes of v; says whether they found room. */
+/* Writes the first `most` bytes of v. Returns false if the disk is full. */
 static bool write_some(struct file *f, int64_t at, const struct slice *v, int n, size_t most)
 {
     for (int i = 0; i < n && most > 0; i++) {
@@ -257,51 +257,51 @@ static bool write_some(struct file *f, int64_t at, const struct slice *v, int n,
 enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
 {
     ASSERT(f->refs > 0 && f->writable && at >= 0 && n >= 0);
-    struct fate fate = call_on(f->io, f->path, "write", COST_FILE);
+    struct outcome outcome = call_on(f->io, f->path, "write", COST_FILE);
     size_t len = total(v, n);
 
-    if (fate.crash || fate.err) /* after an error, unknown */
+    if (outcome.crash || outcome.err) /* a failed write stores a random prefix */
         len = (size_t)sim_below(f->io->s, len + 1);
     world_event(f->io->s, "bytes", f->io->node, at, (int64_t)len);
     if (inode_failed(f->ino))
-        return call_end(f->io, fate, E_IO);
-    if (!write_some(f, at, v, n, len) && !fate.err)
-        fate.err = E_FULL;
-    return call_end(f->io, fate, fate.err);
+        return call_end(f->io, outcome, E_IO);
+    if (!write_some(f, at, v, n, len) && !outcome.err)
+        outcome.err = E_FULL;
+    return call_end(f->io, outcome, outcome.err);
 }
 
 enum err file_resize(struct file *f, int64_t size)
 {
     ASSERT(f->refs > 0 && f->writable && size >= 0);
-    struct fate fate = call_on(f->io, f->path, "resize", COST_FILE);
+    struct outcome outcome = call_on(f->io, f->path, "resize", COST_FILE);
 
-    if (inode_failed(f->ino) && !fate.err)
-        fate.err = E_IO;
-    if (!fate.err)
+    if (inode_failed(f->ino) && !outcome.err)
+        outcome.err = E_IO;
+    if (!outcome.err)
         inode_resize(disk_of(f->io), f->ino, size);
-    return call_end(f->io, fate, fate.err);
+    return call_end(f->io, outcome, outcome.err);
 }
 
 enum err file_warm(struct file *f, int64_t at, size_t len)
 {
     ASSERT(f->refs > 0 && at >= 0);
-    struct fate fate = call_on(f->io, f->path, "warm", is_warm(f, at, len) ? COST_FILE : COST_DISK);
+    struct outcome outcome = call_on(f->io, f->path, "warm", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
-    if (!fate.err)
+    if (!outcome.err)
         inode_page_set(f->ino, at, len, PAGE_WARM);
-    return call_end(f->io, fate, fate.err);
+    return call_end(f->io, outcome, outcome.err);
 }
 
 enum err file_write_back(struct file *f)
 {
     ASSERT(f->refs > 0 && f->writable);
-    struct fate fate = call_on(f->io, f->path, "write back", COST_DISK);
+    struct outcome outcome = call_on(f->io, f->path, "write back", COST_DISK);
 
-    if (inode_failed(f->ino) && !fate.err)
-        fate.err = E_IO;
-    if (!fate.err)
-        inode_write_back(f->ino, &host_of(f->io)->chance);
-    return call_end(f->io, fate, fate.err);
+    if (inode_failed(f->ino) && !outcome.err)
+        outcome.err = E_IO;
+    if (!outcome.err)
+        inode_write_back(f->ino, &host_of(f->io)->rng);
+    return call_end(f->io, outcome, outcome.err);
 }
 
 enum { SYNC_MAX = 4096 };
@@ -310,7 +310,7 @@ enum err file_sync(struct file *const *v, int n)
 {
     ASSERT(n > 0 && n <= SYNC_MAX);
     struct io *io = v[0]->io;
-    struct chance *chance = &host_of(io)->chance;
+    struct rng *rng = &host_of(io)->rng;
     uint64_t *marks = heap_alloc(io->heap, (size_t)n * sizeof(*marks));
     enum err err = E_OK;
 
@@ -318,21 +318,21 @@ enum err file_sync(struct file *const *v, int n)
         ASSERT(v[i]->refs > 0 && v[i]->io == io && v[i]->writable);
         marks[i] = inode_mark(v[i]->ino);
     }
-    struct fate fate = disk_call_begin(io, "sync", COST_DISK, true);
+    struct outcome outcome = disk_call_begin(io, "sync", COST_DISK, true);
     for (int i = 0; i < n; i++)
-        if (!fate.crash && is_broken(io, v[i]->path))
-            fate.err = E_IO;
-    int some = fate.half ? (int)sim_below(io->s, (uint64_t)n + 1) : n;
+        if (!outcome.crash && is_broken(io, v[i]->path))
+            outcome.err = E_IO;
+    int some = outcome.half ? (int)sim_below(io->s, (uint64_t)n + 1) : n;
     for (int i = 0; i < some; i++) {
         if (inode_failed(v[i]->ino))
             err = E_IO;
-        else if (fate.err && (i == 0 || sim_below(io->s, 2)))
-            inode_sync_failed(v[i]->ino, chance);
+        else if (outcome.err && (i == 0 || sim_below(io->s, 2)))
+            inode_sync_failed(v[i]->ino, rng);
         else
             inode_sync(v[i]->ino, marks[i]);
     }
     heap_free(io->heap, marks);
-    return call_end(io, fate, fate.err ? E_IO : err);
+    return call_end(io, outcome, outcome.err ? E_IO : err);
 }
 
 enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got)
@@ -372,18 +372,18 @@ struct name {
 
 enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 {
-    struct fate fate = call_on(io, path, "list", COST_FILE);
+    struct outcome outcome = call_on(io, path, "list", COST_FILE);
     struct inode *dir = disk_find(disk_of(io), path), *ino;
-    enum err err = fate.err;
+    enum err err = outcome.err;
     struct name *v;
     int n;
 
     if (!err && (!dir || !inode_is_dir(dir)))
         err = dir ? E_IO : E_NOENT;
-    err = call_end(io, fate, err);
+    err = call_end(io, outcome, err);
     if (err)
         return err;
-    n = inode_names(dir); /* what each() changes in the directory isn't seen */
+    n = inode_names(dir); /* take a copy, because each() may change the directory */
     v = heap_alloc(io->heap, ((size_t)n + 1) * sizeof(*v));
     for (int i = 0; i < n; i++) {
         v[i].name = heap_str(io->heap, SLICE(inode_name(dir, i, &ino)));
@@ -399,60 +399,60 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 
 enum err dir_make(struct io *io, const char *path)
 {
-    struct fate fate = call_on(io, path, "mkdir", COST_FILE);
+    struct outcome outcome = call_on(io, path, "mkdir", COST_FILE);
     struct inode *ino;
 
-    if (!fate.err)
-        fate.err = disk_create(disk_of(io), path, true, &ino);
-    return call_end(io, fate, fate.err);
+    if (!outcome.err)
+        outcome.err = disk_create(disk_of(io), path, true, &ino);
+    return call_end(io, outcome, outcome.err);
 }
 
 enum err dir_sync(struct io *io, const char *path)
 {
-    struct fate fate = call_on(io, path, "dirsync", COST_DISK);
+    struct outcome outcome = call_on(io, path, "dirsync", COST_DISK);
     struct inode *dir = disk_find(disk_of(io), path);
 
-    if (!fate.err && !dir)
-        fate.err = E_NOENT;
-    if (!fate.err)
+    if (!outcome.err && !dir)
+        outcome.err = E_NOENT;
+    if (!outcome.err)
         disk_sync_dir(disk_of(io), dir);
-    return call_end(io, fate, fate.err);
+    return call_end(io, outcome, outcome.err);
 }
 
 enum err path_move(struct io *io, const char *from, const char *to)
 {
-    struct fate fate = call_on(io, from, "move", COST_FILE);
+    struct outcome outcome = call_on(io, from, "move", COST_FILE);
 
-    if (!fate.err)
-        fate.err = disk_move(disk_of(io), from, to);
-    return call_end(io, fate, fate.err);
+    if (!outcome.err)
+        outcome.err = disk_move(disk_of(io), from, to);
+    return call_end(io, outcome, outcome.err);
 }
 
-/* A crash or an error in the middle of it leaves some of the tree. */
+/* A crash or an error leaves a random part of the tree. */
 enum err path_remove(struct io *io, const char *path)
 {
-    struct fate fate = call_on(io, path, "remove", COST_FILE);
+    struct outcome outcome = call_on(io, path, "remove", COST_FILE);
     int64_t names = disk_names(disk_of(io), path);
     enum err err;
 
-    if (names > 0 && (fate.err || fate.half))
+    if (names > 0 && (outcome.err || outcome.half))
         names = (int64_t)sim_below(io->s, (uint64_t)names);
     err = disk_remove(disk_of(io), path, names);
-    return call_end(io, fate, fate.err ? fate.err : err);
+    return call_end(io, outcome, outcome.err ? outcome.err : err);
 }
 
 enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_t *bytes)
 {
-    struct fate fate = call_on(io, path, "space", COST_FILE);
+    struct outcome outcome = call_on(io, path, "space", COST_FILE);
 
-    if (!fate.err && !disk_find(disk_of(io), path))
-        fate.err = E_NOENT;
-    if (!fate.err)
+    if (!outcome.err && !disk_find(disk_of(io), path))
+        outcome.err = E_NOENT;
+    if (!outcome.err)
         disk_space(disk_of(io), bytes_free, bytes);
-    return call_end(io, fate, fate.err);
+    return call_end(io, outcome, outcome.err);
 }
 
-/* ---- looks from outside ---- */
+/* ---- direct access for tests ---- */
 
 static struct disk *disk_at(struct sim *s, int node)
 {
@@ -499,7 +499,7 @@ void sim_files(struct sim *s, int node, const char *path,
     disk_walk(disk_at(s, node), path, look_each, &look);
 }
 
-/* Each parent on the way is made if it is missing, and everything is durable. */
+/* Creates missing parent directories, and makes everything durable. */
 enum err sim_file_put(struct sim *s, int node, const char *path, const void *p, size_t len)
 {
     struct disk *d = disk_at(s, node);

@@ -1,10 +1,10 @@
-/* base/kerberos.h with made-up tickets: "PRINCIPAL SERVICE". A server accepts one for its own service. Each
- * keytab exists if its directory does. What is sealed has an S in front. */
+/* Implements base/kerberos.h with fake tickets of the form "PRINCIPAL SERVICE". A server accepts tickets for its own service. A keytab
+ * exists if its directory does. Sealing prefixes a message with "S". */
 #include "base/kerberos.h"
 #include "base/check.h"
 #include <stdio.h>
 
-/* The keytab is looked for by the first login: tests make listeners on NET loops, which read no files. */
+/* Checks nothing; the first login looks for the keytab. Tests create listeners on NET loops, which can't read files. */
 enum err kerberos_check(struct io *io, const struct kerberos_login *login, struct bytes *why)
 {
     (void)io;

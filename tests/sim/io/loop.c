@@ -1,6 +1,6 @@
-/* base/io.h's loops on the virtual clock. A loop with something to do has one event, its next turn; a turn runs one
- * callback. Which of a due timer, a message and a socket's callback comes first is drawn: the contract orders only
- * what one sender posts and what one socket does. */
+/* Implements the loops of base/io.h on the virtual clock. A loop that has work has one pending event, its next turn, which runs one
+ * callback. The choice between a due timer, a message and a socket callback is random, because io.h orders only the messages of one
+ * sender and the events of one socket. */
 #include "base/call.h"
 #include "sim_impl.h"
 #include <stdlib.h>
@@ -14,21 +14,21 @@ static bool timer_due(const struct loop *l)
     return t && t->due <= l->io->s->now;
 }
 
-static void alarm_ring(struct sim *s, void *arg, int64_t due);
+static void on_alarm(struct sim *s, void *arg, int64_t due);
 
-/* Events for timers that are still to come, the earliest last: one is only added before all others. */
+/* Schedules an event for a timer. It must be earlier than all pending alarms, so the array stays in descending order. */
 static void alarm_set(struct loop *l, int64_t due)
 {
-    if (l->n_alarms == l->alarms_room) {
-        l->alarms_room = l->alarms_room ? l->alarms_room * 2 : 4;
-        l->alarms = realloc(l->alarms, (size_t)l->alarms_room * sizeof(*l->alarms));
+    if (l->n_alarms == l->alarms_capacity) {
+        l->alarms_capacity = l->alarms_capacity ? l->alarms_capacity * 2 : 4;
+        l->alarms = realloc(l->alarms, (size_t)l->alarms_capacity * sizeof(*l->alarms));
         ASSERT(l->alarms);
     }
     l->alarms[l->n_alarms++] = due;
-    world_at(l->io->s, due, alarm_ring, l, due);
+    world_at(l->io->s, due, on_alarm, l, due);
 }
 
-/* Makes sure that there is an event for what the loop has to do. */
+/* Schedules an event for the loop's next piece of work, unless there is one. */
 static void wake(struct loop *l, int64_t after)
 {
     struct sim *s = l->io->s;
@@ -45,7 +45,7 @@ static void wake(struct loop *l, int64_t after)
     }
 }
 
-static void alarm_ring(struct sim *s, void *arg, int64_t due)
+static void on_alarm(struct sim *s, void *arg, int64_t due)
 {
     struct loop *l = arg;
 
@@ -129,7 +129,7 @@ static void fiber_body(void *arg)
     }
 }
 
-/* A callback that crashed its own node has just been left. */
+/* Carries out a crash that the last callback requested for its own node. Returns true if there was one. */
 static bool crashed(struct sim *s)
 {
     struct io *io = s->crash_io;
@@ -209,7 +209,7 @@ void loop_unwind(struct loop *l)
     struct sim *s = l->io->s;
 
     ASSERT(s->cur == l && l->kind == LOOP_DISK);
-    l->in_callback = true; /* and stays so: it is never resumed */
+    l->in_callback = true; /* stays set, because the callback is never resumed */
     fiber_leave(&s->fibers);
     ASSERT(!"a crashed node's callback went on");
 }
@@ -262,7 +262,7 @@ void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
 {
     ASSERT(!to->stopped && !to->io->dead); /* the sender must know that the loop still runs */
     ASSERT(run || msg == &to->stop_mark);
-    if (to->n_msgs < 64) /* lent until it runs: not a second time */
+    if (to->n_msgs < 64) /* a message must not be posted again before it has run */
         for (struct msg *m = to->first; m; m = m->next)
             ASSERT(m != msg);
     msg->next = NULL;
@@ -294,7 +294,7 @@ int64_t loop_spent(const struct loop *l)
 {
     enum { LOOK_NS = 50000 };
 
-    return ++l->io->s->looks * LOOK_NS;
+    return ++l->io->s->spent_calls * LOOK_NS;
 }
 
 int64_t loop_now(const struct loop *l)

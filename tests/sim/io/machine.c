@@ -12,7 +12,7 @@ struct sim *sim_new_with(const struct sim_options *o)
     struct sim *s = sim_alloc(sizeof(*s));
 
     s->opt = *o;
-    s->chance.state = o->seed;
+    s->rng.state = o->seed;
     list_init(&s->ios);
     list_init(&s->conns);
     list_init(&s->listeners);
@@ -63,11 +63,11 @@ static void host_power(struct sim *s, struct host *h, int node)
 {
     if (!h->disk) {
         h->disk = disk_new();
-        h->chance.state = s->opt.seed * 1000003 + (uint64_t)node;
+        h->rng.state = s->opt.seed * 1000003 + (uint64_t)node;
     }
     h->powered = true;
     for (int i = 0; i < 16; i++)
-        h->boot_id[i] = (uint8_t)chance_next(&h->chance);
+        h->boot_id[i] = (uint8_t)rng_next(&h->rng);
 }
 
 void sim_disk_new(struct sim *s, int node)
@@ -94,7 +94,7 @@ struct io *sim_node(struct sim *s, int node)
     list_init(&io->files);
     io->heap = heap_new(true);
     io->trace = trace_new(io->heap);
-    bytes_init(&io->said, heap_new(true)); /* tests compare how much of the node's own heap is used */
+    bytes_init(&io->recent_log, heap_new(true)); /* a separate heap, because tests measure the node's own */
     io->wall_base = WALL_MS + world_draw(s, s->opt.skew) / 1000000;
     world_event(s, "start", node, 0, 0);
     return io;
@@ -107,7 +107,7 @@ static void io_kill(struct io *io)
         loop_kill(container_of(it, struct loop, link));
     files_kill(io);
     heap_drop(io->heap);
-    heap_drop(io->said.heap);
+    heap_drop(io->recent_log.heap);
     io->heap = NULL;
     io->trace = NULL;
     io->s->hosts[io->node].io = NULL;
@@ -118,7 +118,7 @@ void sim_crash(struct sim *s, int node, enum sim_crash how)
     struct host *h = host_of(s, node);
 
     if (s->cur && s->cur->io == h->io) {
-        s->crash_io = h->io; /* as soon as the callback is left */
+        s->crash_io = h->io; /* the crash happens once the callback has returned */
         s->crash_how = how;
         if (s->cur->kind == LOOP_DISK)
             loop_unwind(s->cur);
@@ -140,7 +140,7 @@ void world_crash(struct sim *s, int node, enum sim_crash how)
     world_event(s, "crash", node, how, h->file_calls);
     h->crashed = how;
     if (off)
-        h->powered = false; /* from here on it doesn't answer */
+        h->powered = false; /* the machine is silent from here on */
     if (h->io) {
         struct io *io = h->io;
         net_kill(io, how);
@@ -148,7 +148,7 @@ void world_crash(struct sim *s, int node, enum sim_crash how)
     }
     h->fail_at = 0;
     if (off)
-        disk_power(h->disk, &h->chance);
+        disk_power(h->disk, &h->rng);
 }
 
 void sim_exit(struct sim *s, int node)
@@ -291,7 +291,7 @@ int64_t sim_wall_ms(const struct sim *s, int node)
     return io_wall_ms(host_of(s, node)->io);
 }
 
-/* ---- io.h: what belongs to no loop ---- */
+/* ---- io.h: functions that any thread may call ---- */
 
 int64_t io_wall_ms(struct io *io)
 {
@@ -303,7 +303,7 @@ void io_random(struct io *io, void *to, size_t len)
     struct host *h = host_of(io->s, io->node);
 
     for (size_t i = 0; i < len; i++)
-        ((uint8_t *)to)[i] = (uint8_t)(chance_next(&h->chance) >> 24);
+        ((uint8_t *)to)[i] = (uint8_t)(rng_next(&h->rng) >> 24);
 }
 
 int64_t io_memory_max(struct io *io)
@@ -342,8 +342,8 @@ bool io_notify(struct io *io, const char *text)
 void io_log(struct io *io, int priority, struct slice line)
 {
     (void)priority;
-    bytes_add_line(&io->said, line, RECENT_LOG_BYTES);
-    world_event(io->s, "say", io->node, 0, (int64_t)line.len);
+    bytes_add_line(&io->recent_log, line, RECENT_LOG_BYTES);
+    world_event(io->s, "log", io->node, 0, (int64_t)line.len);
     world_fold_bytes(io->s, line.p, line.len);
     if (io->s->ear)
         io->s->ear(io->s->ear_arg, io->node, line);
@@ -378,7 +378,7 @@ void sim_no_threads(struct sim *s, int node, bool is)
 
 struct slice io_recent_log(struct io *io, struct arena *a)
 {
-    return arena_copy(a, bytes_slice(&io->said));
+    return arena_copy(a, bytes_slice(&io->recent_log));
 }
 
 void sim_ear_set(struct sim *s, sim_ear ear, void *arg)

@@ -1,4 +1,4 @@
-/* Opens connections: addresses, listening, dialling, and tickets that are adopted. */
+/* Opens simulated connections: addresses, listening, connecting, and adopting accepted connections. */
 #include "net_impl.h"
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -46,12 +46,12 @@ enum err addr_from(struct io *io, const struct addr *to, struct addr *from)
     return addr_node(to, io->node) < 0 ? E_NOENT : E_OK;
 }
 
-void host_name(struct io *io, char *to, size_t room)
+void host_name(struct io *io, char *to, size_t capacity)
 {
-    snprintf(to, room, "node%d", io->node);
+    snprintf(to, capacity, "node%d", io->node);
 }
 
-/* Knows numbers, "localhost" and "node<n>". */
+/* Resolves IP addresses, "localhost" and "node<n>". */
 enum err addr_find(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
 {
     struct in_addr a4;
@@ -100,19 +100,19 @@ void net_own_loop(const struct loop *l)
     ASSERT(l->kind == LOOP_NET && l->io->s->cur == l);
 }
 
-static struct hearing *hearing_find(struct sim *s, int node, uint16_t port)
+static struct listening *listening_find(struct sim *s, int node, uint16_t port)
 {
     list_each (it, &s->listeners) {
-        struct hearing *h = container_of(it, struct hearing, link);
+        struct listening *h = container_of(it, struct listening, link);
         if (h->l && h->io->node == node && h->port == port)
             return h;
     }
     return NULL;
 }
 
-static void hearing_run(struct task *task)
+static void listening_run(struct task *task)
 {
-    struct hearing *h = container_of(task, struct hearing, task);
+    struct listening *h = container_of(task, struct listening, task);
     int ticket;
     struct addr peer;
 
@@ -129,12 +129,12 @@ static void hearing_run(struct task *task)
     h->l->arrived(h->l, ticket, &peer);
 }
 
-static void hearing_add(struct hearing *h, int ticket, struct addr peer)
+static void listening_add(struct listening *h, int ticket, struct addr peer)
 {
-    if (h->n == h->room) {
-        h->room = h->room ? h->room * 2 : 8;
-        h->tickets = realloc(h->tickets, (size_t)h->room * sizeof(*h->tickets));
-        h->peers = realloc(h->peers, (size_t)h->room * sizeof(*h->peers));
+    if (h->n == h->capacity) {
+        h->capacity = h->capacity ? h->capacity * 2 : 8;
+        h->tickets = realloc(h->tickets, (size_t)h->capacity * sizeof(*h->tickets));
+        h->peers = realloc(h->peers, (size_t)h->capacity * sizeof(*h->peers));
         ASSERT(h->tickets && h->peers);
     }
     h->tickets[h->n] = ticket;
@@ -151,7 +151,7 @@ static void opened(struct sim *s, void *arg, int64_t n)
         e->state = END_OPEN;
         e->opened = true;
         end_wake(e);
-        fill(e); /* what was sent while it dialled */
+        fill_kernel_buffer(e); /* sends what was queued while it was connecting */
     } else if (s->hosts[e->node].powered) {
         reset_send(c, 0);
     }
@@ -170,8 +170,8 @@ static void dial_arrive(struct sim *s, void *arg, int64_t n)
 {
     struct conn *c = arg;
     int node = c->end[1].node, from = c->end[0].node;
-    struct hearing *h = node > 0 ? hearing_find(s, node, c->to.port) : NULL;
-    int64_t back = s->now + way(c, 1);
+    struct listening *h = node > 0 ? listening_find(s, node, c->to.port) : NULL;
+    int64_t back = s->now + draw_latency(c, 1);
 
     if (c->end[0].state != END_DIALLING)
         ;
@@ -188,7 +188,7 @@ static void dial_arrive(struct sim *s, void *arg, int64_t n)
         e->state = END_WAITING;
         e->ticket = h->io->next_ticket++;
         c->refs++;
-        hearing_add(h, e->ticket, sim_addr(from, (uint16_t)(PORT_FIRST + c->id % 28000)));
+        listening_add(h, e->ticket, sim_addr(from, (uint16_t)(PORT_FIRST + c->id % 28000)));
         conn_at(c, back, opened, 0);
     }
     conn_unref(c);
@@ -215,7 +215,7 @@ void sock_dial(struct loop *loop, struct sock *sock, const struct sock_ops *ops,
     *sock = (struct sock){.impl = &c->end[0], .loop = loop, .ops = ops};
     loop->n_socks++;
     world_event(s, "dial", loop->io->node, (int64_t)c->id, to->port);
-    conn_at(c, s->now + way(c, 0), dial_arrive, 0);
+    conn_at(c, s->now + draw_latency(c, 0), dial_arrive, 0);
 }
 
 /* ---- listening ---- */
@@ -225,7 +225,7 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     struct io *io = loop->io;
     struct host *host = &io->s->hosts[io->node];
     int node = addr_node(at, io->node);
-    struct hearing *h;
+    struct listening *h;
 
     net_own_loop(loop);
     ASSERT(l->arrived);
@@ -234,12 +234,12 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     if (at->port == 0) {
         do
             at->port = (uint16_t)(PORT_FIRST + host->next_port++ % 28000);
-        while (hearing_find(io->s, io->node, at->port));
-    } else if (hearing_find(io->s, io->node, at->port)) {
+        while (listening_find(io->s, io->node, at->port));
+    } else if (listening_find(io->s, io->node, at->port)) {
         return E_BUSY;
     }
     h = sim_alloc(sizeof(*h));
-    *h = (struct hearing){.io = io, .loop = loop, .l = l, .port = at->port, .task.run = hearing_run};
+    *h = (struct listening){.io = io, .loop = loop, .l = l, .port = at->port, .task.run = listening_run};
     list_add(&io->s->listeners, &h->link);
     l->impl = h;
     loop->n_socks++;
@@ -253,7 +253,7 @@ static void refuse(struct end *e)
     end_gone(e);
 }
 
-static void hearing_close(struct hearing *h)
+static void listening_close(struct listening *h)
 {
     list_each_safe (it, &h->io->s->conns) {
         struct conn *c = container_of(it, struct conn, link);
@@ -268,17 +268,17 @@ static void hearing_close(struct hearing *h)
     h->l = NULL;
 }
 
-/* Tickets that arrived() has reported can still be adopted: a message with one may be under way. */
+/* Tickets that arrived() has reported can still be adopted, because a message with one may be on its way to another loop. */
 void listener_close(struct listener *l)
 {
-    struct hearing *h = l->impl;
+    struct listening *h = l->impl;
 
     ASSERT(h && h->l == l);
     net_own_loop(h->loop);
     h->loop->n_socks--;
     if (h->n > 0) /* its callback is queued */
         list_remove(&h->task.link);
-    hearing_close(h);
+    listening_close(h);
     l->impl = NULL;
 }
 

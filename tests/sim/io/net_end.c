@@ -1,4 +1,4 @@
-/* The ends of connections: what a process sends goes into its kernel, and what its kernel knows is called back. */
+/* The endpoints of simulated connections: they copy sent data into the kernel's buffer, and run the socket callbacks. */
 #include "net_impl.h"
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ void end_over(struct end *e, enum err why)
 {
     if (e->state == END_ENDED || e->state == END_GONE)
         return;
-    if (e->state == END_WAITING && !e->sock) { /* whoever adopts it is told then */
+    if (e->state == END_WAITING && !e->sock) { /* reported when the socket is adopted */
         e->why = why;
         return;
     }
@@ -63,20 +63,20 @@ void end_over(struct end *e, enum err why)
 
 static void queue_add(struct pipe *q, const void *p, size_t len)
 {
-    if (q->head > 0 && q->head + q->len + len > q->room) {
+    if (q->head > 0 && q->head + q->len + len > q->capacity) {
         memmove(q->p, q->p + q->head, q->len);
         q->head = 0;
     }
-    if (q->len + len > q->room) {
-        q->room = (q->len + len) * 2;
-        q->p = realloc(q->p, q->room);
+    if (q->len + len > q->capacity) {
+        q->capacity = (q->len + len) * 2;
+        q->p = realloc(q->p, q->capacity);
         ASSERT(q->p);
     }
     memcpy(q->p + q->head + q->len, p, len);
     q->len += len;
 }
 
-/* From the sender's memory into its kernel, as much as fits. */
+/* Copies as much of a part as fits into the sender's kernel buffer. Returns false if the part's file is too short. */
 static bool out_copy(struct end *e, struct pipe *q, const struct part *part)
 {
     uint8_t chunk[4096];
@@ -120,14 +120,14 @@ static void out_done(struct end *e)
     end_wake(e);
 }
 
-/* The first of the outs, as far as the kernel takes it; false: not whole yet, or ended. */
+/* Copies the first queued output into the kernel buffer. Returns false if it doesn't fit completely, or the connection has ended. */
 static bool fill_one(struct end *e, struct pipe *q)
 {
     struct out *o = e->outs;
 
     while (e->part < o->n) {
         const struct part *part = &o->v[e->part];
-        if (!out_copy(e, q, part)) { /* the file was cut under the send: the peer can't be told otherwise */
+        if (!out_copy(e, q, part)) { /* the file was truncated meanwhile; only a reset can tell the peer */
             reset_send(e->conn, e->side);
             end_over(e, E_IO);
             return false;
@@ -137,14 +137,14 @@ static bool fill_one(struct end *e, struct pipe *q)
             e->skip = 0;
             continue;
         }
-        pump(e->conn, e->side);
+        send_segments(e->conn, e->side);
         if (kernel_len(q) >= q->kernel_max)
             return false;
     }
     return true;
 }
 
-void fill(struct end *e)
+void fill_kernel_buffer(struct end *e)
 {
     struct pipe *q = &e->conn->pipe[e->side];
 
@@ -156,10 +156,10 @@ void fill(struct end *e)
         q->fin = true;
         end_over(e, E_CANCELED);
     }
-    pump(e->conn, e->side);
+    send_segments(e->conn, e->side);
 }
 
-/* ---- callbacks: one a turn ---- */
+/* ---- callbacks, one per turn ---- */
 
 static void call_done(struct end *e)
 {
@@ -177,26 +177,26 @@ static void call_done(struct end *e)
     o->done(o, err);
 }
 
-static void call_came(struct end *e)
+static void call_received(struct end *e)
 {
     struct pipe *q = &e->conn->pipe[!e->side];
-    struct slice room = e->sock->ops->get_buffer(e->sock);
-    size_t n = room.len < q->here ? room.len : q->here;
+    struct slice capacity = e->sock->ops->get_buffer(e->sock);
+    size_t n = capacity.len < q->here ? capacity.len : q->here;
 
     if (e->state != END_OPEN) /* it closed the socket in get_buffer() */
         return;
-    if (room.len == 0) {
+    if (capacity.len == 0) {
         e->paused = true;
         return;
     }
     if (n > 1 && sim_below(e->conn->s, 8) == 0)
         n = 1 + (size_t)sim_below(e->conn->s, n);
-    memcpy(room.p, q->p + q->head, n);
+    memcpy(capacity.p, q->p + q->head, n);
     q->head += n;
     q->len -= n;
     q->here -= n;
     ack_send(e->conn, !e->side, n);
-    world_event(e->conn->s, "came", e->node, (int64_t)e->conn->id, (int64_t)n);
+    world_event(e->conn->s, "received", e->node, (int64_t)e->conn->id, (int64_t)n);
     e->sock->ops->received(e->sock, n);
 }
 
@@ -226,7 +226,7 @@ static bool at_eof(const struct end *e)
     return e->state == END_OPEN && !e->paused && q->fin_here && q->here == 0;
 }
 
-/* The end of the data is noticed by reading, and so only if there is room. */
+/* EOF is noticed only by reading, so only if the owner provides a buffer. */
 static void call_eof(struct end *e)
 {
     struct conn *c = e->conn;
@@ -236,7 +236,7 @@ static void call_eof(struct end *e)
         return;
     c->pipe[e->side].fin = true;
     end_over(e, E_EOF);
-    pump(c, e->side);
+    send_segments(c, e->side);
 }
 
 static void end_run(struct task *task)
@@ -246,7 +246,7 @@ static void end_run(struct task *task)
 
     if (e->state == END_GONE)
         return;
-    c->refs++; /* callbacks may end it */
+    c->refs++; /* a callback may close the connection */
     if (e->opened) {
         e->opened = false;
         world_event(c->s, "open", e->node, (int64_t)c->id, 0);
@@ -254,7 +254,7 @@ static void end_run(struct task *task)
     } else if (e->done && (!readable(e) || sim_below(c->s, 2))) {
         call_done(e);
     } else if (readable(e)) {
-        call_came(e);
+        call_received(e);
     } else if (at_eof(e)) {
         call_eof(e);
     } else if (e->state == END_ENDED) {
@@ -272,7 +272,7 @@ void end_more(struct end *e)
         end_wake(e);
 }
 
-/* ---- from outside ---- */
+/* ---- crashes ---- */
 
 void end_kill(struct end *e, enum sim_crash how)
 {
@@ -286,9 +286,9 @@ void end_kill(struct end *e, enum sim_crash how)
             reset_send(c, e->side);
         } else {
             c->pipe[e->side].fin = true;
-            pump(c, e->side);
+            send_segments(c, e->side);
         }
-    } else if (how == SIM_POWER) { /* what its kernel held is gone; what was on the wire arrives */
+    } else if (how == SIM_POWER) { /* the kernel's buffer is lost; bytes in flight still arrive */
         c->pipe[e->side].len = c->pipe[e->side].here + c->pipe[e->side].wire;
         if (met && c->pipe[!e->side].len > c->pipe[!e->side].here)
             unanswered(c, !e->side);

@@ -1,55 +1,57 @@
-/* What the simulator's TCP is made of: bounded buffers, split segments, latency, stalls, resets and partitions.
- * A connection has two ends and a pipe in each direction. A pipe's bytes lie in one queue: first those that wait for
- * the receiver's room, then those on the wire, then those in the sender's kernel.
- * An end lives until both it and all events that know its connection are gone.
- * net_pipe.c has the bytes under way, net_end.c the ends and their callbacks, net_dial.c how they come to be. */
+/* The simulator's TCP, with bounded buffers, split segments, latency, stalls, resets and partitions.
+ * A connection has two ends and a pipe in each direction. A pipe's bytes are in one queue: first those in the receiver's kernel, then
+ * those in flight, then those in the sender's kernel.
+ * A connection is freed when both ends are gone and no event refers to it.
+ * net_pipe.c moves the bytes, net_end.c has the ends and their callbacks, and net_dial.c opens connections. */
 #pragma once
 #include "sim_impl.h"
 
 enum end_state {
     END_DIALLING,
-    END_WAITING, /* a ticket that nobody has adopted */
+    END_WAITING, /* accepted, but not yet adopted */
     END_OPEN,
-    END_CLOSING, /* sock_close(): sends what it has */
-    END_ENDED,   /* `closed` is all that is to come */
-    END_GONE,    /* nobody holds it */
+    END_CLOSING, /* after sock_close(): still sending queued data */
+    END_ENDED,   /* only the final callbacks remain */
+    END_GONE,    /* no socket refers to it */
 };
 
 struct pipe {
     uint8_t *p;
-    size_t head, len, room; /* the queue: p[head .. head + len) */
-    size_t here, wire;      /* of it: at the receiver, between them; the rest in the sender's kernel */
-    size_t held;            /* of wire: arrived at a partition, goes on when that ends */
-    size_t unacked;         /* went on the wire, and the receiver's word that it was read hasn't come back */
-    size_t acks_held;       /* of unacked: that word has arrived at a partition of the way back */
+    size_t head, len, capacity; /* the queue: p[head .. head + len) */
+    size_t here,
+        wire;       /* bytes of the queue at the receiver and in flight; the rest is in the sender's kernel */
+    size_t held;    /* bytes in flight that a partition holds up */
+    size_t unacked; /* bytes sent whose acknowledgement hasn't arrived */
+    size_t acks_held; /* unacked bytes whose acknowledgement a partition holds up */
     size_t kernel_max, here_max;
     int64_t last_arrival;
     bool fin, fin_sent, fin_held, fin_here; /* the sender has closed */
     bool rst_held;
-    int64_t silent_since; /* the receiver's machine doesn't answer; -1: it does */
-    int64_t stuck_since;  /* something is held; -1: nothing is */
-    bool lost;            /* the sender has given up: nothing of it arrives any more */
+    int64_t silent_since; /* since when the receiver's machine has been silent; -1: it isn't */
+    int64_t stuck_since;  /* since when a partition has held something up; -1: it doesn't */
+    bool lost;            /* the sender has timed out, so nothing more arrives */
 };
 
 struct end {
     struct task task;
     struct conn *conn;
-    int side; /* its own pipe is conn->pipe[side]: what it sends */
+    int side; /* it sends into conn->pipe[side] */
     int node;
     struct io *io; /* NULL: the node is gone */
     enum end_state state;
     enum err why;
     bool opened; /* open() is to be called */
-    bool paused; /* get_buffer() was empty */
+    bool paused; /* get_buffer() returned an empty buffer */
     struct loop *loop;
     struct sock *sock;
     int ticket;
-    struct out *outs, **outs_last; /* not all in the kernel; part and skip say where */
+    struct out *outs,
+        **outs_last; /* outputs not yet in the kernel; part and skip are the position in the first */
     int part;
     size_t skip;
     struct out *late, **late_last; /* sent after sock_close() */
-    struct out *done, **done_last; /* whose done() is to come */
-    int n_ok;                      /* how many of `done` went well; the rest is cancelled */
+    struct out *done, **done_last; /* outputs whose done() is pending */
+    int n_ok;                      /* how many of `done` succeeded; the rest are canceled */
 };
 
 struct conn {
@@ -60,11 +62,11 @@ struct conn {
     uint16_t port;
     int64_t dialled_at;
     struct addr to;
-    struct end end[2]; /* 0: the dialler */
+    struct end end[2]; /* end[0] opened the connection */
     struct pipe pipe[2];
 };
 
-struct hearing {
+struct listening {
     struct list link;
     struct io *io;
     struct loop *loop;
@@ -73,31 +75,31 @@ struct hearing {
     struct task task;
     int *tickets;
     struct addr *peers;
-    int n, room;
+    int n, capacity;
 };
 
-/* net_pipe.c. A side is the number of an end; cut: nothing comes through from it to the other. */
-bool cut(const struct conn *c, int from_side);
+/* net_pipe.c. A side is the index of an end. is_partitioned() is true if a partition blocks the direction from that side. */
+bool is_partitioned(const struct conn *c, int from_side);
 void conn_unref(struct conn *c);
-/* An event of a connection; it holds a reference that its function gives back. n: the side. */
+/* Schedules an event for a connection and takes a reference, which run() must release. n is passed to run(). */
 void conn_at(struct conn *c, int64_t at, void (*run)(struct sim *, void *, int64_t), int64_t n);
-int64_t way(struct conn *c, int from_side); /* the time that a packet takes, drawn */
+int64_t draw_latency(struct conn *c, int from_side); /* a random one-way latency */
 void pipe_init(struct conn *c, int side);
 size_t kernel_len(const struct pipe *q);
-void pump(struct conn *c, int side);               /* sends what windows allow */
-void ack_send(struct conn *c, int side, size_t n); /* of that side's bytes, n were read */
-void reset_send(struct conn *c, int side);         /* on its way from that side to the other */
-void unanswered(struct conn *c, int side);         /* nothing answers at the other side */
+void send_segments(struct conn *c, int side);      /* sends what the window allows */
+void ack_send(struct conn *c, int side, size_t n); /* acknowledges n bytes that this side sent */
+void reset_send(struct conn *c, int side);         /* sends a reset from this side to the other */
+void unanswered(struct conn *c, int side);         /* the peer of this side is gone */
 
 /* net_end.c */
 void end_init(struct conn *c, int side, int node);
 void end_wake(struct end *e);
 void end_gone(struct end *e);
-void end_over(struct end *e,
-              enum err why); /* what hasn't gone to the kernel is cancelled, and `closed` follows */
+void end_over(struct end *e, enum err why); /* cancels unsent outputs; `closed` follows */
 void end_kill(struct end *e, enum sim_crash how);
 void end_more(struct end *e); /* sock_more() */
-void fill(struct end *e);     /* the kernel takes what it has room for, unless the process is paused */
+void fill_kernel_buffer(
+    struct end *e); /* copies queued outputs into the kernel buffer, unless the process is paused */
 
 /* net_dial.c */
-void net_own_loop(const struct loop *l); /* asserts: sockets are for their own NET loop */
+void net_own_loop(const struct loop *l); /* asserts that the caller runs on this NET loop */

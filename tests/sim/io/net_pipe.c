@@ -1,4 +1,4 @@
-/* Bytes under way between two ends, and what the network does to them. */
+/* Moves bytes between the two ends of a simulated connection, with latency, stalls, resets and partitions. */
 #include "net_impl.h"
 #include <stdlib.h>
 
@@ -8,7 +8,7 @@ static const int64_t RETRY_NS = 1000000000;
 static void arrive(struct sim *s, void *arg, int64_t n);
 static void ack_arrive(struct sim *s, void *arg, int64_t n);
 static void reset_arrive(struct sim *s, void *arg, int64_t side);
-static void silence(struct sim *s, void *arg, int64_t side);
+static void probe_silent_peer(struct sim *s, void *arg, int64_t side);
 static void stuck(struct sim *s, void *arg, int64_t side);
 
 void conn_unref(struct conn *c)
@@ -41,7 +41,7 @@ void pipe_init(struct conn *c, int side)
 
 /* ---- links ---- */
 
-bool cut(const struct conn *c, int from_side)
+bool is_partitioned(const struct conn *c, int from_side)
 {
     return c->s->blocked[c->end[from_side].node][c->end[!from_side].node];
 }
@@ -54,12 +54,12 @@ static struct sim_link link_of(const struct conn *c, int from_side)
     return i ? s->links[i - 1] : sim_link_plain(s);
 }
 
-int64_t way(struct conn *c, int from_side)
+int64_t draw_latency(struct conn *c, int from_side)
 {
     return world_draw(c->s, link_of(c, from_side).net);
 }
 
-/* The time at which `n` bytes that leave now arrive at the other side: after all earlier ones. */
+/* The time at which `n` bytes that leave now arrive at the other side: never before earlier bytes. */
 static int64_t next_arrival(struct conn *c, int side, size_t n)
 {
     struct sim_link link = link_of(c, side);
@@ -82,8 +82,8 @@ size_t kernel_len(const struct pipe *q)
     return q->len - q->here - q->wire;
 }
 
-/* Events for arriving bytes have the number 2 * length + side. */
-void pump(struct conn *c, int side)
+/* The argument of an arrival event encodes 2 * length + side. */
+void send_segments(struct conn *c, int side)
 {
     struct pipe *q = &c->pipe[side];
 
@@ -126,7 +126,7 @@ static void arrived(struct conn *c, int side, size_t n)
     end_wake(to);
 }
 
-/* Data waits at a partition. If that takes too long, its sender gives up. */
+/* Starts the sender's timeout when a partition holds data up. */
 static void held(struct conn *c, int side)
 {
     struct pipe *q = &c->pipe[side];
@@ -166,7 +166,7 @@ static void arrive(struct sim *s, void *arg, int64_t n)
     }
     if (q->lost) {
         ;
-    } else if (cut(c, side) || q->held > 0 || q->fin_held) {
+    } else if (is_partitioned(c, side) || q->held > 0 || q->fin_held) {
         q->held += (size_t)(n >> 1);
         q->fin_held = q->fin_held || (n >> 1) == 0;
         held(c, side);
@@ -176,20 +176,19 @@ static void arrive(struct sim *s, void *arg, int64_t n)
     conn_unref(c);
 }
 
-/* ---- the way back ---- */
+/* ---- acknowledgements ---- */
 
 static void acked(struct conn *c, int side, size_t n)
 {
     ASSERT(c->pipe[side].unacked >= n);
     c->pipe[side].unacked -= n;
-    pump(c,
-         side); /* the kernel sends on what it holds by itself; when some has left, there is room for more */
-    fill(&c->end[side]);
+    send_segments(c, side); /* the kernel sends buffered data, which frees space for more */
+    fill_kernel_buffer(&c->end[side]);
 }
 
 void ack_send(struct conn *c, int side, size_t n)
 {
-    conn_at(c, c->s->now + way(c, !side), ack_arrive, (int64_t)n * 2 + side);
+    conn_at(c, c->s->now + draw_latency(c, !side), ack_arrive, (int64_t)n * 2 + side);
 }
 
 static void ack_arrive(struct sim *s, void *arg, int64_t n)
@@ -197,7 +196,7 @@ static void ack_arrive(struct sim *s, void *arg, int64_t n)
     struct conn *c = arg;
     int side = (int)(n & 1);
 
-    if (cut(c, !side)) {
+    if (is_partitioned(c, !side)) {
         c->pipe[side].acks_held += (size_t)(n >> 1);
         held(c, side);
     } else {
@@ -206,11 +205,11 @@ static void ack_arrive(struct sim *s, void *arg, int64_t n)
     conn_unref(c);
 }
 
-/* ---- resets, and machines that say nothing ---- */
+/* ---- resets and silent machines ---- */
 
 void reset_send(struct conn *c, int side)
 {
-    conn_at(c, c->s->now + way(c, side), reset_arrive, side);
+    conn_at(c, c->s->now + draw_latency(c, side), reset_arrive, side);
 }
 
 static void reset_arrive(struct sim *s, void *arg, int64_t side)
@@ -218,7 +217,7 @@ static void reset_arrive(struct sim *s, void *arg, int64_t side)
     struct conn *c = arg;
     struct pipe *q = &c->pipe[side];
 
-    if (cut(c, (int)side)) {
+    if (is_partitioned(c, (int)side)) {
         q->rst_held = true;
     } else {
         world_event(s, "rst", c->end[!side].node, (int64_t)c->id, 0);
@@ -234,11 +233,11 @@ void unanswered(struct conn *c, int side)
 
     if (q->silent_since < 0) {
         q->silent_since = c->s->now;
-        silence(c->s, (c->refs++, c), side);
+        probe_silent_peer(c->s, (c->refs++, c), side);
     }
 }
 
-static void silence(struct sim *s, void *arg, int64_t side)
+static void probe_silent_peer(struct sim *s, void *arg, int64_t side)
 {
     struct conn *c = arg;
     struct end *e = &c->end[side];
@@ -248,11 +247,11 @@ static void silence(struct sim *s, void *arg, int64_t side)
     else if (s->now - c->pipe[side].silent_since >= s->opt.tcp_timeout)
         end_over(e, E_TIMEOUT);
     else if (e->state != END_GONE)
-        conn_at(c, s->now + RETRY_NS, silence, side);
+        conn_at(c, s->now + RETRY_NS, probe_silent_peer, side);
     conn_unref(c);
 }
 
-/* ---- from outside ---- */
+/* ---- fault injection ---- */
 
 int64_t net_delayed_until(const struct sim *s)
 {
@@ -272,11 +271,11 @@ static void pipe_healed(struct conn *c, int side)
     struct pipe *q = &c->pipe[side];
     size_t n = q->lost ? 0 : q->held, acks = q->acks_held;
 
-    if (!cut(c, !side) && acks > 0) {
+    if (!is_partitioned(c, !side) && acks > 0) {
         q->acks_held = 0;
         acked(c, side, acks);
     }
-    if (cut(c, side))
+    if (is_partitioned(c, side))
         return;
     q->held = 0;
     if (n > 0)

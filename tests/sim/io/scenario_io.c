@@ -1,12 +1,12 @@
-/* Tests io.h alone. Servers store numbered slots, and answer when a slot is durable. One client sends each server the
- * next number after each answer. Judge: after any crash, a slot that was answered is on the disk; in any other slot,
- * each byte is missing or right. */
+/* Tests io.h alone. Servers store numbered slots, and respond once a slot is durable. After each response, a client sends that server
+ * the next number. After any crash, every acknowledged slot must be on the disk, and each byte of any other slot must be zero or
+ * correct. */
 #include "base/check.h"
 #include "tests/sim/scenario.h"
 
 enum { SERVERS = 3, CLIENT = 9, PORT = 9092, SLOT = 16, ROUNDS = 15 };
 #define FILE_PATH "/data/slots"
-static const int64_t PATIENCE_NS = 5000000000;
+static const int64_t TIMEOUT_NS = 5000000000;
 
 struct frame {
     uint64_t number, check;
@@ -28,11 +28,11 @@ struct server {
     struct msg start;
 };
 
-/* A connection of a server; freed when it is closed and its request is back. */
+/* A server's connection. It is freed once it is closed and its request is complete. */
 struct peer {
     struct sock sock;
     struct server *sv;
-    struct frame frame, answer;
+    struct frame frame, response;
     size_t got;
     bool busy, closed;
     struct msg store, back;
@@ -63,7 +63,7 @@ static enum err server_open(struct server *sv)
     return err;
 }
 
-/* A disk that fails ends the process, from inside of its own callback: that never returns. */
+/* A disk error crashes the process from inside this callback, so sim_crash() doesn't return. */
 static void server_start(struct msg *msg)
 {
     struct server *sv = container_of(msg, struct server, start);
@@ -112,8 +112,8 @@ static void peer_back(struct msg *msg)
         peer_release(p);
         return;
     }
-    p->answer = p->frame;
-    p->part = (struct part){.mem = slice_of(&p->answer, sizeof(p->answer))};
+    p->response = p->frame;
+    p->part = (struct part){.mem = slice_of(&p->response, sizeof(p->response))};
     p->out = (struct out){.v = &p->part, .n = 1, .done = peer_sent};
     sock_send(&p->sock, &p->out);
 }
@@ -122,21 +122,21 @@ static void peer_open(struct sock *sock)
 {
 }
 
-static struct slice peer_room(struct sock *sock)
+static struct slice peer_buffer(struct sock *sock)
 {
     struct peer *p = container_of(sock, struct peer, sock);
 
     return slice_of((uint8_t *)&p->frame + p->got, p->busy ? 0 : sizeof(p->frame) - p->got);
 }
 
-static void peer_came(struct sock *sock, size_t len)
+static void peer_received(struct sock *sock, size_t len)
 {
     struct peer *p = container_of(sock, struct peer, sock);
 
     p->got += len;
     if (p->got < sizeof(p->frame))
         return;
-    JUDGE(p->frame.check == check_of(p->frame.number), "bytes changed on the way");
+    SIM_CHECK(p->frame.check == check_of(p->frame.number), "bytes changed on the way");
     p->busy = true;
     p->store.run = peer_store;
     p->back.run = peer_back;
@@ -151,14 +151,14 @@ static void peer_closed(struct sock *sock, enum err why)
     peer_release(p);
 }
 
-static const struct sock_ops peer_ops = {peer_open, peer_room, peer_came, peer_closed};
+static const struct sock_ops peer_ops = {peer_open, peer_buffer, peer_received, peer_closed};
 
 static void server_arrived(struct listener *l, int ticket, const struct addr *from)
 {
     struct server *sv = container_of(l, struct server, listener);
     struct peer *p = heap_alloc(io_heap(sv->io), sizeof(*p));
 
-    JUDGE(from->ip[15] == CLIENT, "from node %d", from->ip[15]);
+    SIM_CHECK(from->ip[15] == CLIENT, "from node %d", from->ip[15]);
     p->sv = sv;
     sock_adopt(sv->net, &p->sock, &peer_ops, ticket);
 }
@@ -192,7 +192,7 @@ struct dial {
     struct sock sock;
     struct timer again;
     struct msg start;
-    struct frame frame, answer;
+    struct frame frame, response;
     size_t got;
     bool dialled, sending;
     struct out out;
@@ -205,7 +205,7 @@ static void dial_send(struct dial *d)
     d->frame.check = check_of(d->frame.number);
     d->part = (struct part){.mem = slice_of(&d->frame, sizeof(d->frame))};
     d->sending = true;
-    timer_set(d->loop, &d->again, loop_now(d->loop) + PATIENCE_NS);
+    timer_set(d->loop, &d->again, loop_now(d->loop) + TIMEOUT_NS);
     sock_send(&d->sock, &d->out);
 }
 
@@ -219,25 +219,26 @@ static void dial_open(struct sock *sock)
     dial_send(container_of(sock, struct dial, sock));
 }
 
-static struct slice dial_room(struct sock *sock)
+static struct slice dial_buffer(struct sock *sock)
 {
     struct dial *d = container_of(sock, struct dial, sock);
 
-    return slice_of((uint8_t *)&d->answer + d->got, sizeof(d->answer) - d->got);
+    return slice_of((uint8_t *)&d->response + d->got, sizeof(d->response) - d->got);
 }
 
-static void dial_came(struct sock *sock, size_t len)
+static void dial_received(struct sock *sock, size_t len)
 {
     struct dial *d = container_of(sock, struct dial, sock);
 
     d->got += len;
-    if (d->got < sizeof(d->answer))
+    if (d->got < sizeof(d->response))
         return;
     d->got = 0;
-    JUDGE(d->answer.number == d->w->acked[d->node] && !memcmp(&d->answer, &d->frame, sizeof(d->frame)),
-          "answer %llu", (unsigned long long)d->answer.number);
+    SIM_CHECK(d->response.number == d->w->acked[d->node] &&
+                  !memcmp(&d->response, &d->frame, sizeof(d->frame)),
+              "unexpected response %llu", (unsigned long long)d->response.number);
     d->w->acked[d->node]++;
-    if (d->sending) /* the answer came before our kernel told us: close, and dial again */
+    if (d->sending) /* the response arrived before the send's done(): reconnect */
         sock_close(sock);
     else
         dial_send(d);
@@ -247,20 +248,20 @@ static void dial_closed(struct sock *sock, enum err why)
 {
     struct dial *d = container_of(sock, struct dial, sock);
 
-    JUDGE(!d->sending, "closed before done");
+    SIM_CHECK(!d->sending, "closed before done");
     d->got = 0;
     d->dialled = false;
     timer_set(d->loop, &d->again, loop_now(d->loop) + 10000000);
 }
 
-static const struct sock_ops dial_ops = {dial_open, dial_room, dial_came, dial_closed};
+static const struct sock_ops dial_ops = {dial_open, dial_buffer, dial_received, dial_closed};
 
 static void dial_again(struct timer *timer)
 {
     struct dial *d = container_of(timer, struct dial, again);
     struct addr to = sim_addr(d->node, PORT);
 
-    if (d->dialled) { /* no answer: a machine that lost its power says nothing */
+    if (d->dialled) { /* no response in time: the server may have lost power */
         sock_close(&d->sock);
         sock_close(&d->sock);
         return;
@@ -290,26 +291,27 @@ static void client_boot(struct world *w)
     }
 }
 
-/* ---- judge ---- */
+/* ---- checks ---- */
 
-static void judge(struct world *w, int node)
+static void check(struct world *w, int node)
 {
     int64_t size = sim_file_size(w->s, node, FILE_PATH);
     uint64_t slots = size < 0 ? 0 : (uint64_t)size / SLOT;
 
-    JUDGE(slots >= w->acked[node], "node %d lost its end: %llu slots, %llu acknowledged", node,
-          (unsigned long long)slots, (unsigned long long)w->acked[node]);
+    SIM_CHECK(slots >= w->acked[node], "node %d lost its end: %llu slots, %llu acknowledged", node,
+              (unsigned long long)slots, (unsigned long long)w->acked[node]);
     for (uint64_t i = 0; i < slots; i++) {
         struct frame f;
         size_t got;
-        JUDGE(sim_file_read(w->s, node, FILE_PATH, (int64_t)i * SLOT, &f, SLOT, &got) == E_OK, "unreadable");
+        SIM_CHECK(sim_file_read(w->s, node, FILE_PATH, (int64_t)i * SLOT, &f, SLOT, &got) == E_OK,
+                  "unreadable");
         if (f.number == i && f.check == check_of(i))
             continue;
-        JUDGE(i >= w->acked[node], "node %d lost slot %llu", node, (unsigned long long)i);
+        SIM_CHECK(i >= w->acked[node], "node %d lost slot %llu", node, (unsigned long long)i);
         struct frame right = {.number = i, .check = check_of(i)};
         for (int b = 0; b < SLOT; b++)
-            JUDGE(((uint8_t *)&f)[b] == 0 || ((uint8_t *)&f)[b] == ((uint8_t *)&right)[b],
-                  "node %d slot %llu", node, (unsigned long long)i);
+            SIM_CHECK(((uint8_t *)&f)[b] == 0 || ((uint8_t *)&f)[b] == ((uint8_t *)&right)[b],
+                      "node %d slot %llu", node, (unsigned long long)i);
     }
 }
 
@@ -326,7 +328,7 @@ static bool reached(void *arg)
     return true;
 }
 
-static void chaos(struct world *w)
+static void random_fault(struct world *w)
 {
     struct sim *s = w->s;
     int node = 1 + (int)sim_below(s, SERVERS);
@@ -365,17 +367,17 @@ void scenario_io(struct sim *s)
             if (!sim_up(s, node) && (round == 0 || sim_below(s, 3) > 0))
                 server_boot(&w, node);
         (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, 100000000));
-        chaos(&w);
+        random_fault(&w);
         for (int node = 1; node <= SERVERS; node++)
-            judge(&w, node);
+            check(&w, node);
     }
     sim_calm(s);
     sim_heal(s);
     for (int node = 1; node <= SERVERS; node++)
         w.goal = w.goal > w.acked[node] + 5 ? w.goal : w.acked[node] + 5;
-    JUDGE(sim_run(s, reached, &w, INT64_C(600000000000)), "no progress: %llu %llu %llu of %llu",
-          (unsigned long long)w.acked[1], (unsigned long long)w.acked[2], (unsigned long long)w.acked[3],
-          (unsigned long long)w.goal);
+    SIM_CHECK(sim_run(s, reached, &w, INT64_C(600000000000)), "no progress: %llu %llu %llu of %llu",
+              (unsigned long long)w.acked[1], (unsigned long long)w.acked[2], (unsigned long long)w.acked[3],
+              (unsigned long long)w.goal);
     for (int node = 1; node <= SERVERS; node++)
-        judge(&w, node);
+        check(&w, node);
 }

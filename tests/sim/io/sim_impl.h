@@ -1,5 +1,5 @@
-/* What the simulator's own files share. world.c has clock and events, machine.c nodes; disk*.c the model of a disk;
- * loop.c, file.c, socket.c and net_*.c are base/io.h. */
+/* Internals of the simulator. world.c has the clock and events, machine.c the nodes, and disk*.c the disk model. loop.c, file.c,
+ * socket.c and net_*.c implement base/io.h. */
 #pragma once
 #include "base/check.h"
 #include "disk.h"
@@ -7,7 +7,7 @@
 #include "tests/sim/sim.h"
 #include <stdarg.h>
 
-/* Events: no pointer takes part in their order. An event that outlives its object must find that out itself. */
+/* Events are ordered by (at, seq), never by address. An event that may outlive its object must check for that itself. */
 struct event {
     int64_t at;
     uint64_t seq;
@@ -20,9 +20,9 @@ struct event {
 struct host {
     struct disk *disk; /* NULL: never started */
     struct io *io;     /* NULL: down */
-    struct chance chance;
+    struct rng rng;
     bool powered;
-    enum sim_crash crashed; /* the last time */
+    enum sim_crash crashed; /* the kind of the last crash */
     uint8_t boot_id[16];
     int64_t file_calls;
     bool log_is_behind;
@@ -32,32 +32,32 @@ struct host {
     enum sim_fault fault;
     const char *broken; /* sim_disk_break() */
     int64_t stall_until;
-    int64_t calls_until;    /* the last of the file calls that have begun is over */
-    struct sim_range speed; /* of syncs and cold reads; max 0: the options' */
+    int64_t calls_until;    /* when the last file call in progress ends */
+    struct sim_range speed; /* of syncs and cold reads; max 0: use the options */
     uint16_t next_port;
 };
 
 struct sim {
-    int64_t looks; /* how often a callback has asked how long it has run: each time, 50 us have passed */
+    int64_t spent_calls; /* calls of loop_spent(); each counts as 50 us */
     struct sim_options opt;
     int64_t now;
     uint64_t seq;
     struct event *events; /* binary heap */
-    size_t n_events, events_room;
-    struct chance chance;
+    size_t n_events, events_capacity;
+    struct rng rng;
     uint64_t hash;
     struct host hosts[SIM_NODES_MAX];
     struct list ios;     /* every start of every node, dead ones too */
-    struct loop *cur;    /* whose callback runs */
+    struct loop *cur;    /* the loop whose callback is running */
     bool running;        /* inside sim_run or sim_call */
-    struct io *crash_io; /* its own callback asked for the crash */
+    struct io *crash_io; /* a node whose own callback has requested its crash */
     enum sim_crash crash_how;
     struct fibers fibers;
     struct list conns;
     struct list listeners;
     uint64_t next_conn;
     bool blocked[SIM_NODES_MAX][SIM_NODES_MAX];
-    uint8_t link_at[SIM_NODES_MAX][SIM_NODES_MAX]; /* 0: plain; else one more than its place in links */
+    uint8_t link_at[SIM_NODES_MAX][SIM_NODES_MAX]; /* 1 + index into links; 0: default settings */
     struct sim_link links[SIM_LINKS_MAX];
     int n_links;
     struct {
@@ -70,7 +70,7 @@ struct sim {
     void *ear_arg;
 };
 
-/* One start of a node. */
+/* One run of a node, from its start to its exit or crash. */
 struct io {
     struct list link;
     struct sim *s;
@@ -79,8 +79,8 @@ struct io {
     bool paused;
     struct heap *heap;
     struct trace *trace;
-    struct bytes said; /* the newest log lines */
-    int64_t wall_base; /* ms */
+    struct bytes recent_log; /* the newest log lines */
+    int64_t wall_base;       /* ms */
     struct list loops;
     struct list files; /* open */
     struct loop *call[2];
@@ -102,16 +102,16 @@ struct loop {
     enum loop_kind kind;
     int id; /* within its node, in order of starts */
     bool stopping, stopped;
-    bool in_callback; /* a DISK loop's may be waiting for its disk */
+    bool in_callback; /* on a DISK loop, the callback may be blocked in a file call */
     bool turn_due;    /* an event will run its next callback */
-    bool waited;      /* its file call is over, and the node paused */
+    bool waited;      /* its file call ended while the node was paused */
     int64_t now;
     int64_t free_at;
     struct msg *first, **last; /* mailbox */
     int n_msgs;
     struct list timers; /* by due time, then by when they were set */
-    int64_t *alarms;    /* events for timers, falling */
-    int n_alarms, alarms_room;
+    int64_t *alarms;    /* times of the pending timer events, descending */
+    int n_alarms, alarms_capacity;
     struct list tasks; /* callbacks of sockets and of sim_call */
     int n_socks;       /* sockets and listeners that are open */
     struct fiber *fiber;
@@ -127,7 +127,7 @@ void world_at(struct sim *s, int64_t at, void (*run)(struct sim *, void *, int64
 int64_t world_draw(struct sim *s, struct sim_range r);
 void world_fold(struct sim *s, uint64_t v);
 void world_fold_bytes(struct sim *s, const void *p, size_t len);
-/* An event for the trace: `what` is a word, the numbers mean what it says. */
+/* Adds an event to the trace. The meaning of a and b depends on `what`. */
 void world_event(struct sim *s, const char *what, int node, int64_t a, int64_t b);
 bool world_step(struct sim *s); /* false: no events */
 void world_crash(struct sim *s, int node, enum sim_crash how);
@@ -135,10 +135,11 @@ void world_crash(struct sim *s, int node, enum sim_crash how);
 /* loop.c */
 struct loop *loop_open(struct io *io, enum loop_kind kind);
 void loop_task(struct loop *loop, struct task *task); /* queues it; nothing if it is queued already */
-void loop_wait(struct loop *loop, int64_t until);     /* own DISK loop: virtual time passes */
-void loop_kill(struct loop *loop);                    /* no callback any more; not the one that runs now */
-void loop_resume(struct loop *loop);                  /* the node isn't paused any more */
-void loop_unwind(struct loop *loop);                  /* own DISK loop: leaves the callback for ever */
+void loop_wait(struct loop *loop,
+               int64_t until);       /* on the DISK loop itself: blocks until that virtual time */
+void loop_kill(struct loop *loop);   /* stops all callbacks; not for the running loop */
+void loop_resume(struct loop *loop); /* call it when the node's pause ends */
+void loop_unwind(struct loop *loop); /* on the DISK loop itself: abandons the current callback */
 
 /* file.c, socket.c */
 void files_kill(struct io *io);
@@ -146,6 +147,6 @@ void net_kill(struct io *io, enum sim_crash how);
 void net_drop(struct sim *s);
 int64_t net_delayed_until(const struct sim *s); /* 0: nothing was ever sent */
 void net_resume(struct io *io);
-void net_close_loop(struct loop *loop); /* own loop: ends its listeners and sockets */
-/* The next bytes of a file part as sendfile would find them; warm or assert. Short: the file has been cut. */
+void net_close_loop(struct loop *loop); /* on the loop itself: closes its listeners and sockets */
+/* Reads a file range as sendfile() would. Asserts that it is in the page cache. A short result means that the file was truncated. */
 size_t file_send(struct file *f, int64_t at, void *to, size_t len);

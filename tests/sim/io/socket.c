@@ -6,7 +6,7 @@ static struct end *end_of(struct sock *sock)
 {
     struct end *e = sock->impl;
 
-    ASSERT(e && e->sock == sock); /* `closed` was the last */
+    ASSERT(e && e->sock == sock); /* the socket must not be used after `closed` */
     net_own_loop(e->loop);
     return e;
 }
@@ -17,7 +17,7 @@ void sock_send(struct sock *sock, struct out *out)
 
     ASSERT(out->done && out->n >= 0);
     out->next = NULL;
-    /* Its done() comes after those of earlier outputs, which may still be sent; it is cancelled. */
+    /* A send after sock_close() is canceled, but its done() runs after those of earlier outputs, which may still be sent. */
     if (e->state == END_CLOSING) {
         *e->late_last = out;
         e->late_last = &out->next;
@@ -31,7 +31,7 @@ void sock_send(struct sock *sock, struct out *out)
     }
     *e->outs_last = out;
     e->outs_last = &out->next;
-    fill(e);
+    fill_kernel_buffer(e);
 }
 
 void sock_more(struct sock *sock)
@@ -47,7 +47,7 @@ void sock_close(struct sock *sock)
         return;
     if (e->state == END_OPEN) {
         e->state = END_CLOSING;
-        fill(e);
+        fill_kernel_buffer(e);
         return;
     }
     if (e->state == END_CLOSING)
@@ -60,7 +60,7 @@ void net_close_loop(struct loop *loop)
     struct sim *s = loop->io->s;
 
     list_each (it, &s->listeners) {
-        struct hearing *h = container_of(it, struct hearing, link);
+        struct listening *h = container_of(it, struct listening, link);
         if (h->l && h->loop == loop)
             listener_close(h->l);
     }
@@ -71,19 +71,19 @@ void net_close_loop(struct loop *loop)
                 continue;
             c->pipe[i].fin = true;
             end_over(&c->end[i], E_CANCELED);
-            pump(c, i);
+            send_segments(c, i);
         }
     }
 }
 
-/* When a paused process goes on, its sockets may send what their kernel buffers have room for by now. */
+/* When a paused process resumes, its sockets refill their kernel buffers. */
 void net_resume(struct io *io)
 {
     list_each (it, &io->s->conns) {
         struct conn *c = container_of(it, struct conn, link);
         for (int i = 0; i < 2; i++)
             if (c->end[i].io == io)
-                fill(&c->end[i]);
+                fill_kernel_buffer(&c->end[i]);
     }
 }
 
@@ -92,7 +92,7 @@ void net_kill(struct io *io, enum sim_crash how)
     struct sim *s = io->s;
 
     list_each_safe (it, &s->listeners) {
-        struct hearing *h = container_of(it, struct hearing, link);
+        struct listening *h = container_of(it, struct listening, link);
         if (h->io != io)
             continue;
         list_remove(&h->link);

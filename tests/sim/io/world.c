@@ -37,21 +37,21 @@ struct sim_options sim_plain(uint64_t seed)
     };
 }
 
-static uint32_t often(struct chance *c, uint32_t ppm_max)
+static uint32_t random_ppm(struct rng *c, uint32_t ppm_max)
 {
-    return chance_below(c, 2) ? (uint32_t)chance_below(c, ppm_max + 1) : 0;
+    return rng_below(c, 2) ? (uint32_t)rng_below(c, ppm_max + 1) : 0;
 }
 
-static struct sim_range range(struct chance *c, int64_t min, int64_t max)
+static struct sim_range range(struct rng *c, int64_t min, int64_t max)
 {
-    int64_t low = min + (int64_t)chance_below(c, (uint64_t)(max - min) / 4 + 1);
+    int64_t low = min + (int64_t)rng_below(c, (uint64_t)(max - min) / 4 + 1);
 
-    return (struct sim_range){low, low + (int64_t)chance_below(c, (uint64_t)(max - low) + 1)};
+    return (struct sim_range){low, low + (int64_t)rng_below(c, (uint64_t)(max - low) + 1)};
 }
 
 struct sim_options sim_swarm(uint64_t seed)
 {
-    struct chance c = {.state = seed ^ 0x5eed5eed5eed5eedu};
+    struct rng c = {.state = seed ^ 0x5eed5eed5eed5eedu};
     struct sim_options o = sim_plain(seed);
 
     o.cost = range(&c, 1000, 200000);
@@ -61,13 +61,13 @@ struct sim_options sim_swarm(uint64_t seed)
     o.net = range(&c, 20000, 5000000);
     o.skew = (struct sim_range){-60000000000, 60000000000};
     o.stall = range(&c, 1000000, 2000000000);
-    o.disk_stall_ppm = often(&c, 2000);
-    o.disk_error_ppm = often(&c, 500);
-    o.cold_ppm = often(&c, 500000);
-    o.net_reset_ppm = often(&c, 1000);
-    o.net_stall_ppm = often(&c, 5000);
-    o.buffer_min = 512 + (uint32_t)chance_below(&c, 16384);
-    o.buffer_max = o.buffer_min + (uint32_t)chance_below(&c, 262144);
+    o.disk_stall_ppm = random_ppm(&c, 2000);
+    o.disk_error_ppm = random_ppm(&c, 500);
+    o.cold_ppm = random_ppm(&c, 500000);
+    o.net_reset_ppm = random_ppm(&c, 1000);
+    o.net_stall_ppm = random_ppm(&c, 5000);
+    o.buffer_min = 512 + (uint32_t)rng_below(&c, 16384);
+    o.buffer_max = o.buffer_min + (uint32_t)rng_below(&c, 262144);
     return o;
 }
 
@@ -91,21 +91,21 @@ void sim_options_print(const struct sim_options *o)
     printf("  buffer     %u .. %u bytes\n", o->buffer_min, o->buffer_max);
 }
 
-/* ---- chance and trace ---- */
+/* ---- random numbers and trace ---- */
 
 uint64_t sim_random(struct sim *s)
 {
-    return chance_next(&s->chance);
+    return rng_next(&s->rng);
 }
 
 uint64_t sim_below(struct sim *s, uint64_t n)
 {
-    return chance_below(&s->chance, n);
+    return rng_below(&s->rng, n);
 }
 
 bool sim_chance(struct sim *s, uint32_t ppm)
 {
-    return chance_hit(&s->chance, ppm);
+    return rng_chance(&s->rng, ppm);
 }
 
 int64_t world_draw(struct sim *s, struct sim_range r)
@@ -181,9 +181,9 @@ void world_at(struct sim *s, int64_t at, void (*run)(struct sim *, void *, int64
     size_t i = s->n_events++;
 
     ASSERT(at >= s->now);
-    if (i == s->events_room) {
-        s->events_room = s->events_room ? s->events_room * 2 : 64;
-        s->events = realloc(s->events, s->events_room * sizeof(*s->events));
+    if (i == s->events_capacity) {
+        s->events_capacity = s->events_capacity ? s->events_capacity * 2 : 64;
+        s->events = realloc(s->events, s->events_capacity * sizeof(*s->events));
         ASSERT(s->events);
     }
     for (; i > 0 && before(&ev, &s->events[(i - 1) / 2]); i = (i - 1) / 2)

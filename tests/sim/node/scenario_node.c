@@ -1,7 +1,6 @@
-/* One whole node and its clients, while processes crash, the power fails, disks stall, fill and fail, and connections
- * break. Judges: clients/ compare what clients are told with their books, and this file compares the books with the
- * disk after each crash. At the end everything must work again within a bound, a stop must be clean, and everything
- * that was promised is read once more. */
+/* Simulates one complete node and its clients, while the process crashes, the power fails, disks stall, fill and fail, and connections
+ * break. clients/ checks responses against each partition's history, and this file checks the history against the disk after each crash.
+ * At the end the node must recover in time, stop cleanly, and serve every acknowledged record again. */
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
@@ -15,21 +14,21 @@ struct world {
     struct sim *s;
     struct whole *node;
     struct clients *clients;
-    /* Disks fail. Then the power doesn't: data whose sync failed may stay in the page cache, where a new
-     * process reads it and can't know that it isn't on the disk. */
+    /* Disk errors are injected. That excludes power failures: data whose sync failed may stay in the page cache, and a new process can't
+     * know that it isn't on the disk. */
     bool errors;
 };
 
-/* ---- the end of a life ---- */
+/* ---- crashes and stops ---- */
 
-static void disks_judge(struct world *w, bool power)
+static void check_disks(struct world *w, bool power)
 {
-    struct book *books;
-    int n = clients_books(w->clients, &books);
+    struct history *histories;
+    int n = clients_histories(w->clients, &histories);
 
     for (int i = 0; i < n; i++) {
         bool torn;
-        (void)book_judge_disk(&books[i], w->s, NODE, w->node->n_dirs, power, &torn);
+        (void)history_check_disk(&histories[i], w->s, NODE, w->node->n_dirs, power, &torn);
         tally_add(TALLY_node_torn_tails, torn);
     }
 }
@@ -40,10 +39,10 @@ static void crash(struct world *w, enum sim_crash how)
         return;
     whole_crash(w->node, how);
     tally_add(how == SIM_POWER ? TALLY_node_crashes_of_power : TALLY_node_crashes_of_process, 1);
-    disks_judge(w, how == SIM_POWER);
+    check_disks(w, how == SIM_POWER);
 }
 
-/* Returns true if the node is down, also by a fault that arm() has planned. Its disks are judged then. */
+/* Returns true if the node is down, e.g. after a fault set by arm_file_fault(). Checks its disks when it first notices that. */
 static bool is_down(struct world *w)
 {
     if (!w->node->io)
@@ -56,7 +55,7 @@ static bool is_down(struct world *w)
     if (!whole_over(w->node))
         return false;
     tally_add(w->node->why ? TALLY_node_gave_up : TALLY_node_clean_stops, 1);
-    disks_judge(w, false);
+    check_disks(w, false);
     return true;
 }
 
@@ -67,10 +66,10 @@ static bool is_over(void *arg)
 
 /* ---- faults ---- */
 
-static void arm(struct world *w)
+static void arm_file_fault(struct world *w)
 {
     static const enum sim_fault with[] = {SIM_CRASH_PROCESS, SIM_EIO,
-                                          SIM_FULL}; /* of a sync, both are errors */
+                                          SIM_FULL}; /* a sync reports both as E_IO */
     static const enum sim_fault without[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_CRASH_POWER};
     enum sim_fault fault = (w->errors ? with : without)[sim_below(w->s, 3)];
 
@@ -120,7 +119,7 @@ static void start(struct world *w)
     clients_clock(w->clients, sim_wall_ms(w->s, NODE) - sim_wall_ms(w->s, CLIENTS));
 }
 
-static void chaos(struct world *w)
+static void random_fault(struct world *w)
 {
     switch (sim_below(w->s, 12)) {
     case 0:
@@ -133,7 +132,7 @@ static void chaos(struct world *w)
         break;
     case 4:
     case 5:
-        arm(w);
+        arm_file_fault(w);
         break;
     case 6:
         network_fault(w);
@@ -156,7 +155,7 @@ static void chaos(struct world *w)
     }
 }
 
-static void calm_some(struct world *w)
+static void end_some_faults(struct world *w)
 {
     if (sim_below(w->s, 2))
         sim_heal(w->s);
@@ -175,16 +174,16 @@ static bool reached(void *arg)
     return clients_reached(w->clients);
 }
 
-static void liveness(struct world *w, int goal)
+static void await_recovery(struct world *w, int goal)
 {
     clients_goal(w->clients, goal);
     if (sim_run(w->s, reached, w, LIVENESS_NS))
         return;
-    clients_say(w->clients);
-    JUDGE(false, "no progress; the node is %s%s", w->node->ready ? "ready" : "not ready", w->node->text);
+    clients_print_progress(w->clients);
+    SIM_CHECK(false, "no progress; the node is %s%s", w->node->ready ? "ready" : "not ready", w->node->text);
 }
 
-static void all_well(struct world *w)
+static void all_healthy(struct world *w)
 {
     sim_calm(w->s);
     sim_heal(w->s);
@@ -193,17 +192,17 @@ static void all_well(struct world *w)
     if (!is_down(w))
         crash(w, SIM_PROCESS); /* a directory that failed stays failed */
     start(w);
-    liveness(w, GOAL);
-    JUDGE(w->node->ready, "not ready: %s", w->node->text);
+    await_recovery(w, GOAL);
+    SIM_CHECK(w->node->ready, "not ready: %s", w->node->text);
     whole_stop(w->node);
-    JUDGE(sim_run(w->s, is_over, w, STOP_NS), "the node doesn't stop");
-    JUDGE(w->node->why == E_OK, "the stop says %s", w->node->text);
+    SIM_CHECK(sim_run(w->s, is_over, w, STOP_NS), "the node doesn't stop");
+    SIM_CHECK(w->node->why == E_OK, "the stop failed: %s", w->node->text);
     start(w);
-    liveness(w, 1);
+    await_recovery(w, 1);
     crash(w, SIM_PROCESS);
 }
 
-static void tell(const struct clients_tally *t)
+static void report_tallies(const struct clients_tally *t)
 {
     tally_add(TALLY_node_seeds, 1);
     tally_add(TALLY_node_batches_too_early, t->too_early);
@@ -230,24 +229,24 @@ static void clients_make(struct world *w)
 {
     struct clients *c = w->clients = clients_new(w->s, CLIENTS, NODE);
 
-    clients_topic(c, "durable", 2, "log.durable=true,segment.ms=900");
-    clients_topic(c, "plain", 2, "segment.ms=1500,message.timestamp.type=LogAppendTime");
-    clients_topic(c, "turns", 1, "");
-    clients_topic(c, "short", 1, "segment.ms=300,retention.bytes=100000,file.delete.delay.ms=500");
-    clients_book(c, "short", 0)->trimmed = true;
-    clients_maker(c, clients_book(c, "durable", 0), -1, true);
-    clients_maker(c, clients_book(c, "durable", 1), 1, false);
-    clients_maker(c, clients_book(c, "plain", 0), -1, true);
-    clients_maker(c, clients_book(c, "plain", 1), 1, false);
-    clients_maker(c, clients_book(c, "plain", 1), 0, false);
-    clients_maker(c, clients_book(c, "turns", 0), -1, false);
-    clients_maker(c, clients_book(c, "short", 0), -1, false);
-    clients_reader(c, "durable");
-    clients_reader(c, "durable");
-    clients_reader(c, "plain");
-    clients_reader(c, "turns");
-    clients_reader(c, "short");
-    clients_admin(c);
+    clients_add_topic(c, "durable", 2, "log.durable=true,segment.ms=900");
+    clients_add_topic(c, "plain", 2, "segment.ms=1500,message.timestamp.type=LogAppendTime");
+    clients_add_topic(c, "turns", 1, "");
+    clients_add_topic(c, "short", 1, "segment.ms=300,retention.bytes=100000,file.delete.delay.ms=500");
+    clients_history(c, "short", 0)->trimmed = true;
+    clients_add_producer(c, clients_history(c, "durable", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "durable", 1), 1, false);
+    clients_add_producer(c, clients_history(c, "plain", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "plain", 1), 1, false);
+    clients_add_producer(c, clients_history(c, "plain", 1), 0, false);
+    clients_add_producer(c, clients_history(c, "turns", 0), -1, false);
+    clients_add_producer(c, clients_history(c, "short", 0), -1, false);
+    clients_add_reader(c, "durable");
+    clients_add_reader(c, "durable");
+    clients_add_reader(c, "plain");
+    clients_add_reader(c, "turns");
+    clients_add_reader(c, "short");
+    clients_add_admin(c);
     clients_start(c);
 }
 
@@ -267,11 +266,11 @@ void scenario_node(struct sim *s)
             start(&w);
         (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
         (void)is_down(&w);
-        calm_some(&w);
-        chaos(&w);
+        end_some_faults(&w);
+        random_fault(&w);
     }
-    all_well(&w);
-    tell(clients_tally(w.clients));
+    all_healthy(&w);
+    report_tallies(clients_tally(w.clients));
     clients_drop(w.clients);
     whole_drop(w.node);
 }

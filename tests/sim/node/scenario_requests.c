@@ -1,5 +1,5 @@
-/* One node, and clients that send requests of every kind and size without waiting for answers. Judges: pipeline.h
- * demands that each request ends; the node must stay ready, and stop in order. */
+/* Simulates one node and clients that send requests of every kind and size without waiting for responses. pipeline.h checks that each
+ * request ends. The node must stay ready and stop cleanly. */
 #include "base/check.h"
 #include "proto/batch.h"
 #include "tests/sim/clients/pipeline.h"
@@ -35,7 +35,7 @@ static struct slice topic_any(struct sender *c)
     return SLICE(name);
 }
 
-/* Creates the topic if it is missing. */
+/* Builds a Metadata request for all topics, or for one topic, which the broker then creates if it is missing. */
 static void *metadata(struct sender *c, struct wire_request *a)
 {
     struct MetadataRequest *in = wire_in(a, API_Metadata);
@@ -210,7 +210,7 @@ void scenario_requests(struct sim *s)
 
     sim_disk_errors(s, 0);
     whole_start(node);
-    JUDGE(sim_run(s, whole_ready, node, START_NS), "not ready: %s", node->text);
+    SIM_CHECK(sim_run(s, whole_ready, node, START_NS), "not ready: %s", node->text);
     w->loop = loop_start(io, LOOP_NET, "clients");
     for (int i = 0; i < SENDERS; i++) {
         struct sender *c = &w->senders[i];
@@ -226,19 +226,19 @@ void scenario_requests(struct sim *s)
         c->pipeline.arg = c->pipeline.wire.arg = c;
     }
     loop_post(w->loop, &w->start, start);
-    JUDGE(sim_run(s, have_sent, w, ALL_NS), "no progress");
-    JUDGE(node->ready, "the node has stopped: %s", node->text);
+    SIM_CHECK(sim_run(s, have_sent, w, ALL_NS), "no progress");
+    SIM_CHECK(node->ready, "the node has stopped: %s", node->text);
     tally_add(TALLY_requests_seeds, 1);
     for (int i = 0; i < SENDERS; i++) {
         const struct pipeline *p = &w->senders[i].pipeline;
 
         tally_add(TALLY_requests_sent, p->sent);
         tally_add(TALLY_requests_answered, p->answered);
-        tally_add(TALLY_requests_answered_at_length, p->long_answers);
+        tally_add(TALLY_requests_answered_at_length, p->long_responses);
         tally_add(TALLY_requests_ended_by_a_close, p->sent - p->answered - (uint64_t)p->in_flight);
     }
     sim_crash(s, CLIENTS, SIM_PROCESS);
     whole_stop(node);
-    JUDGE(sim_run(s, whole_over, node, START_NS) && node->why == E_OK, "the stop says %s", node->text);
+    SIM_CHECK(sim_run(s, whole_over, node, START_NS) && node->why == E_OK, "the stop failed: %s", node->text);
     whole_drop(node);
 }

@@ -31,7 +31,7 @@ static bool is_down(const struct three *t, int i)
     return !t->nodes[i]->io || (!sim_paused(t->s, i) && whole_over(t->nodes[i]));
 }
 
-/* One crash in each run is a power cut. After a second one, records may be lost that only these two nodes had, and hadn't synced. */
+/* At most one crash per seed is a power failure. A second one could lose records that only those two nodes had, unsynced. */
 void three_crash(struct three *t, int i)
 {
     bool power = !t->power_cut && sim_below(t->s, 3) == 0;
@@ -43,7 +43,7 @@ void three_crash(struct three *t, int i)
     whole_crash(t->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
-void three_chaos(struct three *t, int i)
+void three_random_fault(struct three *t, int i)
 {
     switch (sim_below(t->s, 8)) {
     case 0:

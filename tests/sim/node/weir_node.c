@@ -6,7 +6,8 @@
 #include <string.h>
 
 enum { SETS_MAX = 32, DIRS_MAX = 4, WORDS = 64 };
-static const int64_t EXIT_NS = 100000000; /* from the server's last word to the end of its last loop */
+static const int64_t EXIT_NS =
+    100000000; /* from the server's `stopped` callback to the end of its last loop */
 
 static const char *no_env(void *arg, const char *name)
 {
@@ -42,7 +43,8 @@ static void settings_load(struct whole *w, const char *const *sets, int n_sets)
                                  "transaction.state.log.replication.factor=1",
                                  "transaction.state.log.min.isr=1"};
     struct config_load from = {.world = &world, .sets = all};
-    char dirs[DIRS_MAX * 16] = "log.dirs=", id[WORDS], told[WORDS], roles[WORDS], listeners[WORDS];
+    char dirs[DIRS_MAX * 16] = "log.dirs=", id[WORDS], advertised_setting[WORDS], roles[WORDS],
+                         listeners[WORDS];
     struct bytes why;
     int n = 7;
 
@@ -55,11 +57,11 @@ static void settings_load(struct whole *w, const char *const *sets, int n_sets)
         snprintf(quorum, sizeof(quorum), "controller.quorum.voters=%d@localhost:9093", w->id);
     all[n++] = dirs;
     all[n++] = id;
-    snprintf(told, sizeof(told), "advertised.listeners=%s://10.0.0.%d:%d", as[w->role].advertised, w->id,
-             w->role == WHOLE_CONTROLLER ? WHOLE_CONTROL_PORT : WHOLE_PORT);
+    snprintf(advertised_setting, sizeof(advertised_setting), "advertised.listeners=%s://10.0.0.%d:%d",
+             as[w->role].advertised, w->id, w->role == WHOLE_CONTROLLER ? WHOLE_CONTROL_PORT : WHOLE_PORT);
     snprintf(roles, sizeof(roles), "process.roles=%s", as[w->role].roles);
     snprintf(listeners, sizeof(listeners), "listeners=%s", as[w->role].listeners);
-    all[n++] = told;
+    all[n++] = advertised_setting;
     all[n++] = roles;
     all[n++] = listeners;
     ASSERT(n + n_sets <= SETS_MAX);
@@ -80,7 +82,7 @@ void whole_dir(struct whole *w, const char *dir, uint8_t mark)
     char path[WORDS], text[256], uuid[UUID_TEXT_LEN + 1];
     struct uuid id = {0};
 
-    memset(id.b, mark, sizeof(id.b)); /* of node 1; each other node has its own */
+    memset(id.b, mark, sizeof(id.b)); /* each node and each new disk get their own id */
     id.b[0] = (uint8_t)(id.b[0] + w->id - 1);
     id.b[1] = (uint8_t)(id.b[1] + w->disks);
     uuid_text(id, uuid);
@@ -114,19 +116,19 @@ struct whole *whole_new(struct sim *s, int id, int n_dirs, const char *const *se
 struct whole *whole_new_as(struct sim *s, int id, enum whole_role role, int n_dirs, const char *const *sets,
                            int n_sets)
 {
-    struct heap *heap = heap_new(true); /* of a life that crashed, settings made from these are left in it */
+    struct heap *heap = heap_new(true); /* tracked, because a crashed run leaves derived settings in it */
     struct whole *w = heap_alloc(heap, sizeof(*w));
 
     ASSERT(n_dirs <= DIRS_MAX);
     *w = (struct whole){.s = s, .id = id, .role = role, .heap = heap, .n_dirs = n_dirs};
     settings_load(w, sets, n_sets);
-    (void)sim_node(s, id); /* a disk begins with its machine */
+    (void)sim_node(s, id); /* starting the machine once creates its disk */
     sim_exit(s, id);
     dirs_format(w);
     return w;
 }
 
-/* ---- life ---- */
+/* ---- starting and stopping ---- */
 
 static void on_ready(void *arg, const struct addr *bound, int n_bound)
 {
@@ -180,7 +182,7 @@ void whole_start(struct whole *w)
 
 void whole_stop(struct whole *w)
 {
-    if (!w->stopped) /* else it ends already */
+    if (!w->stopped) /* otherwise it is already exiting */
         sim_signal(w->s, w->id);
 }
 

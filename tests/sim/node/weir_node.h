@@ -1,12 +1,11 @@
-/* A whole weir node in the simulator: formatted, started, stopped in order or crashed, started again on what its disk
- * holds.
+/* Runs a complete weir node in the simulator: formats it, starts it, stops or crashes it, and restarts it from its disk.
  *
- *     struct whole *w = whole_new(s, 1, sets, n_sets);   formatted, not started
+ *     struct whole *w = whole_new(s, 1, n_dirs, sets, n_sets);   formatted, not started
  *     whole_start(w); sim_run(s, whole_ready, w, …);
- *     whole_stop(w);  sim_run(s, whole_over, w, …);      exited in order: w->why says whether it was well
+ *     whole_stop(w);  sim_run(s, whole_over, w, …);   exited; w->why is E_OK after a clean stop
  *     whole_crash(w, SIM_POWER);
  *
- * Memory: the struct and its settings outlive the node's lives; all else is the node's own. */
+ * Memory: the struct and its settings survive restarts; everything else is on the node's heap. */
 #pragma once
 #include "broker/server/server.h"
 #include "tests/sim/sim.h"
@@ -20,8 +19,8 @@ struct whole {
     struct heap *heap; /* for the settings */
     struct config *config;
     int n_dirs;
-    int disks;     /* how often it got new ones */
-    struct io *io; /* of this life; NULL: down */
+    int disks;     /* how often its disk was replaced */
+    struct io *io; /* of the current run; NULL: down */
     struct node *node;
     bool ready;
     bool stopped; /* the server has stopped; the process ends next */
@@ -29,30 +28,30 @@ struct whole {
     enum err why;
     char text[800];
     int lives;
-    /* Called at each start, also if it restarts by itself; may be NULL. */
+    /* Called at each start, even if the node restarts by itself; may be NULL. */
     void (*begins)(void *arg, int node);
     void *begins_arg;
 };
 
 enum { WHOLE_PORT = 9092, WHOLE_CONTROL_PORT = 9093 };
 
-/* sets: "name=value", in addition to what one node with port 9092 and a directory /data/0 needs. A world may have
- * several nodes, at 10.0.0.<id>, each with directory ids of its own. `sets` must name the voters. */
+/* Creates and formats a node at 10.0.0.<id>, with port 9092 and the log directories /data/0, /data/1 and so on. sets: additional
+ * settings as "name=value". With several nodes, they must name the voters. */
 struct whole *whole_new(struct sim *s, int id, int n_dirs, const char *const *sets, int n_sets);
 struct whole *whole_new_as(struct sim *s, int id, enum whole_role role, int n_dirs, const char *const *sets,
                            int n_sets);
 /* Replaces the disk of a node that is down by an empty one, formatted, with new directory ids. Directories that
  * whole_dir() made must be made again. */
 void whole_new_disk(struct whole *w);
-/* Formats another directory, for metadata.log.dir. mark: its id is made from it, from 0x20 on. */
+/* Formats another directory, for metadata.log.dir. Its id is derived from `mark`, which must be at least 0x20. */
 void whole_dir(struct whole *w, const char *dir, uint8_t mark);
 void whole_start(struct whole *w);
 void whole_stop(struct whole *w); /* SIGTERM */
 void whole_crash(struct whole *w, enum sim_crash how);
-/* Its controller; NULL: the node is down, starting or stopping, which it may do by itself. */
+/* Returns the node's controller; NULL: the node is down, starting or stopping, which it may do by itself. */
 const struct control *whole_control(const struct whole *w);
 bool whole_ready(void *whole);
-bool whole_up(void *whole); /* ready, or it has given up */
-/* Returns true if the process has ended by itself. Call it again and again: it cleans up then. */
+bool whole_up(void *whole); /* true once it is ready or has failed */
+/* Returns true if the process has exited. Poll it, because it also cleans up after the exit. */
 bool whole_over(void *whole);
 void whole_drop(struct whole *w); /* before sim_drop(); the node may be up */

@@ -10,7 +10,7 @@ struct head {
     struct uuid directory;
 };
 
-/* ---- out ---- */
+/* ---- outgoing connections ---- */
 
 struct frame {
     struct msg msg;
@@ -76,14 +76,14 @@ static void link_open(struct sock *sock)
     l->lost = false;
 }
 
-static struct slice link_room(struct sock *sock)
+static struct slice link_buffer(struct sock *sock)
 {
     struct qlink *l = container_of(sock, struct qlink, sock);
 
     return slice_of(l->spare, sizeof(l->spare));
 }
 
-static void link_came(struct sock *sock, size_t len)
+static void link_received(struct sock *sock, size_t len)
 {
     ASSERT(false);
 }
@@ -112,7 +112,7 @@ static void link_dead(struct qlink *l)
     loop_post(l->net->control, &d->msg, death_run);
 }
 
-/* A connection that ended is dialled again at once: a refusal then says that the process is dead. */
+/* Reconnects at once when a connection ends. If that attempt is refused, the peer's process is dead. */
 static void link_closed(struct sock *sock, enum err why)
 {
     struct qlink *l = container_of(sock, struct qlink, sock);
@@ -129,7 +129,7 @@ static void link_closed(struct sock *sock, enum err why)
               loop_now(net->loop) + (was_open ? 0 : (int64_t)sim_below(net->sim, (uint64_t)PAUSE_NS)));
 }
 
-static const struct sock_ops link_ops = {link_open, link_room, link_came, link_closed};
+static const struct sock_ops link_ops = {link_open, link_buffer, link_received, link_closed};
 
 static void link_dial(struct timer *timer)
 {
@@ -141,32 +141,32 @@ static void link_dial(struct timer *timer)
     sock_dial(l->net->loop, &l->sock, &link_ops, &to);
 }
 
-/* ---- in ---- */
+/* ---- incoming connections ---- */
 
 struct peer {
     struct list link;
     struct sock sock;
     struct qnet *net;
     struct head head;
-    struct came *body;
+    struct received *body;
     size_t got;
-    int from; /* 0: it hasn't said */
-    bool old; /* the node has another one now */
+    int from; /* the sending node; 0: unknown yet */
+    bool old; /* that node has opened a newer connection */
 };
 
-struct came {
+struct received {
     struct msg msg;
     struct qnet *net;
     struct head head;
     uint8_t bytes[];
 };
 
-static void came_run(struct msg *msg)
+static void deliver_frame(struct msg *msg)
 {
-    struct came *c = container_of(msg, struct came, msg);
+    struct received *c = container_of(msg, struct received, msg);
 
-    c->net->came(c->net->arg, c->head.from, &c->head.directory, c->head.kind,
-                 slice_of(c->bytes, c->head.len));
+    c->net->received(c->net->arg, c->head.from, &c->head.directory, c->head.kind,
+                     slice_of(c->bytes, c->head.len));
     heap_free(io_heap(c->net->io), c);
 }
 
@@ -174,7 +174,7 @@ static void peer_open(struct sock *sock)
 {
 }
 
-static struct slice peer_room(struct sock *sock)
+static struct slice peer_buffer(struct sock *sock)
 {
     struct peer *p = container_of(sock, struct peer, sock);
 
@@ -185,7 +185,7 @@ static struct slice peer_room(struct sock *sock)
     return slice_of(p->body->bytes + (p->got - sizeof(p->head)), p->head.len - (p->got - sizeof(p->head)));
 }
 
-/* The header is complete. Earlier connections from the same node don't count any more. */
+/* Handles a complete header. The first header closes earlier connections from the same node. */
 static void peer_head(struct peer *p)
 {
     struct qnet *net = p->net;
@@ -207,7 +207,7 @@ static void peer_head(struct peer *p)
     p->body->head = p->head;
 }
 
-static void peer_came(struct sock *sock, size_t len)
+static void peer_received(struct sock *sock, size_t len)
 {
     struct peer *p = container_of(sock, struct peer, sock);
 
@@ -217,7 +217,7 @@ static void peer_came(struct sock *sock, size_t len)
     if (!p->body || p->got < sizeof(p->head) + p->head.len)
         return;
     p->got = 0;
-    loop_post(p->net->control, &p->body->msg, came_run);
+    loop_post(p->net->control, &p->body->msg, deliver_frame);
     p->body = NULL;
 }
 
@@ -231,7 +231,7 @@ static void peer_closed(struct sock *sock, enum err why)
     heap_free(h, p);
 }
 
-static const struct sock_ops peer_ops = {peer_open, peer_room, peer_came, peer_closed};
+static const struct sock_ops peer_ops = {peer_open, peer_buffer, peer_received, peer_closed};
 
 static void net_arrived(struct listener *l, int ticket, const struct addr *from)
 {

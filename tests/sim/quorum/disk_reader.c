@@ -33,8 +33,8 @@ static void segment(void *arg, const char *path, bool is_dir, int64_t size)
     if (is_dir || size == 0 || w->over || !ends_with(path, ".log"))
         return;
     bytes = malloc((size_t)size);
-    JUDGE(bytes && sim_file_read(w->s, w->node, path, 0, bytes, (size_t)size, &got) == E_OK,
-          "node %d: %s can't be read", w->node, path);
+    SIM_CHECK(bytes && sim_file_read(w->s, w->node, path, 0, bytes, (size_t)size, &got) == E_OK,
+              "node %d: %s can't be read", w->node, path);
     for (rest = slice_of(bytes, got); !w->over && rest.len > 0;) {
         w->over = batch_next(&rest, &v) || (v.base_offset >= w->from && !batch_crc_ok(&v)) ||
                   (w->end >= 0 && v.base_offset != w->end);
@@ -93,7 +93,8 @@ struct qdisk_state qdisk_state(struct sim *s, int node)
 
     if (sim_file_read(s, node, QUORUM_LOG "/weir-quorum-state", 0, text, sizeof(text) - 1, &got) || got == 0)
         return state;
-    JUDGE(sscanf(text, "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,", &state.epoch, &state.voted) == 2,
-          "node %d: weir-quorum-state is %s", node, text);
+    SIM_CHECK(sscanf(text, "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,", &state.epoch, &state.voted) ==
+                  2,
+              "node %d: weir-quorum-state is %s", node, text);
     return state;
 }

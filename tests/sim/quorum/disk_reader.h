@@ -1,5 +1,5 @@
-/* A voter's directory as bytes on its simulated disk, read without any code of the quorum or the log engine.
- * Anywhere; costs no time. */
+/* Reads a voter's directory from its simulated disk, without any code of the quorum or the log engine. It may be called anywhere and
+ * takes no virtual time. */
 #pragma once
 #include "proto/batch.h"
 #include "tests/sim/sim.h"
@@ -7,7 +7,7 @@
 #define QUORUM_DIR "meta"
 #define QUORUM_LOG QUORUM_DIR "/__cluster_metadata-0"
 
-/* The batches of its segments in order, up to the first that isn't whole or leaves a gap: true says that there was one. */
+/* qdisk_batches() calls each() for the log's batches in order. It stops and returns true at a torn batch or a gap. */
 typedef void (*qdisk_each)(void *arg, const struct batch_view *v);
 bool qdisk_batches(struct sim *s, int node, qdisk_each each, void *arg);
 /* The same from an offset on. It is faster, because it doesn't verify the checksums of earlier batches. */

@@ -3,7 +3,7 @@
 #include "tests/sim/node/faults.h"
 #include "tests/sim/tally.h"
 
-static const int64_t HUNT_NS = 3000000000;
+static const int64_t ELECTION_WAIT_NS = 3000000000;
 
 static int n_of(const struct qworld *w)
 {
@@ -16,7 +16,7 @@ static int any(struct qworld *w)
 }
 
 /* Chooses a node, often the leader. */
-static int victim(struct qworld *w)
+static int choose_node(struct qworld *w)
 {
     if (sim_below(w->s, 2))
         for (int i = 1; i <= n_of(w); i++)
@@ -25,7 +25,7 @@ static int victim(struct qworld *w)
     return any(w);
 }
 
-/* ---- lives ---- */
+/* ---- starts, stops and crashes ---- */
 
 void qfault_crash(struct qworld *w, int i, enum sim_crash how)
 {
@@ -36,11 +36,10 @@ void qfault_crash(struct qworld *w, int i, enum sim_crash how)
     if (sim_up(w->s, i))
         tally_add(how == SIM_POWER ? TALLY_quorum_crashes_of_power : TALLY_quorum_crashes_of_process, 1);
     qnode_crash(&w->nodes[i], how);
-    torn = qbook_judge_disk(w->cluster.book, i);
+    torn = quorum_history_check_disk(w->cluster.history, i);
     tally_add(TALLY_quorum_torn_writes, torn && how == SIM_POWER);
 }
 
-/* Returns true if the node is down, also by a planned fault. Its disk is judged then. */
 bool qfault_is_down(struct qworld *w, int i)
 {
     struct qnode *n = &w->nodes[i];
@@ -55,17 +54,17 @@ bool qfault_is_down(struct qworld *w, int i)
     if (!qnode_over(n))
         return false;
     tally_add(TALLY_quorum_clean_stops, 1);
-    (void)qbook_judge_disk(w->cluster.book, i);
+    (void)quorum_history_check_disk(w->cluster.history, i);
     return true;
 }
 
 void qfault_stop(struct qworld *w, int i)
 {
-    if (!qfault_is_down(w, i) && !w->nodes[i].told_to_stop)
+    if (!qfault_is_down(w, i) && !w->nodes[i].stop_requested)
         qnode_stop(&w->nodes[i]);
 }
 
-void qfault_either(struct qworld *w, int i)
+void qfault_random_crash(struct qworld *w, int i)
 {
     qfault_crash(w, i, !w->errors && sim_below(w->s, 3) ? SIM_POWER : SIM_PROCESS);
 }
@@ -86,8 +85,9 @@ void qfault_new_disk(struct qworld *w, int i)
     sim_disk_new(w->s, i);
     ASSERT(sim_file_put(w->s, i, QUORUM_DIR "/here", "", 0) == E_OK);
     s->directory_id.b[2] = (uint8_t)++w->disks;
-    s->joins = qvoters_version(qbook_voters(w->cluster.book)) > 0; /* fixed ones may have to begin together */
-    qbook_disk(w->cluster.book, i, &s->directory_id, false);
+    s->joins = qvoters_version(quorum_history_voters(w->cluster.history)) >
+               0; /* fixed voters may have to begin the log together */
+    quorum_history_disk(w->cluster.history, i, &s->directory_id, false);
 }
 
 bool qfault_all_follow(const struct qworld *w)
@@ -106,7 +106,7 @@ bool qfault_all_follow(const struct qworld *w)
 
 /* ---- faults ---- */
 
-static void arm(struct qworld *w, int i)
+static void arm_file_fault(struct qworld *w, int i)
 {
     static const enum sim_fault with[] = {SIM_CRASH_PROCESS, SIM_EIO, SIM_FULL};
     static const enum sim_fault without[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_CRASH_POWER};
@@ -135,7 +135,7 @@ static void disk_slow(struct qworld *w, int i)
 static void disk_stall(struct qworld *w, int i)
 {
     tally_add(TALLY_quorum_stalls, 1);
-    if (sim_below(w->s, 2)) /* as long as a leader doesn't wait for it */
+    if (sim_below(w->s, 2)) /* long enough that a leader stops waiting for its disk */
         sim_disk_stall(w->s, i, sim_now(w->s) + (int64_t)(2000 + sim_below(w->s, 8000)) * NS_PER_MS);
     else
         fault_disk_stall(w->s, i);
@@ -173,22 +173,22 @@ static void all_crash(struct qworld *w)
 {
     tally_add(TALLY_quorum_crashes_of_all, 1);
     for (int i = 1; i <= n_of(w); i++)
-        qfault_either(w, i);
+        qfault_random_crash(w, i);
 }
 
 void qfault_any(struct qworld *w)
 {
-    int i = victim(w);
+    int i = choose_node(w);
 
     switch (sim_below(w->s, 16)) {
     case 0:
     case 1:
     case 2:
-        qfault_either(w, i);
+        qfault_random_crash(w, i);
         break;
     case 3:
     case 4:
-        arm(w, i);
+        arm_file_fault(w, i);
         break;
     case 5:
     case 6:
@@ -226,12 +226,12 @@ void qfault_any(struct qworld *w)
 
 /* ---- healing ---- */
 
-void qfault_well(struct qworld *w, int i)
+void qfault_end_faults(struct qworld *w, int i)
 {
     fault_over(w->s, i);
 }
 
-void qfault_revive(struct qworld *w, int i)
+void qfault_restart(struct qworld *w, int i)
 {
     if (!qfault_is_down(w, i) && w->nodes[i].failed) {
         if (sim_below(w->s, 2))
@@ -248,9 +248,9 @@ void qfault_calm_some(struct qworld *w)
         sim_heal(w->s);
     for (int i = 1; i <= n_of(w); i++) {
         if (sim_below(w->s, 2))
-            qfault_well(w, i);
+            qfault_end_faults(w, i);
         if (sim_below(w->s, 3) > 0)
-            qfault_revive(w, i);
+            qfault_restart(w, i);
     }
 }
 
@@ -258,62 +258,62 @@ void qfault_heal(struct qworld *w)
 {
     sim_heal(w->s);
     for (int i = 1; i <= n_of(w); i++) {
-        qfault_well(w, i);
-        if (!qfault_is_down(w, i) && (w->nodes[i].told_to_stop || w->nodes[i].failed))
+        qfault_end_faults(w, i);
+        if (!qfault_is_down(w, i) && (w->nodes[i].stop_requested || w->nodes[i].failed))
             qfault_crash(w, i, SIM_PROCESS);
         qfault_start(w, i);
     }
 }
 
-/* ---- hunts ---- */
+/* ---- faults aimed at new leaders and candidates ---- */
 
-struct scent {
-    const struct qwire_seen *seen;
+struct election_watch {
+    const struct raft_check_seen *seen;
     int64_t led, stood;
 };
 
-static bool somebody_rose(void *arg)
+static bool new_leader_or_candidate(void *arg)
 {
-    const struct scent *x = arg;
+    const struct election_watch *x = arg;
 
     return x->seen->led > x->led || x->seen->stood > x->stood;
 }
 
-void qfault_hunt(struct qworld *w)
+void qfault_hit_new_leader(struct qworld *w)
 {
-    const struct qwire_seen *seen = qwire_seen(qbook_wire(w->cluster.book));
+    const struct raft_check_seen *seen = raft_check_seen(quorum_history_wire(w->cluster.history));
     bool leaders_only = sim_below(w->s, 2);
-    struct scent x = {seen, seen->led, leaders_only ? INT64_MAX : seen->stood};
-    int prey;
+    struct election_watch x = {seen, seen->led, leaders_only ? INT64_MAX : seen->stood};
+    int target;
 
-    if (!sim_run(w->s, somebody_rose, &x, HUNT_NS))
+    if (!sim_run(w->s, new_leader_or_candidate, &x, ELECTION_WAIT_NS))
         return;
-    tally_add(TALLY_quorum_hunts, 1);
-    prey = seen->led > x.led ? seen->leader : seen->candidate;
+    tally_add(TALLY_quorum_faults_at_new_leaders, 1);
+    target = seen->led > x.led ? seen->leader : seen->candidate;
     if (sim_below(w->s, 2))
         (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)(60 * NS_PER_MS)));
     switch (sim_below(w->s, 6)) {
     case 0:
-        qfault_either(w, prey);
+        qfault_random_crash(w, target);
         break;
     case 1:
-        disk_slow(w, prey);
+        disk_slow(w, target);
         break;
     case 2:
-        pause(w, prey);
+        pause(w, target);
         break;
     case 3:
-        disk_stall(w, prey);
+        disk_stall(w, target);
         break;
     default:
-        cut(w, prey);
+        cut(w, target);
     }
 }
 
-int qfault_rises(struct qworld *w)
+int qfault_await_leader(struct qworld *w)
 {
-    const struct qwire_seen *seen = qwire_seen(qbook_wire(w->cluster.book));
-    struct scent x = {seen, seen->led, INT64_MAX};
+    const struct raft_check_seen *seen = raft_check_seen(quorum_history_wire(w->cluster.history));
+    struct election_watch x = {seen, seen->led, INT64_MAX};
 
-    return sim_run(w->s, somebody_rose, &x, HUNT_NS) ? seen->leader : 0;
+    return sim_run(w->s, new_leader_or_candidate, &x, ELECTION_WAIT_NS) ? seen->leader : 0;
 }

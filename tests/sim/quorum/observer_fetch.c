@@ -2,7 +2,7 @@
 #include "base/check.h"
 
 enum { BYTES_MAX = 60000 };
-static const int64_t PATIENCE_NS = 1000000000, AGAIN_NS = 50000000;
+static const int64_t TIMEOUT_NS = 1000000000, AGAIN_NS = 50000000;
 
 struct fetch_body {
     int64_t offset;
@@ -13,14 +13,15 @@ struct fetched_body {
     int64_t offset, committed;
     struct snapshot_id snapshot;
     int32_t number, leader, epoch, err;
-    uint32_t diverges, votes, says; /* says: there is something to tell */
+    uint32_t diverges, votes,
+        has_result; /* says: the response has batches, a snapshot, a divergence or an error */
 };
 
 /* ---- the observer ---- */
 
-static void question_send(struct qnode *n)
+static void fetch_send(struct qnode *n)
 {
-    struct qfollow *f = &n->follow;
+    struct observer *f = &n->follow;
     struct fetch_body body = {.offset = f->offset, .epoch = f->epoch, .number = ++f->number};
     int64_t wait = AGAIN_NS;
 
@@ -28,31 +29,31 @@ static void question_send(struct qnode *n)
         f->from = 1 + (int)sim_below(n->sim, (uint64_t)n->cluster->n);
     if (f->from != n->node &&
         qnet_send(&n->net, f->from, QKIND_FETCH, SLICE_NULL, slice_of(&body, sizeof(body))))
-        wait = PATIENCE_NS;
-    timer_set(n->control, &f->patience, loop_now(n->control) + wait);
+        wait = TIMEOUT_NS;
+    timer_set(n->control, &f->timeout, loop_now(n->control) + wait);
 }
 
-/* There was no answer, or nothing new: asks again, another random node if there was no answer. */
-static void late(struct timer *timer)
+/* Fetches again after a timeout or an empty response. After a timeout it picks another random node. */
+static void on_fetch_timeout(struct timer *timer)
 {
-    struct qnode *n = container_of(timer, struct qnode, follow.patience);
+    struct qnode *n = container_of(timer, struct qnode, follow.timeout);
 
     if (n->follow.unanswered)
         n->follow.from = 0;
     n->follow.unanswered = true;
     if (n->follow.asked)
-        question_send(n);
+        fetch_send(n);
 }
 
-void qfollow_ask(void *arg, int64_t offset, int32_t epoch)
+void qobserver_fetch(void *arg, int64_t offset, int32_t epoch)
 {
     struct qnode *n = arg;
 
-    /* The quorum may only wait for its readers, and asks again after its restart. */
+    /* A stopping quorum may still request a fetch while it waits for its readers. It requests it again after its restart. */
     if (n->stopping)
         return;
     if (!n->observes && quorum_view(n->quorum).removed) {
-        qvoters_observes(qbook_voters(n->book), n->node);
+        qvoters_observes(quorum_history_voters(n->history), n->node);
         n->cluster->tally.became_observers++;
     }
     n->observes = true;
@@ -60,82 +61,83 @@ void qfollow_ask(void *arg, int64_t offset, int32_t epoch)
     n->follow.asked = n->follow.unanswered = true;
     n->follow.offset = offset;
     n->follow.epoch = epoch;
-    n->follow.patience.fire = late;
-    question_send(n);
+    n->follow.timeout.fire = on_fetch_timeout;
+    fetch_send(n);
 }
 
-void qfollow_answered(struct qnode *n, int from, struct slice body)
+void qobserver_handle_response(struct qnode *n, int from, struct slice body)
 {
-    struct qfollow *f = &n->follow;
+    struct observer *f = &n->follow;
     struct fetched_body b;
-    struct quorum_fetched told;
+    struct quorum_fetched fetched;
 
     ASSERT(body.len >= sizeof(b));
     memcpy(&b, body.p, sizeof(b));
     if (!f->asked || b.number != f->number || from != f->from)
         return;
-    f->unanswered = !b.votes || (b.leader < 0 && !b.says); /* it knows no leader, but another voter may */
-    if (!b.votes || (!b.says && b.leader == f->reported_leader && b.epoch == f->reported_epoch)) {
-        timer_set(n->control, &f->patience, loop_now(n->control) + AGAIN_NS);
+    f->unanswered =
+        !b.votes || (b.leader < 0 && !b.has_result); /* it knows no leader, but another voter may */
+    if (!b.votes || (!b.has_result && b.leader == f->reported_leader && b.epoch == f->reported_epoch)) {
+        timer_set(n->control, &f->timeout, loop_now(n->control) + AGAIN_NS);
         return;
     }
-    timer_stop(&f->patience);
+    timer_stop(&f->timeout);
     f->reported_leader = b.leader;
     f->reported_epoch = b.epoch;
     f->asked = false;
     if (b.leader > 0 && sim_below(n->sim, 4)) /* ask the leader next, or stay with this voter */
         f->from = b.leader;
-    told = (struct quorum_fetched){.offset = b.offset,
-                                   .node = from,
-                                   .err = (enum err)b.err,
-                                   .diverges = b.diverges,
-                                   .leader = b.leader,
-                                   .epoch = b.epoch,
-                                   .committed = b.committed,
-                                   .snapshot = b.snapshot,
-                                   .batches = slice_of(body.p + sizeof(b), body.len - sizeof(b))};
-    quorum_fetched(n->quorum, &told);
+    fetched = (struct quorum_fetched){.offset = b.offset,
+                                      .node = from,
+                                      .err = (enum err)b.err,
+                                      .diverges = b.diverges,
+                                      .leader = b.leader,
+                                      .epoch = b.epoch,
+                                      .committed = b.committed,
+                                      .snapshot = b.snapshot,
+                                      .batches = slice_of(body.p + sizeof(b), body.len - sizeof(b))};
+    quorum_fetched(n->quorum, &fetched);
 }
 
-void qfollow_stop(struct qnode *n)
+void qobserver_stop(struct qnode *n)
 {
-    timer_stop(&n->follow.patience);
+    timer_stop(&n->follow.timeout);
     n->follow.asked = false;
-    n->follow.reported_leader = n->follow.reported_epoch = -1; /* the quorum's next life knows nothing */
+    n->follow.reported_leader = n->follow.reported_epoch = -1; /* the restarted quorum knows no leader */
 }
 
 /* ---- the voter ---- */
 
-struct looking {
+struct fetch_read {
     struct quorum_read read;
     struct qnode *n;
     int to;
     int32_t number;
 };
 
-/* Decides as a broker does. Only the leader can judge an offset after this log's end. */
-static void judge(const struct looking *x, struct fetched_body *b)
+/* Decides the response as a broker does. Only the leader can reject an offset beyond the log's end. */
+static void check(const struct fetch_read *x, struct fetched_body *b)
 {
     const struct quorum_read *r = &x->read;
     bool outside = r->err == E_OFFSET_OUT_OF_RANGE;
     bool empty = !r->err && r->offset == 0 && r->newest.offset > 0;
 
-    b->says = true;
+    b->has_result = true;
     if ((outside && r->offset < r->log_start) || empty) {
         b->err = r->newest.offset > r->offset ? E_OK : E_OFFSET_OUT_OF_RANGE;
         b->snapshot = r->newest;
     } else if (outside && quorum_view(x->n->quorum).leader != x->n->node) {
-        b->says = false;
+        b->has_result = false;
     } else {
         b->err = (int32_t)r->err;
-        b->says = r->err || r->diverges || r->range.len > 0;
+        b->has_result = r->err || r->diverges || r->range.len > 0;
     }
 }
 
-static void looked(struct msg *call)
+static void fetch_read_done(struct msg *call)
 {
     struct quorum_read *r = container_of(call, struct quorum_read, call);
-    struct looking *x = container_of(r, struct looking, read);
+    struct fetch_read *x = container_of(r, struct fetch_read, read);
     struct qnode *n = x->n;
     struct quorum_view view = quorum_view(n->quorum);
     struct fetched_body b = {.offset = r->offset,
@@ -149,7 +151,7 @@ static void looked(struct msg *call)
     uint8_t *bytes = heap_alloc(io_heap(n->io), r->range.len + 1);
     size_t got = 0;
 
-    judge(x, &b);
+    check(x, &b);
     if (b.err == E_KAFKA_STORAGE_ERROR)
         b.votes = false;
     if (!r->err && r->range.len > 0 && b.snapshot.offset < 0 &&
@@ -163,9 +165,9 @@ static void looked(struct msg *call)
     qnode_read_over(n);
 }
 
-void qfollow_asked(struct qnode *n, int from, struct slice body)
+void qobserver_serve_fetch(struct qnode *n, int from, struct slice body)
 {
-    struct looking *x = heap_alloc(io_heap(n->io), sizeof(*x));
+    struct fetch_read *x = heap_alloc(io_heap(n->io), sizeof(*x));
     struct fetch_body b;
 
     ASSERT(body.len == sizeof(b));
@@ -175,7 +177,7 @@ void qfollow_asked(struct qnode *n, int from, struct slice body)
     x->number = b.number;
     x->read = (struct quorum_read){
         .offset = b.offset, .last_epoch = b.epoch, .max_bytes = 1 + (size_t)sim_below(n->sim, BYTES_MAX)};
-    call_begin(n->control, &x->read.call, looked);
+    call_begin(n->control, &x->read.call, fetch_read_done);
     n->reading++;
     quorum_read(n->quorum, &x->read);
 }

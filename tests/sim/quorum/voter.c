@@ -6,9 +6,9 @@
 #include "tests/sim/scenario.h"
 
 enum { PIECE_MAX = 60000 };
-static const int64_t PATIENCE_NS = 3000000000, EXIT_NS = 1000000;
+static const int64_t TIMEOUT_NS = 3000000000, EXIT_NS = 1000000;
 
-struct ask_body {
+struct snapshot_request_body {
     int64_t offset, at;
     int32_t epoch, zero;
 };
@@ -24,19 +24,21 @@ static void on_loaded(void *arg, struct image *image)
 {
     struct qnode *n = arg;
 
-    JUDGE(!n->committed && image->sealed, "node %d is loaded twice", n->node);
+    SIM_CHECK(!n->committed && image->sealed, "node %d is loaded twice", n->node);
     n->committed = image;
-    qbook_image(n->book, n->node, image, io_heap(n->io));
+    quorum_history_image(n->history, n->node, image, io_heap(n->io));
 }
 
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
 {
     struct qnode *n = arg;
 
-    JUDGE(n->committed && !n->failed, "node %d is told of a leader", n->node);
+    SIM_CHECK(n->committed && !n->failed, "node %d is notified of a leader while it is failed or not loaded",
+              n->node);
     sim_note(n->sim, "node %d: leader %d epoch %d%s next %lld", n->node, leader, epoch, self ? " self" : "",
              (long long)next_offset);
-    qbook_leader(n->book, n->node, leader, epoch, self, next_offset, quorum_view(n->quorum).observes);
+    quorum_history_leader(n->history, n->node, leader, epoch, self, next_offset,
+                          quorum_view(n->quorum).observes);
     n->leader = leader;
     n->epoch = epoch;
     n->leads = self;
@@ -48,8 +50,8 @@ static void on_skipped(void *arg, int64_t next_offset)
     struct qnode *n = arg;
 
     /* A node that is stopping still leads until its quorum has stopped. */
-    JUDGE((n->leads || n->stopping) && next_offset > n->next, "node %d skips to %lld from %lld", n->node,
-          (long long)next_offset, (long long)n->next);
+    SIM_CHECK((n->leads || n->stopping) && next_offset > n->next, "node %d skips to %lld from %lld", n->node,
+              (long long)next_offset, (long long)n->next);
     n->next = next_offset;
 }
 
@@ -63,9 +65,9 @@ static void on_installed(void *arg, struct image *image)
 {
     struct qnode *n = arg;
 
-    JUDGE(n->committed && !n->leads, "node %d gets a snapshot", n->node);
+    SIM_CHECK(n->committed && !n->leads, "node %d gets a snapshot", n->node);
     n->cluster->tally.observers_installs += quorum_view(n->quorum).observes;
-    qbook_image(n->book, n->node, image, io_heap(n->io));
+    quorum_history_image(n->history, n->node, image, io_heap(n->io));
     image_unref(n->committed, &n->free_list);
     n->committed = image;
 }
@@ -74,7 +76,7 @@ static struct image *on_hold(void *arg)
 {
     struct qnode *n = arg;
 
-    JUDGE(n->held == 0, "node %d: two snapshots at a time", n->node);
+    SIM_CHECK(n->held == 0, "node %d: two snapshots at a time", n->node);
     n->held++;
     return image_ref(n->committed);
 }
@@ -91,7 +93,7 @@ static void on_failed(void *arg, enum err err, const char *what)
 {
     struct qnode *n = arg;
 
-    JUDGE(!n->failed && err, "node %d fails twice", n->node);
+    SIM_CHECK(!n->failed && err, "node %d fails twice", n->node);
     sim_note(n->sim, "node %d failed: %s, %s", n->node, what, err_text(err));
     n->failed = err;
     n->what = what;
@@ -108,28 +110,28 @@ static void on_voters(void *arg)
 {
     struct qnode *n = arg;
 
-    memset(n->told_hello, 0, sizeof(n->told_hello));
+    memset(n->hello_directories, 0, sizeof(n->hello_directories));
 }
 
 static bool on_send(void *arg, int32_t node, struct slice bytes)
 {
     struct qnode *n = arg;
 
-    if (node > n->cluster->n) /* it was added, and doesn't exist */
+    if (node > n->cluster->n) /* a nonexistent node that a test has added */
         return false;
     if (n->observes && !quorum_view(n->quorum).observes) {
         n->observes = false;
         n->cluster->tally.became_voters++;
     }
-    qwire_sent(qbook_wire(n->book), n->node, bytes);
+    raft_check_sent(quorum_history_wire(n->history), n->node, bytes);
     return qnet_send(&n->net, node, QKIND_RAFT, SLICE_NULL, bytes);
 }
 
 /* ---- pieces of snapshots ---- */
 
-static void ask_late(struct timer *timer)
+static void snapshot_request_timed_out(struct timer *timer)
 {
-    struct qnode *n = container_of(timer, struct qnode, ask.patience);
+    struct qnode *n = container_of(timer, struct qnode, ask.timeout);
 
     n->ask.active = false;
     if (n->quorum && !n->stopping)
@@ -139,15 +141,15 @@ static void ask_late(struct timer *timer)
 static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, int64_t at)
 {
     struct qnode *n = arg;
-    struct ask_body body = {.offset = id.offset, .epoch = id.epoch, .at = at};
-    bool sent = qnet_send(&n->net, node, QKIND_ASK, SLICE_NULL, slice_of(&body, sizeof(body)));
+    struct snapshot_request_body body = {.offset = id.offset, .epoch = id.epoch, .at = at};
+    bool sent = qnet_send(&n->net, node, QKIND_SNAPSHOT_REQUEST, SLICE_NULL, slice_of(&body, sizeof(body)));
 
     n->ask.active = true;
     n->ask.id = id;
     n->ask.at = at;
     n->ask.node = node;
-    n->ask.patience.fire = ask_late;
-    timer_set(n->control, &n->ask.patience, loop_now(n->control) + (sent ? PATIENCE_NS : 0));
+    n->ask.timeout.fire = snapshot_request_timed_out;
+    timer_set(n->control, &n->ask.timeout, loop_now(n->control) + (sent ? TIMEOUT_NS : 0));
 }
 
 struct reading {
@@ -187,9 +189,9 @@ static void read_done(struct msg *call)
     qnode_read_over(n);
 }
 
-static void ask_came(struct qnode *n, int from, struct slice body)
+static void on_snapshot_request(struct qnode *n, int from, struct slice body)
 {
-    struct ask_body b;
+    struct snapshot_request_body b;
     struct reading *x = heap_alloc(io_heap(n->io), sizeof(*x));
 
     ASSERT(body.len == sizeof(b));
@@ -205,7 +207,7 @@ static void ask_came(struct qnode *n, int from, struct slice body)
     quorum_read(n->quorum, &x->read);
 }
 
-static void piece_came(struct qnode *n, int from, struct slice body)
+static void on_snapshot_piece(struct qnode *n, int from, struct slice body)
 {
     struct piece_body b;
 
@@ -215,32 +217,32 @@ static void piece_came(struct qnode *n, int from, struct slice body)
         n->ask.at != b.at)
         return;
     n->ask.active = false;
-    timer_stop(&n->ask.patience);
+    timer_stop(&n->ask.timeout);
     quorum_snapshot_piece(n->quorum, n->ask.id, b.at, b.size,
                           slice_of(body.p + sizeof(b), body.len - sizeof(b)), (enum err)b.err);
 }
 
-/* The other end of a connection first says which directory it speaks for. */
+/* Reports the sender's directory id to the quorum, as the hello of a real connection does. */
 static void hello(struct qnode *n, int from, const struct uuid *directory)
 {
-    if (!uuid_eq(n->told_hello[from], *directory))
+    if (!uuid_eq(n->hello_directories[from], *directory))
         quorum_hello(n->quorum, from, directory);
-    n->told_hello[from] = *directory;
+    n->hello_directories[from] = *directory;
 }
 
-/* After a removal the node's disk has only what the node knows to have committed. */
-static void removal_look(struct qnode *n)
+/* Notices if the node has been removed. Its disk then keeps only what it knows to have committed. */
+static void notice_removal(struct qnode *n)
 {
     uint64_t removals = trace_count(io_trace(n->io), TR_quorum_removed);
 
     if (removals == n->removals)
         return;
     n->removals = removals;
-    qvoters_removed(qbook_voters(n->book), n->node);
-    qbook_forget(n->book, n->node);
+    qvoters_removed(quorum_history_voters(n->history), n->node);
+    quorum_history_forget(n->history, n->node);
 }
 
-static void on_came(void *arg, int from, const struct uuid *directory, int kind, struct slice body)
+static void on_received(void *arg, int from, const struct uuid *directory, int kind, struct slice body)
 {
     struct qnode *n = arg;
 
@@ -250,19 +252,19 @@ static void on_came(void *arg, int from, const struct uuid *directory, int kind,
     switch ((enum qkind)kind) {
     case QKIND_RAFT:
         quorum_deliver(n->quorum, from, body);
-        removal_look(n);
+        notice_removal(n);
         return;
-    case QKIND_ASK:
-        ask_came(n, from, body);
+    case QKIND_SNAPSHOT_REQUEST:
+        on_snapshot_request(n, from, body);
         return;
     case QKIND_PIECE:
-        piece_came(n, from, body);
+        on_snapshot_piece(n, from, body);
         return;
     case QKIND_FETCH:
-        qfollow_asked(n, from, body);
+        qobserver_serve_fetch(n, from, body);
         return;
     case QKIND_FETCHED:
-        qfollow_answered(n, from, body);
+        qobserver_handle_response(n, from, body);
         return;
     }
     ASSERT(false);
@@ -277,9 +279,9 @@ static void on_dead(void *arg, int node)
         quorum_node_died(n->quorum, node);
 }
 
-/* ---- lives ---- */
+/* ---- starts, stops and crashes ---- */
 
-static void count_life(struct qnode *n)
+static void count_events(struct qnode *n)
 {
     const struct trace *t = io_trace(n->io);
     struct qnode_tally *tally = &n->cluster->tally;
@@ -306,9 +308,9 @@ static void stopped_run(struct msg *msg)
     struct qnode *n = container_of(msg, struct qnode, stopped);
 
     n->quorum = NULL;
-    JUDGE(n->in_flight == 0 && n->held == 0 && n->confirming == 0 && n->changing == 0,
-          "node %d stopped with %d proposals, %d images, %d confirmations, %d changes", n->node, n->in_flight,
-          n->held, n->confirming, n->changing);
+    SIM_CHECK(n->in_flight == 0 && n->held == 0 && n->confirming == 0 && n->changing == 0,
+              "node %d stopped with %d proposals, %d images, %d confirmations, %d changes", n->node,
+              n->in_flight, n->held, n->confirming, n->changing);
     if (n->committed)
         image_unref(n->committed, &n->free_list);
     n->committed = NULL;
@@ -331,8 +333,8 @@ static void stop_run(struct msg *msg)
     n->stopping = true;
     n->leads = false;
     timer_stop(&n->propose);
-    timer_stop(&n->ask.patience);
-    qfollow_stop(n);
+    timer_stop(&n->ask.timeout);
+    qobserver_stop(n);
     stop_step(n);
 }
 
@@ -349,7 +351,7 @@ static void quorum_begin(struct qnode *n)
                                    .on_reserve = on_reserve,
                                    .send = on_send,
                                    .fetch_snapshot = on_fetch_snapshot,
-                                   .fetch = qfollow_ask,
+                                   .fetch = qobserver_fetch,
                                    .voters = on_voters,
                                    .arg = n};
 
@@ -370,7 +372,7 @@ void qnode_start(struct qnode *n)
 {
     struct qnode fresh = {.sim = n->cluster->sim,
                           .cluster = n->cluster,
-                          .book = n->cluster->book,
+                          .history = n->cluster->history,
                           .node = n->node,
                           .settings = n->settings};
 
@@ -384,24 +386,24 @@ void qnode_start(struct qnode *n)
                            .n = n->cluster->n,
                            .directory = n->settings.directory_id,
                            .control = n->control,
-                           .came = on_came,
+                           .received = on_received,
                            .dead = on_dead,
                            .arg = n};
-    qbook_start(n->book, n->node);
+    quorum_history_start(n->history, n->node);
     loop_post(n->control, &n->start, start_run);
 }
 
 void qnode_stop(struct qnode *n)
 {
-    ASSERT(n->io && !n->told_to_stop);
-    n->told_to_stop = true;
+    ASSERT(n->io && !n->stop_requested);
+    n->stop_requested = true;
     loop_post(n->control, &n->stop, stop_run);
 }
 
 void qnode_crash(struct qnode *n, enum sim_crash how)
 {
     if (n->io && sim_up(n->sim, n->node)) {
-        count_life(n);
+        count_events(n);
         sim_crash(n->sim, n->node, how);
     }
     n->io = NULL;
@@ -415,8 +417,8 @@ bool qnode_over(struct qnode *n)
         return true;
     if (!n->over || sim_now(n->sim) < n->over_at + EXIT_NS)
         return false;
-    count_life(n);
-    JUDGE(sim_files_open(n->sim, n->node) == 0, "node %d leaves files open", n->node);
+    count_events(n);
+    SIM_CHECK(sim_files_open(n->sim, n->node) == 0, "node %d leaves files open", n->node);
     sim_exit(n->sim, n->node);
     n->io = NULL;
     return true;

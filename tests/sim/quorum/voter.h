@@ -1,13 +1,12 @@
-/* A voter, or one that follows: `struct quorum` on a control loop, with what the broker would do reduced to an image per commit, and the
- * connections to the other voters. It proposes while it leads, asks now and then whether it still does, and tells the
- * book of everything.
+/* A simulated voter or observer: a `struct quorum` on a control loop, its connections, and a minimal broker that keeps an image. While
+ * it leads, it proposes records and sometimes confirms its leadership. It reports everything to check_history.h.
  *
- * Memory: struct qnode outlives the node's lives; all else is the node's heap.
- * Thread: the functions are called from outside of loops. */
+ * Memory: struct qnode survives restarts; everything else is on the node's heap.
+ * Thread: call the functions from outside of loops. */
 #pragma once
+#include "check_history.h"
+#include "check_voters.h"
 #include "connections.h"
-#include "judge_history.h"
-#include "judge_voters.h"
 #include "quorum/quorum.h"
 
 struct qnode_tally {
@@ -17,60 +16,60 @@ struct qnode_tally {
         changes_refused, became_voters, became_observers, observers_installs, hand_overs;
 };
 
-enum { QWISHES_MAX = 4 };
+enum { PENDING_CHANGES_MAX = 4 };
 
-/* A change that is asked for until it has come about. */
-struct qwish {
+/* A change of the voters that is requested again and again until it is made. */
+struct pending_change {
     int64_t number;
     enum qchange what;
     int node;
     struct uuid directory;
-    bool led; /* the leader that was asked gave its leadership away, and the next one may refuse */
+    bool led; /* the leader handed over its leadership instead, and the next one may refuse */
 };
 
 /* All nodes of one quorum. */
 struct qcluster {
     struct sim *sim;
-    struct qbook *book;
+    struct quorum_history *history;
     int n;
     struct qnode *nodes; /* from 1 on */
-    int64_t number;      /* of the next topic */
-    bool quiet;          /* nobody proposes */
-    bool big;            /* large values only */
-    bool moves;          /* voters come and go */
-    bool still;          /* … but not now */
-    struct qwish wishes[QWISHES_MAX];
-    int n_wishes;
-    int64_t wish_number;
+    int64_t number;      /* a counter for unique topic names and values */
+    bool quiet;          /* no node proposes records */
+    bool big;            /* every batch has a large value */
+    bool moves;          /* voters are added and removed in this seed */
+    bool still;          /* random voter changes are suspended */
+    struct pending_change pending[PENDING_CHANGES_MAX];
+    int n_pending;
+    int64_t last_change_number;
     struct qnode_tally tally;
 };
 
-struct qask {
+struct snapshot_request {
     bool active;
     struct snapshot_id id;
     int64_t at;
     int node;
-    struct timer patience;
+    struct timer timeout;
 };
 
-/* What an observer asks voters for. */
-struct qfollow {
+/* The state of an observer's fetch. */
+struct observer {
     bool asked, unanswered;
-    int from; /* 0: nobody yet */
+    int from; /* the node that it fetches from; 0: none yet */
     int64_t offset;
     int32_t epoch, number, reported_leader, reported_epoch;
-    struct timer patience;
+    struct timer timeout;
 };
 
-enum qkind { QKIND_RAFT = 1, QKIND_ASK, QKIND_PIECE, QKIND_FETCH, QKIND_FETCHED };
+enum qkind { QKIND_RAFT = 1, QKIND_SNAPSHOT_REQUEST, QKIND_PIECE, QKIND_FETCH, QKIND_FETCHED };
 
 struct qnode {
     struct sim *sim;
     struct qcluster *cluster;
-    struct qbook *book; /* the cluster's */
+    struct quorum_history *history; /* the cluster's */
     int node;
     struct quorum_settings settings;
-    /* one life; io is NULL between lives */
+    /* The state of the current run. io is NULL while the node is down. */
     struct io *io;
     struct loop *control;
     struct quorum *quorum;
@@ -83,28 +82,28 @@ struct qnode {
     int in_flight, reading, confirming, changing, held;
     enum err failed;
     const char *what;
-    struct qask ask;
-    struct qfollow follow;
-    struct uuid told_hello[QNET_VOTERS]; /* zero: nothing, in this life of the quorum */
+    struct snapshot_request ask;
+    struct observer follow;
+    struct uuid
+        hello_directories[QNET_VOTERS]; /* directory ids reported by quorum_hello() in this run; zero: none */
     struct timer propose;
     struct msg start, stop, stopped, gone, yield;
-    bool told_to_stop, stopping, over;
-    uint64_t removals; /* in this life */
-    bool observes;     /* it has fetched the log, and not spoken as a voter since */
-    bool yielding;     /* it has been told to give its leadership away */
-    bool ending;       /* its quorum has been told to stop */
+    bool stop_requested, stopping, over;
+    uint64_t removals; /* how often it was removed in this run */
+    bool observes;     /* it has fetched the log, and sent no voter message since */
+    bool yielding;     /* a hand-over of its leadership is pending */
+    bool ending;       /* quorum_stop() was called */
     int64_t over_at;
 };
 
-/* workload.c: the broker's share. From the control loop. */
-void qwork_start(struct qnode *n);                     /* proposes and asks for confirmation from now on */
-void qwork_apply(struct qnode *n, struct slice batch); /* it has committed */
+/* workload.c: the minimal broker. Call these on the control loop. */
+void qwork_start(struct qnode *n);                     /* starts proposing and confirming */
+void qwork_apply(struct qnode *n, struct slice batch); /* applies a committed batch */
 
-void qnode_read_over(struct qnode *n); /* one of n->reading; from the control loop */
+void qnode_read_over(struct qnode *n); /* ends one of the reads in n->reading; on the control loop */
 
 void qnode_start(struct qnode *n);
 void qnode_stop(struct qnode *n); /* SIGTERM; then qnode_over() */
 void qnode_crash(struct qnode *n, enum sim_crash how);
-/* Returns true if the node isn't up: it has crashed, or its stop is complete. Then the node is ended here, and leaks
- * of memory and files are looked for. */
+/* Returns true if the node has crashed or finished stopping. After a stop, it ends the process and checks for leaked memory and files. */
 bool qnode_over(struct qnode *n);

@@ -7,41 +7,41 @@ struct change {
     struct quorum_change change;
     struct qnode *n;
     enum qchange what;
-    int64_t wish;       /* its number; 0: nobody's */
-    bool leads, was_up; /* the one that it is about, when it was asked for */
+    int64_t pending_number; /* the number of the pending change; 0: a one-off request */
+    bool leads, was_up;     /* the state of the affected node when the change was requested */
 };
 
-/* ---- wishes ---- */
+/* ---- pending changes ---- */
 
-void qmoves_wish(struct qcluster *c, enum qchange what, int node, const struct uuid *directory)
+void voter_changes_add(struct qcluster *c, enum qchange what, int node, const struct uuid *directory)
 {
-    ASSERT(c->n_wishes < QWISHES_MAX);
-    c->wishes[c->n_wishes++] =
-        (struct qwish){.number = ++c->wish_number, .what = what, .node = node, .directory = *directory};
+    ASSERT(c->n_pending < PENDING_CHANGES_MAX);
+    c->pending[c->n_pending++] = (struct pending_change){
+        .number = ++c->last_change_number, .what = what, .node = node, .directory = *directory};
 }
 
-bool qmoves_over(const struct qcluster *c)
+bool voter_changes_done(const struct qcluster *c)
 {
-    return c->n_wishes == 0;
+    return c->n_pending == 0;
 }
 
-static void wish_over(struct qcluster *c)
+static void pending_remove_first(struct qcluster *c)
 {
-    c->n_wishes--;
-    memmove(c->wishes, c->wishes + 1, (size_t)c->n_wishes * sizeof(c->wishes[0]));
+    c->n_pending--;
+    memmove(c->pending, c->pending + 1, (size_t)c->n_pending * sizeof(c->pending[0]));
 }
 
-/* The change also counts as made if the answer says that an earlier request has made it, though that got an error. */
-static bool wish_done(const struct change *x, enum err err)
+/* True if the change is made, perhaps by an earlier request that returned an error. */
+static bool change_is_made(const struct change *x, enum err err)
 {
     if (!err)
         return true;
     if (x->what == QCHANGE_REMOVE)
         return err == E_VOTER_NOT_FOUND;
-    return err == E_DUPLICATE_VOTER && qvoters_votes(qbook_voters(x->n->book), x->change.node);
+    return err == E_DUPLICATE_VOTER && qvoters_votes(quorum_history_voters(x->n->history), x->change.node);
 }
 
-/* ---- what comes of it ---- */
+/* ---- results ---- */
 
 static void count(const struct change *x, enum err err)
 {
@@ -71,26 +71,29 @@ static void changed(struct quorum_change *c, enum err err)
     sim_note(n->sim, "node %d: change %d of node %d: %s, %s", n->node, (int)x->what, c->node, err_text(err),
              c->why);
     if (!err)
-        qvoters_acknowledged(qbook_voters(n->book), x->what, c->node, &c->directory_id);
+        qvoters_acknowledged(quorum_history_voters(n->history), x->what, c->node, &c->directory_id);
     count(x, err);
-    if (x->wish && cluster->n_wishes > 0 && cluster->wishes[0].number == x->wish && wish_done(x, err)) {
-        cluster->tally.removals_of_leaders += cluster->wishes[0].led && !err;
+    if (x->pending_number && cluster->n_pending > 0 && cluster->pending[0].number == x->pending_number &&
+        change_is_made(x, err)) {
+        cluster->tally.removals_of_leaders += cluster->pending[0].led && !err;
         cluster->tally.additions_of_new_disks += x->what == QCHANGE_ADD && !err;
-        wish_over(cluster);
-    } else if (x->wish && cluster->n_wishes > 0 && cluster->wishes[0].number == x->wish &&
-               cluster->wishes[0].led && err != E_NOT_CONTROLLER && err != E_REQUEST_TIMED_OUT) {
-        wish_over(cluster); /* the next leader has a reason not to */
+        pending_remove_first(cluster);
+    } else if (x->pending_number && cluster->n_pending > 0 &&
+               cluster->pending[0].number == x->pending_number && cluster->pending[0].led &&
+               err != E_NOT_CONTROLLER && err != E_REQUEST_TIMED_OUT) {
+        pending_remove_first(cluster); /* the next leader has refused it */
     }
-    /* The leader gave its leadership away: the next one is asked. */
+    /* The leader has handed over its leadership instead of removing itself, so ask the next leader. */
     if (x->what == QCHANGE_REMOVE && err == E_NOT_CONTROLLER && c->node == n->node && cluster->moves &&
-        !x->wish && cluster->n_wishes == 0) {
-        qmoves_wish(cluster, x->what, c->node, &c->directory_id);
-        cluster->wishes[0].led = true;
+        !x->pending_number && cluster->n_pending == 0) {
+        voter_changes_add(cluster, x->what, c->node, &c->directory_id);
+        cluster->pending[0].led = true;
     }
     heap_free(io_heap(n->io), x);
 }
 
-static void ask(struct qnode *n, enum qchange what, int node, const struct uuid *directory, int64_t wish)
+static void ask(struct qnode *n, enum qchange what, int node, const struct uuid *directory,
+                int64_t pending_number)
 {
     static const enum quorum_change_kind kinds[] = {
         [QCHANGE_ADD] = QUORUM_ADD, [QCHANGE_REMOVE] = QUORUM_REMOVE, [QCHANGE_UPGRADE] = QUORUM_UPGRADE};
@@ -100,17 +103,17 @@ static void ask(struct qnode *n, enum qchange what, int node, const struct uuid 
         .change = {.kind = kinds[what], .node = node, .directory_id = *directory, .done = changed},
         .n = n,
         .what = what,
-        .wish = wish,
+        .pending_number = pending_number,
         .was_up = node > n->cluster->n || sim_up(n->sim, node)};
-    qvoters_asked(qbook_voters(n->book), what, node, directory, n->epoch);
+    qvoters_asked(quorum_history_voters(n->history), what, node, directory, n->epoch);
     n->changing++;
     quorum_change(n->quorum, &x->change);
 }
 
-/* ---- what is asked for ---- */
+/* ---- random requests ---- */
 
 /* Asks to add a node that doesn't exist. */
-static void ask_ghost(struct qnode *n)
+static void request_nonexistent_voter(struct qnode *n)
 {
     struct uuid directory = n->settings.directory_id;
 
@@ -118,7 +121,7 @@ static void ask_ghost(struct qnode *n)
     ask(n, QCHANGE_ADD, n->cluster->n + 1, &directory, 0);
 }
 
-static void ask_any(struct qnode *n)
+static void request_random_change(struct qnode *n)
 {
     struct qcluster *c = n->cluster;
     struct quorum_view view = quorum_view(n->quorum);
@@ -126,18 +129,18 @@ static void ask_any(struct qnode *n)
 
     switch (sim_below(n->sim, 8)) {
     case 0:
-        ask_ghost(n);
+        request_nonexistent_voter(n);
         return;
     case 1: /* rarely while a lost disk is replaced: after the upgrade the leader doesn't do that by itself */
-        if (!qvoters_all_vote(qbook_voters(n->book)) && sim_below(n->sim, 8))
+        if (!qvoters_all_vote(quorum_history_voters(n->history)) && sim_below(n->sim, 8))
             return;
         ask(n, QCHANGE_UPGRADE, n->node, &n->settings.directory_id, 0);
         return;
     case 2:
     case 3:
     case 4:
-        if (c->nodes[node].settings.observes || qvoters_votes(qbook_voters(n->book), node))
-            return; /* it is only a broker */
+        if (c->nodes[node].settings.observes || qvoters_votes(quorum_history_voters(n->history), node))
+            return; /* it is only a broker, or votes already */
         ask(n, QCHANGE_ADD, node, &c->nodes[node].settings.directory_id, 0);
         return;
     default:
@@ -156,7 +159,7 @@ static void yield_run(struct msg *msg)
         ask(n, QCHANGE_REMOVE, n->node, &n->settings.directory_id, 0);
 }
 
-void qmoves_yield(struct qnode *n)
+void voter_changes_hand_over(struct qnode *n)
 {
     if (!n->io || !sim_up(n->sim, n->node) || n->yielding)
         return;
@@ -164,24 +167,24 @@ void qmoves_yield(struct qnode *n)
     loop_post(n->control, &n->yield, yield_run);
 }
 
-void qmoves_tick(struct qnode *n)
+void voter_changes_tick(struct qnode *n)
 {
     struct qcluster *c = n->cluster;
-    const struct qwish *w = &c->wishes[0];
+    const struct pending_change *w = &c->pending[0];
 
     if (!n->leads || c->quiet)
         return;
-    if (c->n_wishes > 0) {
+    if (c->n_pending > 0) {
         if (sim_below(n->sim, 4) == 0)
             ask(n, w->what, w->node, &w->directory, w->number);
     } else if (!c->moves) {
         if (sim_below(n->sim, 40))
             return;
         if (sim_below(n->sim, 3))
-            ask_ghost(n);
-        else /* it hands its leadership over, and the next leader isn't asked */
+            request_nonexistent_voter(n);
+        else /* the leader hands over its leadership, and the request isn't repeated */
             ask(n, QCHANGE_REMOVE, n->node, &n->settings.directory_id, 0);
     } else if (!c->still && sim_below(n->sim, 15) == 0) {
-        ask_any(n);
+        request_random_change(n);
     }
 }

@@ -1,13 +1,13 @@
-/* Asks leaders for changes of the voters, and judges the results. A wish is a change that is asked for until it is made.
+/* Requests changes of the voters from leaders, and checks the results. A pending change is requested until it is made.
  *
- * Thread: qmoves_tick() from the control loop, the others from outside of loops. */
+ * Thread: call voter_changes_tick() on the control loop, the others from outside of loops. */
 #pragma once
 #include "voter.h"
 
-/* The leader is asked for a change now and then: call it at each of its ticks. */
-void qmoves_tick(struct qnode *n);
-/* Adds a wish. Wishes are asked for in their order. */
-void qmoves_wish(struct qcluster *c, enum qchange what, int node, const struct uuid *directory);
-/* Makes the node hand its leadership over at once, if it leads. The next leader isn't asked to. */
-void qmoves_yield(struct qnode *n);
-bool qmoves_over(const struct qcluster *c); /* nothing is left to ask for */
+/* Sometimes requests a change from the node, if it leads. Call it at each of the node's ticks. */
+void voter_changes_tick(struct qnode *n);
+/* Adds a pending change. Pending changes are requested in order. */
+void voter_changes_add(struct qcluster *c, enum qchange what, int node, const struct uuid *directory);
+/* Makes the node hand over its leadership at once, if it leads. */
+void voter_changes_hand_over(struct qnode *n);
+bool voter_changes_done(const struct qcluster *c); /* true if no change is pending */

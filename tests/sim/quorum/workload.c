@@ -17,8 +17,8 @@ static void image_apply(struct qnode *n, const struct meta_record *records, int 
 
     for (int i = 0; i < count; i++)
         image_replay(draft, &n->free_list, &records[i]);
-    JUDGE(last > draft->offset, "node %d: offset %lld behind %lld", n->node, (long long)last,
-          (long long)draft->offset);
+    SIM_CHECK(last > draft->offset, "node %d: offset %lld behind %lld", n->node, (long long)last,
+              (long long)draft->offset);
     draft->offset = last;
     draft->epoch = epoch;
     image_seal(draft);
@@ -34,10 +34,10 @@ void qwork_apply(struct qnode *n, struct slice batch)
     size_t used;
     enum err err;
 
-    qbook_committed(n->book, n->node, batch);
+    quorum_history_committed(n->history, n->node, batch);
     arena_init(&a, io_heap(n->io), SIZE_MAX);
     err = batches_read(batch, &a, &c, &used);
-    JUDGE(!err, "node %d: a committed batch doesn't read", n->node);
+    SIM_CHECK(!err, "node %d: a committed batch can't be decoded", n->node);
     if (!c.is_control)
         image_apply(n, c.records, c.n, c.last_offset, c.epoch);
     arena_drop(&a);
@@ -59,7 +59,7 @@ static void proposal_done(struct quorum_entry *e, enum err err)
     n->in_flight--;
     if (err) {
         n->cluster->tally.lost++;
-        JUDGE(!n->leads || n->failed, "node %d: %s while it leads", n->node, err_text(err));
+        SIM_CHECK(!n->leads || n->failed, "node %d: %s while it leads", n->node, err_text(err));
     } else {
         n->cluster->tally.committed++;
         qwork_apply(n, bytes_slice(&p->bytes));
@@ -153,24 +153,24 @@ static void propose(struct qnode *n)
 struct confirmation {
     struct quorum_confirm confirm;
     struct qnode *n;
-    int64_t end; /* of what anybody was told of when it was asked */
+    int64_t end; /* the committed end when the confirmation was requested */
 };
 
 static void confirmed(struct quorum_confirm *c, enum err err)
 {
     struct confirmation *x = container_of(c, struct confirmation, confirm);
     struct qnode *n = x->n;
-    int64_t known = qbook_known(n->book, n->node);
+    int64_t known = quorum_history_known(n->history, n->node);
 
     n->confirming--;
     if (err) {
         n->cluster->tally.confirms_refused++;
     } else {
         n->cluster->tally.confirms++;
-        JUDGE(n->leads || n->stopping, "node %d is confirmed as a leader and was told that it isn't",
-              n->node);
-        JUDGE(known >= x->end, "node %d is confirmed, knows %lld, and was asked when %lld had committed",
-              n->node, (long long)known, (long long)x->end);
+        SIM_CHECK(n->leads || n->stopping, "node %d is confirmed as leader after it lost its leadership",
+                  n->node);
+        SIM_CHECK(known >= x->end, "node %d is confirmed, knows %lld, and was asked when %lld had committed",
+                  n->node, (long long)known, (long long)x->end);
     }
     heap_free(io_heap(n->io), x);
 }
@@ -180,7 +180,7 @@ static void confirm(struct qnode *n)
     struct confirmation *x = heap_alloc(io_heap(n->io), sizeof(*x));
 
     x->n = n;
-    x->end = qbook_end(n->book);
+    x->end = quorum_history_end(n->history);
     x->confirm.done = confirmed;
     n->confirming++;
     quorum_confirm(n->quorum, &x->confirm);
@@ -197,7 +197,7 @@ static void propose_fired(struct timer *timer)
         propose(n);
     if (n->leads && sim_below(n->sim, 4) == 0)
         confirm(n);
-    qmoves_tick(n);
+    voter_changes_tick(n);
     timer_set(n->control, &n->propose, loop_now(n->control) + (int64_t)(5 + sim_below(n->sim, 200)) * MS_NS);
 }
 

@@ -2,8 +2,9 @@
  * machines lose power, nodes pause, links are cut in one or both directions, and disks are slow, stall and fill. Replicas move
  * between brokers and between log directories, with throttles.
  *
- * Judges: clients/ compare what clients are told with their books. A record that was acknowledged by acks=all, or read, must
- * be read by everybody afterwards, at one offset, once. When the faults have ended, every partition must get a leader within a
+ * clients/ checks the responses against each partition's history. A record that was acknowledged by acks=all, or read, must
+ * be read by every later reader, exactly once and at the same offset. When the faults have ended, every partition must get a leader
+ * within a
  * bound, and all replicas must have the same batches. */
 #include "base/trace.h"
 #include "proto/batch.h"
@@ -135,7 +136,7 @@ static void stop(struct world *w, int i)
 
 /* ---- faults ---- */
 
-static void roll(struct world *w)
+static void rolling_restart(struct world *w)
 {
     tally_add(TALLY_replicas_rolls, 1);
     for (int i = 1; i <= w->n; i++) {
@@ -148,7 +149,7 @@ static void roll(struct world *w)
 }
 
 /* Kills all brokers one after the other, and starts them in another order. */
-static void all_die(struct world *w)
+static void crash_all(struct world *w)
 {
     tally_add(TALLY_replicas_crashes_of_all, 1);
     for (int i = 1 + (int)sim_below(w->s, 3), k = 0; k < w->n; k++, i = 1 + i % w->n) {
@@ -162,7 +163,7 @@ static void all_die(struct world *w)
     }
 }
 
-static void chaos(struct world *w)
+static void random_fault(struct world *w)
 {
     int i = 1 + (int)sim_below(w->s, (uint64_t)w->n);
 
@@ -214,13 +215,13 @@ static void chaos(struct world *w)
         break;
     default:
         if (sim_below(w->s, 2))
-            roll(w);
+            rolling_restart(w);
         else
-            all_die(w);
+            crash_all(w);
     }
 }
 
-static void calm_some(struct world *w)
+static void end_some_faults(struct world *w)
 {
     if (sim_below(w->s, 2))
         sim_heal(w->s);
@@ -250,7 +251,7 @@ static bool reached(void *arg)
     return clients_reached(w->clients);
 }
 
-static void liveness(struct world *w)
+static void await_recovery(struct world *w)
 {
     int64_t began = sim_now(w->s);
 
@@ -258,11 +259,11 @@ static void liveness(struct world *w)
     clients_goal(w->clients, GOAL);
     while (!sim_run(w->s, reached, w, 3 * NS_PER_S)) {
         if (sim_now(w->s) > began + LIVENESS_NS) {
-            clients_say(w->clients);
+            clients_print_progress(w->clients);
             for (int i = 1; i <= w->n; i++)
                 fprintf(stderr, "node %d: %s%s\n", i, w->nodes[i]->io ? "up" : "down",
                         w->nodes[i]->ready ? ", ready" : "");
-            JUDGE(false, "all is healed, and clients get no further");
+            SIM_CHECK(false, "the faults have ended, but the clients make no progress");
         }
         for (int i = 1; i <= w->n; i++)
             start(w, i);
@@ -270,11 +271,11 @@ static void liveness(struct world *w)
     tally_add(TALLY_replicas_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / NS_PER_S));
 }
 
-/* ---- what lies on the disks ---- */
+/* ---- the replicas on disk ---- */
 
 enum { PRODUCERS_MAX = 512 };
 
-struct sequence { /* what a producer's next batch begins with */
+struct sequence { /* the sequence number that a producer's next batch must have */
     int64_t producer;
     int16_t epoch;
     int32_t next;
@@ -283,16 +284,16 @@ struct sequence { /* what a producer's next batch begins with */
 struct copy {
     struct sim *s;
     int node;
-    const struct book *book;
-    int64_t start, end; /* -1: there is none */
+    const struct history *history;
+    int64_t start, end; /* offsets; -1: the node has no replica */
     uint32_t *crc;      /* by base offset */
     uint32_t *newest;   /* of a compacted topic, by key: offset + 1 */
     struct sequence sequences[PRODUCERS_MAX];
     int n_sequences;
 };
 
-/* A producer's batches lie in the order in which it sent them, none is missing between two others, and none is there twice. */
-static void sequence_judge(struct copy *c, const struct batch_view *v)
+/* Checks that a producer's batches are in the order sent, without gaps or duplicates. */
+static void check_sequence(struct copy *c, const struct batch_view *v)
 {
     struct sequence *q = NULL;
 
@@ -302,13 +303,13 @@ static void sequence_judge(struct copy *c, const struct batch_view *v)
         if (c->sequences[i].producer == v->producer_id)
             q = &c->sequences[i];
     if (!q) {
-        JUDGE(c->n_sequences < PRODUCERS_MAX, "producers");
+        SIM_CHECK(c->n_sequences < PRODUCERS_MAX, "too many producers");
         q = &c->sequences[c->n_sequences++];
     } else {
-        JUDGE(q->epoch != v->producer_epoch || q->next == v->base_sequence,
-              "%s-%d on node %d: producer %lld has sequence %d at %lld, %d was due", c->book->topic,
-              c->book->partition, c->node, (long long)v->producer_id, v->base_sequence,
-              (long long)v->base_offset, q->next);
+        SIM_CHECK(q->epoch != v->producer_epoch || q->next == v->base_sequence,
+                  "%s-%d on node %d: producer %lld has sequence %d at %lld, but %d was expected",
+                  c->history->topic, c->history->partition, c->node, (long long)v->producer_id,
+                  v->base_sequence, (long long)v->base_offset, q->next);
     }
     *q = (struct sequence){v->producer_id, v->producer_epoch, v->base_sequence + v->last_offset_delta + 1};
 }
@@ -320,7 +321,7 @@ static void keys_read(struct copy *c, const struct batch_view *v)
 
     record_iter_open(&it, NULL, NULL, v, v->len);
     while (record_next(&it, &r) == E_OK) {
-        uint32_t *newest = &c->newest[book_key(book_number_of(c->book, r.value))];
+        uint32_t *newest = &c->newest[history_key(history_number_of(c->history, r.value))];
 
         *newest = *newest > r.offset ? *newest : (uint32_t)r.offset + 1;
     }
@@ -349,10 +350,10 @@ static void copy_file(void *arg, const char *path, bool is_dir, int64_t size)
     if (sim_file_read(c->s, c->node, path, 0, p, (size_t)size, &got) == E_OK) {
         rest = slice_of(p, got);
         while (batch_next(&rest, &v) == E_OK && v.last_offset < OFFSETS_MAX) {
-            if (c->book->compacted) {
+            if (c->history->compacted) {
                 keys_read(c, &v);
             } else {
-                sequence_judge(c, &v);
+                check_sequence(c, &v);
                 c->crc[v.base_offset] = v.crc;
             }
             if (c->end < 0)
@@ -363,11 +364,11 @@ static void copy_file(void *arg, const char *path, bool is_dir, int64_t size)
     free(p);
 }
 
-static struct copy copy_read(struct world *w, int node, const struct book *b)
+static struct copy copy_read(struct world *w, int node, const struct history *b)
 {
     struct copy c = {.s = w->s,
                      .node = node,
-                     .book = b,
+                     .history = b,
                      .start = -1,
                      .end = -1,
                      .crc = calloc(OFFSETS_MAX, sizeof(uint32_t)),
@@ -387,22 +388,22 @@ static void copy_drop(struct copy *c)
     free(c->newest);
 }
 
-/* What was promised is there; of a compacted topic, the newest of each key. */
-static void promises_judge(const struct copy *c)
+/* Checks that the replica has every promised record, or, if it is compacted, the newest record of each key. */
+static void check_promises(const struct copy *c)
 {
-    const struct book *b = c->book;
+    const struct history *b = c->history;
 
-    JUDGE(c->end >= b->promised_end && (c->start == 0 || b->compacted),
-          "%s-%d on node %d: %lld to %lld, promised is up to %lld", b->topic, b->partition, c->node,
-          (long long)c->start, (long long)c->end, (long long)b->promised_end);
+    SIM_CHECK(c->end >= b->promised_end && (c->start == 0 || b->compacted),
+              "%s-%d on node %d: %lld to %lld, but records up to %lld were promised", b->topic, b->partition,
+              c->node, (long long)c->start, (long long)c->end, (long long)b->promised_end);
     for (int64_t o = 0; b->compacted && o < b->promised_end; o++)
-        JUDGE(b->kept[o] == SUPPOSED || c->newest[book_key(b->at[o])] > o,
-              "%s-%d on node %d: %lld was promised, and the newest of its key is at %lld", b->topic,
-              b->partition, c->node, (long long)o, (long long)c->newest[book_key(b->at[o])] - 1);
+        SIM_CHECK(b->kept[o] == NOT_PROMISED || c->newest[history_key(b->at[o])] > o,
+                  "%s-%d on node %d: %lld was promised, and the newest of its key is at %lld", b->topic,
+                  b->partition, c->node, (long long)o, (long long)c->newest[history_key(b->at[o])] - 1);
 }
 
-/* true: all replicas have the same batches up to the same end; a compacted topic's may be of different age. */
-static bool copies_agree(struct world *w, const struct book *b, char why[WORDS])
+/* True if all replicas have the same batches and the same end. Compacted replicas may be compacted to different degrees. */
+static bool copies_agree(struct world *w, const struct history *b, char why[WORDS])
 {
     struct copy v[BROKERS_MAX];
     bool same = true;
@@ -417,9 +418,9 @@ static bool copies_agree(struct world *w, const struct book *b, char why[WORDS])
     }
     for (int i = 1; i < n; i++) {
         for (int64_t o = 0; o < v[0].end && o < v[i].end; o++)
-            JUDGE(v[0].crc[o] == v[i].crc[o] || o >= b->promised_end,
-                  "%s-%d: nodes %d and %d differ at %lld, promised is up to %lld", b->topic, b->partition,
-                  v[0].node, v[i].node, (long long)o, (long long)b->promised_end);
+            SIM_CHECK(v[0].crc[o] == v[i].crc[o] || o >= b->promised_end,
+                      "%s-%d: nodes %d and %d differ at %lld, but records up to %lld were promised", b->topic,
+                      b->partition, v[0].node, v[i].node, (long long)o, (long long)b->promised_end);
         if (v[i].end != v[0].end) {
             same = false;
             snprintf(why, WORDS, "%s-%d ends at %lld on node %d, at %lld on node %d", b->topic, b->partition,
@@ -428,36 +429,36 @@ static bool copies_agree(struct world *w, const struct book *b, char why[WORDS])
     }
     for (int i = 0; i < n; i++) {
         if (same)
-            promises_judge(&v[i]);
+            check_promises(&v[i]);
         copy_drop(&v[i]);
     }
     return same && (n >= REPLICAS || b->promised_end == 0);
 }
 
-static void copies_judge(struct world *w)
+static void check_copies(struct world *w)
 {
-    struct book *books;
-    int n = clients_books(w->clients, &books);
+    struct history *histories;
+    int n = clients_histories(w->clients, &histories);
     char why[WORDS] = "a replica is missing";
 
     for (int64_t second = 0; second < EQUAL_S; second++) {
         bool same = true;
 
         for (int i = 0; i < n && same; i++)
-            same = copies_agree(w, &books[i], why);
+            same = copies_agree(w, &histories[i], why);
         if (same)
             return;
         (void)sim_run(w->s, NULL, NULL, NS_PER_S);
     }
-    JUDGE(false, "replicas don't become equal: %s", why);
+    SIM_CHECK(false, "replicas don't become equal: %s", why);
 }
 
-/* All machines lose their power, some more times while they start, and one of them never comes back. The others still have all
- * that was flushed, though the leader may have been on the one that is gone. */
+/* All machines lose power, again several times while they start, and one never returns. The others must still have everything that was
+ * flushed, even if the lost machine was the leader. */
 static void all_lose_power(struct world *w)
 {
     int gone = 1 + (int)sim_below(w->s, (uint64_t)w->n), n;
-    struct book *books;
+    struct history *histories;
 
     (void)sim_run(w->s, NULL, NULL, FLUSHED_NS);
     for (int cut = 0; cut < POWER_CUTS; cut++) {
@@ -470,25 +471,25 @@ static void all_lose_power(struct world *w)
         (void)sim_run(w->s, NULL, NULL,
                       cut == POWER_CUTS - 1 ? FLUSHED_NS : (int64_t)sim_below(w->s, 2 * (uint64_t)NS_PER_S));
     }
-    n = clients_books(w->clients, &books);
+    n = clients_histories(w->clients, &histories);
     for (int b = 0; b < n; b++) {
         int copies = 0;
 
         for (int i = 1; i <= w->n; i++) {
-            struct copy c = copy_read(w, i, &books[b]);
+            struct copy c = copy_read(w, i, &histories[b]);
 
             if (c.end >= 0 && i != gone) {
-                promises_judge(&c);
+                check_promises(&c);
                 copies++;
             }
             copy_drop(&c);
         }
-        JUDGE(copies >= REPLICAS - 1 || books[b].promised_end == 0, "%s-%d: %d copies are left",
-              books[b].topic, books[b].partition, copies);
+        SIM_CHECK(copies >= REPLICAS - 1 || histories[b].promised_end == 0, "%s-%d: %d copies are left",
+                  histories[b].topic, histories[b].partition, copies);
     }
 }
 
-/* ---- the story ---- */
+/* ---- the scenario ---- */
 
 static void clients_make(struct world *w)
 {
@@ -498,25 +499,25 @@ static void clients_make(struct world *w)
     clients_of_cluster(c, w->n, REPLICAS);
     if (w->moves)
         clients_move_replicas(c);
-    clients_topic(c, "exact", 2, "min.insync.replicas=2,segment.ms=1900");
-    clients_topic(c, "plain", 1, "min.insync.replicas=2");
-    clients_topic(c, "fast", 1, "min.insync.replicas=2,segment.ms=2500");
-    clients_topic(
+    clients_add_topic(c, "exact", 2, "min.insync.replicas=2,segment.ms=1900");
+    clients_add_topic(c, "plain", 1, "min.insync.replicas=2");
+    clients_add_topic(c, "fast", 1, "min.insync.replicas=2,segment.ms=2500");
+    clients_add_topic(
         c, "latest", 1,
         "min.insync.replicas=2,segment.ms=900,cleanup.policy=compact,min.cleanable.dirty.ratio=0.01");
-    clients_maker(c, clients_book(c, "exact", 0), -1, true);
-    clients_maker(c, clients_book(c, "exact", 1), -1, true);
-    clients_maker(c, clients_book(c, "latest", 0), -1, true);
-    clients_maker(c, clients_book(c, "plain", 0), -1, false);
-    clients_maker(c, clients_book(c, "fast", 0), 1, false);
-    clients_maker(c, clients_book(c, "fast", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "exact", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "exact", 1), -1, true);
+    clients_add_producer(c, clients_history(c, "latest", 0), -1, true);
+    clients_add_producer(c, clients_history(c, "plain", 0), -1, false);
+    clients_add_producer(c, clients_history(c, "fast", 0), 1, false);
+    clients_add_producer(c, clients_history(c, "fast", 0), -1, true);
     for (int i = 0; i < 4; i++)
-        clients_reader(c, topics[i]);
-    clients_admin(c);
+        clients_add_reader(c, topics[i]);
+    clients_add_admin(c);
     clients_start(c);
 }
 
-static void tell(const struct world *w)
+static void report_tallies(const struct world *w)
 {
     const struct clients_tally *t = clients_tally(w->clients);
 
@@ -528,7 +529,7 @@ static void tell(const struct world *w)
     tally_add(TALLY_replicas_records_read, t->records);
 }
 
-static void hear(void *arg, int node, struct slice line)
+static void on_log_line(void *arg, int node, struct slice line)
 {
     char text[256];
 
@@ -547,26 +548,26 @@ void scenario_replicas(struct sim *s)
     w.weak = 1 + (int)sim_below(s, (uint64_t)w.n);
     w.moves = sim_below(s, 3) > 0;
     sim_disk_errors(s, 0);
-    sim_ear_set(s, hear, &w);
+    sim_ear_set(s, on_log_line, &w);
     nodes_make(&w);
     clients_make(&w);
     heal(&w);
     for (int act = 1; act <= ACTS; act++) {
         for (int round = 0; round < ROUNDS; round++) {
-            calm_some(&w);
+            end_some_faults(&w);
             (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            chaos(&w);
+            random_fault(&w);
         }
         if (act == ACTS)
             sim_calm(s);
-        liveness(&w);
+        await_recovery(&w);
         if (act < ACTS)
-            clients_rest(w.clients);
+            clients_clear_goal(w.clients);
     }
-    copies_judge(&w);
+    check_copies(&w);
     if (!w.moves)
         all_lose_power(&w);
-    tell(&w);
+    report_tallies(&w);
     clients_drop(w.clients);
     for (int i = 1; i <= w.n; i++)
         whole_drop(w.nodes[i]);

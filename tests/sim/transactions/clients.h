@@ -1,33 +1,34 @@
-/* Transactional clients, and the books of what they were told.
+/* The clients of the `transactions` scenario, and the checks on what they read.
  *
  *     writers    write to both partitions of `made` in transactions that they commit, abort, or leave open
- *     pipes      two with one transactional id, of which the last that began may write: each record of `made` goes into `copied`,
- *                in one transaction with the offset up to which it was read
- *     a reader   reads `made` with read_committed all the time
+ *     copiers    copy each record of `made` to `copied`, in one transaction with the consumed offset. The two share a
+ *                transactional id, so the one that started last fences the other
+ *     a reader   keeps reading `made` with read_committed
  *
- * Some speak the protocol of transaction.version 2, others that of version 1.
+ * Some use the protocol of transaction.version 2, others that of version 1.
  *
- * Judges:
+ * Checks:
  *   - a record is read only if its transaction may have been committed
- *   - in the end each transaction is there as a whole or not at all, once and in order, and is there if its commit was answered
- *   - `copied` holds what `made` holds, in the same order
- *   - no transaction stays open: readers get to the end of both topics */
+ *   - in the end each transaction is present completely, once and in order, or absent; an acknowledged one is present
+ *   - `copied` holds the same records as `made`, in the same order
+ *   - no transaction stays open: readers reach the end of both topics */
 #pragma once
 #include "tests/sim/clients/caller.h"
 
-struct tclients;
+struct txn_clients;
 
-struct tclients_tally {
+struct txn_clients_tally {
     uint64_t committed, aborted, left_open, unknown, fenced, copied, read;
 };
 
-struct tclients *tclients_new(struct sim *s, int node, int servers);
-void tclients_rest(struct tclients *t, bool rest); /* writers end what they have begun, and begin nothing */
-/* They rest, and the reader and a pipe have got to the end. */
-bool tclients_settled(void *tclients);
-void tclients_say(const struct tclients *t); /* on standard error */
-/* Reads everything from the start and judges it; then tclients_judged(). */
-void tclients_judge(struct tclients *t);
-bool tclients_judged(void *tclients);
-const struct tclients_tally *tclients_tally(const struct tclients *t);
-void tclients_drop(struct tclients *t); /* ends the machine */
+struct txn_clients *txn_clients_new(struct sim *s, int node, int servers);
+void txn_clients_set_idle(struct txn_clients *t,
+                          bool rest); /* true: writers finish their transaction and begin no other */
+/* True if the writers are idle, and the reader and a copier have reached the end. */
+bool txn_clients_settled(void *txn_clients);
+void txn_clients_print_progress(const struct txn_clients *t); /* prints each client's state to stderr */
+/* Starts reading and checking everything from the start. txn_clients_checked() is true when that is done. */
+void txn_clients_check(struct txn_clients *t);
+bool txn_clients_checked(void *txn_clients);
+const struct txn_clients_tally *txn_clients_tally(const struct txn_clients *t);
+void txn_clients_drop(struct txn_clients *t); /* also ends the clients' machine */

@@ -6,7 +6,7 @@
 #include "tests/sim/scenario.h"
 #include <stdlib.h>
 
-enum { TIMEOUT_MS = 15000, IMPATIENT_MS = 200, ITEM_BYTES = 8 };
+enum { TIMEOUT_MS = 15000, SHORT_TIMEOUT_MS = 200, ITEM_BYTES = 8 };
 const char *const topic_names[TOPICS] = {"made", "copied"};
 
 #define IS(code, err) ((code) == err_wire(err))
@@ -23,7 +23,7 @@ static void item_write(struct item it, uint8_t to[ITEM_BYTES])
 
 static struct item item_read(struct slice value)
 {
-    JUDGE(value.len == ITEM_BYTES, "a record of %zu bytes", value.len);
+    SIM_CHECK(value.len == ITEM_BYTES, "a record of %zu bytes", value.len);
     return (struct item){.writer = value.p[0], .nth = get_be16(value.p + 2), .txn = get_be32(value.p + 4)};
 }
 
@@ -41,7 +41,7 @@ static int64_t records_read(const struct FetchResponse_PartitionData *p, int64_t
         struct record r;
         int32_t aborted = -1;
 
-        JUDGE(v.last_offset < p->last_stable_offset, "a record behind the last stable offset is read");
+        SIM_CHECK(v.last_offset < p->last_stable_offset, "a record beyond the last stable offset is read");
         for (int32_t i = 0; i < n; i++)
             if (!over[i] && p->aborted_transactions.v[i].producer_id == v.producer_id &&
                 p->aborted_transactions.v[i].first_offset <= v.last_offset)
@@ -53,7 +53,7 @@ static int64_t records_read(const struct FetchResponse_PartitionData *p, int64_t
         record_iter_open(&it, NULL, NULL, &v, v.len);
         while (!(v.attributes & BATCH_CONTROL) && aborted < 0 && record_next(&it, &r) == E_OK)
             if (r.offset >= from) {
-                JUDGE(to->n < ITEMS_MAX, "records");
+                SIM_CHECK(to->n < ITEMS_MAX, "too many records");
                 to->v[to->n++] = item_read(r.value);
             }
         record_iter_close(&it);
@@ -86,38 +86,38 @@ void committed_read(struct caller *c, enum topic topic, int part, int64_t *posit
         in->topics.v[0].partitions.v[0].partition = part;
         in->topics.v[0].partitions.v[0].fetch_offset = *position;
         in->topics.v[0].partitions.v[0].partition_max_bytes = bytes;
-        out = caller_ask(c, node, 12, in);
+        out = caller_request(c, node, 12, in);
         node = 0;
         if (!out)
             continue;
-        JUDGE(!out->error_code && out->responses.n == 1 && out->responses.v[0].partitions.n == 1,
-              "Fetch: error %d", out->error_code);
+        SIM_CHECK(!out->error_code && out->responses.n == 1 && out->responses.v[0].partitions.n == 1,
+                  "Fetch: error %d", out->error_code);
         p = &out->responses.v[0].partitions.v[0];
         if (!p->error_code) {
             *end = p->high_watermark;
             *position = records_read(p, *position, to);
             return;
         }
-        /* an old leader that hasn't heard of its successor may lack what was read elsewhere */
-        JUDGE(IS(p->error_code, E_NOT_LEADER_OR_FOLLOWER) || IS(p->error_code, E_OFFSET_OUT_OF_RANGE) ||
-                  IS(p->error_code, E_UNKNOWN_TOPIC_OR_PARTITION) ||
-                  IS(p->error_code, E_KAFKA_STORAGE_ERROR) || IS(p->error_code, E_OFFSET_NOT_AVAILABLE),
-              "%s-%d: a fetch from %lld is answered with error %d", topic_names[topic], part,
-              (long long)*position, p->error_code);
+        /* a deposed leader that doesn't know it yet may lack records that were read elsewhere */
+        SIM_CHECK(IS(p->error_code, E_NOT_LEADER_OR_FOLLOWER) || IS(p->error_code, E_OFFSET_OUT_OF_RANGE) ||
+                      IS(p->error_code, E_UNKNOWN_TOPIC_OR_PARTITION) ||
+                      IS(p->error_code, E_KAFKA_STORAGE_ERROR) || IS(p->error_code, E_OFFSET_NOT_AVAILABLE),
+                  "%s-%d: a fetch from %lld failed with error %d", topic_names[topic], part,
+                  (long long)*position, p->error_code);
         caller_sleep(c, 50 * NS_PER_MS);
     }
 }
 
 /* ---- a transactional producer ---- */
 
-static void forget_coordinator(struct tproducer *p, int16_t code)
+static void forget_coordinator(struct txn_producer *p, int16_t code)
 {
     if (IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE))
         p->coordinator = 0;
 }
 
 /* True if the error is temporary, so that the client sends the same request again. */
-static bool is_passing(int16_t code)
+static bool is_retriable(int16_t code)
 {
     return IS(code, E_NOT_COORDINATOR) || IS(code, E_COORDINATOR_NOT_AVAILABLE) ||
            IS(code, E_COORDINATOR_LOAD_IN_PROGRESS) || IS(code, E_CONCURRENT_TRANSACTIONS) ||
@@ -126,40 +126,40 @@ static bool is_passing(int16_t code)
            IS(code, E_REQUEST_TIMED_OUT) || IS(code, E_KAFKA_STORAGE_ERROR) || IS(code, E_NETWORK_EXCEPTION);
 }
 
-static enum went went(struct tproducer *p, const char *what, int16_t code)
+static enum step_result result_of_error(struct txn_producer *p, const char *what, int16_t code)
 {
     if (!code)
-        return WELL;
+        return STEP_OK;
     if (IS(code, E_PRODUCER_FENCED) || IS(code, E_INVALID_PRODUCER_EPOCH) ||
         IS(code, E_INVALID_PRODUCER_ID_MAPPING))
-        return ANEW;
-    JUDGE(IS(code, E_TRANSACTION_ABORTABLE) || IS(code, E_INVALID_TXN_STATE) ||
-              IS(code, E_OUT_OF_ORDER_SEQUENCE_NUMBER),
-          "%s of producer %lld, epoch %d, is answered with error %d", what, (long long)p->producer_id,
-          p->epoch, code);
-    return ABORT;
+        return STEP_REINIT;
+    SIM_CHECK(IS(code, E_TRANSACTION_ABORTABLE) || IS(code, E_INVALID_TXN_STATE) ||
+                  IS(code, E_OUT_OF_ORDER_SEQUENCE_NUMBER),
+              "%s of producer %lld, epoch %d, failed with error %d", what, (long long)p->producer_id,
+              p->epoch, code);
+    return STEP_ABORT;
 }
 
-static int coordinator(struct tproducer *p)
+static int coordinator(struct txn_producer *p)
 {
     if (!p->coordinator)
         p->coordinator = caller_coordinator(p->c, 1, p->id);
     return p->coordinator;
 }
 
-static void no_answer(struct tproducer *p)
+static void on_no_response(struct txn_producer *p)
 {
     p->coordinator = 0;
 }
 
-static void begin_epoch(struct tproducer *p, int64_t producer_id, int16_t epoch)
+static void begin_epoch(struct txn_producer *p, int64_t producer_id, int16_t epoch)
 {
     p->producer_id = producer_id;
     p->epoch = epoch;
     memset(p->sequence, 0, sizeof(p->sequence));
 }
 
-void tproducer_begin(struct tproducer *p)
+void txn_producer_begin(struct txn_producer *p)
 {
     for (;;) {
         int node = coordinator(p);
@@ -168,9 +168,9 @@ void tproducer_begin(struct tproducer *p)
 
         in->transactional_id = SLICE(p->id);
         in->transaction_timeout_ms = TIMEOUT_MS;
-        out = caller_ask(p->c, node, p->v2 ? 5 : 4, in);
+        out = caller_request(p->c, node, p->v2 ? 5 : 4, in);
         if (!out) {
-            no_answer(p);
+            on_no_response(p);
             continue;
         }
         if (!out->error_code) {
@@ -179,13 +179,13 @@ void tproducer_begin(struct tproducer *p)
             p->open = false;
             return;
         }
-        JUDGE(is_passing(out->error_code), "InitProducerId is answered with error %d", out->error_code);
+        SIM_CHECK(is_retriable(out->error_code), "InitProducerId failed with error %d", out->error_code);
         forget_coordinator(p, out->error_code);
         caller_sleep(p->c, 20 * NS_PER_MS);
     }
 }
 
-static enum went partition_add(struct tproducer *p, enum topic topic, int part)
+static enum step_result partition_add(struct txn_producer *p, enum topic topic, int part)
 {
     for (;;) {
         int node = coordinator(p);
@@ -203,23 +203,23 @@ static enum went partition_add(struct tproducer *p, enum topic topic, int part)
         in->v3_and_below_topics.v[0].partitions.v[0] = part;
         in->v3_and_below_topics.v[0].partitions.n = 1;
         p->open = true;
-        out = caller_ask(p->c, node, 3, in);
+        out = caller_request(p->c, node, 3, in);
         if (!out) {
-            no_answer(p);
+            on_no_response(p);
             continue;
         }
         code = out->results_by_topic_v3_and_below.v[0].results_by_partition.v[0].partition_error_code;
-        if (is_passing(code)) {
+        if (is_retriable(code)) {
             forget_coordinator(p, code);
             caller_sleep(p->c, 20 * NS_PER_MS);
             continue;
         }
         p->added[topic][part] = !code;
-        return went(p, "AddPartitionsToTxn", code);
+        return result_of_error(p, "AddPartitionsToTxn", code);
     }
 }
 
-static struct slice batch_of(struct tproducer *p, enum topic topic, int part, const struct item *v, int n)
+static struct slice batch_of(struct txn_producer *p, enum topic topic, int part, const struct item *v, int n)
 {
     struct arena *a = &p->c->ask.arena;
     struct batch_record records[READ_MAX] = {0};
@@ -246,11 +246,12 @@ static struct slice batch_of(struct tproducer *p, enum topic topic, int part, co
     return out;
 }
 
-enum went tproducer_send(struct tproducer *p, enum topic topic, int part, const struct item *v, int n)
+enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int part, const struct item *v,
+                                   int n)
 {
-    enum went added = p->v2 || p->added[topic][part] ? WELL : partition_add(p, topic, part);
+    enum step_result added = p->v2 || p->added[topic][part] ? STEP_OK : partition_add(p, topic, part);
 
-    if (added != WELL)
+    if (added != STEP_OK)
         return added;
     p->open = true;
     for (;;) {
@@ -270,25 +271,25 @@ enum went tproducer_send(struct tproducer *p, enum topic topic, int part, const 
                         in->topic_data.v[0].partition_data, 1);
         in->topic_data.v[0].partition_data.v[0].index = part;
         in->topic_data.v[0].partition_data.v[0].records = batch_of(p, topic, part, v, n);
-        p->c->ask.patience = p->gives_up && sim_below(p->c->s, 2) ? IMPATIENT_MS * NS_PER_MS : 0;
-        out = caller_ask(p->c, p->leader[topic][part], p->v2 ? 12 : 11, in);
-        p->c->ask.patience = 0;
+        p->c->ask.timeout = p->gives_up && sim_below(p->c->s, 2) ? SHORT_TIMEOUT_MS * NS_PER_MS : 0;
+        out = caller_request(p->c, p->leader[topic][part], p->v2 ? 12 : 11, in);
+        p->c->ask.timeout = 0;
         if (!out && p->gives_up && sim_below(p->c->s, 2) == 0)
-            return ABORT; /* it gives the batch up, which may still arrive when the transaction has ended */
+            return STEP_ABORT; /* abandons the batch, which may still arrive after the transaction has ended */
         code = out ? out->responses.v[0].partition_responses.v[0].error_code
                    : err_wire(E_NOT_LEADER_OR_FOLLOWER);
         sim_note(p->c->s, "%s, producer %lld epoch %d: %d records to %s-%d, error %d", p->id,
                  (long long)p->producer_id, p->epoch, n, topic_names[topic], part, code);
-        if (!is_passing(code)) {
+        if (!is_retriable(code)) {
             p->sequence[topic][part] += n;
-            return went(p, "Produce", code);
+            return result_of_error(p, "Produce", code);
         }
         p->leader[topic][part] = 0;
         caller_sleep(p->c, 30 * NS_PER_MS);
     }
 }
 
-enum went tproducer_end(struct tproducer *p, bool commit)
+enum step_result txn_producer_end(struct txn_producer *p, bool commit)
 {
     for (;;) {
         int node = coordinator(p);
@@ -299,14 +300,14 @@ enum went tproducer_end(struct tproducer *p, bool commit)
         in->producer_id = p->producer_id;
         in->producer_epoch = p->epoch;
         in->committed = commit;
-        out = caller_ask(p->c, node, p->v2 ? 5 : 4, in);
+        out = caller_request(p->c, node, p->v2 ? 5 : 4, in);
         sim_note(p->c->s, "%s, producer %lld epoch %d: %s, error %d", p->id, (long long)p->producer_id,
                  p->epoch, commit ? "commit" : "abort", out ? out->error_code : -1);
         if (!out) {
-            no_answer(p);
+            on_no_response(p);
             continue;
         }
-        if (is_passing(out->error_code)) {
+        if (is_retriable(out->error_code)) {
             forget_coordinator(p, out->error_code);
             caller_sleep(p->c, 20 * NS_PER_MS);
             continue;
@@ -316,7 +317,7 @@ enum went tproducer_end(struct tproducer *p, bool commit)
         if (!out->error_code)
             memset(p->added, 0, sizeof(p->added));
         p->open = out->error_code != 0;
-        return went(p, "EndTxn", out->error_code);
+        return result_of_error(p, "EndTxn", out->error_code);
     }
 }
 
@@ -344,15 +345,16 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
         in->groups.v[0].topics.v[0].partition_indexes.n = PARTS;
         for (int i = 0; i < PARTS; i++)
             in->groups.v[0].topics.v[0].partition_indexes.v[i] = i;
-        out = caller_ask(c, node, 8, in);
+        out = caller_request(c, node, 8, in);
         node = 0;
         g = out ? &out->groups.v[0] : NULL;
-        JUDGE(!g || !g->error_code || is_passing(g->error_code), "OffsetFetch: error %d", g->error_code);
+        SIM_CHECK(!g || !g->error_code || is_retriable(g->error_code), "OffsetFetch: error %d",
+                  g->error_code);
         for (int i = 0; g && !g->error_code && i < PARTS; i++) {
             const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p =
                 &g->topics.v[0].partitions.v[i];
-            JUDGE(!p->error_code || IS(p->error_code, E_UNSTABLE_OFFSET_COMMIT),
-                  "OffsetFetch: partition %d has error %d", i, p->error_code);
+            SIM_CHECK(!p->error_code || IS(p->error_code, E_UNSTABLE_OFFSET_COMMIT),
+                      "OffsetFetch: partition %d has error %d", i, p->error_code);
             all &= !p->error_code;
             position[p->partition_index] = p->committed_offset < 0 ? 0 : p->committed_offset;
         }
@@ -365,7 +367,7 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
     }
 }
 
-static enum went group_add(struct tproducer *p, const char *group)
+static enum step_result group_add(struct txn_producer *p, const char *group)
 {
     for (;;) {
         int node = coordinator(p);
@@ -376,23 +378,24 @@ static enum went group_add(struct tproducer *p, const char *group)
         in->producer_id = p->producer_id;
         in->producer_epoch = p->epoch;
         in->group_id = SLICE(group);
-        out = caller_ask(p->c, node, 3, in);
+        out = caller_request(p->c, node, 3, in);
         if (!out) {
-            no_answer(p);
+            on_no_response(p);
             continue;
         }
-        if (!is_passing(out->error_code))
-            return went(p, "AddOffsetsToTxn", out->error_code);
+        if (!is_retriable(out->error_code))
+            return result_of_error(p, "AddOffsetsToTxn", out->error_code);
         forget_coordinator(p, out->error_code);
         caller_sleep(p->c, 20 * NS_PER_MS);
     }
 }
 
-enum went tproducer_commit_offset(struct tproducer *p, const char *group, int part, int64_t offset)
+enum step_result txn_producer_commit_offset(struct txn_producer *p, const char *group, int part,
+                                            int64_t offset)
 {
-    enum went how = p->v2 ? WELL : group_add(p, group);
+    enum step_result how = p->v2 ? STEP_OK : group_add(p, group);
 
-    for (int node = 0; how == WELL;) {
+    for (int node = 0; how == STEP_OK;) {
         struct TxnOffsetCommitRequest *in;
         const struct TxnOffsetCommitResponse *out;
         int16_t code;
@@ -410,13 +413,13 @@ enum went tproducer_commit_offset(struct tproducer *p, const char *group, int pa
                         in->topics.v[0].partitions, 1);
         in->topics.v[0].partitions.v[0].partition_index = part;
         in->topics.v[0].partitions.v[0].committed_offset = offset;
-        out = caller_ask(p->c, node, p->v2 ? 5 : 4, in);
+        out = caller_request(p->c, node, p->v2 ? 5 : 4, in);
         node = 0;
         code = out ? out->topics.v[0].partitions.v[0].error_code : err_wire(E_NOT_COORDINATOR);
         sim_note(p->c->s, "%s, producer %lld epoch %d: offset %lld of partition %d, error %d", p->id,
                  (long long)p->producer_id, p->epoch, (long long)offset, part, code);
-        if (!is_passing(code))
-            return went(p, "TxnOffsetCommit", code);
+        if (!is_retriable(code))
+            return result_of_error(p, "TxnOffsetCommit", code);
         caller_sleep(p->c, 30 * NS_PER_MS);
     }
     return how;

@@ -1,5 +1,5 @@
 /* A transactional producer, and a reader of committed records, as sequential code (caller.h). They retry temporary errors.
- * Two topics: each record of `made` is one of a transaction; `copied` gets copies. */
+ * Two topics: writers fill `made`, and `copied` gets copies of its records. */
 #pragma once
 #include "tests/sim/clients/caller.h"
 
@@ -7,7 +7,7 @@ enum { PARTS = 2, ITEMS_MAX = 65536 /* in one partition */, READ_MAX = 64 /* in 
 enum topic { MADE, COPIED, TOPICS };
 extern const char *const topic_names[TOPICS];
 
-/* A record: the nth that a writer's transaction has in this partition. */
+/* Identifies a record: the nth of a writer's transaction in this partition. */
 struct item {
     uint8_t writer;
     uint32_t txn;
@@ -20,36 +20,38 @@ struct items {
 };
 
 /* The result of a step of a transaction. */
-enum went {
-    WELL,
-    ABORT, /* the transaction can't be committed */
-    ANEW /* this producer is fenced, or doesn't know what became of its last step: it begins with InitProducerId */
+enum step_result {
+    STEP_OK,
+    STEP_ABORT, /* the transaction can't be committed */
+    STEP_REINIT /* the producer is fenced, or its last result is unknown: it must send InitProducerId */
 };
 
-struct tproducer {
+struct txn_producer {
     struct caller *c;
     const char *id;
     /* transaction.version 2: partitions are added by writing to them, and each transaction has its own epoch. */
     bool v2;
-    bool gives_up; /* aborts if a batch gets no answer soon */
+    bool gives_up; /* aborts if a batch gets no response soon */
     int64_t producer_id;
     int16_t epoch;
     int32_t sequence[TOPICS][PARTS];
     bool added[TOPICS][PARTS];
     bool open;       /* the coordinator may know of a transaction */
-    int coordinator; /* 0: to be looked for */
+    int coordinator; /* 0: unknown */
     int leader[TOPICS][PARTS];
 };
 
-/* Adds what has been committed after *position to `to`; *end: the high watermark. */
+/* Fetches committed records from *position on, appends them to `to`, and advances *position. *end: the high watermark. */
 void committed_read(struct caller *c, enum topic topic, int part, int64_t *position, int64_t *end,
                     int32_t bytes, struct items *to);
 
-void tproducer_begin(struct tproducer *p); /* InitProducerId: fences an earlier producer with that id */
-/* One batch, of READ_MAX records at most. */
-enum went tproducer_send(struct tproducer *p, enum topic topic, int part, const struct item *v, int n);
-enum went tproducer_end(struct tproducer *p, bool commit);
+void txn_producer_begin(struct txn_producer *p); /* InitProducerId: fences an earlier producer with that id */
+/* Sends one batch of at most READ_MAX records. */
+enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int part, const struct item *v,
+                                   int n);
+enum step_result txn_producer_end(struct txn_producer *p, bool commit);
 
-/* The offsets of `made` that the group has committed; waits for those of open transactions. */
+/* Fetches the group's committed offsets of `made`. Waits while open transactions have pending offsets. */
 void offsets_read(struct caller *c, const char *group, int64_t position[PARTS]);
-enum went tproducer_commit_offset(struct tproducer *p, const char *group, int part, int64_t offset);
+enum step_result txn_producer_commit_offset(struct txn_producer *p, const char *group, int part,
+                                            int64_t offset);

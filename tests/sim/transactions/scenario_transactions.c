@@ -1,17 +1,17 @@
-/* Transactional clients while coordinators and leaders are killed, paused, stopped and cut off. Judges: clients.h. When all is
- * healed, every transaction ends within a bound. */
+/* Transactional clients while coordinators and leaders are killed, paused, stopped and cut off. clients.h lists the checks. After the
+ * faults, every transaction must end in time. */
 #include "clients.h"
 #include "tests/sim/node/three_nodes.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 
 enum { CLIENTS = 20, ACTS = 2, ROUNDS = 15 };
-static const int64_t ROUND_NS = 3000000000, SETTLED_S = 35, JUDGED_S = 120;
+static const int64_t ROUND_NS = 3000000000, SETTLED_S = 35, CHECKED_S = 120;
 
 struct world {
     struct sim *s;
     struct three nodes;
-    struct tclients *clients;
+    struct txn_clients *clients;
 };
 
 /* Runs until `reached`, and restarts nodes that are down. */
@@ -22,15 +22,15 @@ static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, 
     do {
         three_heal(&w->nodes, true);
         if (sim_now(w->s) > end) {
-            tclients_say(w->clients);
-            JUDGE(false, "all is healed, and %s", what);
+            txn_clients_print_progress(w->clients);
+            SIM_CHECK(false, "the faults have ended, but %s", what);
         }
     } while (!sim_run(w->s, reached, w->clients, 3 * NS_PER_S));
 }
 
-static void tell(const struct world *w)
+static void report_tallies(const struct world *w)
 {
-    const struct tclients_tally *t = tclients_tally(w->clients);
+    const struct txn_clients_tally *t = txn_clients_tally(w->clients);
 
     tally_add(TALLY_transactions_crashes, w->nodes.crashes);
     tally_add(TALLY_transactions_cuts, w->nodes.cuts);
@@ -57,22 +57,22 @@ void scenario_transactions(struct sim *s)
 
     sim_disk_errors(s, 0);
     three_init(&w.nodes, s, CLIENTS, sets, sizeof(sets) / sizeof(sets[0]));
-    w.clients = tclients_new(s, CLIENTS, THREE);
+    w.clients = txn_clients_new(s, CLIENTS, THREE);
     for (int act = 1; act <= ACTS; act++) {
-        tclients_rest(w.clients, false);
+        txn_clients_set_idle(w.clients, false);
         for (int round = 0; round < ROUNDS; round++) {
             three_heal(&w.nodes, false);
             (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            three_chaos(&w.nodes, 1 + (int)sim_below(s, THREE));
+            three_random_fault(&w.nodes, 1 + (int)sim_below(s, THREE));
         }
         if (act == ACTS)
             sim_calm(s);
-        tclients_rest(w.clients, true);
-        reach(&w, tclients_settled, SETTLED_S, "transactions don't end");
+        txn_clients_set_idle(w.clients, true);
+        reach(&w, txn_clients_settled, SETTLED_S, "transactions don't end");
     }
-    tclients_judge(w.clients);
-    reach(&w, tclients_judged, JUDGED_S, "topics can't be read to their end");
-    tell(&w);
-    tclients_drop(w.clients);
+    txn_clients_check(w.clients);
+    reach(&w, txn_clients_checked, CHECKED_S, "topics can't be read to their end");
+    report_tallies(&w);
+    txn_clients_drop(w.clients);
     three_drop(&w.nodes);
 }

@@ -12,9 +12,9 @@ struct silent_brokers {
     struct sim *s;
     struct heap *heap;
     struct listener listeners[BROKERS + 1][2];
-    struct cbook *book;
-    struct cclients *clients;
-    bool again[ALL_ASKERS][OWNED]; /* a repeated CreateTopics was sent for this topic */
+    struct metadata_check *history;
+    struct admin_clients *clients;
+    bool again[ALL_CLIENTS][OWNED]; /* a repeated CreateTopics was sent for this topic */
     int repeated_creates, deletes, wrong;
 };
 
@@ -36,11 +36,11 @@ static void listen_now(struct loop *loop, void *arg)
 
 static bool *again_of(struct silent_brokers *m, struct slice name)
 {
-    char text[TRUTH_NAME];
+    char text[MODEL_NAME];
     int client = -1, topic = -1;
 
     snprintf(text, sizeof(text), "%.*s", (int)name.len, (const char *)name.p);
-    CHECK(sscanf(text, "of%d-%d", &client, &topic) == 2 && client < ALL_ASKERS && topic < OWNED);
+    CHECK(sscanf(text, "of%d-%d", &client, &topic) == 2 && client < ALL_CLIENTS && topic < OWNED);
     return &m->again[client][topic];
 }
 
@@ -75,23 +75,23 @@ static void mute_begin(struct silent_brokers *m, uint64_t seed)
 {
     *m = (struct silent_brokers){.s = sim_new(seed), .heap = heap_new(true)};
     sim_tap_set(m->s, on_request, m);
-    m->book = cbook_new(m->s, BROKERS, BROKERS);
+    m->history = metadata_check_new(m->s, BROKERS, BROKERS);
     for (int i = 1; i <= BROKERS; i++)
         CHECK(sim_call(m->s, sim_node(m->s, i), LOOP_NET, listen_now, m->listeners[i]));
-    m->clients = cclients_new(m->s, CLIENTS, BROKERS, 3 << 1, m->book);
-    for (int i = 0; i < ALL_ASKERS; i++) {
-        struct asker *a = &m->clients->askers[i];
+    m->clients = admin_clients_new(m->s, CLIENTS, BROKERS, 3 << 1, m->history);
+    for (int i = 0; i < ALL_CLIENTS; i++) {
+        struct admin_client *a = &m->clients->clients[i];
 
         for (a->n_owned = 0; a->n_owned < OWNED; a->n_owned++)
             a->owned[a->n_owned] = (struct owned){.is = OWN_SURE, .parts = 1};
     }
-    cclients_start(m->clients);
+    admin_clients_start(m->clients);
 }
 
 static void mute_end(struct silent_brokers *m)
 {
-    cclients_drop(m->clients);
-    cbook_drop(m->book);
+    admin_clients_drop(m->clients);
+    metadata_check_drop(m->history);
     sim_drop(m->s);
     heap_drop(m->heap);
 }
@@ -115,23 +115,23 @@ TEST(cluster_client, keeps_a_topic_while_its_creation_is_pending)
 TEST(cluster_client, may_delete_after_the_creation_is_rejected)
 {
     static const struct {
-        bool only_look, asked_after;
-        enum err answer;
+        bool validate_only, asked_after;
+        enum err response;
     } of[] = {{false, false, E_TOPIC_ALREADY_EXISTS},
               {false, true, E_REQUEST_TIMED_OUT},
               {true, true, E_TOPIC_ALREADY_EXISTS}};
 
     for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++) {
-        struct CreateTopicsResponse_CreatableTopicResult result = {.error_code = err_wire(of[i].answer)};
+        struct CreateTopicsResponse_CreatableTopicResult result = {.error_code = err_wire(of[i].response)};
         struct CreateTopicsResponse out = {.topics = {.v = &result, .n = 1}};
-        struct cclients c = {0};
-        struct asker a = {.c = &c,
-                          .question = ASK_CREATE_AGAIN,
-                          .only_look = of[i].only_look,
-                          .ask.out = &out,
-                          .owned[0] = {.is = OWN_SURE, .asked_again = true}};
+        struct admin_clients c = {0};
+        struct admin_client a = {.c = &c,
+                                 .request_kind = REQ_CREATE_AGAIN,
+                                 .validate_only = of[i].validate_only,
+                                 .ask.out = &out,
+                                 .owned[0] = {.is = OWN_SURE, .create_pending = true}};
 
-        asker_answered(&a);
-        CHECK_EQ(a.owned[0].asked_again, of[i].asked_after);
+        admin_client_check_response(&a);
+        CHECK_EQ(a.owned[0].create_pending, of[i].asked_after);
     }
 }

@@ -226,7 +226,7 @@ static void double_begins(struct loop *loop, void *arg)
 
     wire_init(&d->wire, d->wire.io, loop);
     wire_request_init(&d->ask, d->wire.io);
-    d->wire.patience = d->ask.patience = 20000 * NS_PER_MS;
+    d->wire.timeout = d->ask.timeout = 20000 * NS_PER_MS;
     d->ask.done = double_answered;
     d->ask.arg = d;
     double_dials(loop, d);

@@ -42,7 +42,7 @@ static void client_begin(struct loop *loop, void *arg)
     for (int i = 0; i < 2; i++) {
         wire_init(&w->wires[i], w->client, loop);
         wire_request_init(&w->asks[i], w->client);
-        w->asks[i].patience = 10 * INT64_C(1000000000);
+        w->asks[i].timeout = 10 * INT64_C(1000000000);
         w->asks[i].done = ask_done;
         w->asks[i].arg = w;
         wire_dial(&w->wires[i], &to);

@@ -260,7 +260,7 @@ TEST(full_disk, no_request_waits_for_ever)
     for (int i = 1; i < NODE_WIRES; i++) {
         struct InitProducerIdRequest *init = node_in(w, i, API_InitProducerId);
 
-        w->wires[i].patience = 60000000000;
+        w->wires[i].timeout = 60000000000;
         init->transactional_id = SLICE_NULL;
         node_send(w, i, 4, init);
     }

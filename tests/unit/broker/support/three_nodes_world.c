@@ -17,7 +17,7 @@ void three_nodes_client_begin(struct loop *loop, void *arg)
     for (int i = 0; i < N; i++) {
         wire_init(&w->wires[i], w->client, loop);
         wire_request_init(&w->requests[i], w->client);
-        w->wires[i].patience = w->requests[i].patience = 60000 * NS_PER_MS;
+        w->wires[i].timeout = w->requests[i].timeout = 60000 * NS_PER_MS;
         w->requests[i].done = request_done;
         w->requests[i].arg = &w->responded[i];
     }

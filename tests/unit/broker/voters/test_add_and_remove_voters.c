@@ -100,7 +100,7 @@ static void ask_begin(struct loop *loop, void *arg)
 
     wire_init(&w->wire, w->client, loop);
     wire_request_init(&w->ask, w->client);
-    w->wire.patience = w->ask.patience = 60000 * NS_PER_MS;
+    w->wire.timeout = w->ask.timeout = 60000 * NS_PER_MS;
     w->ask.done = ask_done;
     w->ask.arg = w;
     wire_dial(&w->wire, &w->to);

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void judge_failed(const char *file, int line, const char *what, const char *fmt, ...)
+_Noreturn void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
 {
     va_list ap;
 
     fflush(stdout);
-    fprintf(stderr, "%s:%d: judge: %s: ", file, line, what);
+    fprintf(stderr, "%s:%d: check failed: %s: ", file, line, what);
     va_start(ap, fmt);
     vfprintf(stderr, fmt, ap);
     va_end(ap);

@@ -40,7 +40,7 @@ struct client_request {
 
 struct world {
     struct sim *s;
-    struct whole *nodes[VOTERS_N];
+    struct weir_node *nodes[VOTERS_N];
     int nodes_n;
     struct io *io; /* of the clients */
     struct codec_cache *codecs;
@@ -129,7 +129,7 @@ static void clients_init(struct loop *loop, void *arg)
 static void dial(struct loop *loop, void *arg)
 {
     struct world *w = arg;
-    struct addr to = sim_addr(NODE, w->wire == &w->wires[CLIENTS] ? WHOLE_CONTROL_PORT : WHOLE_PORT);
+    struct addr to = sim_addr(NODE, w->wire == &w->wires[CLIENTS] ? WEIR_NODE_CONTROL_PORT : WEIR_NODE_PORT);
 
     if (!w->wire->dialled)
         wire_dial(w->wire, &to);
@@ -282,7 +282,7 @@ static void odd_records_submit(struct msg *msg)
 static void write_odd_records(struct world *w, const struct step *step)
 {
     for (int i = 0; i < w->nodes_n; i++) {
-        struct control *c = (struct control *)whole_control(w->nodes[i]);
+        struct control *c = (struct control *)weir_node_control(w->nodes[i]);
         struct odd_records *x;
 
         if (!c || !c->leads)
@@ -308,17 +308,17 @@ static void write_odd_records(struct world *w, const struct step *step)
 
 static void restart(struct world *w, uint8_t how)
 {
-    struct whole *node = w->nodes[0];
+    struct weir_node *node = w->nodes[0];
 
     if (w->print)
         printf("restart\n");
     if (how % 3 == 0 && node->io) {
-        whole_stop(node);
-        (void)sim_run(w->s, whole_over, node, 5000 * NS_PER_MS);
+        weir_node_stop(node);
+        (void)sim_run(w->s, weir_node_over, node, 5000 * NS_PER_MS);
     }
-    whole_crash(node, how % 3 == 1 ? SIM_POWER : SIM_PROCESS);
-    whole_start(node);
-    (void)sim_run(w->s, whole_up, node, 15000 * NS_PER_MS);
+    weir_node_crash(node, how % 3 == 1 ? SIM_POWER : SIM_PROCESS);
+    weir_node_start(node);
+    (void)sim_run(w->s, weir_node_up, node, 15000 * NS_PER_MS);
     if (node->stopped && !w->has_odd_records &&
         w->nodes_n == 1) /* in a cluster, the faulty voter may leave a log that the node refuses */
         check_failed(__FILE__, __LINE__, node->text);
@@ -349,9 +349,9 @@ static void world_start(struct world *w, const struct step *first)
     else if (first->client % 4 == 3)
         sets[n++] = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     for (int i = 0; i < w->nodes_n; i++)
-        whole_start(w->nodes[i] = whole_new(w->s, NODE + i, 2, sets, n));
+        weir_node_start(w->nodes[i] = weir_node_new(w->s, NODE + i, 2, sets, n));
     for (int i = 0; i < w->nodes_n; i++)
-        ASSERT(sim_run(w->s, whole_ready, w->nodes[i], 60000 * NS_PER_MS));
+        ASSERT(sim_run(w->s, weir_node_ready, w->nodes[i], 60000 * NS_PER_MS));
     w->io = sim_node(w->s, CLIENTS_MACHINE);
     ASSERT(sim_call(w->s, w->io, LOOP_NET, clients_init, w));
     for (int i = 0; i < 2; i++) {
@@ -359,7 +359,7 @@ static void world_start(struct world *w, const struct step *first)
         (void)sim_run(w->s, NULL, NULL, 50 * NS_PER_MS);
     }
     if (w->nodes_n > 1)
-        whole_crash(w->nodes[FAKE_VOTER - 1], SIM_PROCESS);
+        weir_node_crash(w->nodes[FAKE_VOTER - 1], SIM_PROCESS);
 }
 
 static void run_step(struct world *w, const struct step *step)
@@ -405,7 +405,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     restart(w, steps[0].kind);
     (void)sim_run(w->s, NULL, NULL, 600 * NS_PER_MS);
     for (int i = 0; i < w->nodes_n; i++)
-        whole_drop(w->nodes[i]);
+        weir_node_drop(w->nodes[i]);
     codec_cache_drop(w->codecs);
     sim_drop(w->s);
     free(w);

@@ -460,7 +460,7 @@ static struct uuid make_uuid(struct maker *m, const struct proto_type *t, const 
     } else if (is_named(t, f, "topicId")) {
         id = m->known->topic_ids[choose_topic(m)];
     } else {
-        memset(id.b, 0x11, sizeof(id.b)); /* a node's first directory, as whole_dir() makes it */
+        memset(id.b, 0x11, sizeof(id.b)); /* a node's first directory, as weir_node_dir() makes it */
         id.b[0] += m->api == API_RaftHello ? FAKE_VOTER - 1 : 1 + m->client;
     }
     return id;

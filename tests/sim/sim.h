@@ -148,5 +148,5 @@ typedef void (*sim_tap)(void *arg, uint64_t conn, int from, int to, uint16_t por
 void sim_tap_set(struct sim *s, sim_tap tap, void *arg);
 
 /* A callback for every line that any node logs. */
-typedef void (*sim_ear)(void *arg, int node, struct slice line);
-void sim_ear_set(struct sim *s, sim_ear ear, void *arg);
+typedef void (*sim_log_hook)(void *arg, int node, struct slice line);
+void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg);

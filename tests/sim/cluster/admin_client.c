@@ -272,7 +272,7 @@ static void dial(struct timer *t)
     a->knows = -1;
     a->elsewhere = false;
     a->c->tally.dials++;
-    to = sim_addr(a->broker, a->direct ? WHOLE_CONTROL_PORT : WHOLE_PORT);
+    to = sim_addr(a->broker, a->direct ? WEIR_NODE_CONTROL_PORT : WEIR_NODE_PORT);
     wire_dial(&a->wire, &to);
 }
 

@@ -23,7 +23,7 @@ void metadata_check_drop(struct metadata_check *b);
 void metadata_check_node_started(struct metadata_check *b, int node); /* call it when the node starts */
 void metadata_check_new_disk(struct metadata_check *b,
                              int node); /* call it when a stopped node gets an empty disk */
-void metadata_check_line(void *history, int node, struct slice line); /* a sim_ear */
+void metadata_check_line(void *history, int node, struct slice line); /* a sim_log_hook */
 /* Checks the disk of a node that is down. Returns true if the end of its log is torn. */
 bool metadata_check_disk(struct metadata_check *b, int node);
 void metadata_check_majority(

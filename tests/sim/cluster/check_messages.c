@@ -226,7 +226,7 @@ void traffic_check_tap(void *wire, uint64_t conn, int from, int to, uint16_t por
     struct conn_state *l;
     struct partial_frame *h;
 
-    if (port != WHOLE_CONTROL_PORT || from == w->clients || to == w->clients)
+    if (port != WEIR_NODE_CONTROL_PORT || from == w->clients || to == w->clients)
         return;
     l = line_of(w, conn);
     h = dialler ? &l->asks : &l->responses;

@@ -324,7 +324,7 @@ static void check_brokers(const struct admin_client *a, const struct MetadataRes
 
         snprintf(host, sizeof(host), "10.0.0.%d", b->node_id);
         SIM_CHECK(b->node_id >= 1 && b->node_id < MODEL_NODES && a->c->brokers >> b->node_id & 1 &&
-                      b->port == WHOLE_PORT && slice_eq(b->host, SLICE(host)),
+                      b->port == WEIR_NODE_PORT && slice_eq(b->host, SLICE(host)),
                   "node %d shows broker %d at %.*s:%d", a->broker, b->node_id, (int)b->host.len,
                   (const char *)b->host.p, b->port);
         controller |= b->node_id == out->controller_id;

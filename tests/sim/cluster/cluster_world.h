@@ -11,7 +11,7 @@ struct world {
     struct sim *s;
     int voters, n;    /* nodes 1 .. voters vote; the others, up to n, are only brokers */
     uint32_t brokers; /* a bit set of nodes */
-    struct whole *nodes[NODES_MAX + 1];
+    struct weir_node *nodes[NODES_MAX + 1];
     bool stopping[NODES_MAX + 1];
     /* Disk errors are injected. That excludes power failures: data whose sync failed may stay in the page cache, and a new process can't
      * know that it isn't on the disk. */

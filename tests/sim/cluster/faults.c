@@ -33,7 +33,7 @@ void cworld_crash(struct world *w, int i, enum sim_crash how)
     else
         tally_add(how == SIM_POWER ? TALLY_cluster_crashes_of_power : TALLY_cluster_crashes_of_process, 1);
     sim_note(w->s, "node %d: crash of the %s", i, how == SIM_POWER ? "power" : "process");
-    whole_crash(w->nodes[i], how);
+    weir_node_crash(w->nodes[i], how);
     torn = metadata_check_disk(w->history, i);
     cworld_records_check(w, i, how == SIM_POWER);
     tally_add(TALLY_cluster_torn_writes, torn && how == SIM_POWER);
@@ -41,7 +41,7 @@ void cworld_crash(struct world *w, int i, enum sim_crash how)
 
 bool cworld_down(struct world *w, int i)
 {
-    struct whole *n = w->nodes[i];
+    struct weir_node *n = w->nodes[i];
 
     if (!n->io)
         return true;
@@ -50,7 +50,7 @@ bool cworld_down(struct world *w, int i)
         cworld_crash(w, i, SIM_PROCESS);
         return true;
     }
-    if (sim_paused(w->s, i) || !whole_over(n))
+    if (sim_paused(w->s, i) || !weir_node_over(n))
         return false;
     tally_add(n->why ? TALLY_cluster_gave_up : TALLY_cluster_clean_stops, 1);
     sim_note(w->s, "node %d is down: %s", i, n->text);
@@ -65,7 +65,7 @@ void cworld_stop(struct world *w, int i)
         return;
     w->stopping[i] = true;
     traffic_check_node_stopping(w->wire, i);
-    whole_stop(w->nodes[i]);
+    weir_node_stop(w->nodes[i]);
 }
 
 static void power_or_process(struct world *w, int i)
@@ -83,14 +83,14 @@ static void begins(void *arg, int node)
 
 void cworld_start(struct world *w, int i)
 {
-    struct whole *n = w->nodes[i];
+    struct weir_node *n = w->nodes[i];
 
     if (!cworld_down(w, i))
         return;
     w->stopping[i] = false;
     n->begins = begins;
     n->begins_arg = w;
-    whole_start(n);
+    weir_node_start(n);
     for (int k = 0; k < trace_logger_count(); k++)
         if (strcmp(trace_logger_name(k), "metadata") == 0)
             trace_logger_set(io_trace(n->io), k, TRACE_TRACE);
@@ -137,8 +137,8 @@ static void disk_lost(struct world *w)
         return;
     tally_add(TALLY_cluster_empty_disks, 1);
     sim_note(w->s, "node %d: its disk is empty", i);
-    whole_new_disk(w->nodes[i]);
-    whole_dir(w->nodes[i], "/" QUORUM_DIR, 0x80);
+    weir_node_new_disk(w->nodes[i]);
+    weir_node_dir(w->nodes[i], "/" QUORUM_DIR, 0x80);
     metadata_check_new_disk(w->history, i);
 }
 
@@ -163,7 +163,7 @@ static bool one_down(void *arg)
 static bool one_up(void *arg)
 {
     struct one *x = arg;
-    return whole_up(x->w->nodes[x->i]);
+    return weir_node_up(x->w->nodes[x->i]);
 }
 
 /* A rolling restart of all nodes, while other faults continue. */

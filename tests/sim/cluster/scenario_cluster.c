@@ -261,7 +261,7 @@ void scenario_cluster(struct sim *s)
     cworld_shape(&w);
     w.history = metadata_check_new(s, w.voters, w.n);
     w.wire = traffic_check_new(s, CLIENTS, w.session_ms, metadata_check_model(w.history));
-    sim_ear_set(s, on_log_line, &w);
+    sim_log_hook_set(s, on_log_line, &w);
     sim_tap_set(s, traffic_check_tap, w.wire);
     w.clients = admin_clients_new(s, CLIENTS, w.voters, w.brokers, w.history);
     admin_clients_start(w.clients);
@@ -280,7 +280,7 @@ void scenario_cluster(struct sim *s)
     if (w.records)
         clients_drop(w.records);
     for (int i = 1; i <= w.n; i++)
-        whole_drop(w.nodes[i]);
+        weir_node_drop(w.nodes[i]);
     traffic_check_drop(w.wire);
     metadata_check_drop(w.history);
 }

@@ -34,11 +34,11 @@ static void mixed_roles(struct world *w)
         w->brokers |= (uint32_t)sim_below(w->s, 2) << i;
 }
 
-static enum whole_role role_of(const struct world *w, int i)
+static enum weir_node_role role_of(const struct world *w, int i)
 {
     if (i > w->voters)
-        return WHOLE_BROKER;
-    return w->brokers >> i & 1 ? WHOLE_BOTH : WHOLE_CONTROLLER;
+        return WEIR_NODE_BROKER;
+    return w->brokers >> i & 1 ? WEIR_NODE_BOTH : WEIR_NODE_CONTROLLER;
 }
 
 /* ---- their settings ---- */
@@ -54,7 +54,7 @@ static int settings(struct world *w, char text[SETS][WORDS])
     snprintf(text[n], WORDS, "controller.quorum.voters=");
     for (int i = 1; i <= w->voters; i++)
         snprintf(text[n] + strlen(text[n]), WORDS - strlen(text[n]), "%s%d@10.0.0.%d:%d", i > 1 ? "," : "", i,
-                 i, WHOLE_CONTROL_PORT);
+                 i, WEIR_NODE_CONTROL_PORT);
     n++;
     snprintf(text[n++], WORDS, "quorum.election.ms=%lld", 200 + (long long)sim_below(s, 800));
     snprintf(text[n++], WORDS, "broker.session.timeout.ms=%lld", (long long)w->session_ms);
@@ -83,7 +83,7 @@ void cworld_shape(struct world *w)
     for (int i = 0; i < n; i++)
         sets[i] = text[i];
     for (int i = 1; i <= w->n; i++) {
-        w->nodes[i] = whole_new_as(w->s, i, role_of(w, i), 1, sets, n);
-        whole_dir(w->nodes[i], "/" QUORUM_DIR, 0x80);
+        w->nodes[i] = weir_node_new_as(w->s, i, role_of(w, i), 1, sets, n);
+        weir_node_dir(w->nodes[i], "/" QUORUM_DIR, 0x80);
     }
 }

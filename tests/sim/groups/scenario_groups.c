@@ -15,7 +15,7 @@ struct world {
     struct sim *s;
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
-    struct whole *nodes[NODES + 1];
+    struct weir_node *nodes[NODES + 1];
     struct clients *clients;
     struct members *members;
 };
@@ -36,18 +36,18 @@ static void nodes_make(struct world *w)
                                 "group.consumer.session.timeout.ms=15000"};
 
     for (int i = 1; i <= NODES; i++)
-        w->nodes[i] = whole_new_as(w->s, i, WHOLE_BOTH, 1, sets, sizeof(sets) / sizeof(sets[0]));
+        w->nodes[i] = weir_node_new_as(w->s, i, WEIR_NODE_BOTH, 1, sets, sizeof(sets) / sizeof(sets[0]));
 }
 
 static bool is_down(struct world *w, int i)
 {
-    return !w->nodes[i]->io || (!sim_paused(w->s, i) && whole_over(w->nodes[i]));
+    return !w->nodes[i]->io || (!sim_paused(w->s, i) && weir_node_over(w->nodes[i]));
 }
 
 static void start(struct world *w, int i)
 {
     if (is_down(w, i))
-        whole_start(w->nodes[i]);
+        weir_node_start(w->nodes[i]);
 }
 
 static void crash(struct world *w, int i)
@@ -57,7 +57,7 @@ static void crash(struct world *w, int i)
     if (is_down(w, i))
         return;
     tally_add(power ? TALLY_groups_crashes_of_power : TALLY_groups_crashes_of_process, 1);
-    whole_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
+    weir_node_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
 static void random_fault(struct world *w)
@@ -93,7 +93,7 @@ static void random_fault(struct world *w)
         break;
     default:
         if (!is_down(w, i) && !sim_paused(w->s, i))
-            whole_stop(w->nodes[i]);
+            weir_node_stop(w->nodes[i]);
     }
 }
 
@@ -132,7 +132,7 @@ static void kill_coordinator(struct world *w, int group)
     settle(w);
     i = members_coordinator(w->members, group);
     members_note_generations(w->members);
-    whole_crash(w->nodes[i], SIM_PROCESS);
+    weir_node_crash(w->nodes[i], SIM_PROCESS);
     if (!sim_run(w->s, members_all_got_response, w->members, HEARD_NS)) {
         members_print_progress(w->members);
         SIM_CHECK(false, "the coordinator died, and no other coordinator responds to the members");
@@ -180,5 +180,5 @@ void scenario_groups(struct sim *s)
     clients_drop(w.clients);
     members_drop(w.members);
     for (int i = 1; i <= NODES; i++)
-        whole_drop(w.nodes[i]);
+        weir_node_drop(w.nodes[i]);
 }

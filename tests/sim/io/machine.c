@@ -345,8 +345,8 @@ void io_log(struct io *io, int priority, struct slice line)
     bytes_add_line(&io->recent_log, line, RECENT_LOG_BYTES);
     world_event(io->s, "log", io->node, 0, (int64_t)line.len);
     world_fold_bytes(io->s, line.p, line.len);
-    if (io->s->ear)
-        io->s->ear(io->s->ear_arg, io->node, line);
+    if (io->s->log_hook)
+        io->s->log_hook(io->s->log_hook_arg, io->node, line);
     if (io->s->opt.print)
         printf("%12lld n%-3d | %.*s\n", (long long)io->s->now, io->node, (int)line.len, (const char *)line.p);
 }
@@ -381,10 +381,10 @@ struct slice io_recent_log(struct io *io, struct arena *a)
     return arena_copy(a, bytes_slice(&io->recent_log));
 }
 
-void sim_ear_set(struct sim *s, sim_ear ear, void *arg)
+void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg)
 {
-    s->ear = ear;
-    s->ear_arg = arg;
+    s->log_hook = log_hook;
+    s->log_hook_arg = arg;
 }
 
 void io_on_stop(struct io *io, struct loop *loop, struct msg *stop, msg_fn run)

@@ -66,8 +66,8 @@ struct sim {
     } names[SIM_NODES_MAX];
     sim_tap tap;
     void *tap_arg;
-    sim_ear ear;
-    void *ear_arg;
+    sim_log_hook log_hook;
+    void *log_hook_arg;
 };
 
 /* One run of a node, from its start to its exit or crash. */

@@ -12,7 +12,7 @@ static const int64_t ROUND_NS = 2500000000, LIVENESS_NS = 300000000000, STOP_NS 
 
 struct world {
     struct sim *s;
-    struct whole *node;
+    struct weir_node *node;
     struct clients *clients;
     /* Disk errors are injected. That excludes power failures: data whose sync failed may stay in the page cache, and a new process can't
      * know that it isn't on the disk. */
@@ -37,7 +37,7 @@ static void crash(struct world *w, enum sim_crash how)
 {
     if (!w->node->io)
         return;
-    whole_crash(w->node, how);
+    weir_node_crash(w->node, how);
     tally_add(how == SIM_POWER ? TALLY_node_crashes_of_power : TALLY_node_crashes_of_process, 1);
     check_disks(w, how == SIM_POWER);
 }
@@ -52,7 +52,7 @@ static bool is_down(struct world *w)
         crash(w, sim_crashed(w->s, NODE));
         return true;
     }
-    if (!whole_over(w->node))
+    if (!weir_node_over(w->node))
         return false;
     tally_add(w->node->why ? TALLY_node_gave_up : TALLY_node_clean_stops, 1);
     check_disks(w, false);
@@ -115,7 +115,7 @@ static void wall_jump(struct world *w)
 
 static void start(struct world *w)
 {
-    whole_start(w->node);
+    weir_node_start(w->node);
     clients_clock(w->clients, sim_wall_ms(w->s, NODE) - sim_wall_ms(w->s, CLIENTS));
 }
 
@@ -150,7 +150,7 @@ static void random_fault(struct world *w)
         break;
     default:
         if (w->node->io)
-            whole_stop(w->node);
+            weir_node_stop(w->node);
         (void)sim_run(w->s, is_over, w, (int64_t)sim_below(w->s, (uint64_t)STOP_NS));
     }
 }
@@ -194,7 +194,7 @@ static void all_healthy(struct world *w)
     start(w);
     await_recovery(w, GOAL);
     SIM_CHECK(w->node->ready, "not ready: %s", w->node->text);
-    whole_stop(w->node);
+    weir_node_stop(w->node);
     SIM_CHECK(sim_run(w->s, is_over, w, STOP_NS), "the node doesn't stop");
     SIM_CHECK(w->node->why == E_OK, "the stop failed: %s", w->node->text);
     start(w);
@@ -256,7 +256,7 @@ void scenario_node(struct sim *s)
                                        "log.retention.check.interval.ms=1000", "log.cleaner.enable=true"};
     struct world w = {.s = s};
 
-    w.node = whole_new(s, NODE, 1 + (int)sim_below(s, 2), sets, 3);
+    w.node = weir_node_new(s, NODE, 1 + (int)sim_below(s, 2), sets, 3);
     w.errors = sim_below(s, 3) == 0;
     if (!w.errors)
         sim_disk_errors(s, 0);
@@ -272,5 +272,5 @@ void scenario_node(struct sim *s)
     all_healthy(&w);
     report_tallies(clients_tally(w.clients));
     clients_drop(w.clients);
-    whole_drop(w.node);
+    weir_node_drop(w.node);
 }

@@ -155,7 +155,7 @@ static void again(struct timer *t)
 {
     struct sender *c = container_of(t, struct sender, again);
     struct wire *w = &c->pipeline.wire;
-    struct addr to = sim_addr(NODE, WHOLE_PORT);
+    struct addr to = sim_addr(NODE, WEIR_NODE_PORT);
 
     if (!w->dialled) {
         wire_dial(w, &to);
@@ -204,13 +204,13 @@ static bool have_sent(void *arg)
 
 void scenario_requests(struct sim *s)
 {
-    struct whole *node = whole_new(s, NODE, 1, NULL, 0);
+    struct weir_node *node = weir_node_new(s, NODE, 1, NULL, 0);
     struct io *io = sim_node(s, CLIENTS);
     struct world *w = heap_alloc(io_heap(io), sizeof(*w));
 
     sim_disk_errors(s, 0);
-    whole_start(node);
-    SIM_CHECK(sim_run(s, whole_ready, node, START_NS), "not ready: %s", node->text);
+    weir_node_start(node);
+    SIM_CHECK(sim_run(s, weir_node_ready, node, START_NS), "not ready: %s", node->text);
     w->loop = loop_start(io, LOOP_NET, "clients");
     for (int i = 0; i < SENDERS; i++) {
         struct sender *c = &w->senders[i];
@@ -238,7 +238,8 @@ void scenario_requests(struct sim *s)
         tally_add(TALLY_requests_ended_by_a_close, p->sent - p->answered - (uint64_t)p->in_flight);
     }
     sim_crash(s, CLIENTS, SIM_PROCESS);
-    whole_stop(node);
-    SIM_CHECK(sim_run(s, whole_over, node, START_NS) && node->why == E_OK, "the stop failed: %s", node->text);
-    whole_drop(node);
+    weir_node_stop(node);
+    SIM_CHECK(sim_run(s, weir_node_over, node, START_NS) && node->why == E_OK, "the stop failed: %s",
+              node->text);
+    weir_node_drop(node);
 }

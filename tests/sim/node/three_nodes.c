@@ -15,20 +15,20 @@ void three_init(struct three *t, struct sim *s, int clients, const char *const *
         all[COMMON + i] = sets[i];
     *t = (struct three){.s = s, .clients = clients};
     for (int i = 1; i <= THREE; i++) {
-        t->nodes[i] = whole_new_as(s, i, WHOLE_BOTH, 1, all, COMMON + n_sets);
-        whole_start(t->nodes[i]);
+        t->nodes[i] = weir_node_new_as(s, i, WEIR_NODE_BOTH, 1, all, COMMON + n_sets);
+        weir_node_start(t->nodes[i]);
     }
 }
 
 void three_drop(struct three *t)
 {
     for (int i = 1; i <= THREE; i++)
-        whole_drop(t->nodes[i]);
+        weir_node_drop(t->nodes[i]);
 }
 
 static bool is_down(const struct three *t, int i)
 {
-    return !t->nodes[i]->io || (!sim_paused(t->s, i) && whole_over(t->nodes[i]));
+    return !t->nodes[i]->io || (!sim_paused(t->s, i) && weir_node_over(t->nodes[i]));
 }
 
 /* At most one crash per seed is a power failure. A second one could lose records that only those two nodes had, unsynced. */
@@ -40,7 +40,7 @@ void three_crash(struct three *t, int i)
         return;
     t->crashes++;
     t->power_cut |= power;
-    whole_crash(t->nodes[i], power ? SIM_POWER : SIM_PROCESS);
+    weir_node_crash(t->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
 void three_random_fault(struct three *t, int i)
@@ -69,7 +69,7 @@ void three_random_fault(struct three *t, int i)
         break;
     default:
         if (!is_down(t, i) && !sim_paused(t->s, i))
-            whole_stop(t->nodes[i]);
+            weir_node_stop(t->nodes[i]);
     }
 }
 
@@ -81,6 +81,6 @@ void three_heal(struct three *t, bool all)
         if (all || sim_below(t->s, 2))
             fault_over(t->s, i);
         if ((all || sim_below(t->s, 3)) && is_down(t, i))
-            whole_start(t->nodes[i]);
+            weir_node_start(t->nodes[i]);
     }
 }

@@ -7,7 +7,7 @@ enum { THREE = 3 };
 struct three {
     struct sim *s;
     int clients; /* the clients' node */
-    struct whole *nodes[THREE + 1];
+    struct weir_node *nodes[THREE + 1];
     uint64_t crashes, cuts, pauses;
     bool power_cut; /* a node has already lost power once */
 };

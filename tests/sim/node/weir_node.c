@@ -26,14 +26,14 @@ static void warned(void *arg, const char *line)
 
 /* ---- settings and format ---- */
 
-static void settings_load(struct whole *w, const char *const *sets, int n_sets)
+static void settings_load(struct weir_node *w, const char *const *sets, int n_sets)
 {
     const struct config_world world = {.env = no_env, .read = no_file, .warn = warned};
     static const struct {
         const char *roles, *listeners, *advertised;
-    } as[] = {[WHOLE_BOTH] = {"broker,controller", "PLAINTEXT://:9092,CONTROLLER://:9093", "PLAINTEXT"},
-              [WHOLE_BROKER] = {"broker", "PLAINTEXT://:9092", "PLAINTEXT"},
-              [WHOLE_CONTROLLER] = {"controller", "CONTROLLER://:9093", "CONTROLLER"}};
+    } as[] = {[WEIR_NODE_BOTH] = {"broker,controller", "PLAINTEXT://:9092,CONTROLLER://:9093", "PLAINTEXT"},
+              [WEIR_NODE_BROKER] = {"broker", "PLAINTEXT://:9092", "PLAINTEXT"},
+              [WEIR_NODE_CONTROLLER] = {"controller", "CONTROLLER://:9093", "CONTROLLER"}};
     char quorum[WORDS];
     const char *all[SETS_MAX] = {"controller.listener.names=CONTROLLER",
                                  quorum,
@@ -51,14 +51,15 @@ static void settings_load(struct whole *w, const char *const *sets, int n_sets)
     for (int i = 0; i < w->n_dirs; i++)
         snprintf(dirs + strlen(dirs), sizeof(dirs) - strlen(dirs), "%s/data/%d", i ? "," : "", i);
     snprintf(id, sizeof(id), "node.id=%d", w->id);
-    if (w->role == WHOLE_BROKER)
+    if (w->role == WEIR_NODE_BROKER)
         snprintf(quorum, sizeof(quorum), "controller.quorum.bootstrap.servers=localhost:9093");
     else
         snprintf(quorum, sizeof(quorum), "controller.quorum.voters=%d@localhost:9093", w->id);
     all[n++] = dirs;
     all[n++] = id;
     snprintf(advertised_setting, sizeof(advertised_setting), "advertised.listeners=%s://10.0.0.%d:%d",
-             as[w->role].advertised, w->id, w->role == WHOLE_CONTROLLER ? WHOLE_CONTROL_PORT : WHOLE_PORT);
+             as[w->role].advertised, w->id,
+             w->role == WEIR_NODE_CONTROLLER ? WEIR_NODE_CONTROL_PORT : WEIR_NODE_PORT);
     snprintf(roles, sizeof(roles), "process.roles=%s", as[w->role].roles);
     snprintf(listeners, sizeof(listeners), "listeners=%s", as[w->role].listeners);
     all[n++] = advertised_setting;
@@ -77,7 +78,7 @@ static void settings_load(struct whole *w, const char *const *sets, int n_sets)
 }
 
 /* Writes what `weir format` would, durably. */
-void whole_dir(struct whole *w, const char *dir, uint8_t mark)
+void weir_node_dir(struct weir_node *w, const char *dir, uint8_t mark)
 {
     char path[WORDS], text[256], uuid[UUID_TEXT_LEN + 1];
     struct uuid id = {0};
@@ -92,35 +93,35 @@ void whole_dir(struct whole *w, const char *dir, uint8_t mark)
     ASSERT(sim_file_put(w->s, w->id, path, text, strlen(text)) == E_OK);
 }
 
-static void dirs_format(struct whole *w)
+static void dirs_format(struct weir_node *w)
 {
     for (int i = 0; i < w->n_dirs; i++) {
         char dir[WORDS];
         snprintf(dir, sizeof(dir), "/data/%d", i);
-        whole_dir(w, dir, (uint8_t)(0x11 + i));
+        weir_node_dir(w, dir, (uint8_t)(0x11 + i));
     }
 }
 
-void whole_new_disk(struct whole *w)
+void weir_node_new_disk(struct weir_node *w)
 {
     sim_disk_new(w->s, w->id);
     w->disks++;
     dirs_format(w);
 }
 
-struct whole *whole_new(struct sim *s, int id, int n_dirs, const char *const *sets, int n_sets)
+struct weir_node *weir_node_new(struct sim *s, int id, int n_dirs, const char *const *sets, int n_sets)
 {
-    return whole_new_as(s, id, WHOLE_BOTH, n_dirs, sets, n_sets);
+    return weir_node_new_as(s, id, WEIR_NODE_BOTH, n_dirs, sets, n_sets);
 }
 
-struct whole *whole_new_as(struct sim *s, int id, enum whole_role role, int n_dirs, const char *const *sets,
-                           int n_sets)
+struct weir_node *weir_node_new_as(struct sim *s, int id, enum weir_node_role role, int n_dirs,
+                                   const char *const *sets, int n_sets)
 {
     struct heap *heap = heap_new(true); /* tracked, because a crashed run leaves derived settings in it */
-    struct whole *w = heap_alloc(heap, sizeof(*w));
+    struct weir_node *w = heap_alloc(heap, sizeof(*w));
 
     ASSERT(n_dirs <= DIRS_MAX);
-    *w = (struct whole){.s = s, .id = id, .role = role, .heap = heap, .n_dirs = n_dirs};
+    *w = (struct weir_node){.s = s, .id = id, .role = role, .heap = heap, .n_dirs = n_dirs};
     settings_load(w, sets, n_sets);
     (void)sim_node(s, id); /* starting the machine once creates its disk */
     sim_exit(s, id);
@@ -132,14 +133,14 @@ struct whole *whole_new_as(struct sim *s, int id, enum whole_role role, int n_di
 
 static void on_ready(void *arg, const struct addr *bound, int n_bound)
 {
-    struct whole *w = arg;
+    struct weir_node *w = arg;
 
     w->ready = true;
 }
 
 static void on_stopped(void *arg, enum err why, const char *text)
 {
-    struct whole *w = arg;
+    struct weir_node *w = arg;
 
     w->stopped = true;
     w->ready = false;
@@ -149,18 +150,18 @@ static void on_stopped(void *arg, enum err why, const char *text)
     sim_note(w->s, "node %d stopped: %s", w->id, text);
 }
 
-static void begin(struct whole *w);
+static void begin(struct weir_node *w);
 
 /* Restarts the server as its process does, with the same settings. */
 static void on_restart(void *arg)
 {
-    struct whole *w = arg;
+    struct weir_node *w = arg;
 
     sim_note(w->s, "node %d starts again", w->id);
     begin(w);
 }
 
-static void begin(struct whole *w)
+static void begin(struct weir_node *w)
 {
     struct server_options o = {
         .config = w->config, .ready = on_ready, .stopped = on_stopped, .restart = on_restart, .arg = w};
@@ -173,20 +174,20 @@ static void begin(struct whole *w)
     w->node = server_start(w->io, &o);
 }
 
-void whole_start(struct whole *w)
+void weir_node_start(struct weir_node *w)
 {
     ASSERT(!w->io);
     w->io = sim_node(w->s, w->id);
     begin(w);
 }
 
-void whole_stop(struct whole *w)
+void weir_node_stop(struct weir_node *w)
 {
     if (!w->stopped) /* otherwise it is already exiting */
         sim_signal(w->s, w->id);
 }
 
-void whole_crash(struct whole *w, enum sim_crash how)
+void weir_node_crash(struct weir_node *w, enum sim_crash how)
 {
     if (w->io && sim_up(w->s, w->id))
         sim_crash(w->s, w->id, how);
@@ -195,28 +196,28 @@ void whole_crash(struct whole *w, enum sim_crash how)
     w->ready = false;
 }
 
-const struct control *whole_control(const struct whole *w)
+const struct control *weir_node_control(const struct weir_node *w)
 {
     const struct control *c = w->io && !w->stopped ? w->node->control : NULL;
 
     return c && !c->stopped ? c : NULL;
 }
 
-bool whole_ready(void *whole)
+bool weir_node_ready(void *arg)
 {
-    return ((struct whole *)whole)->ready;
+    return ((struct weir_node *)arg)->ready;
 }
 
-bool whole_up(void *whole)
+bool weir_node_up(void *arg)
 {
-    const struct whole *w = whole;
+    const struct weir_node *w = arg;
 
     return w->ready || w->stopped || !w->io || !sim_up(w->s, w->id);
 }
 
-bool whole_over(void *whole)
+bool weir_node_over(void *arg)
 {
-    struct whole *w = whole;
+    struct weir_node *w = arg;
 
     if (!w->io)
         return true;
@@ -228,11 +229,11 @@ bool whole_over(void *whole)
     return true;
 }
 
-void whole_drop(struct whole *w)
+void weir_node_drop(struct weir_node *w)
 {
     struct heap *heap = w->heap;
 
-    whole_crash(w, SIM_PROCESS);
+    weir_node_crash(w, SIM_PROCESS);
     config_drop(w->config);
     heap_free(heap, w);
     heap_drop(heap);

@@ -38,7 +38,7 @@ struct world {
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
     bool moves; /* replicas move; otherwise all machines lose their power at the end */
-    struct whole *nodes[BROKERS_MAX + 1];
+    struct weir_node *nodes[BROKERS_MAX + 1];
     struct clients *clients;
 };
 
@@ -72,27 +72,27 @@ static void nodes_make(struct world *w)
     for (int i = 0; i < n; i++)
         sets[i] = text[i];
     for (int i = 1; i <= w->n; i++)
-        w->nodes[i] = whole_new_as(w->s, i, i <= VOTERS ? WHOLE_BOTH : WHOLE_BROKER,
-                                   1 + (int)sim_below(w->s, 2), sets, n);
+        w->nodes[i] = weir_node_new_as(w->s, i, i <= VOTERS ? WEIR_NODE_BOTH : WEIR_NODE_BROKER,
+                                       1 + (int)sim_below(w->s, 2), sets, n);
 }
 
 static bool is_down(struct world *w, int i)
 {
-    struct whole *n = w->nodes[i];
+    struct weir_node *n = w->nodes[i];
 
     if (!n->io)
         return true;
     if (!sim_up(w->s, i)) { /* sim_fail_at() has ended it */
-        whole_crash(n, sim_crashed(w->s, i));
+        weir_node_crash(n, sim_crashed(w->s, i));
         return true;
     }
-    return !sim_paused(w->s, i) && whole_over(n);
+    return !sim_paused(w->s, i) && weir_node_over(n);
 }
 
 static void start(struct world *w, int i)
 {
     if (is_down(w, i))
-        whole_start(w->nodes[i]);
+        weir_node_start(w->nodes[i]);
 }
 
 static void crash(struct world *w, int i)
@@ -102,7 +102,7 @@ static void crash(struct world *w, int i)
     if (is_down(w, i))
         return;
     tally_add(power ? TALLY_replicas_crashes_of_power : TALLY_replicas_crashes_of_process, 1);
-    whole_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
+    weir_node_crash(w->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
 struct one {
@@ -119,7 +119,7 @@ static bool one_down(void *arg)
 static bool one_up(void *arg)
 {
     const struct one *x = arg;
-    return whole_up(x->w->nodes[x->i]);
+    return weir_node_up(x->w->nodes[x->i]);
 }
 
 static void stop(struct world *w, int i)
@@ -129,9 +129,9 @@ static void stop(struct world *w, int i)
     if (is_down(w, i) || sim_paused(w->s, i))
         return;
     tally_add(TALLY_replicas_clean_stops, 1);
-    whole_stop(w->nodes[i]);
+    weir_node_stop(w->nodes[i]);
     if (!sim_run(w->s, one_down, &x, (int64_t)sim_below(w->s, (uint64_t)STOP_NS)) && !is_down(w, i))
-        whole_crash(w->nodes[i], SIM_PROCESS);
+        weir_node_crash(w->nodes[i], SIM_PROCESS);
 }
 
 /* ---- faults ---- */
@@ -464,7 +464,7 @@ static void all_lose_power(struct world *w)
     for (int cut = 0; cut < POWER_CUTS; cut++) {
         for (int i = 1; i <= w->n; i++)
             if (!is_down(w, i))
-                whole_crash(w->nodes[i], SIM_POWER);
+                weir_node_crash(w->nodes[i], SIM_POWER);
         for (int i = 1; i <= w->n; i++)
             if (i != gone)
                 start(w, i);
@@ -548,7 +548,7 @@ void scenario_replicas(struct sim *s)
     w.weak = 1 + (int)sim_below(s, (uint64_t)w.n);
     w.moves = sim_below(s, 3) > 0;
     sim_disk_errors(s, 0);
-    sim_ear_set(s, on_log_line, &w);
+    sim_log_hook_set(s, on_log_line, &w);
     nodes_make(&w);
     clients_make(&w);
     heal(&w);
@@ -570,5 +570,5 @@ void scenario_replicas(struct sim *s)
     report_tallies(&w);
     clients_drop(w.clients);
     for (int i = 1; i <= w.n; i++)
-        whole_drop(w.nodes[i]);
+        weir_node_drop(w.nodes[i]);
 }

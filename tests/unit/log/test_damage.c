@@ -100,7 +100,7 @@ static struct run *run_new(void (*first)(struct run *r))
     r->sim = sim_new(1);
     r->io = sim_node(r->sim, 1);
     r->bad_n = 0;
-    sim_ear_set(r->sim, capture_line, r);
+    sim_log_hook_set(r->sim, capture_line, r);
     world_config(&r->w);
     if (first)
         run_step(r, first);

@@ -27,7 +27,7 @@ static void listen_now(struct loop *loop, void *arg)
     struct listener *l = arg;
 
     for (int i = 0; i < 2; i++) {
-        struct addr at = {.port = i ? WHOLE_CONTROL_PORT : WHOLE_PORT};
+        struct addr at = {.port = i ? WEIR_NODE_CONTROL_PORT : WEIR_NODE_PORT};
 
         l[i].arrived = ignore_connection;
         CHECK_OK(sock_listen(loop, &l[i], &at));

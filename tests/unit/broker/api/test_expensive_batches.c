@@ -225,10 +225,10 @@ TEST(long_batches, outlive_a_compaction_that_is_stopped)
 {
     struct node_world *w = world_compacting(CODEC_ZSTD);
 
-    whole_stop(w->whole);
+    weir_node_stop(w->whole);
     node_run(w, 3000);
     unpacker_block(w, false);
-    CHECK(sim_run(w->sim, whole_over, w->whole, (int64_t)ANSWER_MS * 1000000));
+    CHECK(sim_run(w->sim, weir_node_over, w->whole, (int64_t)ANSWER_MS * 1000000));
     CHECK_OK(w->whole->why);
     node_world_drop(w);
 }

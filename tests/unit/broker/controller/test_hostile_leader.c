@@ -25,7 +25,7 @@ static void forged_submit(struct msg *msg)
 /* Appends a batch to the log of node i, which leads, behind the back of its controller. Its memory goes when that node crashes. */
 static void forge(struct three_nodes *w, int i, int64_t offset, const struct meta_record *v, int n)
 {
-    struct control *c = (struct control *)whole_control(w->v[i]);
+    struct control *c = (struct control *)weir_node_control(w->v[i]);
     struct forged *f = heap_alloc(c->node->heap, sizeof(*f));
     struct batch_place at = {.base_offset = offset, .epoch = control_quorum(c).epoch};
     struct bytes values;
@@ -50,7 +50,7 @@ static void forge(struct three_nodes *w, int i, int64_t offset, const struct met
 
 static bool has_stopped(void *arg)
 {
-    return ((const struct whole *)arg)->stopped;
+    return ((const struct weir_node *)arg)->stopped;
 }
 
 static bool has_stopped_node(void *arg)
@@ -73,8 +73,8 @@ static void check_stops_with(struct three_nodes *w, int i, const char *text)
 static void three_nodes_crash_all(struct three_nodes *w)
 {
     for (int i = 0; i < N; i++) {
-        whole_crash(w->v[i], SIM_PROCESS);
-        whole_drop(w->v[i]);
+        weir_node_crash(w->v[i], SIM_PROCESS);
+        weir_node_drop(w->v[i]);
     }
     sim_drop(w->sim);
 }
@@ -106,10 +106,10 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
     check_stops_with(&w, follower, text);
     check_stops_with(&w, (leader + 2) % N, text);
     for (int i = 0; i < N; i++) {
-        whole_crash(w.v[i], SIM_PROCESS);
+        weir_node_crash(w.v[i], SIM_PROCESS);
         w.v[i]->text[0] = 0;
         if (i != leader)
-            whole_start(w.v[i]);
+            weir_node_start(w.v[i]);
     }
     /* The one that is elected stops. The other one may never learn that the record has committed. */
     CHECK(sim_run(w.sim, has_stopped_node, &w, 20000 * NS_PER_MS));
@@ -127,7 +127,7 @@ static bool has_next_leader(void *arg)
     const struct takeover *t = arg;
     int leader = three_nodes_leader(t->w);
 
-    return leader >= 0 && leader != t->former && whole_control(t->w->v[leader])->leads;
+    return leader >= 0 && leader != t->former && weir_node_control(t->w->v[leader])->leads;
 }
 
 struct reaching {
@@ -153,7 +153,7 @@ static int forge_and_crash(struct three_nodes *w, const struct meta_record *v, i
     r.offset = three_nodes_offset(w, t.former) + n;
     forge(w, t.former, r.offset - n + 1, v, n);
     CHECK(sim_run(w->sim, has_reached, &r, 5000 * NS_PER_MS));
-    whole_crash(w->v[t.former], SIM_PROCESS);
+    weir_node_crash(w->v[t.former], SIM_PROCESS);
     CHECK(sim_run(w->sim, has_next_leader, &t, 20000 * NS_PER_MS));
     return three_nodes_leader(w);
 }
@@ -233,8 +233,9 @@ TEST(hostile_leader, the_largest_numbers_can_be_continued)
         three_nodes_create_begin(&w, follower);
         three_nodes_wait_created(&w, follower, 20000);
     }
-    CHECK_EQ(image_partition(image_topic_by_name(control_image(whole_control(w.v[follower])), SLICE("t")), 0)
-                 ->n_isr,
-             2);
+    CHECK_EQ(
+        image_partition(image_topic_by_name(control_image(weir_node_control(w.v[follower])), SLICE("t")), 0)
+            ->n_isr,
+        2);
     three_nodes_crash_all(&w);
 }

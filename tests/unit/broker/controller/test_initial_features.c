@@ -86,7 +86,7 @@ TEST(bootstrap, says_where_a_cluster_begins)
 
 enum { N = 3 };
 
-static int first_leader(struct whole *const *v)
+static int first_leader(struct weir_node *const *v)
 {
     for (int i = 0; i < N; i++)
         if (trace_count(io_trace(v[i]->io), TR_quorum_leads) > 0)
@@ -107,25 +107,25 @@ TEST(bootstrap, a_first_leader_that_dies_at_once)
 
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct sim *sim = sim_new(seed);
-        struct whole *v[N];
+        struct weir_node *v[N];
         int leader;
 
         for (int i = 0; i < N; i++)
-            whole_start(v[i] = whole_new(sim, i + 1, 1, &voters, 1));
+            weir_node_start(v[i] = weir_node_new(sim, i + 1, 1, &voters, 1));
         CHECK(sim_run(sim, is_led, v, 5000 * NS_PER_MS));
         leader = first_leader(v);
         (void)sim_run(sim, NULL, NULL, (int64_t)(seed % 4) * NS_PER_MS / 20);
-        whole_crash(v[leader], seed % 2 ? SIM_PROCESS : SIM_POWER);
+        weir_node_crash(v[leader], seed % 2 ? SIM_PROCESS : SIM_POWER);
         (void)sim_run(sim, NULL, NULL, 2000 * NS_PER_MS); /* another one leads */
-        whole_start(v[leader]);
+        weir_node_start(v[leader]);
         for (int i = 0; i < N; i++) {
-            CHECK(sim_run(sim, whole_ready, v[i], 20000 * NS_PER_MS));
+            CHECK(sim_run(sim, weir_node_ready, v[i], 20000 * NS_PER_MS));
             CHECK_EQ(image_feature(control_image(v[i]->node->control), FEATURE_METADATA), METADATA_VERSION);
         }
         for (int i = 0; i < N; i++)
-            whole_crash(v[i], SIM_PROCESS);
+            weir_node_crash(v[i], SIM_PROCESS);
         for (int i = 0; i < N; i++)
-            whole_drop(v[i]);
+            weir_node_drop(v[i]);
         sim_drop(sim);
     }
 }

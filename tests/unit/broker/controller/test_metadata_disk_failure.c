@@ -13,7 +13,7 @@ static void creates(struct three_nodes *w, int i)
 
 static void starts(struct three_nodes *w, int i)
 {
-    whole_start(w->v[i]);
+    weir_node_start(w->v[i]);
     CHECK(sim_run(w->sim, three_nodes_is_voter, w->v[i], 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, i + 1);
     three_nodes_run(w, 10);
@@ -23,11 +23,11 @@ static void starts(struct three_nodes *w, int i)
 /* Without the next leader, creating a topic needs this node. */
 static void votes_again(struct three_nodes *w, int i)
 {
-    struct whole *next = w->v[(i + 1) % N];
+    struct weir_node *next = w->v[(i + 1) % N];
 
-    whole_crash(next, SIM_PROCESS);
+    weir_node_crash(next, SIM_PROCESS);
     creates(w, i);
-    whole_start(next);
+    weir_node_start(next);
     CHECK(sim_run(w->sim, three_nodes_is_voter, next, 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, next->id);
     three_nodes_run(w, 10);
@@ -54,8 +54,8 @@ TEST(metadata_disk, a_node_stops_and_comes_back)
             CHECK(three_nodes_leader(&w) >= 0 && three_nodes_leader(&w) != i);
             sim_disk_break(w.sim, i + 1, NULL);
             if (seed % 2) {
-                whole_new_disk(w.v[i]);
-                whole_dir(w.v[i], "/meta", (uint8_t)(0x20 + i));
+                weir_node_new_disk(w.v[i]);
+                weir_node_dir(w.v[i], "/meta", (uint8_t)(0x20 + i));
             }
             starts(&w, i);
             votes_again(&w, i);
@@ -125,7 +125,7 @@ TEST(metadata_disk, disks_break_at_any_moment)
             three_nodes_wait_created(&w, at, 20000);
             three_nodes_run(&w, 1000);
             if (w.v[i]->stopped) {
-                CHECK(sim_run(w.sim, whole_over, w.v[i], 10000 * NS_PER_MS));
+                CHECK(sim_run(w.sim, weir_node_over, w.v[i], 10000 * NS_PER_MS));
                 starts(&w, i);
                 stops++;
             }
@@ -150,12 +150,12 @@ TEST(metadata_disk, a_single_node_stops_too)
     for (int i = 0; i < 2; i++) {
         struct three_nodes w = {.sim = sim_new(3)};
 
-        w.v[0] = whole_new(w.sim, 1, 1, controller, 5);
-        w.v[1] = whole_new(w.sim, 2, 1, broker, 4);
+        w.v[0] = weir_node_new(w.sim, 1, 1, controller, 5);
+        w.v[1] = weir_node_new(w.sim, 2, 1, broker, 4);
         for (int k = 0; k < 2; k++) {
-            whole_dir(w.v[k], "/meta", 0x20);
-            whole_start(w.v[k]);
-            CHECK(sim_run(w.sim, whole_ready, w.v[k], 20000 * NS_PER_MS));
+            weir_node_dir(w.v[k], "/meta", 0x20);
+            weir_node_start(w.v[k]);
+            CHECK(sim_run(w.sim, weir_node_ready, w.v[k], 20000 * NS_PER_MS));
         }
         sim_disk_break(w.sim, i + 1, "/meta");
         w.client = sim_node(w.sim, CLIENT);
@@ -165,14 +165,14 @@ TEST(metadata_disk, a_single_node_stops_too)
         three_nodes_create_begin(&w, 1);
         three_nodes_check_stopped(&w, i, LOG);
         sim_disk_break(w.sim, i + 1, NULL);
-        whole_start(w.v[i]);
-        CHECK(sim_run(w.sim, whole_ready, w.v[i], 20000 * NS_PER_MS));
+        weir_node_start(w.v[i]);
+        CHECK(sim_run(w.sim, weir_node_ready, w.v[i], 20000 * NS_PER_MS));
         sim_crash(w.sim, CLIENT, SIM_PROCESS);
         for (int k = 1; k >= 0; k--) {
-            whole_stop(w.v[k]);
-            CHECK(sim_run(w.sim, whole_over, w.v[k], 30000 * NS_PER_MS));
+            weir_node_stop(w.v[k]);
+            CHECK(sim_run(w.sim, weir_node_over, w.v[k], 30000 * NS_PER_MS));
             CHECK_OK(w.v[k]->why);
-            whole_drop(w.v[k]);
+            weir_node_drop(w.v[k]);
         }
         sim_drop(w.sim);
     }
@@ -197,28 +197,28 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
     for (int k = 0; k < 5; k++)
         for (int rotten = 0; rotten < 2; rotten++) {
             struct three_nodes w = {.sim = sim_new(17)};
-            struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, 3);
+            struct weir_node *v = w.v[0] = weir_node_new(w.sim, 1, 1, sets, 3);
 
-            whole_dir(v, "/meta", 0x20);
+            weir_node_dir(v, "/meta", 0x20);
             three_nodes_format(w.sim, v, 1);
             if (k > 2) { /* these come with the first start */
-                whole_start(v);
-                CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
-                whole_crash(v, SIM_PROCESS);
+                weir_node_start(v);
+                CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
+                weir_node_crash(v, SIM_PROCESS);
             }
             if (rotten)
                 CHECK_OK(sim_file_put(w.sim, 1, files[k].file, "rotten", 6));
             else
                 sim_disk_break(w.sim, 1, files[k].file);
-            whole_start(v);
+            weir_node_start(v);
             if (!rotten) {
                 three_nodes_check_stopped(&w, 0, files[k].words);
                 CHECK(!strstr(v->text, "damaged"));
             } else if (k < 3) {
-                CHECK(sim_run(w.sim, whole_up, v, 10000 * NS_PER_MS));
+                CHECK(sim_run(w.sim, weir_node_up, v, 10000 * NS_PER_MS));
                 CHECK(!v->ready && strstr(v->text, "damaged") && !strstr(v->text, "replace the disk"));
             }
-            whole_drop(v);
+            weir_node_drop(v);
             sim_drop(w.sim);
         }
 }
@@ -235,26 +235,26 @@ static int errors(enum sim_fault fault, bool formatted)
 
     for (int nth = 1; nth <= CALLS; nth++) {
         struct three_nodes w = {.sim = sim_new(40)};
-        struct whole *v = w.v[0] = whole_new(w.sim, 1, 1, sets, formatted ? 3 : 1);
+        struct weir_node *v = w.v[0] = weir_node_new(w.sim, 1, 1, sets, formatted ? 3 : 1);
 
-        whole_dir(v, "/meta", 0x20);
+        weir_node_dir(v, "/meta", 0x20);
         if (formatted)
             three_nodes_format(w.sim, v, 1);
         if (nth % 2) { /* else it is its very first start */
-            whole_start(v);
-            CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
-            whole_crash(v, nth % 4 == 1 ? SIM_PROCESS : SIM_POWER);
+            weir_node_start(v);
+            CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
+            weir_node_crash(v, nth % 4 == 1 ? SIM_PROCESS : SIM_POWER);
         }
         sim_fail_at(w.sim, 1, nth, fault);
-        whole_start(v);
-        CHECK(sim_run(w.sim, whole_up, v, 60000 * NS_PER_MS));
+        weir_node_start(v);
+        CHECK(sim_run(w.sim, weir_node_up, v, 60000 * NS_PER_MS));
         sim_fail_at(w.sim, 1, 0, SIM_EIO);
         if (v->stopped) {
             CHECK(strstr(v->text, "/meta") || strstr(v->text, "could not register"));
             CHECK(!strstr(v->text, LOG) || strstr(v->text, "replace the disk")); /* it waits for room */
-            CHECK(sim_run(w.sim, whole_over, v, 10000 * NS_PER_MS));
-            whole_start(v);
-            CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
+            CHECK(sim_run(w.sim, weir_node_over, v, 10000 * NS_PER_MS));
+            weir_node_start(v);
+            CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
             stops++;
         }
         w.client = sim_node(w.sim, CLIENT);
@@ -262,14 +262,14 @@ static int errors(enum sim_fault fault, bool formatted)
         CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
         three_nodes_run(&w, 10);
         creates(&w, 0);
-        whole_crash(v, SIM_POWER);
-        whole_start(v);
-        CHECK(sim_run(w.sim, whole_ready, v, 20000 * NS_PER_MS));
+        weir_node_crash(v, SIM_POWER);
+        weir_node_start(v);
+        CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
         CHECK(image_topic_by_name(control_image(v->node->control), SLICE("t0")));
         sim_crash(w.sim, CLIENT, SIM_PROCESS);
-        whole_stop(v);
-        CHECK(sim_run(w.sim, whole_over, v, 10000 * NS_PER_MS));
-        whole_drop(v);
+        weir_node_stop(v);
+        CHECK(sim_run(w.sim, weir_node_over, v, 10000 * NS_PER_MS));
+        weir_node_drop(v);
         sim_drop(w.sim);
     }
     return stops;

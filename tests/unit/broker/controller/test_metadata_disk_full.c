@@ -156,23 +156,23 @@ TEST(metadata_room, a_start_of_one_of_three_waits)
         three_nodes_init(&w, seed);
         i = (three_nodes_leader(&w) + (int)(seed % 3)) % N;
         other = (i + 1) % N;
-        whole_crash(w.v[i], seed % 2 ? SIM_PROCESS : SIM_POWER);
+        weir_node_crash(w.v[i], seed % 2 ? SIM_PROCESS : SIM_POWER);
         for (int n = 0; n < 3; n++) {
             three_nodes_create_begin(&w, other);
             three_nodes_wait_created(&w, other, 10000);
         }
         sim_disk_limit(w.sim, i + 1, 0);
-        whole_start(w.v[i]);
+        weir_node_start(w.v[i]);
         three_nodes_run(&w, 20000);
         CHECK(!w.v[i]->ready && !w.v[i]->stopped);
         three_nodes_create_begin(&w, other);
         three_nodes_wait_created(&w, other, 1000);
         limit(&w, i, -1);
         CHECK(sim_run(w.sim, three_nodes_is_voter, w.v[i], 5000 * NS_PER_MS));
-        whole_crash(w.v[other], SIM_PROCESS); /* its vote is needed now */
+        weir_node_crash(w.v[other], SIM_PROCESS); /* its vote is needed now */
         three_nodes_create_begin(&w, (i + 2) % N);
         three_nodes_wait_created(&w, (i + 2) % N, 5000);
-        whole_start(w.v[other]);
+        weir_node_start(w.v[other]);
         CHECK(sim_run(w.sim, three_nodes_is_voter, w.v[other], 20000 * NS_PER_MS));
         three_nodes_drop(&w);
     }
@@ -185,28 +185,28 @@ TEST(metadata_room, a_start_of_the_only_voter_waits)
 
     for (uint64_t seed = 31; seed <= 36; seed++) {
         struct sim *sim = sim_new(seed);
-        struct whole *v = whole_new(sim, 1, 1, sets, 1);
+        struct weir_node *v = weir_node_new(sim, 1, 1, sets, 1);
 
-        whole_dir(v, "/meta", 0x20);
+        weir_node_dir(v, "/meta", 0x20);
         if (seed % 3) {
-            whole_start(v);
-            CHECK(sim_run(sim, whole_ready, v, 20000 * NS_PER_MS));
-            whole_crash(v, seed % 3 == 1 ? SIM_PROCESS : SIM_POWER);
+            weir_node_start(v);
+            CHECK(sim_run(sim, weir_node_ready, v, 20000 * NS_PER_MS));
+            weir_node_crash(v, seed % 3 == 1 ? SIM_PROCESS : SIM_POWER);
         }
         for (int again = 0; again < 2; again++) {
             sim_disk_limit(sim, 1, 0);
-            whole_start(v);
+            weir_node_start(v);
             (void)sim_run(sim, NULL, NULL, 9000 * NS_PER_MS);
             CHECK(!v->ready && !v->stopped);
             if (again) {
                 sim_disk_limit(sim, 1, -1);
                 CHECK(sim_run(sim, three_nodes_is_voter, v, 5000 * NS_PER_MS));
             }
-            whole_stop(v);
-            CHECK(sim_run(sim, whole_over, v, 10000 * NS_PER_MS));
+            weir_node_stop(v);
+            CHECK(sim_run(sim, weir_node_over, v, 10000 * NS_PER_MS));
             CHECK_OK(v->why);
         }
-        whole_drop(v);
+        weir_node_drop(v);
         sim_drop(sim);
     }
 }

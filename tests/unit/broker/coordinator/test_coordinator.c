@@ -171,11 +171,11 @@ TEST(coordinator, committed_offsets_survive_a_coordinator_crash)
     at = coordinator(&w, 0, -1);
     other = (at + 1) % N;
     CHECK_EQ(commit_at(&w, at, 42), 0);
-    whole_crash(w.v[at], SIM_PROCESS);
+    weir_node_crash(w.v[at], SIM_PROCESS);
     next = coordinator(&w, other, at);
     CHECK_EQ(offset_at(&w, next), 42);
-    whole_start(w.v[at]);
-    CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
+    weir_node_start(w.v[at]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[at], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 

@@ -26,7 +26,8 @@ static bool has_topic(void *arg)
 {
     const struct three_nodes *w = arg;
 
-    return image_topic_by_name(control_image(whole_control(w->v[0])), SLICE("__consumer_offsets")) != NULL;
+    return image_topic_by_name(control_image(weir_node_control(w->v[0])), SLICE("__consumer_offsets")) !=
+           NULL;
 }
 
 /* FindCoordinator creates __consumer_offsets even if the client isn't authorized to create topics. */

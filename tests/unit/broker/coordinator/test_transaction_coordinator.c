@@ -345,10 +345,10 @@ TEST(transaction_coordinator, next_coordinator_completes_the_commit)
                  0);
         ended = send_and_wait(&w, at, END, end_of(&w.requests[at], p, true));
         CHECK_EQ(ended->error_code, 0);
-        whole_crash(w.v[at], SIM_PROCESS);
+        weir_node_crash(w.v[at], SIM_PROCESS);
         next = coordinator(&w, (at + 1) % N, at);
-        whole_start(w.v[at]); /* it may have the only replica of t0-0 */
-        CHECK(sim_run(w.sim, whole_up, w.v[at], 20000 * NS_PER_MS));
+        weir_node_start(w.v[at]); /* it may have the only replica of t0-0 */
+        CHECK(sim_run(w.sim, weir_node_up, w.v[at], 20000 * NS_PER_MS));
         three_nodes_wait_for_state(&w, next, "CompleteCommit", 5000);
         three_nodes_drop(&w);
     }

@@ -11,7 +11,7 @@ enum { NODES = 4, VOTING = 3, CLIENT = 9 };
 
 struct lives {
     struct sim *sim;
-    struct whole *v[NODES + 1]; /* from 1 on; the fourth is a broker alone */
+    struct weir_node *v[NODES + 1]; /* from 1 on; the fourth is a broker alone */
 };
 
 static void lives_init(struct lives *t, uint64_t seed)
@@ -20,14 +20,14 @@ static void lives_init(struct lives *t, uint64_t seed)
 
     *t = (struct lives){.sim = sim_new(seed)};
     for (int i = 1; i <= NODES; i++)
-        t->v[i] = whole_new_as(t->sim, i, i <= VOTING ? WHOLE_BOTH : WHOLE_BROKER, 1, sets, 1);
+        t->v[i] = weir_node_new_as(t->sim, i, i <= VOTING ? WEIR_NODE_BOTH : WEIR_NODE_BROKER, 1, sets, 1);
     for (int i = 1; i <= NODES; i++)
-        whole_start(t->v[i]);
+        weir_node_start(t->v[i]);
 }
 
 static const struct control *control_of(const struct lives *t, int i)
 {
-    return whole_control(t->v[i]);
+    return weir_node_control(t->v[i]);
 }
 
 /* The leader of the newest epoch; 0: none. */
@@ -65,7 +65,7 @@ static bool agreed(void *arg)
 
         if (!t->v[i]->io)
             continue;
-        if (!control_of(t, i) || !b || b->reg.fenced || !whole_ready(t->v[i]) ||
+        if (!control_of(t, i) || !b || b->reg.fenced || !weir_node_ready(t->v[i]) ||
             control_quorum(control_of(t, i)).leader != l ||
             control_image(control_of(t, i))->offset != image->offset)
             return false;
@@ -98,8 +98,8 @@ static void lives_drop(struct lives *t)
 {
     for (int i = 1; i <= NODES; i++) {
         if (t->v[i]->io)
-            whole_crash(t->v[i], SIM_PROCESS);
-        whole_drop(t->v[i]);
+            weir_node_crash(t->v[i], SIM_PROCESS);
+        weir_node_drop(t->v[i]);
     }
     sim_drop(t->sim);
 }
@@ -112,9 +112,9 @@ static void first_leads(struct lives *t)
         int old = leader(t);
 
         CHECK(tries < 5);
-        whole_crash(t->v[old], SIM_PROCESS);
+        weir_node_crash(t->v[old], SIM_PROCESS);
         CHECK(agree(t));
-        whole_start(t->v[old]);
+        weir_node_start(t->v[old]);
         CHECK(agree(t));
     }
 }
@@ -128,12 +128,12 @@ TEST(dead_brokers, old_connections_keep_no_leader)
 
         lives_init(&t, seed);
         CHECK(agree(&t));
-        whole_crash(t.v[1], SIM_POWER);
+        weir_node_crash(t.v[1], SIM_POWER);
         CHECK(agree(&t));
-        whole_start(t.v[1]);
+        weir_node_start(t.v[1]);
         CHECK(agree(&t));
         first_leads(&t);
-        whole_crash(t.v[1], SIM_PROCESS);
+        weir_node_crash(t.v[1], SIM_PROCESS);
         CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         lives_drop(&t);
     }
@@ -156,9 +156,9 @@ TEST(dead_brokers, old_connections_block_no_new_disk)
         lives_init(&t, seed);
         CHECK(agree(&t));
         (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
-        whole_crash(t.v[2], SIM_POWER);
-        whole_new_disk(t.v[2]);
-        whole_start(t.v[2]);
+        weir_node_crash(t.v[2], SIM_POWER);
+        weir_node_new_disk(t.v[2]);
+        weir_node_start(t.v[2]);
         CHECK(sim_run(t.sim, second_linked, &t, 700 * NS_PER_MS));
         CHECK(agree(&t));
         lives_drop(&t);
@@ -175,12 +175,12 @@ TEST(dead_brokers, a_broker_registers_at_once_after_a_power_failure)
         lives_init(&t, seed);
         CHECK(agree(&t));
         (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
-        whole_crash(t.v[NODES], SIM_POWER);
+        weir_node_crash(t.v[NODES], SIM_POWER);
         if (seed % 2) {
-            whole_crash(t.v[leader(&t)], SIM_PROCESS);
+            weir_node_crash(t.v[leader(&t)], SIM_PROCESS);
             CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         }
-        whole_start(t.v[NODES]);
+        weir_node_start(t.v[NODES]);
         CHECK(sim_run(t.sim, agreed, &t, 1000 * NS_PER_MS));
         lives_drop(&t);
     }
@@ -215,7 +215,7 @@ static bool double_told(void *arg)
 static void double_dials(struct loop *loop, void *arg)
 {
     struct double_ *d = arg;
-    struct addr to = sim_addr(d->at, WHOLE_CONTROL_PORT);
+    struct addr to = sim_addr(d->at, WEIR_NODE_CONTROL_PORT);
 
     wire_dial(&d->wire, &to);
 }
@@ -304,15 +304,15 @@ TEST(dead_brokers, the_next_leader_fences_dead_brokers)
         lives_init(&t, seed);
         CHECK(agree(&t));
         for (int i = 1; i <= 2; i++) {
-            whole_crash(t.v[i], SIM_PROCESS);
+            weir_node_crash(t.v[i], SIM_PROCESS);
             CHECK(agree(&t));
-            whole_start(t.v[i]);
+            weir_node_start(t.v[i]);
             CHECK(agree(&t));
         }
         (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
         old = leader(&t);
-        whole_crash(t.v[old], SIM_PROCESS);
-        whole_crash(t.v[NODES], SIM_PROCESS);
+        weir_node_crash(t.v[old], SIM_PROCESS);
+        weir_node_crash(t.v[NODES], SIM_PROCESS);
         CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         CHECK(sim_run(t.sim, dead_fenced, &t, 20 * NS_PER_MS));
         lives_drop(&t);
@@ -321,7 +321,7 @@ TEST(dead_brokers, the_next_leader_fences_dead_brokers)
 
 static bool is_over(void *arg)
 {
-    return ((struct whole *)arg)->stopped;
+    return ((struct weir_node *)arg)->stopped;
 }
 
 static const int lasts[] = {2, NODES};
@@ -342,10 +342,10 @@ TEST_EACH(dead_brokers, the_last_node_stops_at_once, lasts)
             if (silent)
                 sim_pause(t.sim, i, true);
             else
-                whole_crash(t.v[i], SIM_PROCESS);
+                weir_node_crash(t.v[i], SIM_PROCESS);
         }
         (void)sim_run(t.sim, NULL, NULL, 300 * NS_PER_MS);
-        whole_stop(t.v[last]);
+        weir_node_stop(t.v[last]);
         CHECK_EQ(sim_run(t.sim, is_over, t.v[last], 2500 * NS_PER_MS), !silent);
         CHECK(sim_run(t.sim, is_over, t.v[last], 20000 * NS_PER_MS));
         for (int i = 1; i <= VOTING; i++)

@@ -183,7 +183,7 @@ static void late_client_send(struct wire *wire)
 static void late_client_dial(struct loop *loop, void *arg)
 {
     struct late_client *l = arg;
-    struct addr to = sim_addr(1, WHOLE_PORT);
+    struct addr to = sim_addr(1, WEIR_NODE_PORT);
 
     wire_init(&l->wire, l->w->client, loop);
     wire_request_init(&l->ask, l->w->client);

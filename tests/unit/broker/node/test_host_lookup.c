@@ -36,9 +36,10 @@ static void end(struct three_nodes *w)
         sim_name(w->sim, i, E_OK, 0);
     for (int i = 0; i < N; i++)
         if (!w->v[i]->io)
-            whole_start(w->v[i]);
+            weir_node_start(w->v[i]);
     for (int i = 0; i < N; i++)
-        CHECK(sim_run(w->sim, whole_ready, w->v[i], 2 * LONG_MS * NS_PER_MS)); /* a lookup may be under way */
+        CHECK(sim_run(w->sim, weir_node_ready, w->v[i],
+                      2 * LONG_MS * NS_PER_MS)); /* a lookup may be under way */
     three_nodes_dial(w);
     three_nodes_drop(w);
 }
@@ -52,15 +53,15 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
     begin(&w, 1, row->formatted);
     sim_name(w.sim, 3, row->found, row->takes_ms * NS_PER_MS);
     for (int i = 0; i < N; i++)
-        whole_crash(w.v[i], SIM_POWER);
+        weir_node_crash(w.v[i], SIM_POWER);
     for (int round = 0; round < 2; round++) { /* in the second one the other one runs already */
         for (int i = 0; i < 2; i++)
             if (!w.v[i]->io)
-                whole_start(w.v[i]);
+                weir_node_start(w.v[i]);
         for (int i = 0; i < 2; i++)
-            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * NS_PER_MS));
+            CHECK(sim_run(w.sim, weir_node_ready, w.v[i], SOON_MS * NS_PER_MS));
         if (round == 0)
-            whole_crash(w.v[three_nodes_leader(&w)], SIM_PROCESS);
+            weir_node_crash(w.v[three_nodes_leader(&w)], SIM_PROCESS);
     }
     end(&w);
 }
@@ -74,7 +75,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
     begin(&w, 2, row->formatted);
     dead = three_nodes_leader(&w);
     sim_name(w.sim, dead + 1, row->found, row->takes_ms * NS_PER_MS);
-    whole_crash(w.v[dead], SIM_PROCESS);
+    weir_node_crash(w.v[dead], SIM_PROCESS);
     create_at(&w, (dead + 1) % N);
     create_at(&w, (dead + 2) % N);
     end(&w);
@@ -88,17 +89,17 @@ TEST(host_lookup, names_are_resolved_later)
 
         begin(&w, 3, formatted);
         for (int i = 0; i < N; i++)
-            whole_crash(w.v[i], SIM_PROCESS);
+            weir_node_crash(w.v[i], SIM_PROCESS);
         for (int i = 0; i < N; i++) {
             sim_name(w.sim, i + 1, E_NOENT, 0);
-            whole_start(w.v[i]);
+            weir_node_start(w.v[i]);
         }
         three_nodes_run(&w, LONG_MS);
         CHECK(three_nodes_leader(&w) < 0);
         for (int i = 0; i < N; i++)
             sim_name(w.sim, i + 1, E_OK, 0);
         for (int i = 0; i < N; i++)
-            CHECK(sim_run(w.sim, whole_ready, w.v[i], SOON_MS * NS_PER_MS));
+            CHECK(sim_run(w.sim, weir_node_ready, w.v[i], SOON_MS * NS_PER_MS));
         end(&w);
     }
 }
@@ -109,11 +110,11 @@ TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
     struct three_nodes w;
 
     begin(&w, 4, false);
-    whole_crash(w.v[0], SIM_PROCESS);
+    weir_node_crash(w.v[0], SIM_PROCESS);
     sim_no_threads(w.sim, 1, true);
-    whole_start(w.v[0]);
+    weir_node_start(w.v[0]);
     three_nodes_run(&w, SOON_MS);
-    CHECK(!whole_ready(w.v[0]) && trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
+    CHECK(!weir_node_ready(w.v[0]) && trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
     sim_no_threads(w.sim, 1, false);
     end(&w);
 }

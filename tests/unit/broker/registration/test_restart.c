@@ -98,8 +98,8 @@ TEST(restart, a_stop_ends_though_a_directory_fails_meanwhile)
         }
         before = sim_file_calls(w->sim, 1);
         sim_fail_at(w->sim, 1, nth, SIM_EIO);
-        whole_stop(w->whole);
-        CHECK(sim_run(w->sim, whole_over, w->whole, STOP_NS));
+        weir_node_stop(w->whole);
+        CHECK(sim_run(w->sim, weir_node_over, w->whole, STOP_NS));
         calls = sim_file_calls(w->sim, 1) - before > calls ? sim_file_calls(w->sim, 1) - before : calls;
         node_world_drop(w);
     }
@@ -159,7 +159,7 @@ TEST(restart, shows_all_that_was_durable_or_nothing)
 static void wires_dial(struct loop *loop, void *arg)
 {
     struct node_world *w = arg;
-    struct addr to = sim_addr(1, WHOLE_PORT);
+    struct addr to = sim_addr(1, WEIR_NODE_PORT);
 
     if (!w->wires[1].dialled)
         wire_dial(&w->wires[1], &to);
@@ -199,7 +199,7 @@ TEST(restart, serves_nobody_before_it_is_registered)
         w = node_world_with(&o, 1, NULL, 0);
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
         node_world_crash(w, SIM_POWER);
-        whole_start(w->whole);
+        weir_node_start(w->whole);
         come_early(w);
         node_produce_make(w, 1, "t", 0, 1, &b, &produce);
         CHECK_EQ(((struct ProduceResponse *)node_request(w, 1, 9, produce))
@@ -213,7 +213,7 @@ TEST(restart, serves_nobody_before_it_is_registered)
         CHECK_EQ(v.leader_epoch, 1);
         node_world_stop(w);
 
-        whole_start(w->whole);
+        weir_node_start(w->whole);
         come_early(w);
         in = node_in(w, 1, API_CreateTopics);
         PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);

@@ -10,10 +10,10 @@ TEST(isr, many_changes_do_not_flood_the_log)
 
     three_nodes_init_with(&w, 1, sets, 1);
     three_nodes_topic(&w, PARTITIONS, 2, "min.insync.replicas", "1");
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_run(&w, 1000);
-    whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20 * NS_PER_S));
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20 * NS_PER_S));
     three_nodes_run(&w, 20000);
     CHECK(three_nodes_log_count(&w, 0, TR_isr_proposed) > 0 &&
           three_nodes_log_count(&w, 0, TR_isr_proposed) < PARTITIONS);

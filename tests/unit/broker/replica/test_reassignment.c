@@ -103,7 +103,7 @@ TEST(replica_moves, a_cancelled_reassignment_leaves_nothing)
     three_nodes_init(&w, 4);
     topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
     three_nodes_produce(&w, 0, topic, 0, 50);
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 3)), 0);
     three_nodes_wait_reassigned(&w, 0);
     CHECK(three_nodes_replica_size(&w, 2, 0) > 0);
@@ -112,8 +112,8 @@ TEST(replica_moves, a_cancelled_reassignment_leaves_nothing)
     CHECK_EQ(three_nodes_reassign(&w, 0, NONE), 0);
     three_nodes_wait_reassigned(&w, 0);
     CHECK_EQ(three_nodes_reassign(&w, 0, NONE), err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
-    whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
     three_nodes_run(&w, 2000);
     CHECK_EQ(three_nodes_replica_size(&w, 1, 0), -1);
     CHECK(three_nodes_replica_size(&w, 0, 0) > 0 && three_nodes_replica_size(&w, 2, 0) > 0);
@@ -298,9 +298,9 @@ TEST(replica_moves, a_replica_that_came_back_survives_a_power_cut)
         CHECK_EQ(three_nodes_replica_size(&w, 1, 0), -1);
         CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(1, 2)), 0);
         three_nodes_wait_reassigned(&w, 0);
-        whole_crash(w.v[1], SIM_POWER);
-        whole_start(w.v[1]);
-        CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
+        weir_node_crash(w.v[1], SIM_POWER);
+        weir_node_start(w.v[1]);
+        CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
         three_nodes_run(&w, 5000);
         CHECK_EQ(three_nodes_log_count(&w, 1, TR_log_damaged), 0);
         CHECK_EQ(three_nodes_replica_size(&w, 1, 0), three_nodes_replica_size(&w, 0, 0));

@@ -35,12 +35,12 @@ TEST(replica_log, recovery_point_covers_only_what_has_committed)
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000);
     CHECK_EQ(recovery_point(&w), 1);
-    whole_crash(w.v[2], SIM_PROCESS);
+    weir_node_crash(w.v[2], SIM_PROCESS);
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000);
     CHECK_EQ(recovery_point(&w), 1);
-    whole_start(w.v[2]);
-    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
+    weir_node_start(w.v[2]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[2], 20000 * NS_PER_MS));
     three_nodes_run(&w, 5000);
     CHECK_EQ(recovery_point(&w), 2);
     three_nodes_drop(&w);
@@ -62,13 +62,13 @@ TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
 
     three_nodes_init_with(&w, 4, small, 1);
     topic = three_nodes_topic(&w, 1, 3, "max.message.bytes", "1000000");
-    whole_crash(w.v[2], SIM_PROCESS);
+    weir_node_crash(w.v[2], SIM_PROCESS);
     for (int i = 0; i < 2; i++)
         three_nodes_produce(&w, 0, topic, 0, 5000); /* 550 KB */
     three_nodes_set(&w, "max.message.bytes", "1000");
-    whole_start(w.v[2]);
+    weir_node_start(w.v[2]);
     CHECK(sim_run(w.sim, has_all_records, &w, 20000 * NS_PER_MS));
-    CHECK(sim_run(w.sim, whole_up, w.v[2], 20000 * NS_PER_MS));
+    CHECK(sim_run(w.sim, weir_node_up, w.v[2], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 
@@ -198,20 +198,20 @@ TEST(replica_log, counts_what_lies_in_front_of_damage)
 
     three_nodes_init_with(&w, 2, sets, 1);
     topic = three_nodes_topic(&w, 1, 2, "unclean.leader.election.enable", "true");
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_produce(&w, 0, topic, 0, 1);
     CHECK_OK(sim_file_flip(w.sim, 1, segment, sim_file_size(w.sim, 1, segment) - 1, 1));
-    whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
     three_nodes_run(&w, 2000);
-    whole_crash(w.v[0], SIM_PROCESS);
+    weir_node_crash(w.v[0], SIM_PROCESS);
     three_nodes_run(&w, 5000);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
     three_nodes_run(&w, 1000);
     CHECK_EQ(end_told(&w), 1);
-    whole_start(w.v[0]);
-    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
+    weir_node_start(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 
@@ -227,12 +227,12 @@ TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000);
     CHECK(sim_file_size(w.sim, 2, segment) > 0);
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_reassign(&w, 0, (struct ids){(const int32_t[]){1, 3}, 2});
     three_nodes_run(&w, 2000);
     CHECK(sim_file_size(w.sim, 3, segment) > 0);
-    whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
     three_nodes_run(&w, 2000);
     CHECK_EQ(three_nodes_log_count(&w, 1, TR_partition_set_aside), 1);
     CHECK(sim_file_size(w.sim, 2, segment) <= 0);
@@ -248,19 +248,19 @@ TEST(replica_log, doesnt_wait_for_replicas_when_its_leader_stops)
 
     three_nodes_init_with(&w, 4, sets, 1);
     topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "1");
-    whole_crash(w.v[1], SIM_PROCESS);
-    whole_crash(w.v[2], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[2], SIM_PROCESS);
     in = three_nodes_produce_in(&w, 0, topic, 0, -1, 1);
     in->timeout_ms = 30000;
     three_nodes_send(&w, 0, in);
     three_nodes_run(&w, 100);
     CHECK(!w.responded[0]);
-    whole_stop(w.v[0]);
-    CHECK(sim_run(w.sim, whole_over, w.v[0], 10000 * NS_PER_MS));
+    weir_node_stop(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_over, w.v[0], 10000 * NS_PER_MS));
     for (int i = 0; i < N; i++)
-        whole_start(w.v[i]);
+        weir_node_start(w.v[i]);
     for (int i = 0; i < N; i++)
-        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
+        CHECK(sim_run(w.sim, weir_node_up, w.v[i], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 
@@ -303,16 +303,16 @@ TEST(replica_log, survives_a_power_cut_if_the_leader_is_gone)
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 1000);
     for (int i = 0; i < N; i++)
-        whole_crash(w.v[i], SIM_POWER);
+        weir_node_crash(w.v[i], SIM_POWER);
     for (int i = 1; i < N; i++)
-        whole_start(w.v[i]);
+        weir_node_start(w.v[i]);
     for (int i = 1; i < N; i++)
-        CHECK(sim_run(w.sim, whole_up, w.v[i], 20000 * NS_PER_MS));
+        CHECK(sim_run(w.sim, weir_node_up, w.v[i], 20000 * NS_PER_MS));
     three_nodes_run(&w, 20000);
     CHECK(three_nodes_replica_size(&w, 1, 0) > 0);
     CHECK(three_nodes_replica_size(&w, 2, 0) > 0);
-    whole_start(w.v[0]);
-    CHECK(sim_run(w.sim, whole_up, w.v[0], 20000 * NS_PER_MS));
+    weir_node_start(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 
@@ -341,21 +341,21 @@ TEST(replica_log, records_after_a_truncation_are_compacted_again)
     topic = three_nodes_topic(&w, 1, 2, "cleanup.policy", "compact");
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000);
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_run(&w, 20000); /* it has left the ISR */
     for (int i = 0; i < 5; i++) {
         three_nodes_produce(&w, 0, topic, 0, 1);
         three_nodes_run(&w, 2000);
     }
     CHECK(sim_run(w.sim, has_compacted, &w, 10000 * NS_PER_MS));
-    whole_crash(w.v[0], SIM_PROCESS);
-    whole_start(w.v[1]);
-    CHECK(sim_run(w.sim, whole_up, w.v[1], 20000 * NS_PER_MS));
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
     three_nodes_run(&w, 30000);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
     three_nodes_run(&w, 100);
     three_nodes_produce(&w, 1, topic, 0, 20);
-    whole_start(w.v[0]);
+    weir_node_start(w.v[0]);
     CHECK(sim_run(w.sim, has_truncated, &w, 20000 * NS_PER_MS));
     three_nodes_run(&w, 1000);
     CHECK(checkpoint_of(&w, "/data/0/cleaner-offset-checkpoint") <= 1);

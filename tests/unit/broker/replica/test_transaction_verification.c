@@ -558,7 +558,7 @@ TEST(verification, outlives_the_coordinator)
     produces_go(&a);
     three_nodes_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    whole_crash(a.w.v[a.coordinator], SIM_PROCESS);
+    weir_node_crash(a.w.v[a.coordinator], SIM_PROCESS);
     CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     do {
@@ -570,8 +570,8 @@ TEST(verification, outlives_the_coordinator)
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
     }
-    whole_start(a.w.v[a.coordinator]);
-    CHECK(sim_run(a.w.sim, whole_up, a.w.v[a.coordinator], 20000 * NS_PER_MS));
+    weir_node_start(a.w.v[a.coordinator]);
+    CHECK(sim_run(a.w.sim, weir_node_up, a.w.v[a.coordinator], 20000 * NS_PER_MS));
     apart_end(&a);
 }
 

@@ -216,8 +216,8 @@ TEST(sasl, nodes_use_their_renewed_tokens)
     struct certificate key = certificate_make("CN=a", NULL, NULL, 0, 1);
     struct heap *h = heap_new(true);
     struct sim *sim = sim_new(1);
-    struct whole *v[] = {whole_new_as(sim, 1, WHOLE_CONTROLLER, 1, sets, 9),
-                         whole_new_as(sim, 2, WHOLE_BROKER, 1, sets, 9)};
+    struct weir_node *v[] = {weir_node_new_as(sim, 1, WEIR_NODE_CONTROLLER, 1, sets, 9),
+                             weir_node_new_as(sim, 2, WEIR_NODE_BROKER, 1, sets, 9)};
     const struct image_broker *broker;
     struct bytes keys;
 
@@ -226,8 +226,8 @@ TEST(sasl, nodes_use_their_renewed_tokens)
     file_put(sim, "/keys", &keys);
     token_put(sim, h, &key, 100);
     for (int i = 0; i < 2; i++) {
-        whole_start(v[i]);
-        CHECK(sim_run(sim, whole_up, v[i], 20 * SECONDS));
+        weir_node_start(v[i]);
+        CHECK(sim_run(sim, weir_node_up, v[i], 20 * SECONDS));
         if (!v[i]->ready)
             test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, v[i]->text);
     }
@@ -236,9 +236,9 @@ TEST(sasl, nodes_use_their_renewed_tokens)
     broker = image_broker(control_image(v[0]->node->control), 2);
     CHECK(broker && !broker->reg.fenced);
     for (int i = 1; i >= 0; i--) {
-        whole_stop(v[i]);
-        CHECK(sim_run(sim, whole_over, v[i], 20 * SECONDS));
-        whole_drop(v[i]);
+        weir_node_stop(v[i]);
+        CHECK(sim_run(sim, weir_node_over, v[i], 20 * SECONDS));
+        weir_node_drop(v[i]);
     }
     sim_drop(sim);
     certificate_drop(&key);

@@ -215,7 +215,7 @@ TEST(quotas, requests_between_brokers_are_exempt)
 static void connect_again(struct loop *loop, void *arg)
 {
     struct wire *wire = &((struct node_world *)arg)->wires[1];
-    const struct addr to = sim_addr(1, WHOLE_PORT);
+    const struct addr to = sim_addr(1, WEIR_NODE_PORT);
 
     (void)loop;
     if (wire->dialled)

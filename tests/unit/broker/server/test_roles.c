@@ -14,7 +14,7 @@ enum { CLIENT = 9, CONTROLLER_PORT = 9093, WAIT_MS = 20000 };
 
 struct roles_world {
     struct sim *sim;
-    struct whole *controller, *broker;
+    struct weir_node *controller, *broker;
     struct io *client;
     struct wire wires[2];
     struct wire_request asks[2];
@@ -72,10 +72,10 @@ static void run(struct roles_world *w, int64_t ms)
 static void world_init(struct roles_world *w, uint64_t seed)
 {
     *w = (struct roles_world){.sim = sim_new(seed)};
-    w->controller = whole_new(w->sim, 1, 1, of_controller, 4);
-    w->broker = whole_new(w->sim, 2, 1, of_broker, 3);
-    whole_start(w->controller);
-    CHECK(sim_run(w->sim, whole_up, w->controller, WAIT_MS * INT64_C(1000000)));
+    w->controller = weir_node_new(w->sim, 1, 1, of_controller, 4);
+    w->broker = weir_node_new(w->sim, 2, 1, of_broker, 3);
+    weir_node_start(w->controller);
+    CHECK(sim_run(w->sim, weir_node_up, w->controller, WAIT_MS * INT64_C(1000000)));
     if (!w->controller->ready)
         test_fail(__FILE__, __LINE__, "the controller did not start: %s", w->controller->text);
     w->client = sim_node(w->sim, CLIENT);
@@ -83,12 +83,12 @@ static void world_init(struct roles_world *w, uint64_t seed)
     CHECK(sim_run(w->sim, client_open, w, WAIT_MS * INT64_C(1000000)));
 }
 
-static void stop(struct roles_world *w, struct whole *node)
+static void stop(struct roles_world *w, struct weir_node *node)
 {
     if (!node->io)
         return;
-    whole_stop(node);
-    CHECK(sim_run(w->sim, whole_over, node, WAIT_MS * INT64_C(1000000)));
+    weir_node_stop(node);
+    CHECK(sim_run(w->sim, weir_node_over, node, WAIT_MS * INT64_C(1000000)));
     if (node->why)
         test_fail(__FILE__, __LINE__, "the stop says: %s", node->text);
 }
@@ -101,8 +101,8 @@ static void world_drop(struct roles_world *w)
     run(w, 100);
     for (int i = 0; i < 2; i++)
         wire_request_drop(&w->asks[i]);
-    whole_drop(w->broker);
-    whole_drop(w->controller);
+    weir_node_drop(w->broker);
+    weir_node_drop(w->controller);
     sim_drop(w->sim);
 }
 
@@ -206,8 +206,8 @@ TEST(roles, a_controller_alone)
     write_one(&w, 0, "1000000");
     CHECK(fetch_all(&w, 1)->high_watermark > 3);
     stop(&w, w.controller);
-    whole_start(w.controller);
-    CHECK(sim_run(w.sim, whole_up, w.controller, WAIT_MS * INT64_C(1000000)));
+    weir_node_start(w.controller);
+    CHECK(sim_run(w.sim, weir_node_up, w.controller, WAIT_MS * INT64_C(1000000)));
     CHECK(w.controller->ready);
     world_drop(&w);
 }
@@ -355,7 +355,7 @@ TEST(roles, observers_are_remembered)
     CHECK_EQ(observers_at(f, 0)->replica, 7);
     CHECK_EQ(observers_at(f, 0)->end, 0);
     CHECK_EQ(observers_at(f, 0)->caught_up_ms, -1);
-    whole_start(w.broker);
+    weir_node_start(w.broker);
     run(&w, 1000);
     CHECK_EQ(observers_count(f), 2);
     CHECK_EQ(observers_at(f, 1)->replica, 2);
@@ -372,8 +372,8 @@ TEST(roles, observers_are_described)
     struct roles_world w;
 
     world_init(&w, 11);
-    whole_start(w.broker);
-    CHECK(sim_run(w.sim, whole_up, w.broker, WAIT_MS * INT64_C(1000000)));
+    weir_node_start(w.broker);
+    CHECK(sim_run(w.sim, weir_node_up, w.broker, WAIT_MS * INT64_C(1000000)));
     for (int round = 0; round < 2; round++) {
         struct DescribeQuorumRequest *in = wire_in(&w.asks[0], API_DescribeQuorum);
 
@@ -391,7 +391,7 @@ TEST(roles, observers_are_described)
             CHECK_EQ(p->observers.v[0].replica_id, 2);
             CHECK_EQ(p->observers.v[0].log_end_offset, p->high_watermark);
             CHECK(p->observers.v[0].last_caught_up_timestamp > 0);
-            whole_crash(w.broker, SIM_PROCESS);
+            weir_node_crash(w.broker, SIM_PROCESS);
             run(&w, 301000);
         }
     }
@@ -418,8 +418,8 @@ TEST(roles, a_broker_copies_the_log)
     struct roles_world w;
 
     world_init(&w, 8);
-    whole_start(w.broker);
-    CHECK(sim_run(w.sim, whole_up, w.broker, WAIT_MS * INT64_C(1000000)));
+    weir_node_start(w.broker);
+    CHECK(sim_run(w.sim, weir_node_up, w.broker, WAIT_MS * INT64_C(1000000)));
     CHECK(w.broker->ready);
     run(&w, 20);
     same_log(&w);
@@ -428,7 +428,7 @@ TEST(roles, a_broker_copies_the_log)
     same_log(&w);
     stop(&w, w.controller);
     run(&w, 3000);
-    whole_start(w.controller);
+    weir_node_start(w.controller);
     run(&w, 3000);
     same_log(&w);
     world_drop(&w);
@@ -440,8 +440,8 @@ TEST(roles, a_broker_stops_while_it_waits)
     struct roles_world w;
 
     world_init(&w, 9);
-    whole_crash(w.controller, SIM_POWER);
-    whole_start(w.broker);
+    weir_node_crash(w.controller, SIM_POWER);
+    weir_node_start(w.broker);
     run(&w, 5000);
     CHECK(!w.broker->ready && !w.broker->stopped);
     stop(&w, w.broker);
@@ -455,17 +455,17 @@ enum { N_THREE = 3, FOLLOWER = 4 };
 
 struct three_world {
     struct sim *sim;
-    struct whole *nodes[N_THREE + 1]; /* the last is the broker */
+    struct weir_node *nodes[N_THREE + 1]; /* the last is the broker */
 };
 
-static struct whole *three_new(struct sim *s, int id)
+static struct weir_node *three_new(struct sim *s, int id)
 {
     char told[64];
     const char *controller[] = {"process.roles=controller", "listeners=CONTROLLER://:9093", told, THREE};
     const char *broker[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092", THREE};
 
     (void)snprintf(told, sizeof(told), "advertised.listeners=CONTROLLER://10.0.0.%d:9093", id);
-    return id == FOLLOWER ? whole_new(s, id, 1, broker, 3) : whole_new(s, id, 1, controller, 4);
+    return id == FOLLOWER ? weir_node_new(s, id, 1, broker, 3) : weir_node_new(s, id, 1, controller, 4);
 }
 
 static void three_ready(struct three_world *w)
@@ -473,14 +473,14 @@ static void three_ready(struct three_world *w)
     for (int i = 0; i <= N_THREE; i++) {
         if (!w->nodes[i]->io)
             continue;
-        CHECK(sim_run(w->sim, whole_up, w->nodes[i], WAIT_MS * INT64_C(1000000)));
+        CHECK(sim_run(w->sim, weir_node_up, w->nodes[i], WAIT_MS * INT64_C(1000000)));
         if (!w->nodes[i]->ready)
             test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, w->nodes[i]->text);
     }
 }
 
 /* NULL: no leader. */
-static struct whole *three_leader(struct three_world *w)
+static struct weir_node *three_leader(struct three_world *w)
 {
     for (int i = 0; i < N_THREE; i++)
         if (w->nodes[i]->io && w->nodes[i]->node->control &&
@@ -492,7 +492,7 @@ static struct whole *three_leader(struct three_world *w)
 static bool follows_newer(void *arg)
 {
     struct three_world *w = arg;
-    struct whole *leader = three_leader(w);
+    struct weir_node *leader = three_leader(w);
     const struct control *c = w->nodes[N_THREE]->node->control;
     struct quorum_view v;
 
@@ -508,17 +508,17 @@ static void three_begin(struct three_world *w, uint64_t seed)
     for (int i = 0; i <= N_THREE; i++)
         w->nodes[i] = three_new(w->sim, i + 1);
     for (int i = 0; i < N_THREE; i++)
-        whole_start(w->nodes[i]);
+        weir_node_start(w->nodes[i]);
 }
 
 static void three_end(struct three_world *w)
 {
     for (int i = N_THREE; i >= 0; i--) {
-        whole_stop(w->nodes[i]);
-        CHECK(sim_run(w->sim, whole_over, w->nodes[i], WAIT_MS * INT64_C(1000000)));
+        weir_node_stop(w->nodes[i]);
+        CHECK(sim_run(w->sim, weir_node_over, w->nodes[i], WAIT_MS * INT64_C(1000000)));
         if (w->nodes[i]->why)
             test_fail(__FILE__, __LINE__, "node %d stops: %s", i + 1, w->nodes[i]->text);
-        whole_drop(w->nodes[i]);
+        weir_node_drop(w->nodes[i]);
     }
     sim_drop(w->sim);
 }
@@ -527,14 +527,14 @@ static void three_end(struct three_world *w)
 TEST(roles, damaged_records_come_from_another_voter)
 {
     struct three_world w;
-    struct whole *broker;
+    struct weir_node *broker;
 
     three_begin(&w, 12);
     three_ready(&w);
     (void)sim_run(w.sim, NULL, NULL, 2000000000);
     broker = w.nodes[N_THREE];
     CHECK_OK(sim_file_flip(w.sim, 1, LOG_FILE, 100, 4));
-    whole_start(broker);
+    weir_node_start(broker);
     three_ready(&w);
     CHECK(trace_count(io_trace(broker->io), TR_quorum_fetch_bad) > 0);
     CHECK(trace_count(io_trace(broker->io), TR_metadata_fetch_from) > 1);
@@ -553,8 +553,8 @@ TEST(roles, a_voter_without_a_leader_is_skipped)
         sim_partition(w.sim, i, 1, true);
     }
     (void)sim_run(w.sim, NULL, NULL, 3000000000);
-    whole_start(w.nodes[N_THREE]);
-    CHECK(sim_run(w.sim, whole_up, w.nodes[N_THREE], 15 * INT64_C(1000000000)));
+    weir_node_start(w.nodes[N_THREE]);
+    CHECK(sim_run(w.sim, weir_node_up, w.nodes[N_THREE], 15 * INT64_C(1000000000)));
     CHECK(w.nodes[N_THREE]->ready);
     sim_heal(w.sim);
     (void)sim_run(w.sim, NULL, NULL, 3000000000);
@@ -569,25 +569,25 @@ TEST(roles, a_broker_finds_the_next_leader)
     int64_t began;
 
     three_begin(&w, 10);
-    whole_start(w.nodes[N_THREE]);
+    weir_node_start(w.nodes[N_THREE]);
     three_ready(&w);
     for (int round = 0; round < 4; round++) {
-        struct whole *leader = three_leader(&w);
+        struct weir_node *leader = three_leader(&w);
         int32_t epoch = control_quorum(w.nodes[N_THREE]->node->control).epoch;
 
         CHECK(leader);
         began = sim_now(w.sim);
-        whole_crash(leader, round % 2 ? SIM_POWER : SIM_PROCESS);
+        weir_node_crash(leader, round % 2 ? SIM_POWER : SIM_PROCESS);
         CHECK(sim_run(w.sim, follows_newer, &w, 10 * INT64_C(1000000000)));
         CHECK(control_quorum(w.nodes[N_THREE]->node->control).epoch > epoch);
         if (round == 0) /* its port refuses: found at once */
             CHECK(sim_now(w.sim) - began < 500 * INT64_C(1000000));
         CHECK(sim_now(w.sim) - began < 3000 * INT64_C(1000000));
-        whole_start(leader);
+        weir_node_start(leader);
         three_ready(&w);
     }
-    whole_crash(w.nodes[N_THREE], SIM_POWER);
-    whole_start(w.nodes[N_THREE]);
+    weir_node_crash(w.nodes[N_THREE], SIM_POWER);
+    weir_node_start(w.nodes[N_THREE]);
     CHECK(sim_run(w.sim, follows_newer, &w, 10 * INT64_C(1000000000)));
     three_end(&w);
 }

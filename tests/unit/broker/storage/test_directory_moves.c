@@ -277,7 +277,7 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restar
         node_world_start(w);
         CHECK_EQ(move_to(w, other_dir(1 - to), "t"), 0);
         node_world_crash(w, *row == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS);
-        whole_start(w->whole);
+        weir_node_start(w->whole);
         crashed = crash_at(w, nth, *row);
         node_world_start(w);
         CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);

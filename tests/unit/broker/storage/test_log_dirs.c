@@ -201,7 +201,7 @@ TEST(dirs, that_fail_in_silence_end_the_node)
     sim_disk_speed(w->sim, 1, &slow);
     sim_fail_at(w->sim, 1, 2, SIM_EIO); /* the sync */
     CHECK_EQ(append(w, "t", lost), err_wire(E_KAFKA_STORAGE_ERROR));
-    CHECK(sim_run(w->sim, whole_over, w->whole, INT64_C(60) * 1000000000));
+    CHECK(sim_run(w->sim, weir_node_over, w->whole, INT64_C(60) * 1000000000));
     CHECK_EQ(w->whole->why, E_REQUEST_TIMED_OUT);
     node_world_drop(w);
 }
@@ -246,7 +246,7 @@ TEST(dirs, that_are_missing_take_their_leaders_along)
     struct node_world *w = two_dirs();
 
     dir_move(w, "/data/1", "/data/away");
-    whole_dir(w->whole, "/data/1", 0x31);
+    weir_node_dir(w->whole, "/data/1", 0x31);
     for (int life = 0; life < 2; life++) {
         node_world_start(w);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_dir_missing), 1);
@@ -273,7 +273,7 @@ TEST(dirs, with_another_id_are_looked_through)
 {
     struct node_world *w = two_dirs();
 
-    whole_dir(w->whole, "/data/1", 0x31);
+    weir_node_dir(w->whole, "/data/1", 0x31);
     node_world_start(w);
     node_run(w, 100);
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_dir_missing), 0);

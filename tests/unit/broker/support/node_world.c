@@ -28,7 +28,7 @@ static void client_begin(struct loop *loop, void *arg)
 static void client_dial(struct loop *loop, void *arg)
 {
     struct node_world *w = arg;
-    struct addr to = sim_addr(1, WHOLE_PORT);
+    struct addr to = sim_addr(1, WEIR_NODE_PORT);
 
     for (int i = 0; i < NODE_WIRES; i++)
         if (!w->wires[i].dialled)
@@ -70,10 +70,10 @@ void node_run(struct node_world *w, int64_t ms)
 
 bool node_world_try(struct node_world *w)
 {
-    whole_start(w->whole);
-    CHECK(sim_run(w->sim, whole_up, w->whole, START_MS * 1000000));
+    weir_node_start(w->whole);
+    CHECK(sim_run(w->sim, weir_node_up, w->whole, START_MS * 1000000));
     if (!w->whole->ready) {
-        CHECK(sim_run(w->sim, whole_over, w->whole, START_MS * 1000000));
+        CHECK(sim_run(w->sim, weir_node_over, w->whole, START_MS * 1000000));
         return false;
     }
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_dial, w));
@@ -93,7 +93,7 @@ struct node_world *node_world_with(const struct sim_options *o, int n_dirs, cons
     struct node_world *w = calloc(1, sizeof(*w));
 
     w->sim = sim_new_with(o);
-    w->whole = whole_new(w->sim, 1, n_dirs, sets, n_sets);
+    w->whole = weir_node_new(w->sim, 1, n_dirs, sets, n_sets);
     w->client = sim_node(w->sim, NODE_CLIENT);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_begin, w));
     node_world_start(w);
@@ -109,8 +109,8 @@ struct node_world *node_world_new(uint64_t seed, int n_dirs, const char *const *
 
 void node_world_stop(struct node_world *w)
 {
-    whole_stop(w->whole);
-    CHECK(sim_run(w->sim, whole_over, w->whole, START_MS * 1000000));
+    weir_node_stop(w->whole);
+    CHECK(sim_run(w->sim, weir_node_over, w->whole, START_MS * 1000000));
     if (w->whole->why)
         test_fail(__FILE__, __LINE__, "the stop says: %s", w->whole->text);
     CHECK(sim_run(w->sim, client_closed, w, START_MS * 1000000));
@@ -118,7 +118,7 @@ void node_world_stop(struct node_world *w)
 
 void node_world_crash(struct node_world *w, enum sim_crash how)
 {
-    whole_crash(w->whole, how);
+    weir_node_crash(w->whole, how);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_cut, w));
     CHECK(sim_run(w->sim, client_closed, w, START_MS * 1000000));
 }
@@ -127,7 +127,7 @@ void node_world_drop(struct node_world *w)
 {
     if (w->whole->io)
         node_world_stop(w);
-    whole_drop(w->whole);
+    weir_node_drop(w->whole);
     sim_crash(w->sim, NODE_CLIENT, SIM_PROCESS);
     sim_drop(w->sim);
     free(w);

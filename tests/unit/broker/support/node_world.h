@@ -9,7 +9,7 @@ enum { NODE_CLIENT = 9, NODE_WIRES = 4 };
 
 struct node_world {
     struct sim *sim;
-    struct whole *whole;
+    struct weir_node *whole;
     struct io *client;
     struct loop *loop;
     struct wire wires[NODE_WIRES];

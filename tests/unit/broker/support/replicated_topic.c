@@ -123,7 +123,7 @@ static bool is_reassigned(void *arg)
     const struct reassigning *r = arg;
 
     for (int i = 0; i < N; i++) {
-        const struct control *c = whole_control(r->w->v[i]);
+        const struct control *c = weir_node_control(r->w->v[i]);
         const struct image_topic *t = c ? image_topic_by_name(control_image(c), SLICE("t")) : NULL;
         const struct image_partition *p = t ? image_partition(t, r->partition) : NULL;
 

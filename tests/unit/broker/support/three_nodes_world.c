@@ -38,7 +38,7 @@ void three_nodes_client_dial(struct loop *loop, void *arg)
     struct three_nodes *w = arg;
 
     for (int i = 0; i < N; i++) {
-        struct addr to = sim_addr(i + 1, WHOLE_PORT);
+        struct addr to = sim_addr(i + 1, WEIR_NODE_PORT);
 
         if (!w->wires[i].dialled)
             wire_dial(&w->wires[i], &to);
@@ -73,7 +73,7 @@ int three_nodes_leader(const struct three_nodes *w)
     int best = -1, epoch = -1;
 
     for (int i = 0; i < N; i++) {
-        const struct control *c = whole_control(w->v[i]);
+        const struct control *c = weir_node_control(w->v[i]);
         struct quorum_view v = {.leader = -1};
 
         if (c)
@@ -102,7 +102,7 @@ static void format_run(struct loop *loop, void *arg)
     struct formatted f = {.n = x->n};
 
     for (int i = 0; i < x->n; i++) {
-        f.v[i] = (struct formatted_voter){.node = i + 1, .port = WHOLE_CONTROL_PORT};
+        f.v[i] = (struct formatted_voter){.node = i + 1, .port = WEIR_NODE_CONTROL_PORT};
         memset(f.v[i].directory_id.b, 0x20 + i, sizeof(f.v[i].directory_id.b));
         f.v[i].directory_id.b[0] = (uint8_t)(f.v[i].directory_id.b[0] + i);
         snprintf(f.v[i].host, sizeof(f.v[i].host), "node%d", i + 1);
@@ -110,7 +110,7 @@ static void format_run(struct loop *loop, void *arg)
     CHECK_OK(formatted_write(x->io, "/meta", "CONTROLLER", &f));
 }
 
-void three_nodes_format(struct sim *sim, struct whole *v, int n)
+void three_nodes_format(struct sim *sim, struct weir_node *v, int n)
 {
     struct formatting x = {sim_node(sim, v->id), n};
 
@@ -139,14 +139,14 @@ static void begin(struct three_nodes *w, uint64_t seed, const char *const *more,
                  i + 1);
         snprintf(advertised, sizeof(advertised),
                  "advertised.listeners=PLAINTEXT://10.0.0.%d:9092,CONTROLLER://node%d:9093", i + 1, i + 1);
-        w->v[i] = whole_new(w->sim, i + 1, 1, sets, OURS + n);
-        whole_dir(w->v[i], "/meta", (uint8_t)(0x20 + i));
+        w->v[i] = weir_node_new(w->sim, i + 1, 1, sets, OURS + n);
+        weir_node_dir(w->v[i], "/meta", (uint8_t)(0x20 + i));
         if (formatted)
             three_nodes_format(w->sim, w->v[i], N);
-        whole_start(w->v[i]);
+        weir_node_start(w->v[i]);
     }
     for (int i = 0; i < N; i++) {
-        CHECK(sim_run(w->sim, whole_up, w->v[i], 20000 * NS_PER_MS));
+        CHECK(sim_run(w->sim, weir_node_up, w->v[i], 20000 * NS_PER_MS));
         if (!w->v[i]->ready)
             test_fail(__FILE__, __LINE__, "node %d did not start: %s", i + 1, w->v[i]->text);
     }
@@ -173,11 +173,11 @@ void three_nodes_drop(struct three_nodes *w)
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_end, w));
     three_nodes_run(w, 100);
     for (int i = N - 1; i >= 0; i--) {
-        whole_stop(w->v[i]);
-        CHECK(sim_run(w->sim, whole_over, w->v[i], 30000 * NS_PER_MS));
+        weir_node_stop(w->v[i]);
+        CHECK(sim_run(w->sim, weir_node_over, w->v[i], 30000 * NS_PER_MS));
         if (w->v[i]->why)
             test_fail(__FILE__, __LINE__, "node %d stops: %s", i + 1, w->v[i]->text);
-        whole_drop(w->v[i]);
+        weir_node_drop(w->v[i]);
     }
     sim_drop(w->sim);
 }
@@ -260,28 +260,28 @@ bool three_nodes_all_equal(void *arg)
 
 bool three_nodes_is_voter(void *arg)
 {
-    const struct whole *v = arg;
+    const struct weir_node *v = arg;
     struct quorum_view q = {.leader = -1};
 
-    if (whole_control(v))
-        q = control_quorum(whole_control(v));
+    if (weir_node_control(v))
+        q = control_quorum(weir_node_control(v));
     return v->ready && !q.observes && q.leader >= 0 && q.committed > 0;
 }
 
 static bool has_stopped(void *arg)
 {
-    return ((const struct whole *)arg)->stopped;
+    return ((const struct weir_node *)arg)->stopped;
 }
 
 void three_nodes_check_stopped(const struct three_nodes *w, int i, const char *file)
 {
-    struct whole *v = w->v[i];
+    struct weir_node *v = w->v[i];
 
     CHECK(sim_run(w->sim, has_stopped, v, 10000 * NS_PER_MS));
     if (v->why != E_IO || !strstr(v->text, file) || !strstr(v->text, "(input or output error)") ||
         !strstr(v->text, "replace the disk, or set metadata.log.dir to another one"))
         test_fail(__FILE__, __LINE__, "node %d stops with: %s", i + 1, v->text);
-    CHECK(sim_run(w->sim, whole_over, v, 1000 * NS_PER_MS));
+    CHECK(sim_run(w->sim, weir_node_over, v, 1000 * NS_PER_MS));
 }
 
 void three_nodes_delete_topic(struct three_nodes *w, int i, int topic)

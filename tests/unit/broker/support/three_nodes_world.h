@@ -11,7 +11,7 @@ enum { N = 3, CLIENT = 9 };
 
 struct three_nodes {
     struct sim *sim;
-    struct whole *v[N];
+    struct weir_node *v[N];
     struct io *client;
     struct wire wires[N];
     struct wire_request requests[N];
@@ -25,7 +25,7 @@ void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *con
 /* Like three_nodes_init(), but without controller.quorum.voters: each directory is formatted with all three voters. */
 void three_nodes_init_formatted(struct three_nodes *w, uint64_t seed);
 /* Formats v's directory /meta with the voters 1 to n; v is down. */
-void three_nodes_format(struct sim *sim, struct whole *v, int n);
+void three_nodes_format(struct sim *sim, struct weir_node *v, int n);
 void three_nodes_drop(struct three_nodes *w);
 /* These two run on the client's loop. */
 void three_nodes_client_begin(struct loop *loop, void *arg);
@@ -51,7 +51,7 @@ void three_nodes_delete_topic(struct three_nodes *w, int i, int topic);
 int64_t three_nodes_offset(const struct three_nodes *w, int i);
 /* True if all nodes have the same metadata offset. arg: the struct three_nodes. */
 bool three_nodes_all_equal(void *arg);
-/* True if the node is ready, is a voter and knows the leader. arg: the struct whole. */
+/* True if the node is ready, is a voter and knows the leader. arg: the struct weir_node. */
 bool three_nodes_is_voter(void *arg);
 /* Checks that node i stops because of an I/O error on this metadata file, and that its message names the file, the error and the remedy. */
 void three_nodes_check_stopped(const struct three_nodes *w, int i, const char *file);

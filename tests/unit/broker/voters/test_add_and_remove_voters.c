@@ -12,7 +12,7 @@ enum { N = 3, CLIENT = 9 };
 
 struct voting {
     struct sim *sim;
-    struct whole *v[N];
+    struct weir_node *v[N];
     const char *extra; /* a setting of all; voters of the first alone */
     struct io *client;
     struct wire wire;
@@ -26,7 +26,7 @@ static struct uuid directory_of(int id)
 {
     struct uuid u;
 
-    memset(u.b, 0x11, sizeof(u.b)); /* whole_dir() */
+    memset(u.b, 0x11, sizeof(u.b)); /* weir_node_dir() */
     u.b[0] = (uint8_t)(u.b[0] + id - 1);
     return u;
 }
@@ -39,7 +39,7 @@ static void standalone(struct loop *loop, void *arg)
     f.v[0].node = 1;
     f.v[0].directory_id = directory_of(1);
     snprintf(f.v[0].host, sizeof(f.v[0].host), "10.0.0.1");
-    f.v[0].port = WHOLE_CONTROL_PORT;
+    f.v[0].port = WEIR_NODE_CONTROL_PORT;
     CHECK_OK(formatted_write(w->client, "/data/0", "CONTROLLER", &f));
 }
 
@@ -53,7 +53,7 @@ static void voting_init_at(struct voting *w, uint64_t seed, const char *servers,
 
         snprintf(listeners, sizeof(listeners), "listeners=PLAINTEXT://:9092,CONTROLLER://10.0.0.%d:9093",
                  i + 1);
-        w->v[i] = whole_new(w->sim, i + 1, 1, sets, 4);
+        w->v[i] = weir_node_new(w->sim, i + 1, 1, sets, 4);
     }
     w->client = sim_node(w->sim, 1);
     CHECK(sim_call(w->sim, w->client, LOOP_DISK, standalone, w));
@@ -68,21 +68,21 @@ static void voting_init(struct voting *w, uint64_t seed, const char *extra)
 
 static void start(struct voting *w, int id)
 {
-    whole_start(w->v[id - 1]);
-    CHECK(sim_run(w->sim, whole_ready, w->v[id - 1], 20000 * NS_PER_MS));
+    weir_node_start(w->v[id - 1]);
+    CHECK(sim_run(w->sim, weir_node_ready, w->v[id - 1], 20000 * NS_PER_MS));
 }
 
 static void voting_drop(struct voting *w)
 {
     for (int i = 0; i < N; i++)
-        whole_crash(w->v[i], SIM_PROCESS);
+        weir_node_crash(w->v[i], SIM_PROCESS);
     for (int i = 0; i < N; i++)
-        whole_drop(w->v[i]);
+        weir_node_drop(w->v[i]);
     sim_crash(w->sim, CLIENT, SIM_PROCESS);
     sim_drop(w->sim);
 }
 
-static int64_t told(const struct whole *w, enum trace_id id)
+static int64_t told(const struct weir_node *w, enum trace_id id)
 {
     return (int64_t)trace_count(io_trace(w->io), id);
 }
@@ -153,7 +153,7 @@ static struct AddRaftVoterRequest *add_in(struct voting *w, int id)
     PROTO_ARRAY_NEW(&w->ask.arena, AddRaftVoterRequest_Listener, in->listeners, 1);
     in->listeners.v[0].name = SLICE("CONTROLLER");
     in->listeners.v[0].host = SLICE(arena_printf(&w->ask.arena, "10.0.0.%d", id));
-    in->listeners.v[0].port = WHOLE_CONTROL_PORT;
+    in->listeners.v[0].port = WEIR_NODE_CONTROL_PORT;
     return in;
 }
 
@@ -189,7 +189,7 @@ struct expects {
 static bool as_expected(void *arg)
 {
     const struct expects *e = arg;
-    const struct control *c = whole_control(e->w->v[e->at - 1]);
+    const struct control *c = weir_node_control(e->w->v[e->at - 1]);
     struct quorum_view v;
 
     if (!c)
@@ -221,11 +221,11 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
         start(&w, 2);
         start(&w, 3);
         CHECK(becomes(&w, 2, 1, true));
-        dial(&w, 1, WHOLE_PORT);
+        dial(&w, 1, WEIR_NODE_PORT);
         CHECK_EQ(added(&w, add_in(&w, 2)), 0);
         CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_DUPLICATE_VOTER));
         CHECK(becomes(&w, 2, 2, false));
-        dial(&w, 2, WHOLE_PORT);
+        dial(&w, 2, WEIR_NODE_PORT);
         CHECK_EQ(added(&w, add_in(&w, 3)), 0);
         for (int id = 1; id <= N; id++)
             CHECK(becomes(&w, id, 3, false));
@@ -233,8 +233,8 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
         CHECK_EQ(removed(&w, 1, directory_of(1)), 0);
         CHECK(becomes(&w, 1, 2, true) && becomes(&w, 3, 2, false));
         CHECK_EQ(told(w.v[0], TR_quorum_removed), 1);
-        CHECK(sim_run(w.sim, whole_ready, w.v[0], 5000 * NS_PER_MS));
-        whole_crash(w.v[0], SIM_POWER);
+        CHECK(sim_run(w.sim, weir_node_ready, w.v[0], 5000 * NS_PER_MS));
+        weir_node_crash(w.v[0], SIM_POWER);
         start(&w, 1);
         CHECK(becomes(&w, 1, 2, true));
         voting_drop(&w);
@@ -251,12 +251,12 @@ TEST(raft_voters, a_voter_that_is_down_is_removed)
         voting_init(&w, seed, NULL);
         for (int i = 1; i <= N; i++)
             start(&w, i);
-        dial(&w, 1, WHOLE_PORT);
+        dial(&w, 1, WEIR_NODE_PORT);
         CHECK_EQ(added(&w, add_in(&w, 2)), 0);
         CHECK_EQ(added(&w, add_in(&w, 3)), 0);
         CHECK(becomes(&w, 3, 3, false));
-        whole_crash(w.v[id - 1], SIM_PROCESS);
-        dial(&w, 2, WHOLE_PORT);
+        weir_node_crash(w.v[id - 1], SIM_PROCESS);
+        dial(&w, 2, WEIR_NODE_PORT);
         CHECK_EQ(removed(&w, id, directory_of(id)), 0);
         CHECK(becomes(&w, 2, 2, false));
         start(&w, id);
@@ -275,7 +275,7 @@ TEST(raft_voters, invalid_requests_have_error_codes)
 
     voting_init(&w, 5, NULL);
     start(&w, 1);
-    dial(&w, 1, WHOLE_CONTROL_PORT);
+    dial(&w, 1, WEIR_NODE_CONTROL_PORT);
     in = add_in(&w, 2);
     in->cluster_id = SLICE("another");
     CHECK_EQ(added(&w, in), err_wire(E_INCONSISTENT_CLUSTER_ID));
@@ -291,9 +291,9 @@ TEST(raft_voters, invalid_requests_have_error_codes)
     CHECK_EQ(added(&w, in), err_wire(E_REQUEST_TIMED_OUT));
     CHECK(becomes(&w, 1, 1, false));
     start(&w, 2);
-    dial(&w, 2, WHOLE_CONTROL_PORT);
+    dial(&w, 2, WEIR_NODE_CONTROL_PORT);
     CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_NOT_LEADER_OR_FOLLOWER));
-    dial(&w, 2, WHOLE_PORT);
+    dial(&w, 2, WEIR_NODE_PORT);
     in = add_in(&w, 2);
     in->ack_when_committed = false; /* it has begun: the rest is seen */
     CHECK_EQ(added(&w, in), 0);
@@ -313,15 +313,15 @@ TEST(raft_voters, auto_join)
     CHECK(becomes(&w, 2, 2, false));
     start(&w, 3);
     CHECK(becomes(&w, 3, 3, false));
-    whole_crash(w.v[2], SIM_POWER);
-    whole_new_disk(w.v[2]);
+    weir_node_crash(w.v[2], SIM_POWER);
+    weir_node_new_disk(w.v[2]);
     start(&w, 3);
     CHECK(becomes(&w, 3, 3, false));
     CHECK(told(w.v[2], TR_quorum_joins) >= 2);
-    dial(&w, 1, WHOLE_PORT);
+    dial(&w, 1, WEIR_NODE_PORT);
     CHECK_EQ(removed(&w, 2, directory_of(2)), 0);
     CHECK(becomes(&w, 2, 2, true));
-    whole_crash(w.v[1], SIM_PROCESS);
+    weir_node_crash(w.v[1], SIM_PROCESS);
     start(&w, 2);
     (void)sim_run(w.sim, NULL, NULL, 10000 * NS_PER_MS);
     CHECK(becomes(&w, 2, 2, true) && told(w.v[1], TR_quorum_joins) == 0);
@@ -337,7 +337,7 @@ TEST(raft_voters, fixed_voters_stay)
 
     voting_init(&w, 9, "controller.quorum.voters=1@10.0.0.1:9093");
     start(&w, 1);
-    dial(&w, 1, WHOLE_PORT);
+    dial(&w, 1, WEIR_NODE_PORT);
     CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_UNSUPPORTED_VERSION));
     CHECK_EQ(removed(&w, 1, directory_of(1)), err_wire(E_UNSUPPORTED_VERSION));
     CHECK(becomes(&w, 1, 1, false));
@@ -386,7 +386,7 @@ TEST(raft_voters, levels_change_together)
 
         voting_init(&w, 40, "controller.quorum.voters=1@10.0.0.1:9093");
         start(&w, 1);
-        dial(&w, 1, WHOLE_PORT);
+        dial(&w, 1, WEIR_NODE_PORT);
         w.answered = false;
         w.in = levels_in(&w);
         CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
@@ -394,7 +394,7 @@ TEST(raft_voters, levels_change_together)
         CHECK(!w.answered || (kraft_raised(&w) && elr_removed(&w)));
         both += w.answered;
         none += !elr_removed(&w) && !kraft_raised(&w);
-        whole_crash(w.v[0], SIM_POWER);
+        weir_node_crash(w.v[0], SIM_POWER);
         start(&w, 1);
         CHECK(sim_run(w.sim, both_or_none, &w, 1000 * NS_PER_MS));
         (void)sim_run(w.sim, NULL, NULL, 1000 * NS_PER_MS);
@@ -423,7 +423,7 @@ TEST(raft_voters, a_raised_level_is_visible)
         start(&w, 1);
         start(&w, 2);
         CHECK(becomes(&w, 2, 1, true));
-        dial(&w, 2, WHOLE_PORT);
+        dial(&w, 2, WEIR_NODE_PORT);
         in = levels_in(&w);
         in->feature_updates.n = 1;
         w.answered = false;
@@ -473,7 +473,7 @@ TEST(raft_voters, an_unreachable_voter_is_refused)
     start(&w, 1);
     for (int by = 0; by < 2; by++) {
         sim_partition(w.sim, 2, 1, by == 1); /* nobody runs there; what says so doesn't come through */
-        dial(&w, 1, by ? WHOLE_PORT : WHOLE_CONTROL_PORT);
+        dial(&w, 1, by ? WEIR_NODE_PORT : WEIR_NODE_CONTROL_PORT);
         in = add_in(&w, 2);
         in->timeout_ms = 1000;
         began = sim_now(w.sim);
@@ -502,7 +502,7 @@ TEST(raft_voters, another_node_is_refused)
     voting_init(&w, 12, NULL);
     start(&w, 1);
     start(&w, 2);
-    dial(&w, 1, WHOLE_PORT);
+    dial(&w, 1, WEIR_NODE_PORT);
     in = add_in(&w, 2);
     in->listeners.v[0].host = SLICE("10.0.0.1");
     CHECK_EQ(refused(&w, in, "is node 1"), E_INVALID_REQUEST);
@@ -513,7 +513,7 @@ TEST(raft_voters, another_node_is_refused)
     in->voter_directory_id = directory_of(3);
     CHECK_EQ(refused(&w, in, "has directory"), E_INVALID_REQUEST);
     in = add_in(&w, 2);
-    in->listeners.v[0].port = WHOLE_PORT;
+    in->listeners.v[0].port = WEIR_NODE_PORT;
     CHECK_EQ(refused(&w, in, "no weir controller"), E_INVALID_REQUEST);
     CHECK_EQ(added(&w, add_in(&w, 2)), 0);
     CHECK(becomes(&w, 2, 2, false));
@@ -538,11 +538,11 @@ TEST(raft_voters, a_refused_voter_is_forgotten)
     voting_init_at(&w, 14, "controller.quorum.bootstrap.servers=10.0.0.1:9999",
                    "advertised.listeners=PLAINTEXT://10.0.0.1:9092,CONTROLLER://10.0.0.1:9999");
     start(&w, 1);
-    whole_start(w.v[1]);
-    whole_start(w.v[2]);
+    weir_node_start(w.v[1]);
+    weir_node_start(w.v[2]);
     (void)sim_run(w.sim, NULL, NULL, 1000 * NS_PER_MS);
     CHECK(!is_known(&w, 2) && !is_known(&w, 3));
-    dial(&w, 1, WHOLE_PORT);
+    dial(&w, 1, WEIR_NODE_PORT);
     in = add_in(&w, 2);
     in->ack_when_committed = false;
     CHECK_EQ(added(&w, in), 0);
@@ -565,7 +565,7 @@ static struct UpdateRaftVoterRequest *update_in(struct voting *w, int id, int32_
     PROTO_ARRAY_NEW(&w->ask.arena, UpdateRaftVoterRequest_Listener, in->listeners, 1);
     in->listeners.v[0].name = SLICE("CONTROLLER");
     in->listeners.v[0].host = SLICE("10.0.0.2");
-    in->listeners.v[0].port = WHOLE_CONTROL_PORT;
+    in->listeners.v[0].port = WEIR_NODE_CONTROL_PORT;
     in->kraft_version_feature.max_supported_version = 1;
     return in;
 }
@@ -580,7 +580,7 @@ static enum err updated(struct voting *w, const struct UpdateRaftVoterRequest *i
         return err;
     CHECK_EQ(out->current_leader.leader_id, 1);
     CHECK(slice_eq(out->current_leader.host, SLICE("10.0.0.1")));
-    CHECK_EQ(out->current_leader.port, WHOLE_CONTROL_PORT);
+    CHECK_EQ(out->current_leader.port, WEIR_NODE_CONTROL_PORT);
     return err;
 }
 
@@ -594,14 +594,14 @@ TEST(raft_voters, a_voter_updates_its_address)
     voting_init(&w, 13, NULL);
     start(&w, 1);
     start(&w, 2);
-    dial(&w, 1, WHOLE_PORT);
+    dial(&w, 1, WEIR_NODE_PORT);
     CHECK_EQ(added(&w, add_in(&w, 2)), 0);
     CHECK(becomes(&w, 2, 2, false));
     epoch = control_quorum(w.v[0]->node->control).epoch;
-    dial(&w, 2, WHOLE_CONTROL_PORT);
+    dial(&w, 2, WEIR_NODE_CONTROL_PORT);
     CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_NOT_LEADER_OR_FOLLOWER);
     CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
-    dial(&w, 1, WHOLE_CONTROL_PORT);
+    dial(&w, 1, WEIR_NODE_CONTROL_PORT);
     CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_OK);
     CHECK_EQ(updated(&w, update_in(&w, 1, epoch)), E_OK);
     CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);

@@ -12,7 +12,7 @@
 #define VOTERS_THREE "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093"
 enum { CONTROLLER_PORT = 9093, STRANGER = 8 };
 
-static int64_t told(const struct whole *w, enum trace_id id)
+static int64_t told(const struct weir_node *w, enum trace_id id)
 {
     return w->io ? (int64_t)trace_count(io_trace(w->io), id) : 0;
 }
@@ -21,7 +21,7 @@ static int64_t told(const struct whole *w, enum trace_id id)
 
 struct three {
     struct sim *sim;
-    struct whole *v[3];
+    struct weir_node *v[3];
     int but; /* index of one that doesn't count; -1 */
 };
 
@@ -31,9 +31,9 @@ static void three_init(struct three *t, uint64_t seed)
 
     *t = (struct three){.sim = sim_new(seed), .but = -1};
     for (int i = 0; i < 3; i++)
-        t->v[i] = whole_new(t->sim, i + 1, 1, sets, 2);
+        t->v[i] = weir_node_new(t->sim, i + 1, 1, sets, 2);
     for (int i = 0; i < 3; i++)
-        whole_start(t->v[i]);
+        weir_node_start(t->v[i]);
 }
 
 /* The leader of the newest epoch; -1: none. */
@@ -82,15 +82,15 @@ static bool agree(struct three *t, int64_t ms)
 
 static bool has_stopped(void *arg)
 {
-    return ((struct whole *)arg)->stopped;
+    return ((struct weir_node *)arg)->stopped;
 }
 
-static void whole_ends(struct sim *s, struct whole *w)
+static void whole_ends(struct sim *s, struct weir_node *w)
 {
-    whole_stop(w);
+    weir_node_stop(w);
     CHECK(sim_run(s, has_stopped, w, 20000 * NS_PER_MS));
     (void)sim_run(s, NULL, NULL, 200 * NS_PER_MS); /* its last loop */
-    CHECK(whole_over(w));
+    CHECK(weir_node_over(w));
     CHECK_OK(w->why);
 }
 
@@ -101,7 +101,7 @@ static void three_drop(struct three *t)
             whole_ends(t->sim, t->v[i]);
         }
     for (int i = 0; i < 3; i++)
-        whole_drop(t->v[i]);
+        weir_node_drop(t->v[i]);
     sim_drop(t->sim);
 }
 
@@ -113,7 +113,7 @@ TEST(raft_transport, three_nodes_form_a_quorum)
 
         three_init(&t, seed);
         CHECK(agree(&t, 5000));
-        CHECK(sim_run(t.sim, whole_ready, t.v[leader(&t)], 5000 * NS_PER_MS));
+        CHECK(sim_run(t.sim, weir_node_ready, t.v[leader(&t)], 5000 * NS_PER_MS));
         three_drop(&t);
     }
 }
@@ -134,14 +134,14 @@ TEST(raft_transport, a_killed_leader_is_replaced_at_once)
         CHECK(agree(&t, 5000));
         int old = leader(&t);
 
-        whole_crash(t.v[old], SIM_PROCESS);
+        weir_node_crash(t.v[old], SIM_PROCESS);
         CHECK(sim_run(t.sim, somebody_leads, &t, 20 * NS_PER_MS));
         CHECK(agree(&t, 300));
         CHECK(leader(&t) != old);
         CHECK_EQ(told(t.v[(old + 1) % 3], TR_quorum_leader_dead) +
                      told(t.v[(old + 2) % 3], TR_quorum_leader_dead),
                  1);
-        whole_start(t.v[old]);
+        weir_node_start(t.v[old]);
         CHECK(agree(&t, 5000) && leader(&t) != old);
         three_drop(&t);
     }
@@ -157,10 +157,10 @@ TEST(raft_transport, a_voter_that_came_back_is_elected)
     for (int n = 0; n < 6; n++) {
         int old = leader(&t);
 
-        whole_crash(t.v[old], SIM_PROCESS);
+        weir_node_crash(t.v[old], SIM_PROCESS);
         CHECK(agree(&t, 300));
         CHECK_EQ(leader(&t), old == 0 ? 1 : 0);
-        whole_start(t.v[old]);
+        weir_node_start(t.v[old]);
         CHECK(agree(&t, 5000));
     }
     three_drop(&t);
@@ -173,17 +173,17 @@ TEST(raft_transport, a_voter_that_fell_behind_gets_a_snapshot)
 
     three_init(&t, 6);
     CHECK(agree(&t, 5000));
-    whole_crash(t.v[2], SIM_PROCESS);
+    weir_node_crash(t.v[2], SIM_PROCESS);
     CHECK(agree(&t, 5000));
     for (int n = 0; n < 4; n++) { /* who starts again holds no more in memory than what its snapshot lacks */
         int i = n % 2;
 
         (void)sim_run(t.sim, NULL, NULL, 1000 * NS_PER_MS);
         whole_ends(t.sim, t.v[i]);
-        whole_start(t.v[i]);
+        weir_node_start(t.v[i]);
         CHECK(agree(&t, 10000));
     }
-    whole_start(t.v[2]);
+    weir_node_start(t.v[2]);
     CHECK(agree(&t, 10000));
     CHECK_EQ(told(t.v[2], TR_quorum_installed), 1);
     three_drop(&t);
@@ -213,8 +213,8 @@ TEST(raft_transport, a_lone_voter_ends_in_order)
     struct three t;
 
     three_init(&t, 4);
-    whole_crash(t.v[1], SIM_PROCESS);
-    whole_crash(t.v[2], SIM_PROCESS);
+    weir_node_crash(t.v[1], SIM_PROCESS);
+    weir_node_crash(t.v[2], SIM_PROCESS);
     (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     CHECK_EQ(leader(&t), -1);
     three_drop(&t);
@@ -224,7 +224,7 @@ TEST(raft_transport, a_lone_voter_ends_in_order)
 
 struct stranger {
     struct sim *sim;
-    struct whole *whole; /* voter 1 of two; the other never starts */
+    struct weir_node *whole; /* voter 1 of two; the other never starts */
     struct io *io;
     struct wire wire;
     struct wire_request ask;
@@ -266,8 +266,8 @@ static void stranger_init(struct stranger *s, uint64_t seed)
     static const char *const sets[] = {VOTERS_TWO};
 
     *s = (struct stranger){.sim = sim_new(seed)};
-    s->whole = whole_new(s->sim, 1, 1, sets, 1);
-    whole_start(s->whole);
+    s->whole = weir_node_new(s->sim, 1, 1, sets, 1);
+    weir_node_start(s->whole);
     (void)sim_run(s->sim, NULL, NULL, 500 * NS_PER_MS);
     stranger_comes(s);
 }
@@ -275,7 +275,7 @@ static void stranger_init(struct stranger *s, uint64_t seed)
 static void stranger_drop(struct stranger *s)
 {
     whole_ends(s->sim, s->whole);
-    whole_drop(s->whole);
+    weir_node_drop(s->whole);
     sim_crash(s->sim, STRANGER, SIM_PROCESS);
     sim_drop(s->sim);
 }
@@ -532,7 +532,7 @@ TEST(raft_transport, the_leader_describes_the_quorum)
     s = (struct stranger){.sim = t.sim, .whole = t.v[l]};
 
     stranger_comes(&s);
-    CHECK(sim_run(t.sim, whole_ready, t.v[l], 5000 * NS_PER_MS));
+    CHECK(sim_run(t.sim, weir_node_ready, t.v[l], 5000 * NS_PER_MS));
     (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     out = describes(&s);
     CHECK_EQ(out->error_code, 0);
@@ -552,8 +552,8 @@ TEST(raft_transport, the_leader_describes_the_quorum)
     stranger_comes(&s);
     CHECK_EQ(describes(&s)->error_code, err_wire(E_NOT_LEADER_OR_FOLLOWER));
     sim_crash(t.sim, STRANGER, SIM_PROCESS);
-    s.port = WHOLE_PORT;
-    CHECK(sim_run(t.sim, whole_ready, s.whole, 5000 * NS_PER_MS));
+    s.port = WEIR_NODE_PORT;
+    CHECK(sim_run(t.sim, weir_node_ready, s.whole, 5000 * NS_PER_MS));
     stranger_comes(&s);
     out = describes(&s);
     CHECK(!out->error_code && out->topics.v[0].partitions.v[0].leader_id == l + 1);
@@ -575,7 +575,7 @@ TEST(raft_transport, each_controller_names_the_active_one)
         struct DescribeClusterRequest *in;
         const struct DescribeClusterResponse *out;
 
-        CHECK(sim_run(t.sim, whole_ready, t.v[i], 5000 * NS_PER_MS));
+        CHECK(sim_run(t.sim, weir_node_ready, t.v[i], 5000 * NS_PER_MS));
         s = (struct stranger){.sim = t.sim, .whole = t.v[i]};
         stranger_comes(&s);
         in = wire_in(&s.ask, API_DescribeCluster);
@@ -605,7 +605,7 @@ TEST(raft_transport, a_leader_that_is_cut_off_doesnt_answer)
         t.but = leader(&t);
         s = (struct stranger){.sim = t.sim, .whole = t.v[t.but]};
         stranger_comes(&s);
-        CHECK(sim_run(t.sim, whole_ready, t.v[t.but], 5000 * NS_PER_MS));
+        CHECK(sim_run(t.sim, weir_node_ready, t.v[t.but], 5000 * NS_PER_MS));
         CHECK_EQ(describes(&s)->error_code, 0);
         for (int i = 0; i < 3; i++) {
             sim_partition(t.sim, t.but + 1, i + 1, i != t.but);

@@ -16,7 +16,7 @@ enum { SECOND = 2 };
 
 struct lone {
     struct sim *sim;
-    struct whole *whole; /* voter 1 */
+    struct weir_node *whole; /* voter 1 */
     struct io *io;
     struct node node;
     struct net_loop net, *nets[1];
@@ -94,7 +94,7 @@ static void lone_init_of(struct lone *l, uint64_t seed, const char *const *sets,
                          const char *const *own, int n_own)
 {
     *l = (struct lone){.sim = sim_new(seed)};
-    l->whole = whole_new(l->sim, 1, 1, sets, n_sets);
+    l->whole = weir_node_new(l->sim, 1, 1, sets, n_sets);
     l->io = sim_node(l->sim, SECOND);
     l->nets[0] = &l->net;
     l->node = (struct node){.io = l->io, .heap = io_heap(l->io), .id = SECOND, .net = l->nets, .n_net = 1};
@@ -146,8 +146,8 @@ static void lone_drop(struct lone *l)
 {
     CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_end, l));
     CHECK(sim_run(l->sim, lone_over, l, 1000 * NS_PER_MS));
-    whole_crash(l->whole, SIM_PROCESS);
-    whole_drop(l->whole);
+    weir_node_crash(l->whole, SIM_PROCESS);
+    weir_node_drop(l->whole);
     heap_drop(l->settings.heap);
     sim_crash(l->sim, SECOND, SIM_PROCESS);
     sim_drop(l->sim);
@@ -194,7 +194,7 @@ TEST(raft_transport_alone, waiting_messages_are_limited)
 
     lone_init(&l, 1, two, 1);
     CHECK_EQ(lone_takes(&l, 10), 0);
-    whole_start(l.whole);
+    weir_node_start(l.whole);
     lone_wait(&l);
     CHECK_EQ(lone_takes(&l, 10),
              RAFT_TRANSPORT_MESSAGES); /* they don't read: the connection ends, and comes again */
@@ -220,7 +220,7 @@ TEST(raft_transport_alone, a_voter_is_found_by_a_bootstrap_server)
     struct lone l;
 
     lone_init_of(&l, 3, two, 1, own, 6);
-    whole_start(l.whole);
+    weir_node_start(l.whole);
     (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     CHECK_EQ(l.n_alive, 0);
     CHECK(sim_call(l.sim, l.io, LOOP_DISK, lone_learns, &l));
@@ -240,20 +240,20 @@ TEST(raft_transport_alone, a_refusing_port_means_dead)
     (void)sim_run(l.sim, NULL, NULL, 5000 * NS_PER_MS);
     int before = l.n_dead; /* its machine isn't on */
 
-    whole_start(l.whole);
+    weir_node_start(l.whole);
     lone_wait(&l);
-    whole_crash(l.whole, SIM_PROCESS);
+    weir_node_crash(l.whole, SIM_PROCESS);
     (void)sim_run(l.sim, NULL, NULL, 20 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
     (void)sim_run(l.sim, NULL, NULL, 5000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
-    whole_start(l.whole);
+    weir_node_start(l.whole);
     lone_wait(&l);
     sim_pause(l.sim, 1, true);
     (void)sim_run(l.sim, NULL, NULL, 10000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 1);
     sim_pause(l.sim, 1, false);
-    whole_crash(l.whole, SIM_PROCESS);
+    weir_node_crash(l.whole, SIM_PROCESS);
     (void)sim_run(l.sim, NULL, NULL, 3000 * NS_PER_MS);
     CHECK_EQ(l.n_dead, before + 2);
     lone_drop(&l);
@@ -298,7 +298,7 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
     struct quorum_view v;
 
     lone_init(&l, 3, sets, 1);
-    whole_start(l.whole);
+    weir_node_start(l.whole);
     CHECK(sim_run(l.sim, has_checkpoint, &l, 20000 * NS_PER_MS));
     (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     v = control_quorum(l.whole->node->control);
@@ -309,7 +309,7 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
     CHECK_EQ(lone_fetches(&l, INT64_MIN), E_POSITION_OUT_OF_RANGE);
     l.id.offset++;
     CHECK_EQ(lone_fetches(&l, 0), E_SNAPSHOT_NOT_FOUND);
-    whole_crash(l.whole, SIM_PROCESS);
+    weir_node_crash(l.whole, SIM_PROCESS);
     CHECK(lone_fetches(&l, 0) != E_OK && l.err != E_SNAPSHOT_NOT_FOUND);
     lone_drop(&l);
 }

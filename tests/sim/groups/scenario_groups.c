@@ -1,4 +1,4 @@
-/* Consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
+/* Runs consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
  * fill. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
  * death of its coordinator. */
 #include "members.h"

@@ -1,4 +1,4 @@
-/* One to five voters of the metadata quorum, while processes are killed, machines lose power, links are cut, slow and reset,
+/* Simulates one to five voters of the metadata quorum, while processes are killed, machines lose power, links are cut, slow and reset,
  * disks stall, fill and fail, nodes pause and clocks jump. Many faults hit candidates and newly elected leaders, where the
  * protocol is most fragile. For half of the seeds, up to three more nodes follow the quorum, and the voters change: nodes are
  * added and removed, the leader too; disks are lost, and their nodes added again; kraft.version is raised. With fixed voters

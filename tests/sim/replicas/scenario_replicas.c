@@ -1,11 +1,10 @@
-/* Three to five brokers keep topics with three replicas, while clients produce and read. Meanwhile processes are killed,
+/* Simulates three to five brokers that keep topics with three replicas, while clients produce and read. Meanwhile processes are killed,
  * machines lose power, nodes pause, links are cut in one or both directions, and disks are slow, stall and fill. Replicas move
  * between brokers and between log directories, with throttles.
  *
  * clients/ checks the responses against each partition's history. A record that was acknowledged by acks=all, or read, must
  * be read by every later reader, exactly once and at the same offset. When the faults have ended, every partition must get a leader
- * within a
- * bound, and all replicas must have the same batches. */
+ * in time, and all replicas must have the same batches. */
 #include "base/trace.h"
 #include "proto/batch.h"
 #include "tests/sim/clients/clients.h"

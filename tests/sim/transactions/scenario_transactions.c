@@ -1,4 +1,4 @@
-/* Transactional clients while coordinators and leaders are killed, paused, stopped and cut off. clients.h lists the checks. After the
+/* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off. clients.h lists the checks. After the
  * faults, every transaction must end in time. */
 #include "clients.h"
 #include "tests/sim/node/three_nodes.h"

@@ -189,33 +189,6 @@ enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset)
     return err;
 }
 
-static bool begins_segment(int64_t offset, const int64_t *bases, uint32_t n)
-{
-    for (uint32_t i = 0; i < n; i++)
-        if (bases[i] == offset)
-            return true;
-    return false;
-}
-
-enum err snapshot_remove_strays(struct io *io, const char *dir, const int64_t *bases, uint32_t n)
-{
-    struct snapshot_list l;
-    int64_t last = -1;
-    enum err err = snapshot_list_read(&l, io, dir);
-
-    if (err)
-        return err;
-    for (uint32_t i = 0; i < n; i++)
-        last = bases[i] > last ? bases[i] : last;
-    for (int i = 0; i < l.n && !err; i++) {
-        bool kept = i == l.n - 1 && l.v[i] > last;
-        if (!kept && !begins_segment(l.v[i], bases, n))
-            err = snapshot_remove(io, dir, l.v[i]);
-    }
-    snapshot_list_drop(&l);
-    return err;
-}
-
 /* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that no longer exist. */
 static enum err remove_outside(struct io *io, const char *dir, const struct snapshot_list *l,
                                int64_t log_start, int64_t log_end)

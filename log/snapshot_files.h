@@ -45,5 +45,3 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
 
 enum err snapshot_remove(struct io *io, const char *dir, int64_t offset); /* a missing file is no error */
 enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset); /* exclusive */
-/* Removes the snapshots that match no segment's base offset. Keeps the newest if it is after all bases, as a clean shutdown leaves it. */
-enum err snapshot_remove_strays(struct io *io, const char *dir, const int64_t *bases, uint32_t n);

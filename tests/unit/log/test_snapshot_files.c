@@ -179,26 +179,23 @@ TEST(snapshot_files, reload_deletes_snapshots_outside_the_log)
     in_sim(reload_after_truncations);
 }
 
-static void strays(struct loop *loop, void *arg)
+static void delete_by_offset(struct loop *loop, void *arg)
 {
     struct io *io = arg;
-    const int64_t bases[] = {0, 20, 40};
 
     (void)loop;
     CHECK_OK(dir_make(io, "t-0"));
     for (int n = 1; n <= 6; n++)
         write_at(io, n);
-    CHECK_OK(snapshot_remove_strays(io, "t-0", bases, 3));
-    check_list(io, OFFSETS(20, 40, 60));
     CHECK_OK(snapshot_remove_before(io, "t-0", 40));
-    check_list(io, OFFSETS(40, 60));
+    check_list(io, OFFSETS(40, 50, 60));
     CHECK_OK(snapshot_remove(io, "t-0", 40));
     CHECK_OK(snapshot_remove(io, "t-0", 40));
-    check_list(io, OFFSETS(60));
+    check_list(io, OFFSETS(50, 60));
 }
 
-/* Snapshots that match no segment's base offset are deleted, except the newest one after the last base, which a clean shutdown wrote. */
-TEST(snapshot_files, stray_snapshots_are_deleted_except_the_newest)
+/* Snapshots are deleted below an offset or one by one. Deleting a missing one is no error. */
+TEST(snapshot_files, snapshots_are_deleted_by_offset)
 {
-    in_sim(strays);
+    in_sim(delete_by_offset);
 }

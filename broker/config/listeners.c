@@ -205,7 +205,7 @@ static bool security_check(struct slice setting, struct slice value, struct aren
     if (!config_parse(config_row(id), value, a, &v, why, why_size))
         return false;
     if (config_row(id)->later && !config_is_preset(config_row(id), &v, a))
-        return invalid(why, why_size, "this needs %s, which isn't supported yet", config_row(id)->later);
+        return invalid(why, why_size, "weir doesn't support %s yet", config_row(id)->later);
     return true;
 }
 

@@ -130,9 +130,8 @@ static void check_rows(struct loading *l)
             fault(l, l->where[id], row->name, text, why);
         else if (row->later && !config_is_preset(row, &v, a))
             fault(l, l->where[id], row->name, text,
-                  arena_printf(
-                      a, "this belongs to %s, which isn't supported yet; only the default (%s) is allowed",
-                      row->later, row->preset ? row->preset : "nothing"));
+                  arena_printf(a, "weir doesn't support %s yet; only the default (%s) is allowed", row->later,
+                               row->preset ? row->preset : "nothing"));
         else if (row->idle && !config_is_preset(row, &v, a))
             l->from->world->warn(l->from->world->arg, arena_printf(a, "%s: %s=%s has no effect: %s",
                                                                    l->where[id], row->name, text, row->idle));

@@ -9,11 +9,11 @@
 struct partition_numbers {
     struct slice topic;
     int32_t index;
-    bool leads;    /* this broker leads the partition; only then the next four fields are set */
-    uint8_t isr;   /* how many replicas are in sync */
-    uint8_t n;     /* replicas */
-    uint8_t min;   /* min.insync.replicas, at most n */
-    int64_t lag;   /* records that the slowest follower lacks. One that hasn't fetched yet doesn't count */
+    bool leads;  /* this broker leads the partition; only then the next four fields are set */
+    uint8_t isr; /* how many replicas are in sync */
+    uint8_t n;   /* replicas */
+    uint8_t min; /* min.insync.replicas, at most n */
+    int64_t lag; /* records that the slowest follower lacks. One that hasn't fetched yet lacks all of them */
     int64_t start; /* offsets */
     int64_t hw;
     int64_t end;

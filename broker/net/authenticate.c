@@ -5,8 +5,8 @@
  *    the response. These frames don't count against the budget for requests. Their memory grows with the
  *    bytes that arrive, so an announced length costs nothing.
  * 3. Each loop has LOGIN_SLOTS for such connections, and LOGIN_BYTES_MAX for their frames and the state of their logins.
- *    pending_conns.h says which connection is closed beyond that. The controller listener has a loop of its own, so that other
- *    clients can't keep nodes out.
+ *    pending_conns.h says which connection is closed beyond that. The controller listener's connections log in on the acceptor's
+ *    loop, so that clients of the other listeners can't lock nodes out.
  * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"

@@ -399,7 +399,7 @@ static bool target_parse(struct tool *t, struct reset *r)
             n++;
         }
     const char *text = flag_text(&t->flags, targets[r->target]);
-    int64_t ago;
+    int64_t ago = 0;
 
     if (n != 1) {
         tool_usage(t, "--reset-offsets needs one of --to-earliest, --to-latest, --to-current, --to-offset, "

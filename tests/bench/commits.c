@@ -393,7 +393,7 @@ static void start_run(struct msg *msg)
 
 int main(int argc, char **argv)
 {
-    struct msg start = {.run = start_run};
+    struct msg start;
 
     g.crash = argc == 4 && strcmp(argv[3], "crash") == 0;
     if (argc != 3 + g.crash || (g.n = atoi(argv[2])) < 1 || g.n > VOTERS_MAX) {
@@ -407,7 +407,7 @@ int main(int argc, char **argv)
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_init(&g.flight[i].bytes, io_heap(g.io));
     g.control = loop_start(g.io, LOOP_DISK, "control");
-    loop_post(g.control, &start, start.run);
+    loop_post(g.control, &start, start_run);
     io_uv_run(g.io);
     io_uv_drop(g.io);
     return 0;

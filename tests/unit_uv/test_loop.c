@@ -36,8 +36,8 @@ static void send_all(void *arg)
     int k = (int)(intptr_t)arg;
 
     for (int j = 0; j < EACH; j++) {
-        sent[k][j] = (struct numbered){.msg.run = numbered_run, .sender = k, .number = j};
-        loop_post(loop, &sent[k][j].msg, sent[k][j].msg.run);
+        sent[k][j] = (struct numbered){.sender = k, .number = j};
+        loop_post(loop, &sent[k][j].msg, numbered_run);
     }
     loop_stop(others[k], NULL);
 }
@@ -69,7 +69,7 @@ static void post_mixed(void *arg)
     int k = (int)(intptr_t)arg;
 
     for (int j = 0; j < EACH; j++) {
-        sent[k][j] = (struct numbered){.msg.run = numbered_run, .sender = k, .number = j};
+        sent[k][j] = (struct numbered){.sender = k, .number = j};
         (j % 3 ? loop_post_quietly : loop_post)(loop, &sent[k][j].msg, numbered_run);
     }
     loop_wake(loop);
@@ -90,7 +90,7 @@ static void quiet_run(struct msg *msg)
 static void wake_for_quiet(void *arg)
 {
     loop_stop(others[0], NULL);
-    loop_post_quietly(loop, &calls[1].msg, calls[1].msg.run);
+    loop_post_quietly(loop, &calls[1].msg, quiet_run);
     loop_wake(loop);
 }
 
@@ -98,7 +98,6 @@ static void wake_for_quiet(void *arg)
 TEST_EACH(loop, a_quiet_message_runs_when_it_is_woken, kinds)
 {
     for (int n = 0; n < 200; n++) {
-        calls[1] = (struct call){.msg.run = quiet_run};
         io = io_uv_new();
         loop = loop_start(io, *row, "to");
         others[0] = loop_start(io, LOOP_DISK, "from");
@@ -168,7 +167,7 @@ static void hop(int n)
     io = io_uv_new();
     loop = loop_start(io, LOOP_NET, "net");
     others[0] = loop_start(io, LOOP_DISK, "disk");
-    calls[1] = (struct call){.msg.run = call_run, .fn = other_stopped};
+    calls[1] = (struct call){.fn = other_stopped};
     rounds = n;
     call_post(loop, &calls[0], ping, NULL);
     io_uv_run(io);
@@ -190,7 +189,7 @@ static void on_stop_signal(void *arg)
 
 static void await_signal(void *arg)
 {
-    calls[0] = (struct call){.msg.run = call_run, .fn = on_stop_signal};
+    calls[0] = (struct call){.fn = on_stop_signal};
     if (arg == NULL)
         io_on_stop(io, loop, &calls[0].msg, call_run);
     CHECK(kill(getpid(), SIGTERM) == 0);

@@ -467,7 +467,7 @@ static void other_done(void *arg)
 static void server_ended(struct peer *p)
 {
     CHECK(p->s.loop == other && memcmp(p->buf, pattern, 100000) == 0);
-    first = (struct call){.msg.run = call_run, .fn = other_done};
+    first = (struct call){.fn = other_done};
     loop_stop(other, call_begin(loop, &first.msg, call_run));
 }
 

@@ -73,6 +73,8 @@ static void server_start(struct msg *msg)
     loop_post(sv->net, &sv->start, server_listen);
 }
 
+static void peer_back(struct msg *msg);
+
 static void peer_store(struct msg *msg)
 {
     struct peer *p = container_of(msg, struct peer, store);
@@ -81,7 +83,7 @@ static void peer_store(struct msg *msg)
 
     if (file_write(sv->file, (int64_t)p->frame.number * SLOT, v, 2) || file_sync(&sv->file, 1))
         sim_crash(sv->w->s, sv->node, SIM_PROCESS);
-    loop_post(sv->net, &p->back, p->back.run);
+    loop_post(sv->net, &p->back, peer_back);
 }
 
 /* ---- server, NET ---- */
@@ -138,9 +140,7 @@ static void peer_received(struct sock *sock, size_t len)
         return;
     SIM_CHECK(p->frame.check == check_of(p->frame.number), "bytes changed on the way");
     p->busy = true;
-    p->store.run = peer_store;
-    p->back.run = peer_back;
-    loop_post(p->sv->disk, &p->store, p->store.run);
+    loop_post(p->sv->disk, &p->store, peer_store);
 }
 
 static void peer_closed(struct sock *sock, enum err why)
@@ -177,10 +177,10 @@ static void server_boot(struct world *w, int node)
     struct io *io = sim_node(w->s, node);
     struct server *sv = heap_alloc(io_heap(io), sizeof(*sv));
 
-    *sv = (struct server){.w = w, .io = io, .node = node, .start.run = server_start};
+    *sv = (struct server){.w = w, .io = io, .node = node};
     sv->disk = loop_start(io, LOOP_DISK, "disk");
     sv->net = loop_start(io, LOOP_NET, "net");
-    loop_post(sv->disk, &sv->start, sv->start.run);
+    loop_post(sv->disk, &sv->start, server_start);
 }
 
 /* ---- client ---- */
@@ -284,10 +284,9 @@ static void client_boot(struct world *w)
 
     for (int node = 1; node <= SERVERS; node++) {
         struct dial *d = heap_alloc(io_heap(io), sizeof(*d));
-        *d = (struct dial){
-            .w = w, .node = node, .loop = loop, .again.fire = dial_again, .start.run = dial_start};
+        *d = (struct dial){.w = w, .node = node, .loop = loop, .again.fire = dial_again};
         d->out = (struct out){.v = &d->part, .n = 1, .done = dial_sent};
-        loop_post(loop, &d->start, d->start.run);
+        loop_post(loop, &d->start, dial_start);
     }
 }
 

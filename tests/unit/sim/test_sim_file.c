@@ -266,9 +266,6 @@ TEST(sim, sweep_crashes_at_every_file_call)
                 CHECK(nth > 2 ? holds(&t, "/d/a", "new!")
                               : holds(&t, "/d/a", "new!") || holds(&t, "/d/a", "old!") ||
                                     how == SIM_CRASH_PROCESS);
-                t.io = sim_node(t.s, 1);
-                t.n = 0;
-                t.s = t.s;
             }
             sim_drop(t.s);
             if (whole)
@@ -292,7 +289,7 @@ TEST(sim, crash_is_of_the_kind_its_call_began_with)
 {
     for (int power = 0; power < 2; power++) {
         struct disk_test t = begin(1);
-        struct late_call c = {.msg.run = call_late};
+        struct late_call c = {0};
 
         sim_crash(t.s, 1, power ? SIM_PROCESS : SIM_POWER);
         CHECK_EQ(sim_crashed(t.s, 1), power ? SIM_PROCESS : SIM_POWER);

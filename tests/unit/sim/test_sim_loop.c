@@ -52,15 +52,14 @@ static void quiet_send(struct loop *loop, void *arg)
     struct order *o = arg;
 
     for (int i = 0; i < 50; i++) {
-        o->msgs[i].run = order_received;
         if (i < 49)
-            loop_post_quietly(o->to, &o->msgs[i], o->msgs[i].run);
+            loop_post_quietly(o->to, &o->msgs[i], order_received);
     }
 }
 
 static void waking_send(struct loop *loop, void *arg)
 {
-    loop_post(current_order->to, &current_order->msgs[49], current_order->msgs[49].run);
+    loop_post(current_order->to, &current_order->msgs[49], order_received);
 }
 
 /* A message posted quietly doesn't wake an idle loop. It runs just before the next normal message. */
@@ -166,10 +165,10 @@ TEST(sim, disk_stall_leaves_net_loops_alone)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
-    struct ticks t = {.net = loop_start(io, LOOP_NET, "net"), .start.run = ticks_start};
+    struct ticks t = {.net = loop_start(io, LOOP_NET, "net")};
 
     ticks_io = io;
-    loop_post(t.net, &t.start, t.start.run);
+    loop_post(t.net, &t.start, ticks_start);
     sim_disk_stall(s, 1, 500000000);
     CHECK(sim_call(s, io, LOOP_DISK, slow_call, &t));
     CHECK(t.n_during > 400);
@@ -209,10 +208,10 @@ static uint64_t hash_of_run(uint64_t seed, size_t junk)
     void *p = malloc(junk);
     struct sim *s = sim_new(seed);
     struct io *io = sim_node(s, 1);
-    struct ticks t = {.net = loop_start(io, LOOP_NET, "net"), .start.run = ticks_start};
+    struct ticks t = {.net = loop_start(io, LOOP_NET, "net")};
 
     ticks_io = io;
-    loop_post(t.net, &t.start, t.start.run);
+    loop_post(t.net, &t.start, ticks_start);
     CHECK(sim_call(s, io, LOOP_DISK, slow_call, &t));
     (void)sim_run(s, NULL, NULL, 1000000000);
     uint64_t hash = sim_trace_hash(s);
@@ -244,10 +243,10 @@ static void misuse_sock_on_disk(struct loop *loop, void *arg)
 
 static void misuse_post_twice(struct loop *loop, void *arg)
 {
-    static struct msg m = {.run = stopped};
+    static struct msg m;
 
-    loop_post(loop, &m, m.run);
-    loop_post(loop, &m, m.run);
+    loop_post(loop, &m, stopped);
+    loop_post(loop, &m, stopped);
 }
 
 static const struct misuse {

@@ -100,7 +100,7 @@ TEST(sim, a_file_call_waits_for_a_paused_process)
 {
     for (int kill = 0; kill < 2; kill++) {
         struct sim *s = sim_new(1);
-        struct syncing y = {.io = sim_node(s, 1), .msg.run = sync_one};
+        struct syncing y = {.io = sim_node(s, 1)};
         struct loop *loop = loop_start(y.io, LOOP_DISK, "disk");
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));
@@ -126,7 +126,7 @@ TEST(sim, a_slow_disk_is_slow)
 
     for (int slowed = 0; slowed < 2; slowed++) {
         struct sim *s = sim_new(1);
-        struct syncing y = {.io = sim_node(s, 1), .msg.run = sync_one};
+        struct syncing y = {.io = sim_node(s, 1)};
         struct loop *loop = loop_start(y.io, LOOP_DISK, "disk");
 
         CHECK(sim_call(s, y.io, LOOP_DISK, sync_prepare, &y));

@@ -166,7 +166,7 @@ TEST_EACH(consumer_group, consumers_change_protocol_one_by_one, failovers)
     group_world_drop(&w);
 }
 
-/* Pending transactional offsets survive a change of the group's protocol, and are dropped when their transaction aborts. */
+/* Pending transactional offsets survive a change of the group's protocol, and count once their transaction commits. */
 TEST(consumer_group, offsets_move_to_the_other_protocol)
 {
     static const struct step_producer producer = {.id = 100};
@@ -190,8 +190,9 @@ TEST(consumer_group, offsets_move_to_the_other_protocol)
     c[0] = (struct group_client){.id = "", .classic = true};
     run_until_assigned(&w, c, 8);
     CHECK_STR(group_type(&w), "classic");
-    group_world_transaction_ended(&w, producer.id, false);
     CHECK_EQ(group_world_committed(&w, "g", "a", 0), -1);
+    group_world_transaction_ended(&w, producer.id, true);
+    CHECK_EQ(group_world_committed(&w, "g", "a", 0), 5);
     group_world_drop(&w);
 }
 

@@ -78,7 +78,7 @@ struct principal principal_split(struct slice text)
 
 /* Encodes a name with one or two bytes for each of its bytes.
  * No encoded byte is 0xff, which marks the end of the name. */
-static size_t fold(uint8_t *to, struct slice name)
+static size_t encode_name(uint8_t *to, struct slice name)
 {
     uint8_t *at = to;
 
@@ -90,7 +90,7 @@ static size_t fold(uint8_t *to, struct slice name)
     return (size_t)(at - to);
 }
 
-static size_t folded_len(struct slice name)
+static size_t encoded_name_len(struct slice name)
 {
     size_t len = name.len;
 
@@ -99,7 +99,7 @@ static size_t folded_len(struct slice name)
     return len;
 }
 
-static struct slice text_move(uint8_t **at, struct slice text)
+static struct slice copy_text(uint8_t **at, struct slice text)
 {
     struct slice out = slice_of(*at, text.len);
 
@@ -113,7 +113,7 @@ struct image_acl *image_acl_make(struct free_list *fl, const struct AccessContro
 {
     const bool any = r->pattern_type == ACL_LITERAL && slice_eq(r->resource_name, SLICE("*"));
     struct slice name = any ? SLICE_NULL : r->resource_name;
-    size_t folded = folded_len(name), key = HASH_BYTES + KINDS + folded + 1 + ID_BYTES;
+    size_t folded = encoded_name_len(name), key = HASH_BYTES + KINDS + folded + 1 + ID_BYTES;
     struct image_acl *a =
         heap_alloc(fl->heap, sizeof(*a) + key + r->resource_name.len + r->principal.len + r->host.len);
     uint8_t *start = (uint8_t *)(a + 1), *at = start + HASH_BYTES;
@@ -122,16 +122,16 @@ struct image_acl *image_acl_make(struct free_list *fl, const struct AccessContro
     a->acl = *r;
     *at++ = (uint8_t)r->resource_type;
     *at++ = any ? ACL_PREFIXED : (uint8_t)r->pattern_type;
-    at += fold(at, name);
+    at += encode_name(at, name);
     *at++ = 0xff;
     memcpy(at, r->id.b, ID_BYTES);
     a->id_key = slice_of(at, ID_BYTES);
     a->rule_key = slice_of(start, key);
     a->name_key = slice_of(start + HASH_BYTES, key - HASH_BYTES);
     at += ID_BYTES;
-    a->acl.resource_name = text_move(&at, r->resource_name);
-    a->acl.principal = text_move(&at, r->principal);
-    a->acl.host = text_move(&at, r->host);
+    a->acl.resource_name = copy_text(&at, r->resource_name);
+    a->acl.principal = copy_text(&at, r->principal);
+    a->acl.host = copy_text(&at, r->host);
     a->who = principal_split(a->acl.principal);
     put_be64(start, map_hash(SEED, a->who.name));
     a->any_host = slice_eq(a->acl.host, SLICE("*"));
@@ -142,7 +142,7 @@ struct image_acl *image_acl_make(struct free_list *fl, const struct AccessContro
 /* ---- searching ---- */
 
 /* Walks the ACLs that cover a name: in acl_rules those of one hash, or all in acl_names. */
-struct cover {
+struct acl_search {
     const struct pmap *map;
     bool prefixed; /* the walk has passed the literal ACLs */
     struct slice name;
@@ -151,21 +151,21 @@ struct cover {
     size_t head, len; /* lengths of the part of `key` before the pattern, and of the whole key */
 };
 
-/* Returns the key where the ACLs begin that name the first `len` bytes
- * of the resource. The key has at most NAME_SOUGHT of these bytes. */
-static struct slice cover_key(struct cover *c, size_t len)
+/* Returns the first key of the ACLs whose name is the first `len` bytes of the resource's name. The key has at most NAME_SOUGHT of
+ * these bytes. */
+static struct slice search_key(struct acl_search *c, size_t len)
 {
     c->key[c->head] = c->prefixed ? ACL_PREFIXED : ACL_LITERAL;
     c->len = c->head + 1;
-    c->len += fold(c->key + c->len, slice_of(c->name.p, len < NAME_SOUGHT ? len : NAME_SOUGHT));
+    c->len += encode_name(c->key + c->len, slice_of(c->name.p, len < NAME_SOUGHT ? len : NAME_SOUGHT));
     if (len <= NAME_SOUGHT)
         c->key[c->len++] = 0xff;
     return slice_of(c->key, c->len);
 }
 
-/* from: ACL_PREFIXED leaves the literal ones out, but not "*". */
-static void cover_begin(struct cover *c, const struct pmap *map, const uint64_t *hash, enum acl_resource type,
-                        enum acl_pattern from, struct slice name)
+/* Starts the search. With from = ACL_PREFIXED it skips literal ACLs, except "*". */
+static void search_begin(struct acl_search *c, const struct pmap *map, const uint64_t *hash,
+                         enum acl_resource type, enum acl_pattern from, struct slice name)
 {
     c->map = map;
     c->prefixed = from == ACL_PREFIXED;
@@ -176,10 +176,10 @@ static void cover_begin(struct cover *c, const struct pmap *map, const uint64_t 
         c->head = HASH_BYTES;
     }
     c->key[c->head++] = (uint8_t)type;
-    c->it = pmap_from(map, cover_key(c, name.len));
+    c->it = pmap_from(map, search_key(c, name.len));
 }
 
-static size_t shared(struct slice a, struct slice b)
+static size_t common_prefix_len(struct slice a, struct slice b)
 {
     size_t n = a.len < b.len ? a.len : b.len, i = 0;
 
@@ -188,7 +188,7 @@ static size_t shared(struct slice a, struct slice b)
     return i;
 }
 
-static const struct image_acl *cover_next(struct cover *c)
+static const struct image_acl *search_next(struct acl_search *c)
 {
     const struct image_acl *a;
 
@@ -205,18 +205,18 @@ static const struct image_acl *cover_next(struct cover *c)
                 continue;
             }
             c->prefixed = true;
-            if (slice_cmp(key, cover_key(c, c->name.len)) < 0) {
+            if (slice_cmp(key, search_key(c, c->name.len)) < 0) {
                 pmap_skip_to(&c->it, slice_of(c->key, c->len));
                 continue;
             }
         }
         if (a->acl.pattern_type == ACL_LITERAL) /* "*" */
             prefix.len = 0;
-        same = shared(prefix, c->name);
+        same = common_prefix_len(prefix, c->name);
         if (same == prefix.len)
             return a;
         if (same < NAME_SOUGHT)
-            pmap_skip_to(&c->it, cover_key(c, same));
+            pmap_skip_to(&c->it, search_key(c, same));
     }
     return NULL;
 }
@@ -245,27 +245,27 @@ static bool host_is(const struct image_acl *a, const uint8_t *ip)
     return a->any_host || (a->host_known && memcmp(a->host, ip, sizeof(a->host)) == 0);
 }
 
-static bool is_for(const struct image_acl *a, const struct acl_question *q)
+static bool acl_applies(const struct image_acl *a, const struct acl_question *q)
 {
     return operation_covers(&a->acl, q->operation) && principal_eq(a->who, q->who) && host_is(a, q->ip);
 }
 
-/* Checks the ACLs of one principal. Returns `said` if none of them applies. */
-static enum acl_answer decide_for(const struct image *i, const struct acl_question *q, enum acl_answer said)
+/* Checks the ACLs of one principal. Returns `result` unchanged if none of them applies. */
+static enum acl_answer decide_for(const struct image *i, const struct acl_question *q, enum acl_answer result)
 {
     uint64_t hash = map_hash(SEED, q->who.name);
     const struct image_acl *a;
-    struct cover c;
+    struct acl_search c;
 
-    cover_begin(&c, &i->acl_rules, &hash, q->type, ACL_LITERAL, q->name);
-    while ((a = cover_next(&c))) {
-        if (!is_for(a, q))
+    search_begin(&c, &i->acl_rules, &hash, q->type, ACL_LITERAL, q->name);
+    while ((a = search_next(&c))) {
+        if (!acl_applies(a, q))
             continue;
         if (a->acl.permission_type != ACL_ALLOW)
             return ACL_SAYS_NO;
-        said = ACL_SAYS_YES;
+        result = ACL_SAYS_YES;
     }
-    return said;
+    return result;
 }
 
 static const struct principal everybody = {.type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
@@ -274,18 +274,18 @@ static const struct principal everybody = {.type = {.p = (uint8_t *)"User", .len
 enum acl_answer acl_decide(const struct image *i, const struct acl_question *q)
 {
     struct acl_question all = *q;
-    enum acl_answer said = decide_for(i, q, ACL_SAYS_NOTHING);
+    enum acl_answer result = decide_for(i, q, ACL_SAYS_NOTHING);
 
     all.who = everybody;
-    return said == ACL_SAYS_NO ? said : decide_for(i, &all, said);
+    return result == ACL_SAYS_NO ? result : decide_for(i, &all, result);
 }
 
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name)
 {
-    struct cover c;
+    struct acl_search c;
 
-    cover_begin(&c, &i->acl_names, NULL, type, ACL_LITERAL, name);
-    return cover_next(&c) != NULL;
+    search_begin(&c, &i->acl_names, NULL, type, ACL_LITERAL, name);
+    return search_next(&c) != NULL;
 }
 
 /* ---- any resource of a type ---- */
@@ -297,13 +297,13 @@ static bool is_denied(const struct image *i, const struct acl_question *q, struc
     uint64_t hash = map_hash(SEED, who.name);
     struct acl_question asked = *q;
     const struct image_acl *a;
-    struct cover c;
+    struct acl_search c;
 
     asked.who = who;
-    cover_begin(&c, &i->acl_rules, &hash, q->type, (enum acl_pattern)allowed->pattern_type,
-                allowed->resource_name);
-    while ((a = cover_next(&c)))
-        if (a->acl.permission_type != ACL_ALLOW && is_for(a, &asked))
+    search_begin(&c, &i->acl_rules, &hash, q->type, (enum acl_pattern)allowed->pattern_type,
+                 allowed->resource_name);
+    while ((a = search_next(&c)))
+        if (a->acl.permission_type != ACL_ALLOW && acl_applies(a, &asked))
             return true;
     return false;
 }
@@ -320,8 +320,8 @@ static bool some_allowed(const struct image *i, const struct acl_question *q, st
     head[HASH_BYTES] = (uint8_t)q->type;
     it = pmap_from(&i->acl_rules, slice_of(head, sizeof(head)));
     while ((a = (const struct image_acl *)pmap_next(&it)) && memcmp(a->rule_key.p, head, sizeof(head)) == 0)
-        if (a->acl.permission_type == ACL_ALLOW && is_for(a, &asked) && !is_denied(i, q, q->who, &a->acl) &&
-            !is_denied(i, q, everybody, &a->acl))
+        if (a->acl.permission_type == ACL_ALLOW && acl_applies(a, &asked) &&
+            !is_denied(i, q, q->who, &a->acl) && !is_denied(i, q, everybody, &a->acl))
             return true;
     return false;
 }
@@ -354,7 +354,7 @@ static bool resource_matches(const struct acl_filter *f, const struct AccessCont
     if (f->pattern != ACL_MATCH || !f->resource.p)
         return text_matches(f->resource, a->resource_name);
     if (a->pattern_type == ACL_PREFIXED)
-        return shared(a->resource_name, f->resource) == a->resource_name.len;
+        return common_prefix_len(a->resource_name, f->resource) == a->resource_name.len;
     return slice_eq(a->resource_name, f->resource) || slice_eq(a->resource_name, SLICE("*"));
 }
 
@@ -369,11 +369,11 @@ bool acl_known(const struct image *i, const struct AccessControlEntryRecord *r)
 {
     uint64_t hash = map_hash(SEED, principal_split(r->principal).name);
     const struct image_acl *a;
-    struct cover c;
+    struct acl_search c;
 
-    cover_begin(&c, &i->acl_rules, &hash, (enum acl_resource)r->resource_type,
-                (enum acl_pattern)r->pattern_type, r->resource_name);
-    while ((a = cover_next(&c)))
+    search_begin(&c, &i->acl_rules, &hash, (enum acl_resource)r->resource_type,
+                 (enum acl_pattern)r->pattern_type, r->resource_name);
+    while ((a = search_next(&c)))
         if (a->acl.pattern_type == r->pattern_type && slice_eq(a->acl.resource_name, r->resource_name) &&
             slice_eq(a->acl.principal, r->principal) && slice_eq(a->acl.host, r->host) &&
             a->acl.operation == r->operation && a->acl.permission_type == r->permission_type)

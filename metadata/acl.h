@@ -63,8 +63,8 @@ struct image_acl {
     bool any_host;
     bool host_known; /* false: the ACL's host isn't an address, so it matches no client */
     uint8_t host[16];
-    struct slice id_key, name_key,
-        rule_key; /* in the image's three maps of ACLs; the bytes follow, so a search reads them at once */
+    /* Keys in the image's three maps of ACLs. Their bytes follow this struct, so a search reads them with it. */
+    struct slice id_key, name_key, rule_key;
 };
 
 struct acl_question {

@@ -4,7 +4,7 @@
 #include "proto/bigend.h"
 
 enum {
-    RECORD_BYTES_MAX = 1 << 24, /* of a compressed one */
+    RECORD_BYTES_MAX = 1 << 24, /* of a record in a compressed batch */
     RECORD_OVERHEAD_MAX = 32    /* what a record without key and headers has beside its value */
 };
 
@@ -88,7 +88,7 @@ static enum err read_control(const struct record *r, struct control_record *out)
     return E_OK;
 }
 
-/* The record outlives the batch's bytes. */
+/* Decodes a copy of the value, because the record outlives the batch's bytes. */
 static enum err read_data(struct slice value, struct arena *a, struct meta_record *out)
 {
     struct slice own = arena_copy(a, value);

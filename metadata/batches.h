@@ -30,25 +30,25 @@ struct control_record {
     enum control_type type;
     struct slice value; /* the message, whose first field is its version */
 };
-/* The message alone is the record's value: its first field is the version. */
+/* Encodes a message as a control record. The value has no frame, because the message's first field is its version. */
 struct control_record control_record_of(enum control_type type, const struct proto_type *t, int version,
                                         const void *msg, struct arena *a);
 void batches_control(const struct batch_place *at, const struct control_record *v, int n, struct arena *a,
                      struct bytes *out);
 
-/* One whole batch, its CRC checked. */
+/* A decoded batch whose CRC has been checked. */
 struct batch_content {
     int64_t base_offset;
     int64_t last_offset;
     int32_t epoch;
     int64_t append_ms;
     bool is_control;
-    const struct meta_record *records; /* of data */
+    const struct meta_record *records; /* if it isn't a control batch */
     const struct control_record *control;
     int n;
 };
-/* What the decoded records of one batch may take. Our batches have about 1 MiB, and Kafka's up to 8 MiB of small records, which take
- * ten times as much when they are decoded. */
+/* The memory limit for the decoded records of one batch. Our batches have about 1 MiB. Kafka's have up to 8 MiB of small records, which
+ * take ten times as much when they are decoded. */
 enum { BATCHES_MEMORY_MAX = 128 << 20 };
 /* E_TRUNCATED: `in` doesn't hold a whole batch. E_NOMEM: BATCHES_MEMORY_MAX. E_CORRUPT_MESSAGE, E_MALFORMED, E_UNSUPPORTED_VERSION. */
 enum err batches_read(struct slice in, struct arena *a, struct batch_content *out, size_t *used);

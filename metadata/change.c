@@ -32,7 +32,7 @@ struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone)
     return (struct ids){to, n};
 }
 
-static struct ids just(struct ctl_out *o, int32_t id)
+static struct ids single_id(struct ctl_out *o, int32_t id)
 {
     return ids_copy(o->work, (struct ids){&id, 1});
 }
@@ -75,7 +75,7 @@ bool directory_online(const struct image_broker *b, struct uuid dir)
     return b->reg.dirs.n == 0;
 }
 
-/* ---- what holds for a topic ---- */
+/* ---- settings of a topic ---- */
 
 struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
                            const char *name)
@@ -91,7 +91,7 @@ struct slice topic_setting(const struct image *tip, const struct ctl_rules *rule
     return v.p ? v : rules->fallback(rules->arg, CONFIG_TOPIC, SLICE(name));
 }
 
-static int number(struct slice s, int otherwise)
+static int parse_int_or(struct slice s, int otherwise)
 {
     int64_t v;
 
@@ -130,7 +130,7 @@ static bool is_moving(const struct record_partition *p)
 }
 
 /* When the topic's last reassignment ends, the controller removes the throttles, because the tool that set them may have exited. */
-static void throttles_end(struct changer *c, const struct change *ch)
+static void remove_finished_throttles(struct changer *c, const struct change *ch)
 {
     if (is_moving(&ch->old) == is_moving(&ch->now))
         return;
@@ -154,7 +154,7 @@ void changer_topic(struct changer *c, const struct image_topic *t)
     if (c->topic == t)
         return;
     c->topic = t;
-    c->min_isr = number(topic_setting(c->tip, c->out->rules, t->name, SETTING_MIN_ISR), 1);
+    c->min_isr = parse_int_or(topic_setting(c->tip, c->out->rules, t->name, SETTING_MIN_ISR), 1);
     if (c->min_isr > factor)
         c->min_isr = factor;
     c->may_lose =
@@ -168,7 +168,7 @@ static bool has_lost_records(const struct changer *c, int32_t id)
     return id == c->unclean && !c->durable;
 }
 
-/* ---- a change's beginning ---- */
+/* ---- starting a change ---- */
 
 struct seen {
     uint8_t key[20];
@@ -201,7 +201,7 @@ void changer_end(struct changer *c)
         map_drop(&c->seen);
 }
 
-/* Begins with the partition as the earlier changes of this decision left it. */
+/* Initializes `ch` with the partition's state, including earlier changes of this decision. */
 static void change_begin(struct changer *c, const struct image_partition *p, struct change *ch)
 {
     struct meta_record r;
@@ -233,7 +233,7 @@ bool changer_open(struct changer *c, int32_t index, struct change *ch)
 
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
  * ones must be in sync, because the removed ones may be most of the ISR. */
-static void complete(struct changer *c, struct change *ch)
+static void complete_reassignment(struct changer *c, struct change *ch)
 {
     struct ids isr, replicas;
 
@@ -252,7 +252,7 @@ static void complete(struct changer *c, struct change *ch)
  * leaves the ISR then has every acknowledged record, and stays eligible. Unlike Kafka's, the ELR contains only
  * current replicas. With the feature off, an ELR remains only where the ISR was empty when the feature was turned
  * off, until one of its replicas leads. */
-static struct ids eligible(struct changer *c, const struct change *ch)
+static struct ids compute_elr(struct changer *c, const struct change *ch)
 {
     int32_t *v;
     int n = 0;
@@ -275,7 +275,7 @@ static struct ids eligible(struct changer *c, const struct change *ch)
     return (struct ids){v, n};
 }
 
-static bool acceptable(const struct changer *c, const struct change *ch, int32_t id)
+static bool replica_available(const struct changer *c, const struct change *ch, int32_t id)
 {
     const struct image_broker *b = image_broker(c->tip, id);
 
@@ -293,14 +293,14 @@ static bool acceptable(const struct changer *c, const struct change *ch, int32_t
 
 static bool may_lead(const struct changer *c, const struct change *ch, struct ids elr, int32_t id)
 {
-    return (ids_has(ch->isr, id) || (ch->isr.n == 0 && ids_has(elr, id))) && acceptable(c, ch, id);
+    return (ids_has(ch->isr, id) || (ch->isr.n == 0 && ids_has(elr, id))) && replica_available(c, ch, id);
 }
 
 /* Returns true if ISR and ELR are empty and the last known leader can take over. */
-static bool last_leader(const struct changer *c, const struct change *ch, struct ids elr)
+static bool last_leader_can_lead(const struct changer *c, const struct change *ch, struct ids elr)
 {
     return c->elr && ch->isr.n == 0 && elr.n == 0 && ch->old.last_elr.n == 1 &&
-           ids_has(ch->replicas, ch->old.last_elr.v[0]) && acceptable(c, ch, ch->old.last_elr.v[0]);
+           ids_has(ch->replicas, ch->old.last_elr.v[0]) && replica_available(c, ch, ch->old.last_elr.v[0]);
 }
 
 static int32_t elect(const struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
@@ -314,10 +314,10 @@ static int32_t elect(const struct changer *c, const struct change *ch, struct id
         if (may_lead(c, ch, elr, ch->replicas.v[i]))
             return ch->replicas.v[i];
     *unclean = true;
-    if (last_leader(c, ch, elr))
+    if (last_leader_can_lead(c, ch, elr))
         return ch->old.last_elr.v[0];
     for (int i = 0; ch->election == ELECT_UNCLEAN && i < ch->replicas.n; i++)
-        if (acceptable(c, ch, ch->replicas.v[i]))
+        if (replica_available(c, ch, ch->replicas.v[i]))
             return ch->replicas.v[i];
     *unclean = false;
     return NOBODY;
@@ -334,11 +334,11 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
     if (leader != ch->old.leader) {
         r->leader = leader;
         if (ids_has(*elr, leader)) {
-            ch->isr = just(c->out, leader);
+            ch->isr = single_id(c->out, leader);
             *elr = ids_without(c->out, *elr, ch->isr);
         }
         if (unclean) {
-            r->isr = just(c->out, leader);
+            r->isr = single_id(c->out, leader);
             r->recovering = ch->old.recovering ? -1 : 1;
         }
     }
@@ -354,16 +354,17 @@ static void put_ids(struct ids *field, struct ids want, struct ids old)
         *field = want;
 }
 
-static void put_sync(struct changer *c, struct change *ch, struct record_partition_change *r, struct ids elr)
+static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_partition_change *r,
+                            struct ids elr)
 {
     if (r->isr.n >= 0 || (!c->elr && ch->isr.n > 0))
         elr = (struct ids){0};
     put_ids(&r->elr, elr, ch->old.elr);
-    /* Without ELR, the last in-sync replica stays in the ISR when its broker goes, so that only it may lead again. */
+    /* Without ELR, the last in-sync replica stays in the ISR when its broker is fenced, so that only it may lead again. */
     if (r->isr.n < 0 && (ch->isr.n > 0 || c->elr))
         put_ids(&r->isr, ch->isr, ch->old.isr);
     if (c->elr && r->leader == NOBODY && ch->old.last_elr.n == 0 && ch->old.leader >= 0)
-        r->last_elr = just(c->out, ch->old.leader);
+        r->last_elr = single_id(c->out, ch->old.leader);
     else if (r->leader >= 0 && ch->old.last_elr.n > 0)
         r->last_elr = (struct ids){0};
 }
@@ -378,7 +379,7 @@ static struct uuid dir_of(const struct changer *c, const struct change *ch, int3
     return directory_for(c->tip, id);
 }
 
-static void put_places(struct changer *c, struct change *ch, struct record_partition_change *r)
+static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct record_partition_change *r)
 {
     struct uuid *dirs = arena_alloc(c->out->work, ((size_t)ch->replicas.n + 1) * sizeof(*dirs));
     bool same = ch->replicas.n == ch->old.dirs.n;
@@ -388,7 +389,7 @@ static void put_places(struct changer *c, struct change *ch, struct record_parti
         same = same && uuid_eq(dirs[i], ch->old.dirs.v[i]);
     }
     put_ids(&r->replicas, ch->replicas, ch->old.replicas);
-    /* Name the directories of new replicas: Kafka takes them for unknown otherwise. */
+    /* List the directories of new replicas, or Kafka treats them as unknown. */
     if (!same || r->replicas.n >= 0)
         r->dirs = (struct uuids){dirs, ch->replicas.n};
     put_ids(&r->removing, ch->removing, ch->old.removing);
@@ -397,7 +398,7 @@ static void put_places(struct changer *c, struct change *ch, struct record_parti
         r->recovering = ch->recovering;
 }
 
-static bool is_nothing(const struct record_partition_change *r)
+static bool changes_nothing(const struct record_partition_change *r)
 {
     return r->leader == LEADER_SAME && r->recovering < 0 && r->replicas.n < 0 && r->isr.n < 0 &&
            r->removing.n < 0 && r->adding.n < 0 && r->elr.n < 0 && r->last_elr.n < 0 && r->dirs.n < 0;
@@ -416,18 +417,18 @@ bool changer_put(struct changer *c, struct change *ch)
     struct record_partition_change r = partition_unchanged(ch->old.topic, ch->old.index);
     struct ids elr;
 
-    complete(c, ch);
-    elr = eligible(c, ch);
+    complete_reassignment(c, ch);
+    elr = compute_elr(c, ch);
     put_leader(c, ch, &r, &elr);
-    put_sync(c, ch, &r, elr);
-    put_places(c, ch, &r);
+    put_isr_and_elr(c, ch, &r, elr);
+    put_replicas_and_dirs(c, ch, &r);
     ch->now = ch->old;
-    if (is_nothing(&r))
+    if (changes_nothing(&r))
         return false;
     partition_merge(&ch->now, &r);
     ASSERT(partition_sound(&ch->now));
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
-    throttles_end(c, ch);
+    remove_finished_throttles(c, ch);
     if (c->remembers)
         remember(c, ch);
     return true;
@@ -435,8 +436,8 @@ bool changer_put(struct changer *c, struct change *ch)
 
 /* ---- changing many partitions ---- */
 
-static bool wanted(const struct changer *c, int32_t leader, struct ids isr, struct ids elr,
-                   enum change_walk what)
+static bool matches_walk(const struct changer *c, int32_t leader, struct ids isr, struct ids elr,
+                         enum change_walk what)
 {
     const int32_t gone[] = {c->removed, c->unclean};
 
@@ -448,7 +449,7 @@ static bool wanted(const struct changer *c, int32_t leader, struct ids isr, stru
     return false;
 }
 
-static bool lies_in(const struct changer *c, const struct change *ch, struct uuids dirs)
+static bool replica_in_dirs(const struct changer *c, const struct change *ch, struct uuids dirs)
 {
     for (int i = 0; i < ch->old.replicas.n; i++)
         for (int j = 0; ch->old.replicas.v[i] == c->removed && j < dirs.n; j++)
@@ -457,7 +458,7 @@ static bool lies_in(const struct changer *c, const struct change *ch, struct uui
     return false;
 }
 
-static void leads_on(struct changer *c, const struct change *ch)
+static void bump_leader_epoch(struct changer *c, const struct change *ch)
 {
     struct record_partition_change r = partition_unchanged(ch->old.topic, ch->old.index);
 
@@ -467,26 +468,27 @@ static void leads_on(struct changer *c, const struct change *ch)
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
 }
 
-/* A quick test on the tip. No earlier change of this decision can have added a partition to those that the walk is
- * for. */
-static bool concerned(const struct changer *c, const struct image_partition *p, enum change_walk what,
-                      struct uuids dirs)
+/* A quick filter that reads only the tip. That is enough, because no earlier change of this decision can make another partition
+ * match. */
+static bool may_match_walk(const struct changer *c, const struct image_partition *p, enum change_walk what,
+                           struct uuids dirs)
 {
     return dirs.n ? ids_has(partition_replicas(p), c->removed)
-                  : wanted(c, p->leader, partition_isr(p), partition_elr(p), what);
+                  : matches_walk(c, p->leader, partition_isr(p), partition_elr(p), what);
 }
 
-static void leave(struct changer *c, const struct image_partition *p, enum change_walk what,
-                  struct uuids dirs)
+static void remove_from_isr(struct changer *c, const struct image_partition *p, enum change_walk what,
+                            struct uuids dirs)
 {
     const int32_t gone[] = {c->removed, c->unclean};
     struct change ch;
 
     change_begin(c, p, &ch);
-    if (dirs.n ? !lies_in(c, &ch, dirs) : !wanted(c, ch.old.leader, ch.old.isr, ch.old.elr, what))
+    if (dirs.n ? !replica_in_dirs(c, &ch, dirs)
+               : !matches_walk(c, ch.old.leader, ch.old.isr, ch.old.elr, what))
         return;
     if (ch.old.replicas.n == 1 && c->alone != ALONE_AS_OTHERS) {
-        leads_on(c, &ch);
+        bump_leader_epoch(c, &ch);
         return;
     }
     ch.isr = ids_without(c->out, ch.isr, (struct ids){gone, 2});
@@ -499,10 +501,10 @@ static bool walk(struct changer *c, struct walk *w, enum change_walk what, struc
 
     walk_step(w, c->tip, c->out);
     while ((p = walk_next(w))) {
-        if (!concerned(c, p, what, dirs))
+        if (!may_match_walk(c, p, what, dirs))
             continue;
         changer_topic(c, w->topic);
-        leave(c, p, what, dirs);
+        remove_from_isr(c, p, what, dirs);
     }
     return w->over;
 }

@@ -23,7 +23,7 @@
 
 enum { NOBODY = -1 };
 
-/* The changes of one decision, and what it knows better than the tip. */
+/* The context for the partition changes of one decision, including broker states that the tip doesn't show yet. */
 struct changer {
     const struct image *tip;
     struct ctl_out *out;
@@ -73,7 +73,7 @@ bool changer_open(struct changer *c, int32_t index, struct change *ch); /* false
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
 bool changer_put(struct changer *c, struct change *ch);
 
-/* The partitions that changer_walk() changes. It takes c->removed and c->unclean out of their ISR and ELR,
+/* Selects the partitions that changer_walk() changes. The walk removes the brokers c->removed and c->unclean from their ISR and ELR,
  * and elects leaders. */
 enum change_walk {
     WALK_ISR = 1,      /* those with one of these brokers in the ISR or ELR, or as leader */
@@ -95,7 +95,7 @@ extern const struct uuid DIR_UNASSIGNED;
 struct uuid directory_for(const struct image *tip, int32_t broker);
 bool directory_online(const struct image_broker *b, struct uuid dir);
 
-/* The value of a topic's setting. The first that exists counts: the topic's own, this node's dynamic one, the
- * default of all brokers, this node's static one, Kafka's default. */
+/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the default of all brokers,
+ * this node's static settings, Kafka's default. */
 struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
                            const char *name);

@@ -6,10 +6,10 @@
 
 /* Invariants, numbered as in controller.h:
  * 1. tip is sealed and equals the image of the newest batch in flight, or `image` if none is.
- * 2. `held` rises in `after`, and none of it has committed yet.
+ * 2. `held` is sorted by `after`, and none of those offsets has committed yet.
  * 3. flight[first …] in order of offsets; next_offset follows the last of them.
  * 4. `current` is the request whose decision isn't complete or whose records aren't all in a batch; nothing else is
- *    decided meanwhile. Between turns a batch is open (`filling`) only while there is a current request.
+ *    decided meanwhile. Between turns a batch is open (`open_batch`) only while there is a current request.
  * 5. A controller that doesn't lead has nothing waiting, held or in flight.
  * 6. While it leads, a transaction is open in the tip only for `current`. One that an earlier leader left open is aborted
  *    before anything is decided. */
@@ -17,7 +17,7 @@
 enum { DECISIONS_MAX = 64 }; /* in one turn */
 
 /* A batch that is being filled. */
-struct filling {
+struct open_batch {
     struct image *draft; /* NULL: no record yet */
     struct bytes values;
     size_t ends[CTL_BATCH_MAX];
@@ -42,13 +42,13 @@ struct controller {
     int first;
     int n_flight;
     struct ctl_request *current;
-    struct ctl_out out; /* of current: records from `at` on aren't proposed */
+    struct ctl_out out; /* the current decision; its records from `at` on aren't in a batch yet */
     int at;
-    bool begun;  /* current is a transaction */
-    int written; /* records of current in batches */
+    bool begun;  /* the current decision has begun a transaction */
+    int written; /* records of the current decision that are in batches */
     struct arena work;
-    struct filling filling;
-    struct quota_spending spending; /* of current */
+    struct open_batch open_batch;
+    struct quota_spending spending; /* the mutation quota of the current request */
     struct quota_buckets buckets;
 };
 
@@ -70,7 +70,7 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
         c->flight[i].slot = i;
         bytes_init(&c->flight[i].bytes, h);
     }
-    bytes_init(&c->filling.values, h);
+    bytes_init(&c->open_batch.values, h);
     c->image = image_new(&c->free_list);
     image_seal(c->image);
     c->tip = image_ref(c->image);
@@ -85,7 +85,7 @@ void ctl_drop(struct controller *c)
     free_list_drain(&c->free_list);
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_drop(&c->flight[i].bytes);
-    bytes_drop(&c->filling.values);
+    bytes_drop(&c->open_batch.values);
     arena_drop(&c->work);
     heap_free(c->heap, c);
 }
@@ -162,8 +162,8 @@ void ctl_skip(struct controller *c, int64_t next_offset)
         if (r->after >= c->next_offset)
             r->after += skipped;
     }
-    if (c->filling.n > 0)
-        c->filling.draft->offset += skipped;
+    if (c->open_batch.n > 0)
+        c->open_batch.draft->offset += skipped;
     c->next_offset = next_offset;
     if (c->n_flight == 0)
         c->committed = next_offset - 1;
@@ -180,7 +180,7 @@ static void fail_all(struct list *requests)
     }
 }
 
-static void filling_clear(struct filling *f)
+static void open_batch_clear(struct open_batch *f)
 {
     f->draft = NULL;
     f->values.len = 0;
@@ -198,9 +198,9 @@ void ctl_lost(struct controller *c)
     list_take(&failed, &c->waiting);
     c->leads = c->begun = false;
     c->current = NULL;
-    if (c->filling.draft)
-        image_unref(c->filling.draft, &c->free_list);
-    filling_clear(&c->filling);
+    if (c->open_batch.draft)
+        image_unref(c->open_batch.draft, &c->free_list);
+    open_batch_clear(&c->open_batch);
     for (; c->n_flight > 0; c->n_flight--) {
         image_unref(c->flight[c->first].image, &c->free_list);
         c->flight[c->first].busy = false;
@@ -256,14 +256,14 @@ bool ctl_cancel(struct controller *c, struct ctl_request *r)
 }
 
 /* Holds the response until everything that it was decided on has committed, up to offset `last`. */
-static void hold(struct controller *c, struct ctl_request *r, int64_t last)
+static void hold_response(struct controller *c, struct ctl_request *r, int64_t last)
 {
     r->after = last;
     r->changed = c->written > 0;
     list_add(&c->held, &r->link);
 }
 
-static void release(struct controller *c)
+static void release_responses(struct controller *c)
 {
     struct ctl_request *r;
 
@@ -273,9 +273,9 @@ static void release(struct controller *c)
     }
 }
 
-static const struct image *newest(const struct controller *c)
+static const struct image *newest_image(const struct controller *c)
 {
-    return c->filling.draft ? c->filling.draft : c->tip;
+    return c->open_batch.draft ? c->open_batch.draft : c->tip;
 }
 
 /* Runs the next step of the current decision on the newest state. Its records wait in c->out. */
@@ -284,13 +284,13 @@ static void decide_step(struct controller *c)
     struct ctl_request *r = c->current;
 
     arena_reset(&c->work);
-    c->out.base_offset = c->next_offset + c->filling.n;
+    c->out.base_offset = c->next_offset + c->open_batch.n;
     memset(&c->out.records, 0, sizeof(c->out.records));
     c->out.cost = 0;
     c->out.reserved = 0;
     c->out.more = false;
     c->at = 0;
-    r->decide(newest(c), r->in, r->out, &c->out);
+    r->decide(newest_image(c), r->in, r->out, &c->out);
     if (allowance_exceeded(r->arena->allowance)) {
         r->err = E_NOMEM;
         c->out.records.n = 0;
@@ -305,7 +305,7 @@ static struct quota_spending *spending_of(struct controller *c, const struct ctl
 {
     struct quota_limit limit;
 
-    if (!r->client || !quota_of_client(newest(c), r->client, QUOTA_MUTATIONS, &limit))
+    if (!r->client || !quota_of_client(newest_image(c), r->client, QUOTA_MUTATIONS, &limit))
         return NULL;
     c->spending = (struct quota_spending){
         .bucket = quota_bucket_of(&c->buckets, r->client, &limit, c->rules->mutation_burst_s, now_ms),
@@ -339,7 +339,7 @@ static bool glued(const struct controller *c, int i)
 }
 
 /* How many of the current records fit into `max` without separating glued ones. */
-static int cut(const struct controller *c, int max)
+static int records_that_fit(const struct controller *c, int max)
 {
     int left = c->out.records.n - c->at;
     int n = left < max ? left : max;
@@ -351,7 +351,7 @@ static int cut(const struct controller *c, int max)
 
 static void fill_record(struct controller *c, const struct meta_record *r, int64_t now_ms)
 {
-    struct filling *f = &c->filling;
+    struct open_batch *f = &c->open_batch;
 
     ASSERT(f->n < CTL_BATCH_MAX);
     if (!f->draft)
@@ -365,11 +365,11 @@ static void fill_record(struct controller *c, const struct meta_record *r, int64
     f->draft->offset = c->next_offset + f->n++;
 }
 
-/* A batch is sent to voters in one piece, and they hear nothing else from their leader meanwhile. During a large one
- * they would take the leader for dead. */
-static bool filled(const struct controller *c)
+/* Returns true if the batch is full. Its size is limited because voters receive nothing else from the leader while it is sent. During a
+ * very large batch they would consider the leader dead. */
+static bool batch_full(const struct controller *c)
 {
-    return c->filling.n == CTL_BATCH_MAX || c->filling.values.len >= CTL_BATCH_BYTES;
+    return c->open_batch.n == CTL_BATCH_MAX || c->open_batch.values.len >= CTL_BATCH_BYTES;
 }
 
 /* Puts up to n records into the batch until it is full, and returns how many. Glued records stay together. So do all
@@ -379,7 +379,7 @@ static int fill(struct controller *c, int n, int64_t now_ms)
     bool whole = c->out.together && !c->begun;
     int i = 0;
 
-    while (i < n && (whole || !filled(c) || glued(c, c->at + i)))
+    while (i < n && (whole || !batch_full(c) || glued(c, c->at + i)))
         fill_record(c, &c->out.records.v[c->at + i++].record, now_ms);
     c->at += i;
     c->written += i;
@@ -394,20 +394,20 @@ static void abort_inherited_transaction(struct controller *c, int64_t now_ms)
     struct meta_record r = {.type = RECORD_ABORT_TRANSACTION,
                             .abort_transaction.reason = SLICE("its controller doesn't lead any more")};
 
-    if (!c->current && newest(c)->before)
+    if (!c->current && newest_image(c)->before)
         fill_record(c, &r, now_ms);
 }
 
-/* Are all of the current records more than the batch can hold? */
+/* Returns true if the records of the current step don't fit into the batch. */
 static bool too_large(struct controller *c)
 {
     struct bytes b;
-    bool over = c->out.records.n > CTL_BATCH_MAX - c->filling.n;
+    bool over = c->out.records.n > CTL_BATCH_MAX - c->open_batch.n;
 
     bytes_init(&b, c->heap);
     for (int i = 0; i < c->out.records.n && !over; i++) {
         record_encode(&c->out.records.v[i].record, &b);
-        over = c->filling.values.len + b.len > CTL_BATCH_BYTES;
+        over = c->open_batch.values.len + b.len > CTL_BATCH_BYTES;
     }
     bytes_drop(&b);
     return over;
@@ -420,7 +420,7 @@ static void begin_if_large(struct controller *c, int64_t now_ms)
     struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION};
 
     if (!c->out.together || c->begun || c->written || !c->out.records.n || (!c->out.more && !too_large(c)) ||
-        image_feature(newest(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
+        image_feature(newest_image(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
         return;
     r.begin_transaction.name = SLICE(c->out.together);
     fill_record(c, &r, now_ms);
@@ -440,7 +440,7 @@ static void end_if_begun(struct controller *c, int64_t now_ms)
 
 static void propose(struct controller *c, int64_t now_ms)
 {
-    struct filling *f = &c->filling;
+    struct open_batch *f = &c->open_batch;
     struct ctl_batch *b = &c->flight[(c->first + c->n_flight) % CTL_FLIGHT_MAX];
     struct batch_place at = {.base_offset = c->next_offset, .epoch = c->epoch, .now_ms = now_ms};
     struct arena a;
@@ -458,12 +458,12 @@ static void propose(struct controller *c, int64_t now_ms)
     arena_drop(&a);
     replace(c, &c->tip, image_ref(f->draft));
     c->next_offset += f->n;
-    filling_clear(f);
+    open_batch_clear(f);
     c->n_flight++;
     c->ops->propose(c->arg, b);
 }
 
-/* Decides and fills the batch as far as one turn may. True: it is full. */
+/* Decides requests and fills the batch, up to the work limit of one turn. Returns true if the batch is full. */
 static bool decide_turn(struct controller *c, int64_t now_ms)
 {
     int work = 0;
@@ -471,7 +471,7 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
     for (int i = 0; i < DECISIONS_MAX && work < CTL_STEP_MAX; i++) {
         int n;
 
-        if (filled(c))
+        if (batch_full(c))
             return true;
         if (!c->current) {
             if (list_empty(&c->waiting))
@@ -482,22 +482,24 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
             decide_step(c);
         }
         begin_if_large(c, now_ms);
-        n = cut(c, c->filling.n + CTL_STEP_MAX < CTL_BATCH_MAX ? CTL_STEP_MAX : CTL_BATCH_MAX - c->filling.n);
+        n = records_that_fit(c, c->open_batch.n + CTL_STEP_MAX < CTL_BATCH_MAX
+                                    ? CTL_STEP_MAX
+                                    : CTL_BATCH_MAX - c->open_batch.n);
         if (n == 0) /* glued records may be more than one step */
-            n = cut(c, CTL_BATCH_MAX - c->filling.n);
-        ASSERT(n > 0 || c->filling.n > 0 ||
-               c->out.records.n == c->at); /* else a decision that no batch can hold */
+            n = records_that_fit(c, CTL_BATCH_MAX - c->open_batch.n);
+        ASSERT(n > 0 || c->open_batch.n > 0 ||
+               c->out.records.n == c->at); /* otherwise the glued records fit into no batch */
         n = fill(c, n, now_ms);
         if (n == 0 && c->at < c->out.records.n)
             return true;
         work += n + c->out.cost;
-        if (c->at < c->out.records.n || c->out.more || (c->begun && c->filling.n == CTL_BATCH_MAX))
+        if (c->at < c->out.records.n || c->out.more || (c->begun && c->open_batch.n == CTL_BATCH_MAX))
             continue;
         end_if_begun(c, now_ms);
-        hold(c, c->current, c->next_offset + c->filling.n - 1);
+        hold_response(c, c->current, c->next_offset + c->open_batch.n - 1);
         c->current = NULL;
     }
-    return filled(c);
+    return batch_full(c);
 }
 
 bool ctl_turn(struct controller *c, int64_t now_ms)
@@ -508,9 +510,9 @@ bool ctl_turn(struct controller *c, int64_t now_ms)
         return false;
     abort_inherited_transaction(c, now_ms);
     full = decide_turn(c, now_ms);
-    if (c->filling.draft && (full || !c->current))
+    if (c->open_batch.draft && (full || !c->current))
         propose(c, now_ms);
-    release(c);
+    release_responses(c);
     ASSERT(invariant(c));
     return c->n_flight < CTL_FLIGHT_MAX && (c->current || !list_empty(&c->waiting));
 }
@@ -533,7 +535,7 @@ bool ctl_committed(struct controller *c, int64_t offset)
     image_unref(before, &c->free_list);
     if (c->n_flight == 0 && c->leads)
         c->committed = c->next_offset - 1; /* only control batches can follow our last batch */
-    release(c);
+    release_responses(c);
     ASSERT(invariant(c));
     return moved;
 }

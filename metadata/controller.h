@@ -54,8 +54,8 @@ struct ctl_rules {
     int kraft_version;        /* the current one of the quorum */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
-    /* Is there such a setting of this resource type, and may it have this value (null: unset)? E_OK,
-     * E_INVALID_CONFIG, E_INVALID_REQUEST …; `why` is Kafka's message then. */
+    /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG
+     * or E_INVALID_REQUEST, `why` has Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
                       struct slice value, char *why, size_t capacity);
     bool (*is_list)(const void *arg, enum config_resource type,
@@ -103,8 +103,7 @@ static inline bool ctl_pause(struct ctl_out *o)
     o->more = o->records.n + o->cost >= CTL_STEP_MAX;
     return o->more;
 }
-/* The next record, zeroed. glued: must be in the same batch as the one before it. Valid until the next call.
- */
+/* Appends a zeroed record, valid until the next call. glued: it must be in the same batch as the previous record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued);
 uint64_t ctl_random(struct ctl_out *o);
 struct uuid ctl_uuid(struct ctl_out *o);
@@ -122,7 +121,7 @@ struct ctl_request {
     bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */
     bool quota_permissive;             /* changes are counted, but never refused */
-    struct arena *arena;               /* the response's pieces */
+    struct arena *arena;               /* memory for the response */
     /* E_OK: `out` is the response. E_NOT_CONTROLLER: this node doesn't lead. E_NOMEM: the arena's allowance is exceeded. The step that
      * exceeded it writes nothing, and a transaction of earlier steps is aborted. */
     void (*done)(struct ctl_request *r, enum err err);
@@ -211,8 +210,8 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
 /* A registration with what the active controller knows of the broker from its connections; this isn't in the image. */
 struct broker_registration {
     const struct BrokerRegistrationRequest *request;
-    /* The registered process still has a liveness connection and a session. If broker_returns(), it was asked
-     * to reconnect, and this says whether it did. */
+    /* The registered process still has a liveness connection and a session. If broker_returns() is true, that process was asked to
+     * reconnect, and this field shows whether it did. */
     bool connected;
     bool session; /* it has a session, with or without a connection */
 };

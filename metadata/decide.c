@@ -66,8 +66,8 @@ bool record_fits(struct ctl_out *o, const struct meta_record *r)
     return fits;
 }
 
-/* Every node has the image, and a broker also has the logs of its replicas. With the usual three replicas, a broker has a replica of
- * each partition until there are more than three brokers. */
+/* Estimates the memory on one node. Every node holds the image, and a broker also holds the logs of its replicas. The estimate assumes
+ * three replicas for each partition, spread over at least three brokers. */
 size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions)
 {
     enum { TOPIC_BYTES = 1024, PARTITION_BYTES = 256, REPLICA_BYTES = 2816, REPLICAS = 3 };

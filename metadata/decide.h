@@ -9,24 +9,24 @@ struct api_error {
     struct slice text;
 };
 #define API_OK ((struct api_error){.err = E_OK})
-/* The text is cut at the longest string of the protocol. */
+/* Builds an error with a message, which is truncated to the protocol's longest string. */
 struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* An error without a text: clients show their own for the code. */
 struct api_error api_error_plain(enum err err);
 /* Fills the two fields of a response. */
 void api_error_set(struct api_error e, int16_t *code, struct slice *text);
-/* For "%.*s" in a message. A longer text is cut, because a response may repeat it for thousands of partitions. */
+/* The arguments for "%.*s" in a message. A longer text is truncated, because a response may repeat it for thousands of partitions. */
 enum { QUOTED_BYTES_MAX = 500 };
 #define SLICE_ARG(s) (int)((s).len < QUOTED_BYTES_MAX ? (s).len : QUOTED_BYTES_MAX), (const char *)(s).p
 
-/* Log directories of one broker. */
+/* The most log directories that one broker may have. */
 enum { DIRS_MAX = 1000 };
 /* Call this for a record whose lists come from a request. False: the record is too large. A record can't be split between
  * batches. */
 bool record_fits(struct ctl_out *o, const struct meta_record *r);
 
-/* A topic's name; E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
+/* Checks a topic's name. Returns E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
 struct api_error check_topic_name(struct ctl_out *o, struct slice name);
 /* Checks the settings of a resource after `n` changes; a null value removes a setting. */
 struct config_change {
@@ -46,14 +46,13 @@ int32_t mutations_delay_ms(const struct ctl_out *o); /* for the response's Throt
  * (base/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
 size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions);
-/* What these changes add to the settings of a resource. */
+/* Returns how many bytes these changes add to the settings of a resource. */
 size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
                       const struct config_change *v, int n);
 #define NO_MEMORY_TEXT                                                                                       \
     "The metadata has reached its memory limit. Delete what isn't needed, or give the nodes more memory."
 
-/* Writes what must be in the metadata before eligible.leader.replicas.version rises from 0: one
- * min.insync.replicas for all brokers. */
+/* Writes the records that ELR needs before it is enabled: one min.insync.replicas for all brokers. */
 void elr_begins(const struct image *tip, struct ctl_out *o);
 
 /* ---- placement.c ---- */

@@ -9,7 +9,7 @@ static const char *name_or_unknown(const char *name)
     return name ? name : "UNKNOWN";
 }
 
-static struct api_error check_numbers(struct ctl_out *o, const struct AccessControlEntryRecord *a)
+static struct api_error check_enums(struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
     if (!acl_resource_name(a->resource_type) || a->resource_type == RES_ANY)
         return api_error(o, E_INVALID_REQUEST, "Invalid resourceType %s",
@@ -28,7 +28,7 @@ static struct api_error check_numbers(struct ctl_out *o, const struct AccessCont
 
 static struct api_error check_acl(struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
-    struct api_error e = check_numbers(o, a);
+    struct api_error e = check_enums(o, a);
 
     if (e.err)
         return e;
@@ -45,7 +45,7 @@ static struct api_error check_acl(struct ctl_out *o, const struct AccessControlE
     return API_OK;
 }
 
-static struct uuid free_id(const struct image *tip, struct ctl_out *o)
+static struct uuid unused_acl_id(const struct image *tip, struct ctl_out *o)
 {
     struct uuid id;
 
@@ -66,7 +66,7 @@ static struct AccessControlEntryRecord acl_of(const struct CreateAclsRequest_Acl
                                              .permission_type = c->permission_type};
 }
 
-static bool says_same(const struct AccessControlEntryRecord *a, const struct AccessControlEntryRecord *b)
+static bool acl_equal(const struct AccessControlEntryRecord *a, const struct AccessControlEntryRecord *b)
 {
     return a->resource_type == b->resource_type && a->pattern_type == b->pattern_type &&
            a->operation == b->operation && a->permission_type == b->permission_type &&
@@ -78,7 +78,7 @@ static bool says_same(const struct AccessControlEntryRecord *a, const struct Acc
 static bool is_new(const struct image *tip, const struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
     for (int i = 0; i < o->records.n; i++) /* of this step, at most CTL_STEP_MAX */
-        if (says_same(&o->records.v[i].record.acl, a))
+        if (acl_equal(&o->records.v[i].record.acl, a))
             return false;
     return !acl_known(tip, a);
 }
@@ -110,7 +110,7 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
             o->cost++;
             continue;
         }
-        acl.id = free_id(tip, o);
+        acl.id = unused_acl_id(tip, o);
         ctl_emit(o, RECORD_ACL, false)->acl = acl;
     }
 }

@@ -39,7 +39,7 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
     struct image_brokers w = image_brokers_all(tip);
     const struct image_broker *b;
 
-    /* The failure of one directory of several couldn't be recorded. */
+    /* This metadata.version can't record the failure of one directory among several. */
     if (!directories_recorded(tip))
         return dirs.n > 1 ? E_UNSUPPORTED_VERSION : E_OK;
     if (dirs.n <= 0 || dirs.n > DIRS_MAX)
@@ -99,7 +99,7 @@ bool broker_returns(const struct image_broker *old, const struct BrokerRegistrat
 
 /* Returns true if another process holds this broker id and may still be running. If the new process has a disk of the
  * old one, the old one has ended once its connections are closed. Otherwise its session must have ended too. */
-static bool taken(const struct image_broker *old, const struct broker_registration *in)
+static bool id_in_use(const struct image_broker *old, const struct broker_registration *in)
 {
     if (!old || uuid_eq(old->reg.incarnation, in->request->incarnation_id))
         return false;
@@ -123,11 +123,10 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
     return (struct uuids){missing, n};
 }
 
-/* A new incarnation begins outside of every ISR, and outside of the ELR if it may have lost records. Where it is the
- * only replica it stays leader, because no other broker can have led meanwhile. It keeps the leader epoch if all
- * records are still there. Otherwise it gets a new one, which tells clients that offsets may now mean other records.
- * It doesn't lead partitions whose directory is missing. All records are still there if the request names the old
- * incarnation's epoch: the broker stopped cleanly, or the machine kept running. */
+/* Removes a restarted broker from every ISR, and from the ELR if it may have lost records. It stays leader where it is the only
+ * replica, because no other broker can have led meanwhile. It keeps the leader epoch if it lost no records. Otherwise a new epoch warns
+ * clients that offsets may now refer to other records. It doesn't lead partitions whose directory is missing. No records were lost if the
+ * request names the previous broker epoch: the broker stopped cleanly, or the machine kept running. */
 static bool begin_incarnation(const struct image *tip, const struct image_broker *old,
                               const struct BrokerRegistrationRequest *req, struct ctl_out *o)
 {
@@ -191,7 +190,7 @@ static enum err check_registration(const struct image *tip, const struct image_b
 
     if (!slice_eq(req->cluster_id, SLICE(rules->cluster_id)))
         return E_INCONSISTENT_CLUSTER_ID;
-    if (taken(old, in))
+    if (id_in_use(old, in))
         return E_DUPLICATE_BROKER_REGISTRATION;
     if (req->is_migrating_zk_broker)
         return E_BROKER_ID_NOT_REGISTERED;

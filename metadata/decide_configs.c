@@ -241,7 +241,7 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
                                           .is_new = t->type == CONFIG_GROUP});
 }
 
-/* ---- what both requests share before anything is changed ---- */
+/* ---- shared by AlterConfigs and IncrementalAlterConfigs ---- */
 
 static bool type_known(int8_t type)
 {
@@ -250,7 +250,7 @@ static bool type_known(int8_t type)
 }
 
 /* The progress of a decision between its steps. */
-struct altering {
+struct alter_state {
     struct mentions seen; /* how often the request names each resource */
     int counted;
     int at;     /* the current resource */
@@ -259,9 +259,9 @@ struct altering {
     int next;
 };
 
-static struct altering *altering_new(struct ctl_out *o, int n)
+static struct alter_state *altering_new(struct ctl_out *o, int n)
 {
-    struct altering *s = o->state = arena_alloc(o->arena, sizeof(*s));
+    struct alter_state *s = o->state = arena_alloc(o->arena, sizeof(*s));
 
     mentions_init(&s->seen, o->arena, ctl_random(o), n);
     return s;
@@ -278,7 +278,7 @@ static struct slice resource_key(struct arena *a, int8_t type, struct slice name
 }
 
 /* Counts one resource. false: this step has done enough work. */
-static bool altering_count(struct altering *s, struct ctl_out *o, int8_t type, struct slice name)
+static bool altering_count(struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
 {
     if (ctl_pause(o))
         return false;
@@ -287,13 +287,13 @@ static bool altering_count(struct altering *s, struct ctl_out *o, int8_t type, s
     return true;
 }
 
-static int times(const struct altering *s, struct ctl_out *o, int8_t type, struct slice name)
+static int times_named(const struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
 {
     return *mentions_of(&s->seen, resource_key(o->work, type, name));
 }
 
 /* After the checks of a resource: begins to write its changes, or goes on to the next resource if there was an error. */
-static void altering_checked(struct altering *s, struct ctl_out *o, struct target t, enum err err)
+static void altering_checked(struct alter_state *s, struct ctl_out *o, struct target t, enum err err)
 {
     o->cost += 1 + t.n / 8;
     if (t.type == CONFIG_CLIENT_METRICS) /* the check has compiled its regular expressions */
@@ -305,7 +305,7 @@ static void altering_checked(struct altering *s, struct ctl_out *o, struct targe
 }
 
 /* Writes changes of the current resource. true: none are left. */
-static bool altering_emit(const struct image *tip, struct altering *s, struct ctl_out *o)
+static bool altering_emit(const struct image *tip, struct alter_state *s, struct ctl_out *o)
 {
     for (; s->emits && s->next < s->target.n; s->next++) {
         if (ctl_pause(o))
@@ -379,8 +379,8 @@ static struct api_error check_changes(const struct image *tip, const inc_resourc
     return e.err ? e : check_resource(tip, o, t);
 }
 
-static struct altering *incremental_begin(const struct IncrementalAlterConfigsRequest *req,
-                                          struct IncrementalAlterConfigsResponse *resp, struct ctl_out *o)
+static struct alter_state *incremental_begin(const struct IncrementalAlterConfigsRequest *req,
+                                             struct IncrementalAlterConfigsResponse *resp, struct ctl_out *o)
 {
     PROTO_ARRAY_NEW(o->arena, IncrementalAlterConfigsResponse_AlterConfigsResourceResponse, resp->responses,
                     req->resources.n);
@@ -392,7 +392,7 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
 {
     const struct IncrementalAlterConfigsRequest *req = in;
     struct IncrementalAlterConfigsResponse *resp = out;
-    struct altering *s = o->state ? o->state : incremental_begin(req, resp, o);
+    struct alter_state *s = o->state ? o->state : incremental_begin(req, resp, o);
     const inc_resource *r = req->resources.v;
 
     while (s->counted < req->resources.n)
@@ -409,7 +409,7 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
             continue;
         }
         a = &resp->responses.v[resp->responses.n++];
-        e = check_changes(tip, r, times(s, o, r->resource_type, r->resource_name), o, &t);
+        e = check_changes(tip, r, times_named(s, o, r->resource_type, r->resource_name), o, &t);
         a->resource_type = r->resource_type;
         a->resource_name = r->resource_name;
         api_error_set(e, &a->error_code, &a->error_message);
@@ -423,14 +423,14 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
 
 typedef struct AlterConfigsRequest_AlterConfigsResource legacy_resource;
 
-static struct api_error check_whole(const struct image *tip, const legacy_resource *r, int count,
-                                    struct ctl_out *o, struct target *t)
+static struct api_error check_legacy_resource(const struct image *tip, const legacy_resource *r, int count,
+                                              struct ctl_out *o, struct target *t)
 {
     struct image_configs w = image_configs_of(tip, (enum config_resource)r->resource_type, r->resource_name);
     size_t capacity = (size_t)r->configs.n + 1;
     const struct image_config *c;
     struct api_error e;
-    struct map said;
+    struct map named;
 
     while (image_configs_next(&w))
         capacity++;
@@ -443,17 +443,17 @@ static struct api_error check_whole(const struct image *tip, const legacy_resour
     e = check_target(o, t, r->resource_type, count, NULL);
     if (e.err)
         return e;
-    names_of(o, t->v, t->n, &said);
+    names_of(o, t->v, t->n, &named);
     w = image_configs_of(tip, t->type, t->name);
     while ((c = image_configs_next(&w)))
-        if (!map_get(&said, c->name))
+        if (!map_get(&named, c->name))
             t->v[t->n++] = (struct config_change){.name = arena_copy(o->arena, c->name)};
-    map_drop(&said);
+    map_drop(&named);
     return check_resource(tip, o, t);
 }
 
-static struct altering *whole_begin(const struct AlterConfigsRequest *req, struct AlterConfigsResponse *resp,
-                                    struct ctl_out *o)
+static struct alter_state *legacy_begin(const struct AlterConfigsRequest *req,
+                                        struct AlterConfigsResponse *resp, struct ctl_out *o)
 {
     PROTO_ARRAY_NEW(o->arena, AlterConfigsResponse_AlterConfigsResourceResponse, resp->responses,
                     req->resources.n);
@@ -464,7 +464,7 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
 {
     const struct AlterConfigsRequest *req = in;
     struct AlterConfigsResponse *resp = out;
-    struct altering *s = o->state ? o->state : whole_begin(req, resp, o);
+    struct alter_state *s = o->state ? o->state : legacy_begin(req, resp, o);
     const legacy_resource *r = req->resources.v;
 
     while (s->counted < req->resources.n)
@@ -476,7 +476,7 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
         struct target t;
 
         r = &req->resources.v[s->at];
-        e = check_whole(tip, r, times(s, o, r->resource_type, r->resource_name), o, &t);
+        e = check_legacy_resource(tip, r, times_named(s, o, r->resource_type, r->resource_name), o, &t);
         a->resource_type = r->resource_type;
         a->resource_name = r->resource_name;
         api_error_set(e, &a->error_code, &a->error_message);

@@ -17,8 +17,9 @@ static deleted *delete_result(struct DeleteTopicsResponse *resp, struct slice na
     return d;
 }
 
-/* The decision's progress, and how often the request names each topic by name and by id. Negative: it has its result. */
-struct deleting {
+/* The decision's progress, and how often the request names each topic by name and by id. A negative count means that the topic's result
+ * is already in the response. */
+struct delete_state {
     struct mentions names;
     struct mentions ids;
     int counted;
@@ -27,7 +28,7 @@ struct deleting {
 
 enum { STRICT_SINCE = 5 }; /* the first version whose clients know THROTTLING_QUOTA_EXCEEDED */
 
-static void delete_it(const struct image_topic *t, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+static void delete_topic(const struct image_topic *t, struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
     struct api_error e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
 
@@ -36,12 +37,12 @@ static void delete_it(const struct image_topic *t, struct DeleteTopicsResponse *
         return;
     }
     ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
-    o->cost++; /* its names and settings go too */
+    o->cost++; /* its names and settings are removed too */
     (void)delete_result(resp, arena_copy(o->arena, t->name), t->id, API_OK);
 }
 
 /* A topic that is named by id and by name isn't deleted, and is reported once, by its name. */
-static void delete_by_id(const struct image *tip, const struct uuid *id, struct deleting *s,
+static void delete_by_id(const struct image *tip, const struct uuid *id, struct delete_state *s,
                          struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
     int *count = mentions_of(&s->ids, slice_of(id->b, sizeof(id->b))), *named;
@@ -50,7 +51,7 @@ static void delete_by_id(const struct image *tip, const struct uuid *id, struct 
     if (*count == 1 && t) {
         named = mentions_of(&s->names, t->name);
         if (!named || (*named != 1 && *named != -1))
-            delete_it(t, resp, o);
+            delete_topic(t, resp, o);
     } else if (*count > 1) {
         (void)delete_result(resp, SLICE_NULL, *id, api_error(o, E_INVALID_REQUEST, "Duplicate topic id."));
     } else if (*count == 1) {
@@ -60,7 +61,7 @@ static void delete_by_id(const struct image *tip, const struct uuid *id, struct 
     *count = *count < 0 ? *count : -*count;
 }
 
-static void delete_by_name(const struct image *tip, struct slice name, struct deleting *s,
+static void delete_by_name(const struct image *tip, struct slice name, struct delete_state *s,
                            struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
     const struct uuid zero = {{0}};
@@ -78,7 +79,7 @@ static void delete_by_name(const struct image *tip, struct slice name, struct de
                             api_error(o, E_INVALID_REQUEST,
                                       "The provided topic name maps to an ID that was already supplied."));
     else if (*count == 1)
-        delete_it(t, resp, o);
+        delete_topic(t, resp, o);
     *count = *count < 0 ? *count : -*count;
 }
 
@@ -92,7 +93,7 @@ static void refuse_all(const struct DeleteTopicsRequest *req, struct DeleteTopic
 }
 
 /* NULL, or why this way of naming a topic is refused. */
-static const char *badly_named(const struct DeleteTopicsRequest_DeleteTopicState *t)
+static const char *naming_error(const struct DeleteTopicsRequest_DeleteTopicState *t)
 {
     bool has_id = !uuid_is_zero(t->topic_id);
 
@@ -102,9 +103,9 @@ static const char *badly_named(const struct DeleteTopicsRequest_DeleteTopicState
 }
 
 static void delete_one(const struct image *tip, const struct DeleteTopicsRequest_DeleteTopicState *t,
-                       struct deleting *s, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+                       struct delete_state *s, struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    const char *why = badly_named(t);
+    const char *why = naming_error(t);
 
     if (why)
         (void)delete_result(resp, t->name, t->topic_id, api_error(o, E_INVALID_REQUEST, "%s", why));
@@ -114,10 +115,10 @@ static void delete_one(const struct image *tip, const struct DeleteTopicsRequest
         delete_by_id(tip, &t->topic_id, s, resp, o);
 }
 
-static struct deleting *delete_begin(const struct DeleteTopicsRequest *req, struct DeleteTopicsResponse *resp,
-                                     struct ctl_out *o)
+static struct delete_state *delete_begin(const struct DeleteTopicsRequest *req,
+                                         struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    struct deleting *s = o->state = arena_alloc(o->arena, sizeof(*s));
+    struct delete_state *s = o->state = arena_alloc(o->arena, sizeof(*s));
     int n = req->topics.n + req->topic_names.n;
 
     mentions_init(&s->names, o->arena, ctl_random(o), n);
@@ -127,8 +128,8 @@ static struct deleting *delete_begin(const struct DeleteTopicsRequest *req, stru
     return s;
 }
 
-/* Goes on counting. true: all are counted. */
-static bool delete_count(const struct DeleteTopicsRequest *req, struct deleting *s, struct ctl_out *o)
+/* Continues to count the request's names and ids. Returns true when all are counted. */
+static bool delete_count(const struct DeleteTopicsRequest *req, struct delete_state *s, struct ctl_out *o)
 {
     int n = req->topics.n + req->topic_names.n;
 
@@ -141,9 +142,9 @@ static bool delete_count(const struct DeleteTopicsRequest *req, struct deleting 
             continue;
         }
         t = &req->topics.v[s->counted];
-        if (!badly_named(t) && t->name.p)
+        if (!naming_error(t) && t->name.p)
             mentions_add(&s->names, t->name);
-        else if (!badly_named(t))
+        else if (!naming_error(t))
             mentions_add(&s->ids, slice_of(t->topic_id.b, sizeof(t->topic_id.b)));
     }
     return s->counted == n;
@@ -153,7 +154,7 @@ void decide_delete_topics(const struct image *tip, const void *in, void *out, st
 {
     const struct DeleteTopicsRequest *req = in;
     struct DeleteTopicsResponse *resp = out;
-    struct deleting *s = o->state ? o->state : delete_begin(req, resp, o);
+    struct delete_state *s = o->state ? o->state : delete_begin(req, resp, o);
     int n = req->topics.n;
 
     if (!o->rules->delete_topics) {

@@ -31,7 +31,7 @@ static enum err elect_one(struct changer *c, int32_t index, int type)
 /* A requested unclean election may lose records. If every replica is in a directory that its broker no longer has,
  * the first replica begins again, empty, in another directory. That isn't done while the broker of a replica is away,
  * because it may have the records. */
-static enum err elect_asked(struct changer *c, int32_t index, int type)
+static enum err elect_on_request(struct changer *c, int32_t index, int type)
 {
     enum err err = elect_one(c, index, type);
     struct change ch;
@@ -53,26 +53,26 @@ typedef struct ElectLeadersResponse_ReplicaElectionResult topic_result;
 typedef struct ElectLeadersResponse_PartitionResult partition_result;
 
 static void elect_topic(struct changer *c, const struct ElectLeadersRequest *req,
-                        const struct ElectLeadersRequest_TopicPartitions *asked, topic_result *entry)
+                        const struct ElectLeadersRequest_TopicPartitions *requested, topic_result *entry)
 {
-    const struct image_topic *t = image_topic_by_name(c->tip, asked->topic);
+    const struct image_topic *t = image_topic_by_name(c->tip, requested->topic);
     struct ctl_out *o = c->out;
 
-    entry->topic = asked->topic;
+    entry->topic = requested->topic;
     PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
-                    asked->partitions.n);
+                    requested->partitions.n);
     if (t)
         changer_topic(c, t);
-    for (int i = 0; i < asked->partitions.n; i++) {
-        int32_t index = asked->partitions.v[i];
+    for (int i = 0; i < requested->partitions.n; i++) {
+        int32_t index = requested->partitions.v[i];
         partition_result *p = &entry->partition_result.v[i];
-        enum err err = t ? elect_asked(c, index, req->election_type) : E_UNKNOWN_TOPIC_OR_PARTITION;
+        enum err err = t ? elect_on_request(c, index, req->election_type) : E_UNKNOWN_TOPIC_OR_PARTITION;
         struct api_error e = api_error_plain(err);
 
         if (!t)
-            e = api_error(o, err, "No such topic as %.*s", SLICE_ARG(asked->topic));
+            e = api_error(o, err, "No such topic as %.*s", SLICE_ARG(requested->topic));
         else if (err == E_UNKNOWN_TOPIC_OR_PARTITION)
-            e = api_error(o, err, "No such partition as %.*s-%d", SLICE_ARG(asked->topic), index);
+            e = api_error(o, err, "No such partition as %.*s-%d", SLICE_ARG(requested->topic), index);
         p->partition_id = index;
         api_error_set(e, &p->error_code, &p->error_message);
     }
@@ -110,7 +110,7 @@ static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
         }
         entry = &resp->replica_election_results.v[s->topics - 1];
         changer_topic(c, s->walk.topic);
-        err = elect_asked(c, partition_index(p), req->election_type);
+        err = elect_on_request(c, partition_index(p), req->election_type);
         if (err != E_ELECTION_NOT_NEEDED) {
             partition_result *result = &entry->partition_result.v[entry->partition_result.n++];
 
@@ -129,14 +129,14 @@ static void refuse_all(const struct ElectLeadersRequest *req, struct ElectLeader
     resp->error_code = err_wire(e.err);
     PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results, n);
     for (int i = 0; i < n; i++) {
-        const struct ElectLeadersRequest_TopicPartitions *asked = &req->topic_partitions.v[i];
+        const struct ElectLeadersRequest_TopicPartitions *requested = &req->topic_partitions.v[i];
         topic_result *entry = &resp->replica_election_results.v[i];
 
-        entry->topic = asked->topic;
+        entry->topic = requested->topic;
         PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
-                        asked->partitions.n);
-        for (int j = 0; j < asked->partitions.n; j++) {
-            entry->partition_result.v[j].partition_id = asked->partitions.v[j];
+                        requested->partitions.n);
+        for (int j = 0; j < requested->partitions.n; j++) {
+            entry->partition_result.v[j].partition_id = requested->partitions.v[j];
             api_error_set(e, &entry->partition_result.v[j].error_code,
                           &entry->partition_result.v[j].error_message);
         }
@@ -204,7 +204,7 @@ static int share_compare(const void *id, const void *share)
     return (a > b) - (a < b);
 }
 
-/* Of the partition's preferred leader. NULL: that broker isn't registered. */
+/* Returns the share of the partition's preferred leader. NULL: that broker isn't registered. */
 static struct share *share_of(const struct elections *s, const struct image_partition *p)
 {
     return bsearch(&partition_replicas(p).v[0], s->shares, s->n, sizeof(*s->shares), share_compare);

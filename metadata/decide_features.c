@@ -32,7 +32,7 @@ static struct api_error out_of_range(struct ctl_out *o, struct slice name, int l
 static const char *const LATER[] = {"share.version", "streams.version"};
 enum { LATER_N = sizeof(LATER) / sizeof(LATER[0]), LATER_TEXT_MAX = 160 };
 
-/* Lists those that the request asks for, if `name` is one of them; "" otherwise. */
+/* If `name` is in LATER, lists the features of LATER that the request enables. Otherwise `text` is empty. */
 static void list_later_features(const struct UpdateFeaturesRequest *req, struct slice name,
                                 char text[LATER_TEXT_MAX])
 {
@@ -52,8 +52,8 @@ static void list_later_features(const struct UpdateFeaturesRequest *req, struct 
         }
 }
 
-/* Returns true if this downgrade of metadata.version may lose metadata: a level in between added some. Every level
- * after 25 counts as one that did. */
+/* Returns true if this downgrade of metadata.version may lose metadata, because a level in between added new kinds of it. Every level
+ * after 25 is assumed to have done so. */
 static bool loses_metadata(int from, int to)
 {
     static const int8_t changed[] = {8, 11, 13, 14, 15, 17, 23, 26, 27, 28, 29, 30};
@@ -103,10 +103,11 @@ static struct api_error check_supported(const struct image *tip, const struct Up
     return API_OK;
 }
 
-/* ---- one level needs another ---- */
+/* ---- dependencies between features ---- */
 
 /* The level that a feature will have when the whole request is done. */
-static int level_then(const struct image *tip, const struct UpdateFeaturesRequest *req, const char *name)
+static int level_after_request(const struct image *tip, const struct UpdateFeaturesRequest *req,
+                               const char *name)
 {
     for (int i = 0; i < req->feature_updates.n; i++)
         if (slice_eq(req->feature_updates.v[i].feature, SLICE(name)))
@@ -114,13 +115,13 @@ static int level_then(const struct image *tip, const struct UpdateFeaturesReques
     return image_feature(tip, name);
 }
 
-static struct api_error check_needs(const struct image *tip, const struct UpdateFeaturesRequest *req,
-                                    struct slice name, int level, struct ctl_out *o)
+static struct api_error check_dependencies(const struct image *tip, const struct UpdateFeaturesRequest *req,
+                                           struct slice name, int level, struct ctl_out *o)
 {
     char why[160];
 
     if (level == 0 || !slice_eq(name, SLICE(FEATURE_ELR)) ||
-        level_then(tip, req, FEATURE_METADATA) >= METADATA_VERSION_ELR)
+        level_after_request(tip, req, FEATURE_METADATA) >= METADATA_VERSION_ELR)
         return API_OK;
     (void)snprintf(why, sizeof(why),
                    FEATURE_ELR " could not be set to %d because it depends on " FEATURE_METADATA " level %d",
@@ -137,8 +138,8 @@ struct losses {
     int n;
 };
 
-static void lost(struct losses *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void lost(struct losses *l, const char *fmt, ...)
+static void add_loss(struct losses *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add_loss(struct losses *l, const char *fmt, ...)
 {
     char one[400];
     va_list args;
@@ -150,7 +151,7 @@ static void lost(struct losses *l, const char *fmt, ...)
         bytes_printf(&l->text, "%s%s", l->n > 1 ? ", " : "", one);
 }
 
-static void lost_elr(const struct image *tip, struct losses *l)
+static void list_elr_losses(const struct image *tip, struct losses *l)
 {
     struct image_topics topics = image_topics_from(tip, SLICE_NULL);
     const struct image_topic *t;
@@ -161,7 +162,8 @@ static void lost_elr(const struct image *tip, struct losses *l)
 
         while ((p = image_partitions_next(&w)))
             if (p->n_elr || p->n_last_elr)
-                lost(l, "the eligible leaders of PARTITION %.*s-%d", SLICE_ARG(t->name), partition_index(p));
+                add_loss(l, "the eligible leaders of PARTITION %.*s-%d", SLICE_ARG(t->name),
+                         partition_index(p));
     }
 }
 
@@ -173,7 +175,7 @@ static struct api_error check_lost(const struct image *tip, struct slice name, i
 
     bytes_init(&l.text, o->work->heap);
     if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
-        lost_elr(tip, &l);
+        list_elr_losses(tip, &l);
     if (l.n > LOST_LISTED_MAX)
         bytes_printf(&l.text, " and %d more", l.n - LOST_LISTED_MAX);
     if (l.n)
@@ -230,7 +232,7 @@ void elr_begins(const struct image *tip, struct ctl_out *o)
 
 /* When ELR is switched off, empties the ELRs, in steps; true: all are done. A partition with an empty ISR keeps its
  * ELR, because no other replica may lead it. That is why CLEAR_ELR can't be used. */
-static bool elr_ends(const struct image *tip, struct walk *w, struct ctl_out *o)
+static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *o)
 {
     const struct image_partition *p;
 
@@ -245,8 +247,8 @@ static bool elr_ends(const struct image *tip, struct walk *w, struct ctl_out *o)
     return w->over;
 }
 
-/* The current level. For kraft.version that is the quorum's if it is higher than the record's: a quorum may begin
- * with a level that no record has. */
+/* Returns a feature's current level. For kraft.version, the quorum's level counts if it is higher, because a quorum may start at a
+ * level that no feature record has. */
 static int level_now(const struct image *tip, struct slice name, const struct ctl_out *o)
 {
     int level = image_feature_slice(tip, name);
@@ -259,13 +261,13 @@ static int level_now(const struct image *tip, struct slice name, const struct ct
 static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequest *req, struct walk *w,
                         struct ctl_out *o)
 {
-    int now = image_feature(tip, FEATURE_ELR), then = level_then(tip, req, FEATURE_ELR), n = 0;
+    int now = image_feature(tip, FEATURE_ELR), then = level_after_request(tip, req, FEATURE_ELR), n = 0;
 
     if (now == 0 && then > 0)
         elr_begins(tip, o);
     if (now > 0 && then == 0) {
         o->together = "UpdateFeatures";
-        if (!elr_ends(tip, w, o))
+        if (!clear_elrs(tip, w, o))
             return;
     }
     for (int i = 0; i < req->feature_updates.n; i++) {
@@ -292,9 +294,10 @@ bool features_kraft(const struct UpdateFeaturesRequest *req, const struct Update
     return false;
 }
 
-/* Returns the request with each feature once; of several mentions the last counts. So its levels, which go in one
- * batch, are no more than there are features. */
-static struct UpdateFeaturesRequest each_once(const struct UpdateFeaturesRequest *req, struct ctl_out *o)
+/* Returns the request without duplicate features; the last mention counts. This limits the number of records, which must fit into one
+ * batch. */
+static struct UpdateFeaturesRequest without_duplicates(const struct UpdateFeaturesRequest *req,
+                                                       struct ctl_out *o)
 {
     struct UpdateFeaturesRequest out = *req;
     struct map seen; /* name → its place in out */
@@ -337,7 +340,7 @@ static struct api_error check_update(const struct image *tip, const struct Updat
             "or unsafe downgrade.");
     if (level > now && type != UPGRADE)
         return bad_level(o, u->feature, level, "Can't downgrade to a newer version.");
-    e = check_needs(tip, req, u->feature, level, o);
+    e = check_dependencies(tip, req, u->feature, level, o);
     return e.err ? e : check_downgrade(tip, u->feature, now, level, type, o);
 }
 
@@ -379,7 +382,7 @@ void decide_update_features(const struct image *tip, const void *in, void *out, 
 
     if (!s) {
         s = o->state = arena_alloc(o->arena, sizeof(*s));
-        s->request = each_once(in, o);
+        s->request = without_duplicates(in, o);
         if (!check_request(tip, &s->request, out, o) || s->request.validate_only)
             return;
     }

@@ -44,7 +44,7 @@ static bool unfence(struct changer *c, const struct image_broker *b, struct walk
     return changer_walk(c, w, WALK_NO_LEADER);
 }
 
-static bool leave(struct changer *c, const struct image_broker *b, struct walk *w)
+static bool begin_shutdown(struct changer *c, const struct image_broker *b, struct walk *w)
 {
     struct record_broker_change r = change_of(b);
 
@@ -57,31 +57,31 @@ static bool leave(struct changer *c, const struct image_broker *b, struct walk *
 
 /* ---- BrokerHeartbeat ---- */
 
-enum state { FENCED, UNFENCED, LEAVING, GONE };
+enum state { FENCED, UNFENCED, SHUTTING_DOWN, MAY_STOP };
 
 /* A heartbeat is decided in these stages. Each may take several steps. */
 struct beat {
-    enum { LOOK, MOVE, DIRS, REST } stage;
-    struct walk looks, moves, dirs;
+    enum { SEARCH, TRANSITION, DIRS, FINISH } stage;
+    struct walk search, transition_walk, dirs;
     bool leads; /* a partition that it leads was found */
     enum state next;
-    enum { STAY, FENCE, UNFENCE, LEAVE } move;
+    enum { STAY, FENCE, UNFENCE, SHUT_DOWN } transition;
 };
 
-/* Returns true if the decision depends on whether the broker leads any partition. Only then all are searched. */
-static bool asks_leads(const struct image_broker *b, const struct broker_heartbeat *in)
+/* Returns true if the decision depends on whether the broker leads any partition. Only then are the partitions searched. */
+static bool needs_leader_search(const struct image_broker *b, const struct broker_heartbeat *in)
 {
     return !b->reg.fenced && (in->leaving || (in->request->want_shut_down && !in->request->want_fence));
 }
 
-static bool look(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
+static bool search_leaderships(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
 {
     const struct image_partition *p;
 
-    walk_step(&s->looks, tip, o);
-    while (!s->leads && (p = walk_next(&s->looks)))
+    walk_step(&s->search, tip, o);
+    while (!s->leads && (p = walk_next(&s->search)))
         s->leads = p->leader == id;
-    return s->leads || s->looks.over;
+    return s->leads || s->search.over;
 }
 
 static enum state next_state(const struct image_broker *b, const struct broker_heartbeat *in, bool leads)
@@ -90,37 +90,37 @@ static enum state next_state(const struct image_broker *b, const struct broker_h
 
     if (b->reg.fenced) {
         if (req->want_shut_down)
-            return GONE;
+            return MAY_STOP;
         return !req->want_fence && req->current_metadata_offset >= b->reg.epoch ? UNFENCED : FENCED;
     }
     if (in->leaving)
-        return leads || in->leaves_at > in->lowest_offset ? LEAVING : GONE;
+        return leads || in->leaves_at > in->lowest_offset ? SHUTTING_DOWN : MAY_STOP;
     if (req->want_fence)
-        return req->want_shut_down ? GONE : FENCED;
+        return req->want_shut_down ? MAY_STOP : FENCED;
     if (req->want_shut_down)
-        return leads ? LEAVING : GONE;
+        return leads ? SHUTTING_DOWN : MAY_STOP;
     return UNFENCED;
 }
 
-static void moves(struct beat *s, const struct image_broker *b, bool leaving)
+static void choose_transition(struct beat *s, const struct image_broker *b, bool leaving)
 {
     if (s->next == UNFENCED && b->reg.fenced)
-        s->move = UNFENCE;
-    else if (s->next == LEAVING && !leaving)
-        s->move = LEAVE;
-    else if ((s->next == FENCED || s->next == GONE) && !b->reg.fenced)
-        s->move = FENCE;
+        s->transition = UNFENCE;
+    else if (s->next == SHUTTING_DOWN && !leaving)
+        s->transition = SHUT_DOWN;
+    else if ((s->next == FENCED || s->next == MAY_STOP) && !b->reg.fenced)
+        s->transition = FENCE;
 }
 
-static bool move(struct beat *s, struct changer *c, const struct image_broker *b)
+static bool run_transition(struct beat *s, struct changer *c, const struct image_broker *b)
 {
-    switch (s->move) {
+    switch (s->transition) {
     case FENCE:
-        return fence(c, b, &s->moves);
+        return fence(c, b, &s->transition_walk);
     case UNFENCE:
-        return unfence(c, b, &s->moves);
-    case LEAVE:
-        return leave(c, b, &s->moves);
+        return unfence(c, b, &s->transition_walk);
+    case SHUT_DOWN:
+        return begin_shutdown(c, b, &s->transition_walk);
     case STAY:
         break;
     }
@@ -171,23 +171,23 @@ static bool beat_step(struct beat *s, struct changer *c, const struct image_brok
 {
     const struct BrokerHeartbeatRequest *req = in->request;
 
-    if (s->stage == LOOK) {
-        if (asks_leads(b, in) && !look(s, c->tip, b->reg.id, c->out))
+    if (s->stage == SEARCH) {
+        if (needs_leader_search(b, in) && !search_leaderships(s, c->tip, b->reg.id, c->out))
             return false;
         c->out->more = false;
         s->next = next_state(b, in, s->leads);
-        moves(s, b, in->leaving);
-        s->stage = MOVE;
+        choose_transition(s, b, in->leaving);
+        s->stage = TRANSITION;
     }
-    if (s->stage == MOVE) {
-        if (!move(s, c, b))
+    if (s->stage == TRANSITION) {
+        if (!run_transition(s, c, b))
             return false;
         s->stage = DIRS;
     }
     if (s->stage == DIRS) {
         if (!dirs_failed(c, b, &s->dirs, (struct uuids){req->offline_log_dirs.v, req->offline_log_dirs.n}))
             return false;
-        s->stage = REST;
+        s->stage = FINISH;
     }
     if (req->cordoned_log_dirs.n >= 0 && image_feature(c->tip, FEATURE_METADATA) >= METADATA_VERSION_CORDONED)
         dirs_cordoned(c->out, b, (struct uuids){req->cordoned_log_dirs.v, req->cordoned_log_dirs.n});
@@ -222,8 +222,8 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
     if (!over)
         return;
     resp->is_caught_up = req->current_metadata_offset >= b->reg.epoch;
-    resp->is_fenced = s->next == FENCED || s->next == GONE;
-    resp->should_shut_down = s->next == GONE;
+    resp->is_fenced = s->next == FENCED || s->next == MAY_STOP;
+    resp->should_shut_down = s->next == MAY_STOP;
 }
 
 /* ---- brokers that the controller found dead ---- */

@@ -24,7 +24,7 @@ struct new_isr {
     const struct AlterPartitionRequest_BrokerState *states; /* NULL: the request has no epochs */
 };
 
-static struct new_isr isr_asked(const alter *a, struct ctl_out *o)
+static struct new_isr requested_isr(const alter *a, struct ctl_out *o)
 {
     int32_t *v;
 
@@ -75,11 +75,11 @@ static enum err check_alter(const struct image *tip, const struct record_partiti
     return isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
 }
 
-/* The new ISR may complete a reassignment that removes the leader which asked. The change is made then, and the
- * broker gets NEW_LEADER_ELECTED. */
+/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, the change is made and the broker
+ * gets NEW_LEADER_ELECTED. */
 static enum err alter_one(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
-    struct new_isr isr = isr_asked(a, c->out);
+    struct new_isr isr = requested_isr(a, c->out);
     struct change ch;
     enum err err;
 
@@ -115,21 +115,21 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
     changer_init(&c, tip, o, true);
     PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_TopicData, resp->topics, req->topics.n);
     for (int i = 0; i < req->topics.n; i++) {
-        const struct AlterPartitionRequest_TopicData *asked = &req->topics.v[i];
-        const struct image_topic *t = image_topic_by_id(tip, asked->topic_id);
+        const struct AlterPartitionRequest_TopicData *requested = &req->topics.v[i];
+        const struct image_topic *t = image_topic_by_id(tip, requested->topic_id);
         struct AlterPartitionResponse_TopicData *entry = &resp->topics.v[i];
 
-        entry->topic_id = asked->topic_id;
+        entry->topic_id = requested->topic_id;
         PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_PartitionData, entry->partitions,
-                        asked->partitions.n);
+                        requested->partitions.n);
         if (t)
             changer_topic(&c, t);
-        for (int j = 0; j < asked->partitions.n; j++) {
+        for (int j = 0; j < requested->partitions.n; j++) {
             altered *p = &entry->partitions.v[j];
 
-            p->partition_index = asked->partitions.v[j].partition_index;
-            p->error_code =
-                err_wire(t ? alter_one(&c, req->broker_id, &asked->partitions.v[j], p) : E_UNKNOWN_TOPIC_ID);
+            p->partition_index = requested->partitions.v[j].partition_index;
+            p->error_code = err_wire(t ? alter_one(&c, req->broker_id, &requested->partitions.v[j], p)
+                                       : E_UNKNOWN_TOPIC_ID);
         }
     }
     changer_end(&c);

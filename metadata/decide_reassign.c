@@ -6,7 +6,7 @@
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;
 
-static bool moves(const struct record_partition *p)
+static bool is_reassigning(const struct record_partition *p)
 {
     return p->removing.n > 0 || p->adding.n > 0;
 }
@@ -41,7 +41,7 @@ static struct ids join(struct ctl_out *o, struct ids a, struct ids b)
 /* How many replicas the partition has without a reassignment. */
 static int factor_of(const struct record_partition *p, struct ctl_out *o)
 {
-    if (!moves(p))
+    if (!is_reassigning(p))
         return p->replicas.n;
     return ids_without(o, p->replicas, p->removing).n;
 }
@@ -59,7 +59,8 @@ static struct ids replicas_before(struct changer *c, struct change *ch, struct i
     return ids_without(c->out, ch->old.replicas, unwanted);
 }
 
-static struct api_error start(struct changer *c, struct change *ch, struct ids target, bool any_factor)
+static struct api_error start_reassignment(struct changer *c, struct change *ch, struct ids target,
+                                           bool any_factor)
 {
     struct ids had, removing;
     struct api_error e = check_manual(c->tip, c->out, target, -1);
@@ -81,11 +82,11 @@ static struct api_error start(struct changer *c, struct change *ch, struct ids t
 }
 
 /* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean election. */
-static struct api_error cancel(struct changer *c, struct change *ch)
+static struct api_error cancel_reassignment(struct changer *c, struct change *ch)
 {
     struct slice name = c->topic->name;
 
-    if (!moves(&ch->old))
+    if (!is_reassigning(&ch->old))
         return api_error(c->out, E_NO_REASSIGNMENT_IN_PROGRESS, "No partition reassignment is in progress.");
     ch->replicas = ids_without(c->out, ch->old.replicas, ch->old.adding);
     ch->isr = ids_without(c->out, ch->old.isr, ch->old.adding);
@@ -117,8 +118,8 @@ static struct api_error move_one(struct changer *c, const struct image_topic *t,
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find partition %.*s:%d.",
                          SLICE_ARG(name), m->partition_index);
     if (m->replicas.n < 0)
-        return cancel(c, &ch);
-    return start(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
+        return cancel_reassignment(c, &ch);
+    return start_reassignment(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
 }
 
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -133,20 +134,20 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
     PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignableTopicResponse, resp->responses,
                     req->topics.n);
     for (int i = 0; i < req->topics.n; i++) {
-        const struct AlterPartitionReassignmentsRequest_ReassignableTopic *asked = &req->topics.v[i];
-        const struct image_topic *t = image_topic_by_name(tip, asked->name);
+        const struct AlterPartitionReassignmentsRequest_ReassignableTopic *requested = &req->topics.v[i];
+        const struct image_topic *t = image_topic_by_name(tip, requested->name);
         struct AlterPartitionReassignmentsResponse_ReassignableTopicResponse *entry = &resp->responses.v[i];
 
-        entry->name = asked->name;
+        entry->name = requested->name;
         if (t)
             changer_topic(&c, t);
         PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignablePartitionResponse,
-                        entry->partitions, asked->partitions.n);
-        for (int j = 0; j < asked->partitions.n; j++) {
-            struct api_error e =
-                move_one(&c, t, asked->name, &asked->partitions.v[j], req->allow_replication_factor_change);
+                        entry->partitions, requested->partitions.n);
+        for (int j = 0; j < requested->partitions.n; j++) {
+            struct api_error e = move_one(&c, t, requested->name, &requested->partitions.v[j],
+                                          req->allow_replication_factor_change);
 
-            entry->partitions.v[j].partition_index = asked->partitions.v[j].partition_index;
+            entry->partitions.v[j].partition_index = requested->partitions.v[j].partition_index;
             api_error_set(e, &entry->partitions.v[j].error_code, &entry->partitions.v[j].error_message);
         }
     }
@@ -157,11 +158,11 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
 
 typedef struct ListPartitionReassignmentsResponse_OngoingTopicReassignment ongoing;
 
-#define LEND(o, field, list)                                                                                 \
+#define COPY_IDS(o, field, list)                                                                             \
     do {                                                                                                     \
-        struct ids lent_ = ids_copy((o)->arena, (list));                                                     \
-        (field).v = (int32_t *)lent_.v;                                                                      \
-        (field).n = lent_.n;                                                                                 \
+        struct ids copy_ = ids_copy((o)->arena, (list));                                                     \
+        (field).v = (int32_t *)copy_.v;                                                                      \
+        (field).n = copy_.n;                                                                                 \
     } while (0)
 
 static void list_partition(const struct image_topic *t, int32_t index, ongoing *entry, struct ctl_out *o)
@@ -173,16 +174,16 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
     if (!p)
         return;
     partition_record(t, p, &r);
-    if (!moves(&r.partition))
+    if (!is_reassigning(&r.partition))
         return;
     to = &entry->partitions.v[entry->partitions.n++];
     to->partition_index = index;
-    LEND(o, to->replicas, r.partition.replicas);
-    LEND(o, to->adding_replicas, r.partition.adding);
-    LEND(o, to->removing_replicas, r.partition.removing);
+    COPY_IDS(o, to->replicas, r.partition.replicas);
+    COPY_IDS(o, to->adding_replicas, r.partition.adding);
+    COPY_IDS(o, to->removing_replicas, r.partition.removing);
 }
 
-/* v NULL: all partitions. A topic without a reassignment is left out. */
+/* Adds a topic's reassignments to the response, if it has any. v: the partitions to list, or NULL for all. */
 static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
                        struct ListPartitionReassignmentsResponse *resp, struct ctl_out *o)
 {
@@ -201,7 +202,7 @@ static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
     resp->topics.n++;
 }
 
-static bool any_moves(const struct image_topic *t)
+static bool has_reassignment(const struct image_topic *t)
 {
     struct image_partitions w = image_partitions_from(t, 0);
     const struct image_partition *p;
@@ -223,13 +224,13 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
     resp->error_message = SLICE_NULL;
     if (req->topics.n < 0)
         while ((t = image_topics_next(&w)))
-            n += any_moves(t);
+            n += has_reassignment(t);
     PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics, n);
     resp->topics.n = 0;
     if (req->topics.n < 0) {
         w = image_topics_from(tip, SLICE_NULL);
         while ((t = image_topics_next(&w)))
-            if (any_moves(t))
+            if (has_reassignment(t))
                 list_topic(t, NULL, (int32_t)t->partitions.count, resp, o);
         return;
     }

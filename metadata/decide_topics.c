@@ -42,7 +42,7 @@ struct api_error check_topic_name(struct ctl_out *o, struct slice name)
 /* ---- new partitions ---- */
 
 /* The new partitions of one topic that must still be written: next … end - 1. */
-struct spread {
+struct new_partitions {
     struct uuid topic;
     int next;
     int end;
@@ -53,8 +53,9 @@ struct spread {
     bool kept;                /* `placer` is in memory that lasts for all steps */
 };
 
-/* true: all are written. A topic's first partition is in the same batch as the topic. */
-static bool spread_step(const struct image *tip, struct spread *s, struct ctl_out *o)
+/* Writes new partitions until the step ends. Returns true when all are written. A topic's first partition is in the same batch as the
+ * topic. */
+static bool write_partitions(const struct image *tip, struct new_partitions *s, struct ctl_out *o)
 {
     while (s->next < s->end) {
         struct ids replicas;
@@ -83,7 +84,7 @@ struct manual_assignment {
     struct ids *v; /* by index, from `first` on */
     int n;
     int first;
-    int factor; /* the number of replicas that each must have; -1: any, for the first */
+    int factor; /* replicas that each partition must have; -1: the first partition decides */
     int checked;
     struct api_error e;
 };
@@ -119,7 +120,7 @@ static struct api_error manual_check(const struct image *tip, struct ctl_out *o,
         h->first + index);
 }
 
-/* true: all are checked, or h->e says what is wrong. */
+/* Continues to check a manual assignment. Returns true when all partitions are checked, or when h->e has an error. */
 static bool manual_step(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
                         struct ids (*of)(const void *topic, int i, int *index), const void *topic)
 {
@@ -160,8 +161,9 @@ static struct api_error check_new_name(const struct image *tip, struct ctl_out *
 
 /* The value of a new topic's setting and its source, for CreateTopics' response. Dynamic settings come before static
  * ones. */
-static struct slice effective(const struct image *tip, struct ctl_out *o, const struct config_change *v,
-                              int n, const struct ctl_topic_config *row, int8_t *source)
+static struct slice effective_config(const struct image *tip, struct ctl_out *o,
+                                     const struct config_change *v, int n, const struct ctl_topic_config *row,
+                                     int8_t *source)
 {
     char id[16];
     struct slice value;
@@ -197,7 +199,7 @@ static void describe_configs(const struct image *tip, struct ctl_out *o, const s
         struct CreateTopicsResponse_CreatableTopicConfigs *c = &result->configs.v[i];
 
         c->name = row.name;
-        c->value = effective(tip, o, v, n, &row, &c->config_source);
+        c->value = effective_config(tip, o, v, n, &row, &c->config_source);
         c->is_sensitive = row.sensitive;
         if (row.sensitive)
             c->value = SLICE_NULL;
@@ -216,11 +218,11 @@ static struct ids new_topic_replicas(const void *topic, int i, int *index)
 }
 
 static struct api_error place_new(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                  const struct manual_assignment *h, struct spread *s)
+                                  const struct manual_assignment *h, struct new_partitions *s)
 {
     struct api_error e;
 
-    *s = (struct spread){.end = h->n, .factor = h->factor, .manual = h->v};
+    *s = (struct new_partitions){.end = h->n, .factor = h->factor, .manual = h->v};
     if (t->assignments.n > 0 && t->replication_factor != -1)
         return api_error(
             o, E_INVALID_REQUEST,
@@ -276,7 +278,7 @@ static struct api_error check_new_configs(const struct image *tip, const new_top
 }
 
 static void fill_result(const struct image *tip, struct ctl_out *o, const struct config_change *configs,
-                        int n, const struct spread *s, new_topic_result *result)
+                        int n, const struct new_partitions *s, new_topic_result *result)
 {
     result->topic_id = s->topic;
     result->num_partitions = s->end;
@@ -285,7 +287,7 @@ static void fill_result(const struct image *tip, struct ctl_out *o, const struct
         describe_configs(tip, o, configs, n, result);
 }
 
-static int partitions_asked(const new_topic *t, const struct ctl_out *o)
+static int requested_partitions(const new_topic *t, const struct ctl_out *o)
 {
     return t->assignments.n > 0      ? t->assignments.n
            : t->num_partitions == -1 ? o->rules->default_partitions
@@ -304,12 +306,12 @@ static struct growth topic_growth(const struct image *tip, struct slice name, in
 
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
 static struct api_error create_topic(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                     const struct manual_assignment *h, struct spread *to,
+                                     const struct manual_assignment *h, struct new_partitions *to,
                                      new_topic_result *result)
 {
     struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
     struct api_error e = check_new_name(tip, o, t->name);
-    struct spread s;
+    struct new_partitions s;
     int n = new_configs(t, o, configs);
 
     if (!e.err)
@@ -319,7 +321,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
     if (!e.err)
         e = reserve_memory(tip, o, topic_growth(tip, t->name, s.end, configs, n));
     if (!e.err)
-        e = spend_mutations(o, CREATE_STRICT_SINCE, partitions_asked(t, o));
+        e = spend_mutations(o, CREATE_STRICT_SINCE, requested_partitions(t, o));
     if (e.err)
         return e;
     s.topic = ctl_uuid(o);
@@ -335,20 +337,20 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
 }
 
 /* Does the request ask for more partitions than Kafka creates at once? */
-static bool too_many(const struct CreateTopicsRequest *req, const struct ctl_out *o)
+static bool too_many_partitions(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     int64_t sum = 0;
 
     for (int i = 0; i < req->topics.n; i++)
-        sum += partitions_asked(&req->topics.v[i], o);
+        sum += requested_partitions(&req->topics.v[i], o);
     return sum > PARTITIONS_PER_REQUEST_MAX;
 }
 
 /* Estimates the size of a topic's records. */
-static size_t bytes_asked(const new_topic *t, const struct ctl_out *o)
+static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
 {
     enum { RECORD = 64, REPLICA = 40 };
-    size_t sum = (size_t)partitions_asked(t, o) * RECORD;
+    size_t sum = (size_t)requested_partitions(t, o) * RECORD;
     int factor = t->replication_factor > 0 ? t->replication_factor : o->rules->default_replication_factor;
 
     for (int i = 0; i < t->configs.n; i++)
@@ -356,23 +358,23 @@ static size_t bytes_asked(const new_topic *t, const struct ctl_out *o)
     for (int i = 0; i < t->assignments.n; i++)
         sum += (size_t)t->assignments.v[i].broker_ids.n * REPLICA;
     if (t->assignments.n <= 0)
-        sum += (size_t)partitions_asked(t, o) * (size_t)factor * REPLICA;
+        sum += (size_t)requested_partitions(t, o) * (size_t)factor * REPLICA;
     return sum;
 }
 
 /* Does a single topic need more records, or more bytes, than a batch can hold? Then it needs a transaction, so that
  * nobody sees a part of it. */
-static bool has_large(const struct CreateTopicsRequest *req, const struct ctl_out *o)
+static bool has_large_topic(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     for (int i = 0; i < req->topics.n; i++)
-        if (partitions_asked(&req->topics.v[i], o) >= CTL_BATCH_MAX - req->topics.v[i].configs.n ||
-            bytes_asked(&req->topics.v[i], o) > CTL_BATCH_BYTES)
+        if (requested_partitions(&req->topics.v[i], o) >= CTL_BATCH_MAX - req->topics.v[i].configs.n ||
+            estimate_record_bytes(&req->topics.v[i], o) > CTL_BATCH_BYTES)
             return true;
     return false;
 }
 
-/* The progress of a decision that handles one topic after the other. `names` counts how often the request names a
- * topic; 0: it has its result. */
+/* The progress of a decision that handles one topic after the other. `names` counts how often the request names each topic. The count
+ * becomes 0 when the topic's result is in the response. */
 struct by_topic {
     struct mentions names;
     int counted;
@@ -380,7 +382,7 @@ struct by_topic {
     bool excessive;
     int grown; /* partitions that are added */
     struct manual_assignment manual;
-    struct spread spread;
+    struct new_partitions new_partitions;
 };
 
 static struct by_topic *by_topic_new(struct ctl_out *o, int n)
@@ -391,7 +393,7 @@ static struct by_topic *by_topic_new(struct ctl_out *o, int n)
     return s;
 }
 
-/* Goes on counting. true: all are counted. */
+/* Continues to count the request's topic names. Returns true when all are counted. */
 static bool by_topic_count(struct by_topic *s, struct slice (*name)(const void *req, int i), const void *req,
                            int n, struct ctl_out *o)
 {
@@ -412,10 +414,10 @@ static struct by_topic *create_begin(const struct CreateTopicsRequest *req, stru
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
 
-    s->excessive = too_many(req, o);
+    s->excessive = too_many_partitions(req, o);
     if (req->validate_only)
         o->quota = NULL;
-    else if (has_large(req, o))
+    else if (has_large_topic(req, o))
         o->together = "CreateTopics";
     PROTO_ARRAY_NEW(o->arena, CreateTopicsResponse_CreatableTopicResult, resp->topics, req->topics.n);
     resp->topics.n = 0;
@@ -437,7 +439,7 @@ static void create_one(const struct image *tip, const struct CreateTopicsRequest
     else if (s->excessive)
         e = api_error(o, E_POLICY_VIOLATION, "Excessively large number of partitions per request.");
     else
-        e = create_topic(tip, t, o, &s->manual, &s->spread, result);
+        e = create_topic(tip, t, o, &s->manual, &s->new_partitions, result);
     if (e.err)
         o->cost++;
     api_error_set(e, &result->error_code, &result->error_message);
@@ -451,7 +453,7 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
 
     if (!by_topic_count(s, new_name, req, req->topics.n, o))
         return;
-    while (spread_step(tip, &s->spread, o) && s->at < req->topics.n && !ctl_pause(o)) {
+    while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
         const new_topic *t = &req->topics.v[s->at];
         int *times = mentions_of(&s->names, t->name);
 
@@ -467,7 +469,7 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
         *times = 0;
         s->manual = (struct manual_assignment){0};
         if (req->validate_only)
-            s->spread.end = s->spread.next;
+            s->new_partitions.end = s->new_partitions.next;
     }
     resp->throttle_time_ms = mutations_delay_ms(o);
     if (req->validate_only)
@@ -508,7 +510,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
 {
     const struct image_topic *t = image_topic_by_name(tip, g->name);
     struct api_error e;
-    struct spread s;
+    struct new_partitions s;
     int count;
 
     if (!t || t->partitions.count == 0) /* it has no replication factor to continue with */
@@ -527,12 +529,12 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
             g->count - count, g->assignments.n);
     if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
         return api_error(o, E_POLICY_VIOLATION, "Unable to perform excessively large batch operation.");
-    s = (struct spread){.topic = t->id,
-                        .first = count,
-                        .next = count,
-                        .end = g->count,
-                        .factor = image_partition(t, 0)->n_replicas,
-                        .manual = all->manual.v};
+    s = (struct new_partitions){.topic = t->id,
+                                .first = count,
+                                .next = count,
+                                .end = g->count,
+                                .factor = image_partition(t, 0)->n_replicas,
+                                .manual = all->manual.v};
     e = g->assignments.n >= 0 ? all->manual.e : placer_new(tip, o, s.factor, &s.placer);
     if (!e.err)
         e = reserve_memory(
@@ -543,7 +545,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
     if (e.err)
         return e;
     all->grown += g->count - count;
-    all->spread = s;
+    all->new_partitions = s;
     return API_OK;
 }
 
@@ -564,7 +566,7 @@ static struct by_topic *grow_begin(const struct CreatePartitionsRequest *req,
 }
 
 /* Does a single topic get more partitions than a batch can hold? */
-static bool grows_much(const struct image *tip, const struct CreatePartitionsRequest *req)
+static bool has_large_growth(const struct image *tip, const struct CreatePartitionsRequest *req)
 {
     for (int i = 0; i < req->topics.n; i++) {
         const grown *g = &req->topics.v[i];
@@ -586,12 +588,12 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
         s = grow_begin(req, resp, o);
         if (req->validate_only)
             o->quota = NULL;
-        else if (grows_much(tip, req))
+        else if (has_large_growth(tip, req))
             o->together = "CreatePartitions";
     }
     if (!by_topic_count(s, grown_name, req, req->topics.n, o))
         return;
-    while (spread_step(tip, &s->spread, o) && s->at < req->topics.n && !ctl_pause(o)) {
+    while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
         const grown *g = &req->topics.v[s->at];
         int *times = mentions_of(&s->names, g->name);
         struct CreatePartitionsResponse_CreatePartitionsTopicResult *result;
@@ -610,7 +612,7 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
         result->name = g->name;
         api_error_set(e, &result->error_code, &result->error_message);
         if (req->validate_only)
-            s->spread.end = s->spread.next;
+            s->new_partitions.end = s->new_partitions.next;
     }
     resp->throttle_time_ms = mutations_delay_ms(o);
     if (req->validate_only)

@@ -28,7 +28,7 @@ enum {
     METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
     METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
     METADATA_VERSION_GROUP = 22,       /* 4.0-IV0: a new cluster begins with the new protocol */
-    METADATA_VERSION_ELR = 23,         /* 4.0-IV1: what ELR depends on */
+    METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
     METADATA_VERSION_TRANSACTION = 24, /* 4.0-IV2: a new cluster begins with transaction.version 2 */
     METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
     WEIR_VERSION = 0,

@@ -1,4 +1,4 @@
-/* Creates, shares and frees images. What is in them is the matter of kinds/. */
+/* Creates, shares and frees images. The files in kinds/ handle their contents. */
 #include "metadata/image.h"
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"

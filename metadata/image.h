@@ -4,10 +4,10 @@
  * Loop:   any loop may read a sealed image while somebody holds a reference for it. Readers don't count
  *         references. image_ref(), image_unref(), drafts and the free list belong to the control loop, or to the
  *         loop that loads the image when the node starts.
- * Memory: what an accessor returns lives as long as the image that it was asked of.
+ * Memory: what an accessor returns lives as long as the image that it came from.
  * Order:  topics are walked by name, partitions by number, brokers by id, configs by resource.
  *
- * The records may come from a broken or hostile leader. image_refuses() lets a reader rely on these sentences:
+ * The records may come from a broken or hostile leader. image_refuses() lets a reader rely on these guarantees:
  *  1. Topic names and ids match one to one. A name is valid (topic_name.h), so it is no path, and it isn't that of the metadata
  *     log. A topic's configs are removed with it.
  *  2. The partitions of a topic are 0 .. n-1.
@@ -53,7 +53,7 @@ struct image {
     int64_t offset; /* of the last record in it; -1: none */
     int32_t epoch;
     int64_t append_ms;
-    struct image *before; /* the image before the open transaction; NULL: none is open */
+    struct image *before; /* the state before the open transaction; NULL: none is open */
     int64_t next_producer_id;
     uint32_t n_partitions; /* of all topics */
     union {
@@ -76,7 +76,7 @@ struct image_topic {
     struct pval ref;
     struct uuid id;
     struct slice name;
-    struct pmap partitions; /* n -> image_partition; .count of them */
+    struct pmap partitions; /* image_partition by partition number */
 };
 
 /* ids has replicas, isr, removing, adding, elr, last_elr, in this order; then the directories of the replicas. */
@@ -155,7 +155,7 @@ int16_t image_feature_slice(const struct image *i, struct slice name);
 const struct image_scram *image_scram(const struct image *i, struct slice user,
                                       int8_t mechanism);                  /* NULL: none */
 const struct image_acl *image_acl(const struct image *i, struct uuid id); /* NULL: none */
-/* The quota for exactly these entities, not for a client that they include. NULL: none. */
+/* Returns the quota that was set for exactly these entities, without falling back to defaults. NULL: none. */
 const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
                                       struct slice name);
 /* Another topic whose name differs only in '.' and '_'; null: none. */
@@ -163,7 +163,7 @@ struct slice image_name_collision(const struct image *i, struct slice name);
 
 size_t image_bytes(const struct image *i); /* the memory of the kinds that count theirs (pmap_kind.size) */
 
-/* Walks: `for (it = …; (x = …_next(&it));)`. */
+/* Iterators, used as `for (it = …; (x = …_next(&it));)`. */
 struct image_topics {
     struct pmap_iter it;
     const struct image *image;
@@ -236,7 +236,7 @@ struct record_partition_change partition_unchanged(struct uuid topic, int32_t in
  * leader raises the leader epoch. Both stay at PARTITION_EPOCH_MAX. */
 void partition_merge(struct record_partition *p, const struct record_partition_change *c);
 
-/* ---- Holding ---- */
+/* ---- References ---- */
 
 struct image *image_new(struct free_list *fl); /* an empty draft */
 struct image *image_ref(struct image *i);
@@ -273,7 +273,7 @@ void image_diff(const struct image *before, const struct image *after,
 /* Ignores offset, epoch and time of the last record. */
 bool image_equal(const struct image *a, const struct image *b, struct heap *h);
 uint64_t image_hash(const struct image *i, struct heap *h); /* equal images, equal hashes, in every process */
-/* The hash of `after`, from that of `before`: costs as much as what changed. */
+/* Computes the hash of `after` from the hash of `before`. The cost is proportional to their difference. */
 uint64_t image_hash_after(uint64_t hash, const struct image *before, const struct image *after,
                           struct heap *h);
 

@@ -60,7 +60,7 @@ enum err image_follow(struct image *draft, struct free_list *fl, struct slice ba
     return err;
 }
 
-/* ---- does it go back? ---- */
+/* ---- epochs and levels that decrease ---- */
 
 static const char *partition_backwards(const struct image *i, const struct record_partition *r,
                                        struct arena *a)
@@ -94,7 +94,7 @@ const char *image_backwards(const struct image *i, const struct meta_record *r, 
     return NULL;
 }
 
-/* ---- what must hold of an image ---- */
+/* ---- faults of an image ---- */
 
 struct faults {
     const struct image *image;
@@ -122,7 +122,7 @@ static void check_eligible(struct faults *f, const char *name, struct ids ids, s
         if (ids_has(before, ids.v[n]))
             FAULT(f, "%s names broker %d twice", name, ids.v[n]);
         if (!ids_has(replicas, ids.v[n]))
-            NOTE(f, "%s names broker %d, which is no replica", name, ids.v[n]);
+            NOTE(f, "%s names broker %d, which isn't a replica", name, ids.v[n]);
     }
 }
 
@@ -198,7 +198,7 @@ static void check_partition(struct faults *f, const struct image_partition *p)
     check_eligible(f, "the last known list of eligible leaders", r->last_elr, r->replicas);
     for (int n = 0; n < r->elr.n; n++)
         if (ids_has(r->isr, r->elr.v[n]))
-            FAULT(f, "broker %d is in the ISR and eligible besides", r->elr.v[n]);
+            FAULT(f, "broker %d is in both the ISR and the list of eligible leaders", r->elr.v[n]);
     if (r->leader < 0)
         check_leaderless(f, r);
     else
@@ -218,25 +218,24 @@ static void check_topic(struct faults *f)
         f->each(f->arg, arena_printf(&f->arena, "topic %.*s has no partition", TEXT(f->topic->name)), false);
 }
 
-/* The notes: what is allowed while a decision visits all partitions, and not when it has ended. */
+/* Reports states that are allowed only while a decision is still visiting the partitions. */
 static void report_notes(struct faults *f)
 {
     if (f->stranded)
-        f->each(
-            f->arg,
-            arena_printf(&f->arena,
-                         "%" PRId64
-                         " partitions have no leader, but one broker that could lead: that is so while it "
-                         "is fenced, leaves or comes back",
-                         f->stranded),
-            true);
+        f->each(f->arg,
+                arena_printf(&f->arena,
+                             "%" PRId64
+                             " partitions have no leader, but one broker could lead: this is normal while it "
+                             "is being fenced, stopped or unfenced",
+                             f->stranded),
+                true);
     if (f->leaving)
         f->each(
             f->arg,
             arena_printf(&f->arena,
                          "%" PRId64
                          " partitions are led by a broker that is about to shut down, but others could lead: "
-                         "that is so while it leaves",
+                         "this is normal while it shuts down",
                          f->leaving),
             true);
 }

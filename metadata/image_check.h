@@ -5,7 +5,7 @@
 #include "metadata/batches.h"
 #include "metadata/image.h"
 
-/* NULL: image_replay() takes the record, and the image then keeps the promises of image.h. Else the reason why not. */
+/* Returns why the record doesn't fit the image, or NULL if image_replay() can apply it and keep the guarantees of image.h. */
 const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a);
 
 /* Replays the record, or returns E_MALFORMED with a text that names it and its fault. */
@@ -19,7 +19,7 @@ enum err image_follow(struct image *draft, struct free_list *fl, struct slice ba
  * back, or a feature has a negative level. NULL: nothing is wrong. */
 const char *image_backwards(const struct image *i, const struct meta_record *r, struct arena *a);
 
-/* Reports each thing in the image that contradicts one of these sentences. The text is lent for the call.
+/* Reports each thing in the image that contradicts one of these rules. The text is lent for the call.
  *  1. ELR and last known ELR name no broker twice; ISR and ELR share no broker
  *  2. ELR and last known ELR lie within the replicas. That is only a note: Kafka 4.3.1 leaves a replica there that a
  *     reassignment has removed

@@ -36,7 +36,7 @@ static void report_topic_and_partitions(void *arg, const struct pval *before, co
                              *now = (const struct image_topic *)after;
     struct topic_diff d = {.ops = arg, .topic = now ? now : old};
 
-    if (old && now && !slice_eq(old->name, now->name)) { /* another topic has got its id */
+    if (old && now && !slice_eq(old->name, now->name)) { /* the id was reused for another topic */
         report_topic_and_partitions(arg, before, NULL);
         report_topic_and_partitions(arg, NULL, after);
         return;

@@ -2,7 +2,7 @@
 #include "base/map.h"
 #include "metadata/kinds/kinds.h"
 
-/* Numbers are those of invariant.h. */
+/* The numbers in the messages refer to the invariants in invariant.h. */
 
 static bool distinct(struct ids v)
 {
@@ -12,7 +12,7 @@ static bool distinct(struct ids v)
     return true;
 }
 
-static bool within(struct ids small, struct ids large)
+static bool is_subset(struct ids small, struct ids large)
 {
     for (int i = 0; i < small.n; i++)
         if (!ids_has(large, small.v[i]))
@@ -28,7 +28,7 @@ static bool none_negative(struct ids v)
     return true;
 }
 
-static bool apart(struct ids a, struct ids b)
+static bool disjoint(struct ids a, struct ids b)
 {
     for (int i = 0; i < a.n; i++)
         if (ids_has(b, a.v[i]))
@@ -41,13 +41,13 @@ const char *partition_fault(const struct record_partition *p)
     if (p->replicas.n == 0 || !none_negative(p->replicas) || !distinct(p->replicas) ||
         p->dirs.n != p->replicas.n)
         return "1: there are replicas, each on another broker and with a directory";
-    if (!within(p->isr, p->replicas) || !distinct(p->isr))
+    if (!is_subset(p->isr, p->replicas) || !distinct(p->isr))
         return "2: the ISR names only replicas, and none twice";
-    if (!within(p->elr, p->replicas) || !distinct(p->elr) || !apart(p->elr, p->isr))
+    if (!is_subset(p->elr, p->replicas) || !distinct(p->elr) || !disjoint(p->elr, p->isr))
         return "3: the ELR lies within the replicas and outside the ISR";
     if (p->leader != LEADER_NONE && !ids_has(p->isr, p->leader))
         return "4: the leader is in the ISR";
-    if (!within(p->adding, p->replicas) || !within(p->removing, p->replicas))
+    if (!is_subset(p->adding, p->replicas) || !is_subset(p->removing, p->replicas))
         return "5: brokers that are being added or removed are replicas";
     if (p->recovering && p->isr.n > 1)
         return "6: the ISR has one replica at most while the leader recovers";
@@ -61,7 +61,7 @@ bool partition_sound(const struct record_partition *p)
     return partition_fault(p) == NULL;
 }
 
-/* ---- of the cluster ---- */
+/* ---- invariants of the cluster ---- */
 
 static bool unfenced(const struct image *i, int32_t id)
 {
@@ -76,7 +76,7 @@ static const char *check_liveness(const struct image *i, const struct record_par
         return "10: no leader is fenced";
     for (int n = 0; n < p->isr.n; n++)
         if (p->isr.n > 1 && !unfenced(i, p->isr.v[n]))
-            return "10: nobody in the ISR is fenced";
+            return "10: no broker in the ISR is fenced";
     return NULL;
 }
 
@@ -126,11 +126,11 @@ static const char *check_topics(const struct image *i)
     }
     while (!fault && (n = (const struct image_name *)pmap_next(&it)))
         if (!image_topic_by_name(i, n->name))
-            fault = "9: what may collide exists";
+            fault = "9: each name in collisions belongs to a topic";
     if (!fault && may_collide != i->collisions.count)
-        fault = "9: all that may collide is known";
+        fault = "9: each name that may collide is in collisions";
     if (!fault && partitions != i->n_partitions)
-        fault = "8: n_partitions is their sum";
+        fault = "8: n_partitions is the sum over all topics";
     return fault;
 }
 
@@ -145,7 +145,7 @@ static const char *check_brokers(const struct image *i, struct heap *h)
     while ((b = image_brokers_next(&w)))
         for (int n = 0; n < b->reg.dirs.n; n++)
             if (map_put(&dirs, slice_of(b->reg.dirs.v[n].b, sizeof(struct uuid)), (void *)b))
-                fault = "11: a directory is one broker's";
+                fault = "11: each directory id occurs once";
     map_drop(&dirs);
     return fault;
 }
@@ -160,7 +160,7 @@ static const char *check_settings(const struct image *i)
 
     while ((c = image_configs_next(&w))) {
         if (c->type == CONFIG_TOPIC && !image_topic_by_name(i, c->resource))
-            return "12: settings of a topic that exists";
+            return "12: topic settings belong to an existing topic";
         if (elr && c->type == CONFIG_BROKER && c->resource.len && slice_eq(c->name, SLICE(SETTING_MIN_ISR)))
             return "13: no broker has its own min.insync.replicas";
     }
@@ -175,33 +175,34 @@ static const char *check_settings(const struct image *i)
     return NULL;
 }
 
-/* ---- of two ---- */
+/* ---- invariants between two images ---- */
 
-struct later {
+struct successor_check {
     const char *fault;
 };
 
-static void partition_later(void *arg, const struct image_topic *topic, const struct image_partition *before,
-                            const struct image_partition *after)
+static void check_partition_epochs(void *arg, const struct image_topic *topic,
+                                   const struct image_partition *before, const struct image_partition *after)
 {
-    struct later *l = arg;
+    struct successor_check *l = arg;
 
     if (before && after &&
         (after->leader_epoch < before->leader_epoch || after->partition_epoch < before->partition_epoch))
         l->fault = "15: epochs of partitions only rise";
 }
 
-static void topic_later(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void check_partition_count(void *arg, const struct image_topic *before,
+                                  const struct image_topic *after)
 {
-    struct later *l = arg;
+    struct successor_check *l = arg;
 
     if (before && after && after->partitions.count < before->partitions.count)
         l->fault = "15: partitions only grow";
 }
 
-static void broker_later(void *arg, const struct image_broker *before, const struct image_broker *after)
+static void check_broker_epoch(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
-    struct later *l = arg;
+    struct successor_check *l = arg;
 
     if (before && after && after->reg.epoch < before->reg.epoch)
         l->fault = "15: epochs of brokers only rise";
@@ -209,9 +210,11 @@ static void broker_later(void *arg, const struct image_broker *before, const str
 
 const char *image_invariant(const struct image *before, const struct image *after, struct heap *h)
 {
-    struct later l = {0};
-    struct image_diff ops = {
-        .partition = partition_later, .topic = topic_later, .broker = broker_later, .arg = &l};
+    struct successor_check l = {0};
+    struct image_diff ops = {.partition = check_partition_epochs,
+                             .topic = check_partition_count,
+                             .broker = check_broker_epoch,
+                             .arg = &l};
     const char *fault = check_topics(after);
 
     if (!fault)

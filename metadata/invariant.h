@@ -1,4 +1,4 @@
-/* What is true of every image that our controller decided, in numbered sentences. Tests check all of them after
+/* The invariants of every image that our controller produces. Tests check all of them after
  * each step. change.c asserts 1 to 7 for each partition that it changes. (image.h promises less, because
  * Kafka or a broken leader may have written the image.)
  *
@@ -27,8 +27,8 @@
 #pragma once
 #include "metadata/image.h"
 
-/* NULL, or the sentence that doesn't hold (for 15: `before` may be NULL). */
+/* Returns the violated invariant, or NULL. `before` is only needed for invariant 15, and may be NULL. */
 const char *image_invariant(const struct image *before, const struct image *after, struct heap *h);
-/* Sentences 1 to 7. */
+/* Check invariants 1 to 7. partition_fault() returns the violated one, or NULL. */
 bool partition_sound(const struct record_partition *p);
 const char *partition_fault(const struct record_partition *p);

@@ -10,7 +10,7 @@ struct slice list_value_next(struct slice *rest)
     return one;
 }
 
-/* Without empty elements at the end. An empty text has one element, which is empty. */
+/* Removes empty elements from the end of a list. An empty text counts as one empty element. */
 static struct slice without_tail(struct slice s)
 {
     size_t len = s.len;

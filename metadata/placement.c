@@ -12,7 +12,7 @@
 #include "metadata/change.h"
 #include <stdlib.h>
 
-struct place {
+struct broker_load {
     int32_t broker;
     int leads;
     int holds;
@@ -20,7 +20,7 @@ struct place {
 };
 
 struct ring {
-    struct place *places;
+    struct broker_load *brokers;
     int n;
 };
 
@@ -41,9 +41,9 @@ struct placer {
     int offset; /* the rack that the next one begins with */
 };
 
-/* < 0: a is preferred. A leader goes to the broker that leads least, another replica to the broker that holds least.
- * Among those that hold equally many, the one that leads more is taken, and the other kept for leaders. */
-static int place_order(const struct place *a, const struct place *b, bool leads)
+/* Negative: broker a is preferred. A leader goes to the broker with the fewest leaders, a follower to the broker with the fewest
+ * replicas. On a tie, a follower goes to the broker with more leaders, which keeps the other one free for a leader. */
+static int compare_load(const struct broker_load *a, const struct broker_load *b, bool leads)
 {
     if (leads)
         return a->leads != b->leads ? a->leads - b->leads : a->holds - b->holds;
@@ -53,12 +53,12 @@ static int place_order(const struct place *a, const struct place *b, bool leads)
 /* Takes the best broker that has no replica of this partition yet; -1: none. */
 static int32_t ring_take(struct ring *r, int partition, bool leads)
 {
-    struct place *best = NULL;
+    struct broker_load *best = NULL;
 
     for (int i = 0; i < r->n; i++) {
-        struct place *p = &r->places[i];
+        struct broker_load *p = &r->brokers[i];
 
-        if (p->last != partition && (!best || place_order(p, best, leads) < 0))
+        if (p->last != partition && (!best || compare_load(p, best, leads) < 0))
             best = p;
     }
     if (!best)
@@ -87,8 +87,8 @@ static void placer_shuffle(struct placer *p)
     for (int i = 0; i < p->n_racks; i++) {
         struct rack *r = &p->racks[i];
 
-        shuffle(p->out, r->up.places, r->up.n, sizeof(*r->up.places));
-        shuffle(p->out, r->down.places, r->down.n, sizeof(*r->down.places));
+        shuffle(p->out, r->up.brokers, r->up.n, sizeof(*r->up.brokers));
+        shuffle(p->out, r->down.brokers, r->down.n, sizeof(*r->down.brokers));
     }
     shuffle(p->out, p->racks, p->n_racks, sizeof(struct rack));
     p->offset = 0;
@@ -103,8 +103,8 @@ static struct rack *rack_of(struct placer *p, struct slice name, uint32_t capaci
             return &p->racks[i];
     r = &p->racks[p->n_racks++];
     r->name = name;
-    r->up.places = arena_alloc(p->out->work, capacity * sizeof(*r->up.places));
-    r->down.places = arena_alloc(p->out->work, capacity * sizeof(*r->down.places));
+    r->up.brokers = arena_alloc(p->out->work, capacity * sizeof(*r->up.brokers));
+    r->down.brokers = arena_alloc(p->out->work, capacity * sizeof(*r->down.brokers));
     return r;
 }
 
@@ -136,7 +136,7 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
             continue;
         r = rack_of(p, b->reg.rack, tip->brokers.count);
         ring = b->reg.fenced ? &r->down : &r->up;
-        ring->places[ring->n++] = (struct place){.broker = b->reg.id, .last = -1};
+        ring->brokers[ring->n++] = (struct broker_load){.broker = b->reg.id, .last = -1};
         p->n_up += !b->reg.fenced;
         p->n_all++;
     }
@@ -187,11 +187,11 @@ void placer_next(struct placer *p, int32_t *replicas)
 
 static void ring_keep(struct ring *r, struct arena *a)
 {
-    struct place *to = arena_alloc(a, ((size_t)r->n + 1) * sizeof(*to));
+    struct broker_load *to = arena_alloc(a, ((size_t)r->n + 1) * sizeof(*to));
 
     if (r->n)
-        memcpy(to, r->places, (size_t)r->n * sizeof(*to));
-    r->places = to;
+        memcpy(to, r->brokers, (size_t)r->n * sizeof(*to));
+    r->brokers = to;
 }
 
 struct placer *placer_keep(const struct placer *p, struct arena *a)

@@ -3,7 +3,7 @@
 #include "metadata/pmap_node.h"
 #include "proto/bigend.h"
 
-/* A node may be changed if it has one reference and so do all nodes above it. own() makes that true of one node by
+/* A node may be changed if it has one reference and so do all nodes above it. make_exclusive() makes that true of one node by
  * copying it, which takes a reference to everything that the node holds. A leaf begins with capacity for CAPACITY_MIN values,
  * which is doubled up to the limit. */
 enum { VALUES_MAX = PNODE_VALUES_MAX, VALUES_MIN = VALUES_MAX / 2, CAPACITY_MIN = 3 };
@@ -41,7 +41,7 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
 }
 
 /* Makes *at a node that only its parent holds, with capacity for `more` further values in a leaf. */
-static struct pnode *own(struct free_list *fl, struct pnode **at, int more)
+static struct pnode *make_exclusive(struct free_list *fl, struct pnode **at, int more)
 {
     struct pnode *old = *at;
     int want = old->n + more < VALUES_MAX ? old->n + more : VALUES_MAX;
@@ -93,7 +93,7 @@ void pval_unref(const struct pmap_kind *kind, struct free_list *fl, struct pval 
 enum {
     TIDY_NODES = 32,
     TIDY_BYTES = 2048,
-    NODE_VALUES = 8 /* cost as much to free as a node */,
+    NODE_VALUES = 8 /* freeing this many values costs as much as freeing a node */,
     EMPTY_STEP = 1000
 };
 
@@ -102,9 +102,9 @@ void free_list_init(struct free_list *fl, struct heap *h)
     *fl = (struct free_list){.heap = h};
 }
 
-/* The C library sorts freed memory at the next request for a larger piece, all at once: 5 ms after 250,000
- * partitions. Such a request here makes it do so bit by bit. */
-static void tidy(struct heap *h)
+/* The C library sorts all freed memory at the next larger allocation, which takes 5 ms after 250,000 partitions. Making such an
+ * allocation here spreads that work over the steps. */
+static void consolidate_heap(struct heap *h)
 {
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
@@ -125,7 +125,7 @@ bool free_list_step(struct free_list *fl, int max)
             node_unref(fl, pnode_children(node)[i]);
         heap_free(fl->heap, node);
         if (++since >= TIDY_NODES) {
-            tidy(fl->heap);
+            consolidate_heap(fl->heap);
             since = 0;
         }
     }
@@ -221,8 +221,8 @@ static void close_slot(struct pnode *node, int i)
                 (size_t)(node->n - i) * sizeof(struct pnode *));
 }
 
-/* Splits the full child i of `parent` (both owned). A child that grows at its end stays nearly full: keys
- * that come in order fill the tree. */
+/* Splits the full child i of `parent` (both owned). If the new key goes at its end, the child stays nearly full, so ascending keys fill
+ * the nodes. */
 static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
@@ -242,7 +242,7 @@ static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end
     left->n = (uint8_t)keep;
 }
 
-/* The tree grows at its root, so that a split always finds a free slot above. */
+/* Creates the root, or splits a full one, so that every later split finds a free slot in the parent. */
 static void grow(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode *top;
@@ -256,7 +256,7 @@ static void grow(struct pmap *m, struct free_list *fl, struct slice key)
     top = node_new(fl, m->kind, m->root->height + 1, 1);
     pnode_children(top)[0] = m->root;
     m->root = top;
-    i = find(own(fl, &pnode_children(top)[0], 0), key, &found);
+    i = find(make_exclusive(fl, &pnode_children(top)[0], 0), key, &found);
     split(fl, top, 0, i == VALUES_MAX);
 }
 
@@ -273,12 +273,12 @@ void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v)
     m->bytes += value_size(m, v);
     grow(m, fl, key);
     for (;;) {
-        struct pnode *node = own(fl, at, 1);
+        struct pnode *node = make_exclusive(fl, at, 1);
         bool found;
         int i = find(node, key, &found);
 
         if (!found && node->height && pnode_children(node)[i]->n == VALUES_MAX) {
-            struct pnode *child = own(fl, &pnode_children(node)[i], 0);
+            struct pnode *child = make_exclusive(fl, &pnode_children(node)[i], 0);
 
             split(fl, node, i, find(child, key, &found) == VALUES_MAX);
             i = find(node, key, &found); /* the value that moved up may be the one */
@@ -306,7 +306,7 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
     if (!pmap_get(m, key))
         return NULL;
     for (;;) {
-        struct pnode *node = own(fl, at, 0);
+        struct pnode *node = make_exclusive(fl, at, 0);
         bool found;
         int i = find(node, key, &found);
 
@@ -326,12 +326,12 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
 
 /* ---- remove ---- */
 
-/* Children i and i + 1 of `node` and the value between them become one. */
+/* Merges children i and i + 1 of `node` and the value between them. */
 static void merge(struct free_list *fl, struct pnode *node, int i)
 {
     int total = pnode_children(node)[i]->n + 1 + pnode_children(node)[i + 1]->n;
-    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 0);
-    struct pnode *left = own(fl, &pnode_children(node)[i], total - pnode_children(node)[i]->n);
+    struct pnode *right = make_exclusive(fl, &pnode_children(node)[i + 1], 0);
+    struct pnode *left = make_exclusive(fl, &pnode_children(node)[i], total - pnode_children(node)[i]->n);
 
     left->val[left->n] = node->val[i];
     memcpy(&left->val[left->n + 1], right->val, right->n * sizeof(right->val[0]));
@@ -346,8 +346,8 @@ static void merge(struct free_list *fl, struct pnode *node, int i)
 /* One value moves over `node`'s value i, from the right child to the left one. */
 static void rotate_left(struct free_list *fl, struct pnode *node, int i)
 {
-    struct pnode *left = own(fl, &pnode_children(node)[i], 1);
-    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 0);
+    struct pnode *left = make_exclusive(fl, &pnode_children(node)[i], 1);
+    struct pnode *right = make_exclusive(fl, &pnode_children(node)[i + 1], 0);
 
     left->val[left->n] = node->val[i];
     node->val[i] = right->val[0];
@@ -362,8 +362,8 @@ static void rotate_left(struct free_list *fl, struct pnode *node, int i)
 
 static void rotate_right(struct free_list *fl, struct pnode *node, int i)
 {
-    struct pnode *left = own(fl, &pnode_children(node)[i], 0);
-    struct pnode *right = own(fl, &pnode_children(node)[i + 1], 1);
+    struct pnode *left = make_exclusive(fl, &pnode_children(node)[i], 0);
+    struct pnode *right = make_exclusive(fl, &pnode_children(node)[i + 1], 1);
 
     memmove(&right->val[1], right->val, right->n * sizeof(right->val[0]));
     if (right->height) {
@@ -375,8 +375,8 @@ static void rotate_right(struct free_list *fl, struct pnode *node, int i)
     node->val[i] = left->val[--left->n];
 }
 
-/* Child i lost a value: if it has become small it joins a neighbour or takes from one. */
-static void refill(struct free_list *fl, struct pnode *node, int i)
+/* Rebalances child i after it lost a value. If it is too small, it merges with a sibling or takes a value from one. */
+static void rebalance(struct free_list *fl, struct pnode *node, int i)
 {
     struct pnode **kids = pnode_children(node);
 
@@ -395,19 +395,19 @@ static void refill(struct free_list *fl, struct pnode *node, int i)
 /* Takes the largest value out of the subtree. */
 static struct pval *take_last(struct free_list *fl, struct pnode **at)
 {
-    struct pnode *node = own(fl, at, 0);
+    struct pnode *node = make_exclusive(fl, at, 0);
     struct pval *v;
 
     if (!node->height)
         return node->val[--node->n];
     v = take_last(fl, &pnode_children(node)[node->n]);
-    refill(fl, node, node->n);
+    rebalance(fl, node, node->n);
     return v;
 }
 
 static void remove_in(struct free_list *fl, struct pnode **at, struct slice key)
 {
-    struct pnode *node = own(fl, at, 0);
+    struct pnode *node = make_exclusive(fl, at, 0);
     bool found;
     int i = find(node, key, &found);
 
@@ -423,7 +423,7 @@ static void remove_in(struct free_list *fl, struct pnode **at, struct slice key)
     } else {
         remove_in(fl, &pnode_children(node)[i], key);
     }
-    refill(fl, node, i);
+    rebalance(fl, node, i);
 }
 
 bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key)

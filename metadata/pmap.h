@@ -16,7 +16,7 @@
 
 enum { PMAP_FANOUT = 32, PMAP_DEPTH_MAX = 20 };
 
-/* First in every value. */
+/* The first member of every value in a map. */
 struct pval {
     uint32_t refs;
 };
@@ -55,7 +55,7 @@ void free_list_drain(struct free_list *fl); /* all at once, which may take long 
 
 /* A copy of the map. Each copy must be dropped. */
 struct pmap pmap_ref(const struct pmap *m);
-/* Gives the map up; *m is empty afterwards. Nodes without references go to the free list. */
+/* Releases the map; *m is empty afterwards. Nodes without references go to the free list. */
 void pmap_drop(struct pmap *m, struct free_list *fl);
 
 const struct pval *pmap_get(const struct pmap *m, struct slice key); /* NULL: not there */
@@ -84,5 +84,5 @@ void pmap_skip_to(struct pmap_iter *it, struct slice key);
 typedef void (*pmap_diff_fn)(void *arg, const struct pval *before, const struct pval *after);
 void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn each, void *arg);
 
-size_t pmap_nodes(const struct pmap *m); /* how many it reaches; for tests */
-bool pmap_ok(const struct pmap *m);      /* every sentence of "Always"; for tests */
+size_t pmap_nodes(const struct pmap *m); /* counts the tree's nodes; for tests */
+bool pmap_ok(const struct pmap *m);      /* checks the invariants listed under "Always"; for tests */

@@ -48,7 +48,7 @@ static void enter(struct walker *w, const struct pnode *tree)
     w->at[w->depth++] = 0;
 }
 
-/* One value on at least one side, no tree on either. */
+/* Compares the next values of both maps and advances. At least one item is a value, and neither is a subtree. */
 static void compare_values(const struct pmap_kind *kind, struct walker *a, struct walker *b, struct item x,
                            struct item y, pmap_diff_fn each, void *arg)
 {

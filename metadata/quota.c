@@ -45,7 +45,7 @@ bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struc
     return q != NULL;
 }
 
-/* An infinite quota gives NaN. */
+/* Rounds a delay up to whole milliseconds. NaN, which an infinite quota produces, becomes 0. */
 static int32_t whole_ms(double ms)
 {
     return !(ms > 0) ? 0 : ms >= INT32_MAX ? INT32_MAX : (int32_t)ceil(ms);

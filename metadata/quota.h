@@ -36,9 +36,8 @@ bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struc
 /* How long a client that has used `used` in the last `elapsed_ms` must wait until its average is `per_second`. */
 int32_t quota_delay_ms(double used, double per_second, int64_t elapsed_ms);
 
-/* A bucket of tokens for controller_mutation_rate. It fills at the rate of the quota, up to the tokens of `burst_s`
- * seconds. A change takes one token for each partition, and may leave the bucket with less than none. No further
- * change is allowed until the bucket has filled up to zero again. */
+/* A token bucket for controller_mutation_rate. It fills at the quota's rate and holds at most `burst_s` seconds of tokens. A change
+ * takes one token per partition, and may make the balance negative. Further changes are refused until it is back at zero. */
 struct quota_bucket {
     double tokens;
     int64_t at_ms; /* when `tokens` was computed; 0: the bucket is full */

@@ -297,7 +297,7 @@ union converted {
 #undef RECORD
 };
 
-/* The record's message. `converted` is for one that has to be converted. */
+/* Returns the record as a Kafka message. `converted` holds the message if the record needs a conversion. */
 static struct record_message message_of(const struct meta_record *r, union converted *converted,
                                         struct arena *a)
 {
@@ -360,7 +360,7 @@ enum err record_message_decode(struct slice value, struct arena *a, struct recor
     return v ? proto_decode(out->schema, out->version, slice_of(p, (size_t)(end - p)), a, v) : E_NOMEM;
 }
 
-/* Kafka's older records, from before BrokerRegistrationChangeRecord. */
+/* Converts Kafka's older FenceBrokerRecord and UnfenceBrokerRecord to a broker change. */
 static enum err fencing(int32_t id, int64_t epoch, int8_t fenced, struct meta_record *r)
 {
     r->type = RECORD_BROKER_CHANGE;

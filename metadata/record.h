@@ -1,6 +1,6 @@
 /* Metadata records, and their conversion from and to bytes. They are Kafka's own (proto/records), so Kafka's tools
  * read our metadata log, and our tools read Kafka's. Most are used as
- * the generated struct; those below have a handier one.
+ * the generated struct; those below have a more convenient one.
  *
  * A record's value in its batch:   varint  RECORD_FRAME
  *                                  varint  type (record.def)
@@ -107,7 +107,7 @@ struct record_partition_change {
     struct uuids dirs;
 };
 
-/* Of a user's credential (RFC 5802). */
+/* The hash function of a SCRAM credential (RFC 5802). */
 enum scram_mechanism { SCRAM_SHA_256 = 1, SCRAM_SHA_512 };
 
 /* The entities to which a quota applies. Each is named, or stands for all that have no quota of their own. */
@@ -156,13 +156,13 @@ bool quota_entity_find(struct slice name, enum quota_entity *out); /* false: the
 
 /* Appends the record's value. */
 void record_encode(const struct meta_record *r, struct bytes *out);
-/* E_UNSUPPORTED_VERSION  a frame, type or version that this node doesn't know, or a record for which the image has no place
+/* E_UNSUPPORTED_VERSION  a frame, type or version that this node doesn't know, or a type that images don't store
  * E_TRUNCATED, E_MALFORMED  not a record
  * E_NOMEM                the arena's limit */
 enum err record_decode(struct slice value, struct arena *a, struct meta_record *out);
 const char *record_name(enum record_type type); /* "PARTITION" */
 
-/* ---- for tools that show every record, also those without a place in the image ---- */
+/* ---- for tools that show every record, also the types that images don't store ---- */
 struct record_message {
     int16_t type;
     int16_t version;
@@ -171,7 +171,7 @@ struct record_message {
 };
 /* Errors: those of record_decode(). */
 enum err record_message_decode(struct slice value, struct arena *a, struct record_message *out);
-/* E_UNSUPPORTED_VERSION: the image has no place for it. */
+/* Converts a message to a record. E_UNSUPPORTED_VERSION: images don't store this type of record. */
 enum err record_of_message(const struct record_message *m, struct arena *a, struct meta_record *out);
 /* Appends Kafka's name of the type, "TOPIC_RECORD". */
 void record_message_name(const struct record_message *m, struct bytes *out);

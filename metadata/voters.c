@@ -22,7 +22,7 @@ struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host
     return e;
 }
 
-/* ---- looking one up ---- */
+/* ---- lookups ---- */
 
 int32_t voter_server_first(int32_t node)
 {

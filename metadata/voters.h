@@ -45,15 +45,15 @@ struct voters {
     int16_t kraft_version;
     struct voter v[VOTERS_MAX];
     int32_t
-        awaited; /* node id + 1 of a fixed voter whose old directory was taken out, its new one not in yet; 0: none */
+        awaited; /* node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none */
     /* From a snapshot's header: the Raft index of its last entry, and of this configuration. 0 in the log. */
     int64_t index;
     int64_t configuration_index;
 };
 
-int32_t voter_server_first(int32_t node);                    /* of a voter that a cluster begins with */
+int32_t voter_server_first(int32_t node);                    /* the server id of an initial voter */
 int32_t voter_server_added(const struct uuid *directory_id); /* 31 bits, the highest one set */
-/* Where it is in v, -1: nowhere. */
+/* Return the voter's index in voters->v, or -1. */
 int voters_of_server(const struct voters *voters, int32_t server_id);
 int voters_of_node(const struct voters *voters, int32_t node);
 /* The voter with this node id and this directory. A voter whose directory isn't recorded (zero) matches any. */
@@ -61,16 +61,17 @@ int voters_of_directory(const struct voters *voters, int32_t node, const struct 
 int voters_voting(const struct voters *voters);                    /* how many vote */
 bool voters_alone(const struct voters *voters, int32_t server_id); /* true: only this one votes */
 
-/* Each adds one batch at `at`. The configuration takes voters_records() offsets, the barrier one. leader: a server id. */
+/* voters_batch() appends a configuration, which takes voters_records() offsets. barrier_batch() appends a barrier, which takes one;
+ * `leader` is a server id. */
 int voters_records(const struct voters *voters);
 void voters_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
                   struct bytes *out);
 void barrier_batch(const struct batch_place *at, int32_t leader, const struct voters *voters, struct arena *a,
                    struct bytes *out);
 
-/* true: this batch is a configuration, although perhaps a malformed one. */
+/* Returns true if the batch holds a configuration of voters, even a malformed one. */
 bool voters_in(const struct batch_content *c);
-/* true: it is a leader's barrier. */
+/* Returns true if the batch is a barrier: the LeaderChange record that starts an epoch. */
 bool barrier_in(const struct batch_content *c);
 /* E_MALFORMED; E_UNSUPPORTED_VERSION: of a newer version, written by Kafka, or with too many voters. */
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out);

@@ -1,7 +1,7 @@
 #include "metadata/walk.h"
 #include "base/check.h"
 
-enum { SEEN_COST = 4 }; /* visiting so many partitions costs as much as a record, if no cache holds them */
+enum { SEEN_COST = 4 }; /* visiting this many uncached partitions costs as much as one record */
 
 struct walk *walk_of(struct ctl_out *o)
 {
@@ -29,7 +29,7 @@ void walk_step(struct walk *w, const struct image *tip, struct ctl_out *o)
     ASSERT(!w->name.p || (w->topic && slice_eq(w->topic->name, w->name)));
 }
 
-/* Remembers the place. The name is copied only if it is another one. */
+/* Saves the position for the next step. The topic's name is copied only if it has changed. */
 static void pause(struct walk *w, int32_t index)
 {
     if (!w->name.p || !slice_eq(w->name, w->topic->name))

@@ -1,7 +1,7 @@
 /* Visits every partition of every topic, for decisions of the controller that run in short steps (ctl_pause() in controller.h). Between
- * two steps it remembers where it is. Partitions may change meanwhile, but no topic comes or goes.
+ * two steps it remembers where it is. Partitions may change meanwhile, but no topic is created or deleted.
  *
- *     struct walk *w = walk_of(o);              lies in o->state; put one into a struct of your own if you keep more there
+ *     struct walk *w = walk_of(o);              uses o->state; a decision with more state embeds a struct walk in its own
  *     walk_step(w, tip, o);                     at the start of each step
  *     while ((p = walk_next(w))) …              w->topic is the topic of p
  *     if (!w->over) return;                     there is more: the decision is called again
@@ -12,9 +12,9 @@
 
 struct walk {
     bool begun, over;
-    struct slice name; /* where it goes on */
+    struct slice name; /* with `index`: where the next step resumes */
     int32_t index;
-    /* of this step */
+    /* The fields below are set during a step. */
     struct ctl_out *out;
     const struct image_topic *topic;
     struct image_topics topics;

@@ -55,8 +55,8 @@ static inline struct slice image_int_key(uint8_t to[4], int32_t n)
 struct image_acl *image_acl_make(struct free_list *fl, const struct AccessControlEntryRecord *r);
 
 enum { NAME_KEY_MAX = 2 * 256 };
-/* Returns true if the name has '.' or '_'. *key is then the beginning of its key in `collisions`, which names
- * that collide share. */
+/* Returns true if the topic name has '.' or '_'. *key is then the key prefix that it shares with all colliding names in
+ * `collisions`. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key);
 
 /* ---- for messages ---- */

@@ -80,7 +80,7 @@ const struct image_broker *image_broker(const struct image *i, int32_t id)
 
 const char *refuse_register_broker(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    return r->register_broker.id < 0 ? arena_printf(a, "broker %d is registered", r->register_broker.id)
+    return r->register_broker.id < 0 ? arena_printf(a, "broker id %d is negative", r->register_broker.id)
                                      : NULL;
 }
 
@@ -93,8 +93,7 @@ const char *refuse_unregister_broker(const struct image *i, const struct meta_re
 {
     int32_t id = r->unregister_broker.broker_id;
 
-    return image_broker(i, id) ? NULL
-                               : arena_printf(a, "broker %d, which isn't registered, is unregistered", id);
+    return image_broker(i, id) ? NULL : arena_printf(a, "broker %d is removed, but it isn't registered", id);
 }
 
 void replay_unregister_broker(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -110,7 +109,7 @@ const char *refuse_broker_change(const struct image *i, const struct meta_record
     const struct image_broker *b = image_broker(i, c->id);
 
     if (!b)
-        return arena_printf(a, "broker %d, which isn't registered, changes", c->id);
+        return arena_printf(a, "broker %d changes, but it isn't registered", c->id);
     if (b->reg.epoch != c->epoch)
         return arena_printf(a, "a change of broker %d names epoch %" PRId64 ", but it has %" PRId64, c->id,
                             c->epoch, b->reg.epoch);
@@ -186,7 +185,7 @@ const char *refuse_register_controller(const struct image *i, const struct meta_
 {
     int32_t id = r->register_controller.id;
 
-    return id < 0 ? arena_printf(a, "controller %d is registered", id) : NULL;
+    return id < 0 ? arena_printf(a, "controller id %d is negative", id) : NULL;
 }
 
 void replay_register_controller(struct image *i, struct free_list *fl, const struct meta_record *r)

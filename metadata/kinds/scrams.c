@@ -4,7 +4,7 @@
 
 enum { SCRAM_KEY_MAX = 1024 };
 
-/* The user, then the mechanism. */
+/* Builds a key from the user's name and the mechanism. */
 static struct slice scram_key_write(uint8_t to[SCRAM_KEY_MAX], struct slice user, int8_t mechanism)
 {
     ASSERT(user.len < SCRAM_KEY_MAX);

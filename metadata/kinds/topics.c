@@ -374,7 +374,7 @@ void replay_remove_topic(struct image *i, struct free_list *fl, const struct met
 
 /* ---- records of partitions ---- */
 
-/* p is the partition as the record leaves it. */
+/* Returns why the partition would be invalid, or NULL. p is its state after the record. */
 static const char *refuse_state(const struct image_topic *t, struct record_partition p, struct arena *a)
 {
     const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
@@ -416,8 +416,8 @@ const char *refuse_partition(const struct image *i, const struct meta_record *r,
         return arena_printf(a, "partition %d belongs to topic id %s, which doesn't exist", p->index,
                             id_text(p->topic, a));
     if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
-        return arena_printf(a, "partition %d of %.*s comes where %u is the next", p->index, TEXT(t->name),
-                            t->partitions.count);
+        return arena_printf(a, "partition %d of %.*s is out of order: expected partition %u", p->index,
+                            TEXT(t->name), t->partitions.count);
     return refuse_state(t, *p, a);
 }
 

@@ -2,20 +2,20 @@
 #include "base/check.h"
 #include "metadata/image_check.h"
 
-static void heir_proposes(void *arg, struct ctl_batch *b)
+static void follower_propose(void *arg, struct ctl_batch *b)
 {
     struct cluster *c = arg;
 
-    ASSERT(c->takeovers > 0); /* it doesn't lead before */
+    ASSERT(c->takeovers > 0); /* it proposes nothing before a takeover */
     c->w.proposed[c->w.n_proposed++] = b;
 }
 
-static void heir_random(void *arg, uint8_t seed[16])
+static void follower_random(void *arg, uint8_t seed[16])
 {
     memset(seed, ((struct cluster *)arg)->takeovers, 16);
 }
 
-static const struct ctl_ops HEIR_OPS = {.propose = heir_proposes, .random = heir_random};
+static const struct ctl_ops FOLLOWER_OPS = {.propose = follower_propose, .random = follower_random};
 
 void cluster_start(struct cluster *c)
 {
@@ -29,7 +29,7 @@ void cluster_start_at(struct cluster *c, int16_t metadata_version)
     memset(c, 0, sizeof(*c));
     c->dirs = 1;
     ctl_world_start_empty(&c->w);
-    c->follower = ctl_new(c->w.heap, &c->w.rules, &HEIR_OPS, c);
+    c->follower = ctl_new(c->w.heap, &c->w.rules, &FOLLOWER_OPS, c);
     cluster_call(c, decide_bootstrap, &b, NULL, 0);
 }
 
@@ -40,10 +40,10 @@ void cluster_stop(struct cluster *c)
     ctl_world_stop(&c->w);
 }
 
-/* Between the batches of a decision an image may be as it is only then. */
-static void each_fault(void *arg, const char *sentence, bool note)
+/* Fails the test on a fault. A note about an unfinished decision fails it only if the decision is complete (*arg). */
+static void fail_on_fault(void *arg, const char *sentence, bool note)
 {
-    if (!note || (*(const bool *)arg && strstr(sentence, "that is so while")))
+    if (!note || (*(const bool *)arg && strstr(sentence, "this is normal while")))
         test_fail(__FILE__, __LINE__, "%s", sentence);
 }
 
@@ -53,7 +53,7 @@ static void check_image(struct cluster *c, bool over)
 
     if (fault)
         test_fail(__FILE__, __LINE__, "%s", fault);
-    image_faults(ctl_image(c->w.c), c->w.heap, each_fault, &over);
+    image_faults(ctl_image(c->w.c), c->w.heap, fail_on_fault, &over);
     CHECK(image_equal(ctl_image(c->w.c), ctl_image(c->follower), c->w.heap));
 }
 
@@ -63,7 +63,7 @@ static void commit_one(struct cluster *c)
     ctl_world_commit(&c->w);
 }
 
-/* call: the one that is settled; NULL: it isn't looked at. */
+/* Runs and commits all pending decisions, and checks the image after each batch. call: the request in progress, or NULL. */
 static void settle(struct cluster *c, const struct ctl_call *call)
 {
     struct image *before = image_ref(ctl_image(c->w.c));
@@ -259,7 +259,7 @@ const struct record_partition *cluster_part(struct cluster *c, const char *topic
     return &r->partition;
 }
 
-static void say(struct bytes *b, const char *before, struct ids v)
+static void append_ids(struct bytes *b, const char *before, struct ids v)
 {
     for (int i = 0; i < v.n; i++)
         bytes_printf(b, "%s%d", i ? " " : before, v.v[i]);
@@ -272,14 +272,14 @@ const char *cluster_text(struct cluster *c, const char *topic, int32_t index)
     const char *text;
 
     bytes_init(&b, c->w.heap);
-    say(&b, "", p->replicas);
+    append_ids(&b, "", p->replicas);
     bytes_printf(&b, "/");
-    say(&b, "", p->isr);
+    append_ids(&b, "", p->isr);
     bytes_printf(&b, " L%d E%d", p->leader, p->leader_epoch);
-    say(&b, " elr ", p->elr);
-    say(&b, " last ", p->last_elr);
-    say(&b, " adding ", p->adding);
-    say(&b, " removing ", p->removing);
+    append_ids(&b, " elr ", p->elr);
+    append_ids(&b, " last ", p->last_elr);
+    append_ids(&b, " adding ", p->adding);
+    append_ids(&b, " removing ", p->removing);
     bytes_printf(&b, "%s", p->recovering ? " recovering" : "");
     text = arena_str(&c->w.arena, bytes_slice(&b));
     bytes_drop(&b);

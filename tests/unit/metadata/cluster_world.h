@@ -1,5 +1,5 @@
-/* For tests of decisions over many brokers: a controller and one that follows its log. After each decision the image
- * keeps every invariant, and the follower's image is equal: what was decided is what was written. */
+/* For tests of decisions with many brokers: an active controller, and a second one that follows its log. After each batch the image
+ * must keep every invariant, and the follower's image must equal the leader's. */
 #pragma once
 #include "metadata/change.h"
 #include "metadata/invariant.h"
@@ -8,42 +8,41 @@
 struct cluster {
     struct ctl_world w;
     struct controller *follower;
-    struct image *before; /* of the last decision */
+    struct image *before; /* the image before the last decision */
     uint8_t incarnations;
-    int dirs;      /* of each broker; 1 */
-    int dirs_gone; /* so many others were there before them */
+    int dirs;      /* log directories of each broker; 1 by default */
+    int dirs_gone; /* skips this many directory ids, as if the disks were replaced */
     int takeovers;
-    bool midway; /* the last takeover has left something: the caller says when no more */
+    bool midway; /* a takeover left a decision unfinished; the test clears this flag */
 };
 
 void cluster_start(struct cluster *c);
 void cluster_start_at(struct cluster *c, int16_t metadata_version);
 void cluster_stop(struct cluster *c);
-/* Decides, commits, follows, checks. Any error is in `out`. */
+/* Decides a request, commits its records, replays them on the follower and checks both images. Any error is in `out`. */
 void cluster_call(struct cluster *c, ctl_decide_fn decide, const void *in, void *out, int16_t version);
-/* The same, but the controller ends when so many batches of it have committed, and the one that followed leads. */
+/* Like cluster_call(), but the controller loses its leadership after `batches` batches have committed, and the follower takes over. */
 void cluster_takeover(struct cluster *c, ctl_decide_fn decide, const void *in, void *out, int16_t version,
                       int batches);
 
-/* The same for what was submitted to c->w. */
+/* Like cluster_call(), for the requests that were already submitted to c->w. */
 void cluster_settle(struct cluster *c);
 
-/* A new incarnation of a broker with one directory of its own; E_OK: its epoch is in the image. kept: it says that
- * nothing was lost. */
+/* Registers a new incarnation of a broker. E_OK: its epoch is in the image. kept: the broker reports that it lost no records. */
 enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool kept);
-/* A heartbeat of a broker that has caught up; what it wants is in `beat`, whose broker is filled in. */
+/* Sends `beat` as the heartbeat of a broker that has caught up. Fills in the broker's id, epoch and metadata offset. */
 struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
                                             struct BrokerHeartbeatRequest *beat);
 void cluster_join(struct cluster *c, int32_t id, const char *rack); /* registers, unfences */
 bool cluster_fence(struct cluster *c, int32_t id);
 int16_t cluster_create(struct cluster *c, const char *name, int partitions, int factor);
-/* One partition, on these brokers. */
+/* Creates a topic with one partition on these brokers. */
 void cluster_place(struct cluster *c, const char *name, int n, const int32_t *replicas);
 void cluster_set(struct cluster *c, enum config_resource type, const char *resource, const char *name,
                  const char *value);
 int16_t cluster_feature(struct cluster *c, const char *name, int level, int8_t type);
 
 const struct record_partition *cluster_part(struct cluster *c, const char *topic, int32_t index);
-/* "1 2 3/1 2 L1 E0" : replicas, ISR, leader, its epoch; then " elr 2", " last 1", " adding 3", " removing 1",
- * " recovering" where there are any. */
+/* Returns a partition as text. "1 2 3/1 2 L1 E0" shows replicas, ISR, leader and leader epoch. " elr 2", " last 1", " adding 3", "
+ * removing 1" and " recovering" follow where they apply. */
 const char *cluster_text(struct cluster *c, const char *topic, int32_t index);

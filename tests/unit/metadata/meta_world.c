@@ -358,7 +358,7 @@ void ctl_world_broker(struct ctl_world *w, int32_t id, const char *rack)
     struct BrokerRegistrationRequest req;
     struct BrokerRegistrationResponse resp;
     struct BrokerHeartbeatRequest beat;
-    struct BrokerHeartbeatResponse beaten;
+    struct BrokerHeartbeatResponse beat_resp;
 
     proto_defaults(&BrokerRegistrationRequest_type, &req);
     req.broker_id = id;
@@ -378,13 +378,13 @@ void ctl_world_broker(struct ctl_world *w, int32_t id, const char *rack)
     ctl_world_call(w, decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4);
     CHECK_EQ(resp.error_code, 0);
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
-    proto_defaults(&BrokerHeartbeatResponse_type, &beaten);
+    proto_defaults(&BrokerHeartbeatResponse_type, &beat_resp);
     beat.broker_id = id;
     beat.broker_epoch = beat.current_metadata_offset = resp.broker_epoch;
     ctl_world_call(w, decide_broker_heartbeat,
-                   &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beaten, 1);
-    CHECK_EQ(beaten.error_code, 0);
-    CHECK(!beaten.is_fenced);
+                   &(struct broker_heartbeat){.request = &beat, .lowest_offset = INT64_MAX}, &beat_resp, 1);
+    CHECK_EQ(beat_resp.error_code, 0);
+    CHECK(!beat_resp.is_fenced);
 }
 
 static void call_done(struct ctl_request *r, enum err err)

@@ -1,4 +1,4 @@
-/* For tests of metadata: random histories, and a controller whose log is a row of offsets. */
+/* For tests of metadata: random records, and a controller whose batches the test commits by hand. */
 #pragma once
 #include "metadata/controller.h"
 #include "proto_gen.h"
@@ -15,7 +15,7 @@ struct ctl_world {
     struct arena arena;
     struct ctl_batch *proposed[CTL_FLIGHT_MAX];
     int n_proposed;
-    size_t largest; /* batch of all proposed so far, in bytes */
+    size_t largest; /* size of the largest batch proposed so far, in bytes */
     uint64_t seed;
     int32_t broker_epoch;
 };
@@ -27,19 +27,19 @@ struct ctl_call {
 };
 
 void ctl_world_start_empty(struct ctl_world *w); /* leads an empty log */
-void ctl_world_start(struct ctl_world *w);       /* the first records are there */
+void ctl_world_start(struct ctl_world *w);       /* also writes the bootstrap records */
 /* Registers and unfences broker `id` in `rack` (NULL: none). */
 void ctl_world_broker(struct ctl_world *w, int32_t id, const char *rack);
 void ctl_world_submit(struct ctl_world *w, struct ctl_call *call, ctl_decide_fn decide, const void *in,
                       void *out, int16_t version);
-void ctl_world_turns(struct ctl_world *w);  /* as many as want to run */
-void ctl_world_commit(struct ctl_world *w); /* the oldest batch in flight */
-void ctl_world_settle(struct ctl_world *w); /* until nothing waits */
-/* Submit, settle, and the reply must be there. */
+void ctl_world_turns(struct ctl_world *w);  /* runs ctl_turn() until it has no more work */
+void ctl_world_commit(struct ctl_world *w); /* commits the oldest batch in flight */
+void ctl_world_settle(struct ctl_world *w); /* runs and commits until the controller is idle */
+/* Submits a request, commits its records, and checks that it got a response. */
 void ctl_world_call(struct ctl_world *w, ctl_decide_fn decide, const void *in, void *out, int16_t version);
 void ctl_world_stop(struct ctl_world *w); /* checks that nothing leaked */
 
-/* CreateTopics of one topic, as most tests need it; and its answer. */
+/* create_one() builds a CreateTopics request for one topic. created() runs the request and returns that topic's result. */
 struct CreateTopicsRequest create_one(struct ctl_world *w, const char *name, int partitions, int factor);
 const struct CreateTopicsResponse_CreatableTopicResult *created(struct ctl_world *w,
                                                                 const struct CreateTopicsRequest *req);

@@ -4,7 +4,7 @@
 #include "metadata/image.h"
 #include <time.h>
 
-static const uint8_t HERE[16] = {[10] = 0xff, 0xff, 10, 0, 0, 7};
+static const uint8_t CLIENT_IP[16] = {[10] = 0xff, 0xff, 10, 0, 0, 7};
 
 struct acl_text {
     const char *principal, *host;
@@ -27,10 +27,10 @@ static void add(struct image *i, struct free_list *g, int id, const struct acl_t
     image_replay(i, g, &r);
 }
 
-static struct acl_question ask(const char *user, enum acl_operation op, const char *topic)
+static struct acl_question question(const char *user, enum acl_operation op, const char *topic)
 {
     return (struct acl_question){.who = {SLICE("User"), SLICE(user)},
-                                 .ip = HERE,
+                                 .ip = CLIENT_IP,
                                  .operation = op,
                                  .type = RES_TOPIC,
                                  .name = SLICE(topic)};
@@ -74,11 +74,11 @@ static const struct rule RULES[] = {
      ACL_SAYS_YES},
 };
 
-/* Each rule of Kafka's authorizer gives its answer. */
+/* acl_decide() follows each rule of Kafka's authorizer. */
 TEST_EACH(acl, rules_of_kafka, RULES)
 {
     struct heap *h = heap_new(true);
-    struct acl_question q = ask("a", row->op, row->topic);
+    struct acl_question q = question("a", row->op, row->topic);
     struct free_list g;
     struct image *i;
 
@@ -95,22 +95,22 @@ TEST_EACH(acl, rules_of_kafka, RULES)
 static const char *const NAMES[] = {"a",  "ab",  "abc", "abcd", "abd", "b",   "*",
                                     "ba", "abc", "ac",  "a-",   "b-1", "b-2", "bb"};
 enum { N_NAMES = sizeof(NAMES) / sizeof(NAMES[0]) };
-static const char *const WHO[] = {"User:a", "User:b", "User:*"};
+static const char *const PRINCIPALS[] = {"User:a", "User:b", "User:*"};
 
-static const char *some_name(struct test_random *r, char *room)
+static const char *random_name(struct test_random *r, char *buffer)
 {
-    int n = sprintf(room, "%s", NAMES[test_random_below(r, N_NAMES)]);
+    int n = sprintf(buffer, "%s", NAMES[test_random_below(r, N_NAMES)]);
 
-    if (test_random_below(r, 10) == 0) /* longer than what keys hold, and with bytes that no text has */
+    if (test_random_below(r, 10) == 0) /* longer than a search key, and with bytes that aren't valid text */
         for (uint64_t more = 395 + test_random_below(r, 12); more > 0; more--)
-            n += sprintf(room + n, "%c",
+            n += sprintf(buffer + n, "%c",
                          test_random_below(r, 100) ? 'x' : 0xfe + (int)test_random_below(r, 2));
-    return room;
+    return buffer;
 }
 
-static enum acl_answer decide_slowly(const struct image *i, const struct acl_question *q)
+static enum acl_answer decide_by_full_search(const struct image *i, const struct acl_question *q)
 {
-    enum acl_answer said = ACL_SAYS_NOTHING;
+    enum acl_answer result = ACL_SAYS_NOTHING;
     struct image_acls w = image_acls_all(i);
     const struct image_acl *a;
 
@@ -126,9 +126,9 @@ static enum acl_answer decide_slowly(const struct image *i, const struct acl_que
             continue;
         if (a->acl.permission_type == ACL_DENY)
             return ACL_SAYS_NO;
-        said = ACL_SAYS_YES;
+        result = ACL_SAYS_YES;
     }
-    return said;
+    return result;
 }
 
 static const struct {
@@ -142,21 +142,22 @@ TEST_EACH(acl, index_agrees_with_a_full_search, SEEDS)
     struct test_random r;
     struct free_list g;
     struct image *i;
-    char room[900];
+    char buffer[900];
 
     test_random_init(&r, (uint64_t)row->seed);
     free_list_init(&g, h);
     i = image_new(&g);
     for (int n = 0; n < 40; n++)
         add(i, &g, n,
-            &(struct acl_text){.principal = WHO[test_random_below(&r, 3)],
+            &(struct acl_text){.principal = PRINCIPALS[test_random_below(&r, 3)],
                                .host = "*",
                                .permission = test_random_below(&r, 4) ? ACL_ALLOW : ACL_DENY,
                                .operation = OP_READ,
                                .pattern = test_random_below(&r, 2) ? ACL_LITERAL : ACL_PREFIXED,
-                               .resource = some_name(&r, room)});
+                               .resource = random_name(&r, buffer)});
     for (int n = 0; n < 2000; n++) {
-        struct acl_question q = ask(test_random_below(&r, 2) ? "a" : "b", OP_READ, some_name(&r, room));
+        struct acl_question q =
+            question(test_random_below(&r, 2) ? "a" : "b", OP_READ, random_name(&r, buffer));
         struct acl_filter f = {.resource_type = RES_TOPIC,
                                .pattern = ACL_MATCH,
                                .resource = q.name,
@@ -168,17 +169,17 @@ TEST_EACH(acl, index_agrees_with_a_full_search, SEEDS)
 
         while ((a = image_acls_next(&w)))
             any |= acl_matches(&f, &a->acl);
-        CHECK_EQ(acl_decide(i, &q), decide_slowly(i, &q));
+        CHECK_EQ(acl_decide(i, &q), decide_by_full_search(i, &q));
         CHECK_EQ(acl_exists(i, RES_TOPIC, q.name), any);
     }
     heap_drop(h);
 }
 
-struct some {
+struct any_resource_case {
     struct acl_text acls[3];
     bool allowed;
 };
-static const struct some SOME[] = {
+static const struct any_resource_case ANY_RESOURCE_CASES[] = {
     {{{0}}, false},
     {{{"User:a", "*", ALLOW, OP_WRITE, ACL_LITERAL, "t"}}, true},
     {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, false},
@@ -192,11 +193,11 @@ static const struct some SOME[] = {
      false},
 };
 
-/* A user who may write to any topic may also get a producer id. */
-TEST_EACH(acl, some_resource_is_allowed, SOME)
+/* acl_allows_some() is true if the user may write to at least one topic. Such a user may also get a producer id. */
+TEST_EACH(acl, some_resource_is_allowed, ANY_RESOURCE_CASES)
 {
     struct heap *h = heap_new(true);
-    struct acl_question q = ask("a", OP_WRITE, "");
+    struct acl_question q = question("a", OP_WRITE, "");
     struct free_list g;
     struct image *i;
 
@@ -332,7 +333,7 @@ static clock_t decide_once_for_each_acl(int acls)
     struct free_list g;
     struct image *i;
     clock_t from;
-    int said = 0;
+    int result = 0;
 
     free_list_init(&g, h);
     i = image_new(&g);
@@ -356,11 +357,11 @@ static clock_t decide_once_for_each_acl(int acls)
 
         (void)snprintf(user, sizeof(user), "u%d", n % 100);
         (void)snprintf(topic, sizeof(topic), "orders-%d", n % (acls / 50));
-        q = ask(user, OP_READ, topic);
-        said += acl_decide(i, &q) == ACL_SAYS_YES;
+        q = question(user, OP_READ, topic);
+        result += acl_decide(i, &q) == ACL_SAYS_YES;
     }
     from = clock() - from;
-    CHECK(said > 0);
+    CHECK(result > 0);
     heap_drop(h);
     return from;
 }

@@ -1,10 +1,10 @@
 #include "tests/unit/metadata/cluster_world.h"
 
-/* Brokers that register, beat, leave, die and come back; controllers that register. */
+/* Registration, heartbeats, shutdown and fencing of brokers, and registration of controllers. */
 
 static const int32_t ONE_TWO[] = {1, 2};
 
-static void two(struct cluster *c)
+static void start_with_topics(struct cluster *c)
 {
     cluster_start(c);
     for (int i = 1; i <= 3; i++)
@@ -15,7 +15,7 @@ static void two(struct cluster *c)
 
 /* ---- registration ---- */
 
-static const uint8_t OWN_DIR = 101, OTHER_DIR = 50, TWOS_DIR = 102;
+static const uint8_t OWN_DIR = 101, OTHER_DIR = 50, BROKER_2_DIR = 102;
 
 struct registration_row {
     int32_t id;
@@ -23,7 +23,7 @@ struct registration_row {
     uint8_t dir;
     int n_dirs; /* all the same */
     bool connected, session, zk;
-    int16_t metadata_min, metadata_max; /* 0, 0: not told */
+    int16_t metadata_min, metadata_max; /* 0, 0: the request omits the feature */
     int16_t weir_min;
     enum err err;
 };
@@ -36,16 +36,18 @@ static const struct registration_row REGISTRATIONS[] = {
     {1, "cluster", OWN_DIR, 1, false, false, true, 7, 30, 0, E_BROKER_ID_NOT_REGISTERED},
     {1, "cluster", OWN_DIR, 0, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
     {1, "cluster", OWN_DIR, 2, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", TWOS_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", 0, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION}, /* Kafka's own */
+    {1, "cluster", BROKER_2_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", 0, 1, false, false, false, 7, 30, 0,
+     E_INVALID_REGISTRATION}, /* an id that Kafka reserves */
     {1, "cluster", OWN_DIR, 1, false, false, false, 0, 0, 0, E_INVALID_REGISTRATION},
     {1, "cluster", OWN_DIR, 1, false, false, false, 7, 29, 0, E_UNSUPPORTED_VERSION},
     {1, "cluster", OWN_DIR, 1, false, false, false, 7, 30, 1, E_UNSUPPORTED_VERSION},
     {-1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
 };
 
-/* A registration replaces one that has ended, and only that; what can't be is refused with Kafka's code. */
-TEST_EACH(brokers, registration, REGISTRATIONS)
+/* A broker's registration replaces the previous one only if that process has ended. An invalid registration is refused with Kafka's
+ * error code. */
+TEST_EACH(brokers, registration_is_accepted_or_refused, REGISTRATIONS)
 {
     struct BrokerRegistrationRequest req;
     struct BrokerRegistrationResponse resp;
@@ -54,7 +56,7 @@ TEST_EACH(brokers, registration, REGISTRATIONS)
     int64_t epoch;
     int n = 0;
 
-    two(&c);
+    start_with_topics(&c);
     epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
     proto_defaults(&BrokerRegistrationRequest_type, &req);
     proto_defaults(&BrokerRegistrationResponse_type, &resp);
@@ -85,8 +87,8 @@ TEST_EACH(brokers, registration, REGISTRATIONS)
 
 /* ---- leaving ---- */
 
-static struct BrokerHeartbeatResponse beat(struct cluster *c, int32_t id, bool fence, bool leave,
-                                           const struct broker_heartbeat *known)
+static struct BrokerHeartbeatResponse send_heartbeat(struct cluster *c, int32_t id, bool fence, bool leave,
+                                                     const struct broker_heartbeat *known)
 {
     struct BrokerHeartbeatRequest req;
     struct BrokerHeartbeatResponse resp;
@@ -105,68 +107,69 @@ static struct BrokerHeartbeatResponse beat(struct cluster *c, int32_t id, bool f
     return resp;
 }
 
-/* A controlled shutdown: leaders move, then the broker waits until the others have seen it, then it may go, fenced. */
+/* In a controlled shutdown, the broker's partitions get new leaders first. When all other brokers have seen that, the broker is fenced
+ * and may stop. */
 TEST(brokers, controlled_shutdown_waits_for_the_others)
 {
     struct broker_heartbeat known = {.lowest_offset = 5};
     struct BrokerHeartbeatResponse r;
     struct cluster c;
 
-    two(&c);
-    r = beat(&c, 1, false, true, &known);
+    start_with_topics(&c);
+    r = send_heartbeat(&c, 1, false, true, &known);
     CHECK(!r.is_fenced && !r.should_shut_down);
     CHECK(image_broker(ctl_image(c.w.c), 1)->reg.in_controlled_shutdown);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/2 L2 E1");
     CHECK_STR(cluster_text(&c, "own", 0), "1/1 L-1 E1");
     known =
         (struct broker_heartbeat){.leaving = true, .leaves_at = ctl_image(c.w.c)->offset, .lowest_offset = 5};
-    r = beat(&c, 1, false, true, &known);
+    r = send_heartbeat(&c, 1, false, true, &known);
     CHECK(!r.is_fenced && !r.should_shut_down);
     known.lowest_offset = known.leaves_at;
-    r = beat(&c, 1, false, true, &known);
+    r = send_heartbeat(&c, 1, false, true, &known);
     CHECK(r.is_fenced && r.should_shut_down && image_broker(ctl_image(c.w.c), 1)->reg.fenced);
     cluster_join(&c, 1, NULL);
     CHECK_STR(cluster_text(&c, "own", 0), "1/1 L1 E2");
     cluster_stop(&c);
 }
 
-/* Who leads nothing may go at once, and who is fenced; who asks to be fenced is. */
-TEST(brokers, who_leads_nothing_goes_at_once)
+/* A broker may shut down at once if it leads no partition or is fenced. A broker that requests fencing is fenced. */
+TEST(brokers, broker_that_leads_nothing_may_stop_at_once)
 {
     struct broker_heartbeat known = {.lowest_offset = 0};
     struct BrokerHeartbeatResponse r;
     struct cluster c;
 
-    two(&c);
-    r = beat(&c, 3, false, true, &known);
+    start_with_topics(&c);
+    r = send_heartbeat(&c, 3, false, true, &known);
     CHECK(r.is_fenced && r.should_shut_down);
-    r = beat(&c, 3, false, true, &known);
+    r = send_heartbeat(&c, 3, false, true, &known);
     CHECK(r.is_fenced && r.should_shut_down);
-    r = beat(&c, 2, true, false, &known);
+    r = send_heartbeat(&c, 2, true, false, &known);
     CHECK(r.is_fenced && !r.should_shut_down);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/1 L1 E0");
-    r = beat(&c, 2, true, false, &known);
+    r = send_heartbeat(&c, 2, true, false, &known);
     CHECK(r.is_fenced && !r.should_shut_down);
-    r = beat(&c, 2, false, false, &known);
+    r = send_heartbeat(&c, 2, false, false, &known);
     CHECK(!r.is_fenced && r.is_caught_up);
     cluster_stop(&c);
 }
 
-/* A directory that failed takes its partitions with it, and no others; the last one stays registered. */
-TEST(brokers, a_failed_directory)
+/* When a broker reports a failed log directory, only the partitions in it go offline. The broker's last directory stays registered. */
+TEST(brokers, failed_directory_takes_its_partitions_offline)
 {
     struct BrokerHeartbeatRequest req;
     const struct image_broker *b;
     struct cluster c;
 
-    two(&c);
+    start_with_topics(&c);
     c.dirs = 2;
     cluster_join(&c, 1, NULL); /* "own" lies in the directory that it had before */
     proto_defaults(&BrokerHeartbeatRequest_type, &req);
     req.offline_log_dirs.v = (struct uuid[]){{{[0] = 7}}};
     req.offline_log_dirs.n = 1;
     (void)cluster_beat(&c, 1, &req);
-    CHECK_STR(cluster_text(&c, "own", 0), "1/1 L1 E0"); /* not one of its own */
+    CHECK_STR(cluster_text(&c, "own", 0), "1/1 L1 E0"); /* the broker has no such directory */
     req.offline_log_dirs.v = (struct uuid[]){image_broker(ctl_image(c.w.c), 1)->reg.dirs.v[0]};
     (void)cluster_beat(&c, 1, &req);
     CHECK_STR(cluster_text(&c, "own", 0), "1/1 L-1 E1");
@@ -178,14 +181,14 @@ TEST(brokers, a_failed_directory)
     cluster_stop(&c);
 }
 
-/* Evidence is of one incarnation: what was seen of the last doesn't fence this one. */
-TEST(brokers, evidence_of_another_incarnation_fences_nobody)
+/* A request to fence a broker's previous incarnation doesn't fence the current one. */
+TEST(brokers, fencing_an_old_epoch_has_no_effect)
 {
     struct broker_fence f = {.id = 1};
     bool fenced = true;
     struct cluster c;
 
-    two(&c);
+    start_with_topics(&c);
     f.epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
     cluster_join(&c, 1, NULL);
     cluster_call(&c, decide_fence_broker, &f, &fenced, 0);
@@ -193,14 +196,14 @@ TEST(brokers, evidence_of_another_incarnation_fences_nobody)
     cluster_stop(&c);
 }
 
-/* Who is unregistered is in no ISR and no ELR, and its number is free. */
-TEST(brokers, unregistered)
+/* An unregistered broker is removed from the image and from the ISR. Unregistering it again fails. */
+TEST(brokers, unregistered_broker_leaves_the_isr)
 {
     struct UnregisterBrokerRequest req = {.broker_id = 1};
     struct UnregisterBrokerResponse resp = {0};
     struct cluster c;
 
-    two(&c);
+    start_with_topics(&c);
     cluster_call(&c, decide_unregister_broker, &req, &resp, 0);
     CHECK(resp.error_code == 0 && !image_broker(ctl_image(c.w.c), 1));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/2 L2 E1");
@@ -210,14 +213,14 @@ TEST(brokers, unregistered)
     cluster_stop(&c);
 }
 
-/* Controllers register from the level on that brought the record; a new incarnation replaces the old one. */
+/* A controller can register, and a new incarnation replaces the old one. A negative id is refused. */
 TEST(brokers, controllers_register)
 {
     struct ControllerRegistrationRequest req;
     struct ControllerRegistrationResponse resp;
     struct cluster c;
 
-    two(&c);
+    start_with_topics(&c);
     proto_defaults(&ControllerRegistrationRequest_type, &req);
     for (uint8_t i = 1; i <= 2; i++) {
         proto_defaults(&ControllerRegistrationResponse_type, &resp);

@@ -34,7 +34,7 @@ static const struct refusal REFUSALS[] = {
      "Creation of internal topic __cluster_metadata is prohibited."},
 };
 
-/* A topic that can't be is refused with Kafka's code and words, and nothing is written. */
+/* CreateTopics refuses an invalid topic with Kafka's error code and message, and writes nothing. */
 TEST_EACH(controller, create_refused_as_kafka_does, REFUSALS)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *result;
@@ -56,7 +56,7 @@ TEST_EACH(controller, create_refused_as_kafka_does, REFUSALS)
     ctl_world_stop(&w);
 }
 
-/* A created topic has its partitions with leaders, its settings, and a reply that tells all of it. */
+/* CreateTopics creates the topic, its partitions with their leaders, and its settings. The response reports all of them. */
 TEST(controller, create_makes_topic_partitions_and_settings)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *result;
@@ -88,7 +88,7 @@ TEST(controller, create_makes_topic_partitions_and_settings)
     ctl_world_stop(&w);
 }
 
-/* Validate-only answers as if it were done, and writes nothing. */
+/* With validate_only, CreateTopics responds as if it had created the topic, but writes nothing. */
 TEST(controller, validate_only_writes_nothing)
 {
     struct CreateTopicsRequest req;
@@ -105,9 +105,9 @@ TEST(controller, validate_only_writes_nothing)
     ctl_world_stop(&w);
 }
 
-/* A reply goes when what it was decided on has committed: the second of two equal requests, which wrote
- * nothing, waits for the first. */
-TEST(controller, refusal_waits_for_what_it_saw)
+/* A response is sent only when the state that it was decided on has committed. So TOPIC_ALREADY_EXISTS for a repeated CreateTopics
+ * waits until the first request has committed. */
+TEST(controller, refusal_waits_for_the_commit_it_depends_on)
 {
     struct CreateTopicsRequest req;
     struct CreateTopicsResponse first, second;
@@ -132,17 +132,17 @@ TEST(controller, refusal_waits_for_what_it_saw)
     ctl_world_stop(&w);
 }
 
-static void note_place(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+static void record_order(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     *(int *)out = (*(int *)in)++;
 }
 
-static void noted(struct ctl_request *r, enum err err)
+static void check_done(struct ctl_request *r, enum err err)
 {
     CHECK_OK(err);
 }
 
-/* Requests of nodes are decided before those of clients that came earlier, and a large request ends a turn. */
+/* Requests of nodes are decided before requests of clients, even those that arrived earlier. A costly request ends the loop's turn. */
 TEST(controller, nodes_go_before_clients)
 {
     static const int wanted[] = {2, 0, 3, 1};
@@ -152,13 +152,13 @@ TEST(controller, nodes_go_before_clients)
 
     ctl_world_start(&w);
     for (int i = 0; i < 4; i++) {
-        requests[i] = (struct ctl_request){.decide = note_place,
+        requests[i] = (struct ctl_request){.decide = record_order,
                                            .in = &n,
                                            .out = &places[i],
                                            .of_client = i % 2 == 0,
                                            .cost = i == 0 ? CTL_STEP_MAX : 0,
                                            .arena = &w.arena,
-                                           .done = noted};
+                                           .done = check_done};
         ctl_submit(w.c, &requests[i]);
     }
     CHECK(ctl_turn(w.c, 1000));
@@ -169,7 +169,7 @@ TEST(controller, nodes_go_before_clients)
     ctl_world_stop(&w);
 }
 
-/* When leadership is lost, what wasn't committed has never been, and every request that waits is told so. */
+/* When the controller loses its leadership, it discards uncommitted changes, and every waiting request fails with NOT_CONTROLLER. */
 TEST(controller, lost_leadership_undoes_and_fails_all)
 {
     struct CreateTopicsRequest req;
@@ -197,8 +197,8 @@ TEST(controller, lost_leadership_undoes_and_fails_all)
     ctl_world_stop(&w);
 }
 
-/* Six brokers in two racks, three replicas: every partition lies in both racks, on three brokers, and leaders
- * and replicas are spread evenly. */
+/* With six brokers in two racks and three replicas, every partition has replicas in both racks. Leaders and replicas are spread
+ * evenly. */
 TEST(controller, placement_spreads_over_racks)
 {
     struct CreateTopicsRequest req;
@@ -231,9 +231,8 @@ TEST(controller, placement_spreads_over_racks)
     ctl_world_stop(&w);
 }
 
-/* Deleting a topic takes its partitions and settings along; by name and by id; what isn't there is said to be
- * not. */
-TEST(controller, delete_takes_all_along)
+/* DeleteTopics removes a topic and its partitions, by name or by id. An unknown topic gets an error. */
+TEST(controller, topics_are_deleted_by_name_and_by_id)
 {
     struct DeleteTopicsRequest del;
     struct DeleteTopicsResponse resp;
@@ -271,7 +270,7 @@ TEST(controller, delete_takes_all_along)
     ctl_world_stop(&w);
 }
 
-/* CreatePartitions grows a topic; what wouldn't be growth is refused. */
+/* CreatePartitions adds partitions to a topic. It refuses a count that isn't larger than the current one. */
 TEST(controller, partitions_only_grow)
 {
     static const int counts[] = {3, 2, 7};
@@ -317,7 +316,7 @@ static const struct alter ALTERS[] = {
     {"cleanup.policy", 0, NULL, E_INVALID_REQUEST, NULL},
 };
 
-/* Each operation of IncrementalAlterConfigs does to a setting what it says, or is refused. */
+/* IncrementalAlterConfigs applies SET, DELETE, APPEND and SUBTRACT, and refuses invalid changes. */
 TEST_EACH(controller, incremental_alter, ALTERS)
 {
     struct IncrementalAlterConfigsRequest alter;
@@ -355,7 +354,7 @@ struct long_name {
 };
 static const struct long_name LONG_NAMES[] = {{INT16_MAX, E_OK}, {INT16_MAX + 1, E_INVALID_REQUEST}};
 
-/* A resource whose name a record can't hold is refused: written, it would stop every node that follows. */
+/* A resource name that is too long for a record is refused. Such a record would stop every node that replays it. */
 TEST_EACH(controller, a_resource_with_a_long_name, LONG_NAMES)
 {
     struct IncrementalAlterConfigsRequest alter;
@@ -382,7 +381,7 @@ TEST_EACH(controller, a_resource_with_a_long_name, LONG_NAMES)
     ctl_world_stop(&w);
 }
 
-/* AlterConfigs sets what it names and takes the rest back. */
+/* AlterConfigs sets the settings that it names, and removes all others of the resource. */
 TEST(controller, legacy_alter_replaces_all)
 {
     struct CreateTopicsRequest req;
@@ -412,7 +411,7 @@ TEST(controller, legacy_alter_replaces_all)
     ctl_world_stop(&w);
 }
 
-/* Blocks of producer ids follow each other and go to registered brokers of this incarnation alone. */
+/* The controller allocates consecutive blocks of producer ids, and refuses a broker with a stale epoch. */
 TEST(controller, producer_id_blocks)
 {
     struct AllocateProducerIdsRequest req;
@@ -435,8 +434,8 @@ TEST(controller, producer_id_blocks)
     ctl_world_stop(&w);
 }
 
-/* A new incarnation on the same directories replaces the broker at once, and leads its partitions: in a new
- * epoch, unless it says that nothing was lost; then no partition costs a record. */
+/* A restarted broker with the same directories replaces its old registration at once and still leads its partitions. kept: it reports
+ * that it lost no records. */
 static void new_incarnation(bool kept)
 {
     struct BrokerRegistrationRequest reg;
@@ -444,7 +443,7 @@ static void new_incarnation(bool kept)
     struct BrokerRegistrationResponse resp;
     struct BrokerHeartbeatRequest beat;
     struct broker_heartbeat beats = {.request = &beat, .lowest_offset = INT64_MAX};
-    struct BrokerHeartbeatResponse beaten;
+    struct BrokerHeartbeatResponse beat_resp;
     struct CreateTopicsRequest req;
     struct ctl_world w;
     int64_t epoch, before;
@@ -468,7 +467,8 @@ static void new_incarnation(bool kept)
     reg.log_dirs.n = 1;
     memset(reg.log_dirs.v, 9, sizeof(struct uuid));
     ctl_world_call(&w, decide_broker_registration, &joins, &resp, 4);
-    CHECK_EQ(resp.error_code, err_wire(E_DUPLICATE_BROKER_REGISTRATION)); /* other disks: another broker */
+    CHECK_EQ(resp.error_code,
+             err_wire(E_DUPLICATE_BROKER_REGISTRATION)); /* other disks, so it is another broker */
     memset(reg.log_dirs.v, 2, sizeof(struct uuid));
     reg.previous_broker_epoch = kept ? epoch : -1;
     before = ctl_image(w.c)->offset;
@@ -477,10 +477,10 @@ static void new_incarnation(bool kept)
     CHECK_EQ(image_broker(ctl_image(w.c), 1)->reg.epoch, resp.broker_epoch);
     CHECK(image_broker(ctl_image(w.c), 1)->reg.fenced);
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
-    proto_defaults(&BrokerHeartbeatResponse_type, &beaten);
+    proto_defaults(&BrokerHeartbeatResponse_type, &beat_resp);
     beat.broker_id = 1;
     beat.broker_epoch = beat.current_metadata_offset = resp.broker_epoch;
-    ctl_world_call(&w, decide_broker_heartbeat, &beats, &beaten, 1);
+    ctl_world_call(&w, decide_broker_heartbeat, &beats, &beat_resp, 1);
     for (int i = 0; i < 2; i++) {
         const struct image_partition *p = image_partition(image_topic_by_name(ctl_image(w.c), SLICE("t")), i);
 
@@ -490,17 +490,19 @@ static void new_incarnation(bool kept)
     ctl_world_stop(&w);
 }
 
+/* A restarted broker that may have lost records leads its single-replica partitions in a new leader epoch. */
 TEST(controller, new_incarnation_leads_in_a_new_epoch)
 {
     new_incarnation(false);
 }
 
-TEST(controller, new_incarnation_that_lost_nothing_leads_on)
+/* A restarted broker that lost no records keeps its leader epochs, so no partition record is written. */
+TEST(controller, new_incarnation_that_lost_nothing_keeps_its_epochs)
 {
     new_incarnation(true);
 }
 
-/* As in Kafka, one request can't set two passwords of a user, nor replace one mechanism by the other. Other users don't mind. */
+/* As in Kafka, a request that changes two SCRAM credentials of one user is refused for that user. Its other users are still changed. */
 TEST(controller, a_request_alters_a_user_once)
 {
     const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion set = {

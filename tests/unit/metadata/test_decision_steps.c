@@ -1,14 +1,14 @@
-/* Decisions in steps: no step makes more than a step may, whatever the request holds, and its end is as if it had been
- * made in one. */
+/* Long decisions run in steps. No step exceeds the work limit, whatever the request holds, and the result is the same as without
+ * steps. */
 #include "metadata/decide.h"
 #include "tests/unit/metadata/meta_world.h"
 
-/* A decision that is watched. */
+/* Wraps a decision to count its steps and measure the largest. */
 struct watched {
     ctl_decide_fn decide;
     const void *in;
     int *steps;
-    int *largest; /* records and cost of one */
+    int *largest; /* records plus cost of the largest step */
 };
 
 static void decide_watched(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -21,7 +21,7 @@ static void decide_watched(const struct image *tip, const void *in, void *out, s
         *w->largest = o->records.n + o->cost;
 }
 
-enum { SLACK = 50 }; /* what belongs together may come on top */
+enum { SLACK = 50 }; /* a step may exceed the limit by records that must stay together */
 
 static int call_watched(struct ctl_world *w, ctl_decide_fn decide, const void *in, void *out, int16_t version)
 {
@@ -32,14 +32,14 @@ static int call_watched(struct ctl_world *w, ctl_decide_fn decide, const void *i
     return steps;
 }
 
-static void world(struct ctl_world *w)
+static void start_three_brokers(struct ctl_world *w)
 {
     ctl_world_start(w);
     for (int i = 1; i <= 3; i++)
         ctl_world_broker(w, i, NULL);
 }
 
-/* n topics t0 … of one partition. */
+/* Creates n topics (t0, t1, …) with one partition each. */
 static void make_topics(struct ctl_world *w, int n)
 {
     struct CreateTopicsRequest req;
@@ -64,13 +64,13 @@ static const struct image_topic *topic(struct ctl_world *w, const char *name)
 /* ---- one topic ---- */
 
 struct growth_case {
-    bool by_hand;
+    bool manual;
     bool validate_only;
 };
 static const struct growth_case GROWTHS[] = {{false, false}, {true, false}, {false, true}, {true, true}};
 
-/* Replicas of partition i when they are given. */
-static void by_hand(struct ctl_world *w, int32_t **v, int32_t *n, int i)
+/* The manual replica assignment of partition i. */
+static void assign_manually(struct ctl_world *w, int32_t **v, int32_t *n, int i)
 {
     *n = 2;
     *v = arena_alloc(&w->arena, 2 * sizeof(**v));
@@ -86,14 +86,14 @@ static void check_placed(struct ctl_world *w, const struct growth_case *row, int
         const struct image_partition *p = image_partition(topic(w, "t"), i);
 
         CHECK(p->n_replicas == 2 && p->n_isr == 2 && p->ids[0] != p->ids[1]);
-        CHECK(!row->by_hand || p->leader == 1 + i % 3);
+        CHECK(!row->manual || p->leader == 1 + i % 3);
         leads[p->leader]++;
     }
-    for (int b = 1; b <= 3; b++) /* one placer placed them all */
+    for (int b = 1; b <= 3; b++) /* leaders are spread evenly across all steps */
         CHECK(leads[b] >= (to - from) / 3 - 1 && leads[b] <= (to - from) / 3 + 1);
 }
 
-/* A topic of ten thousand partitions comes in steps, and is placed as by one hand. */
+/* A topic with 10,000 partitions is created in steps, and its leaders are still spread evenly. */
 TEST_EACH(steps, one_large_topic, GROWTHS)
 {
     enum { N = 10000 };
@@ -102,21 +102,21 @@ TEST_EACH(steps, one_large_topic, GROWTHS)
     struct ctl_world w;
     int steps;
 
-    world(&w);
+    start_three_brokers(&w);
     proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
     req.validate_only = row->validate_only;
     PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 1);
     req.topics.v[0].name = SLICE("t");
-    req.topics.v[0].num_partitions = row->by_hand ? -1 : N;
-    req.topics.v[0].replication_factor = row->by_hand ? -1 : 2;
-    if (row->by_hand)
+    req.topics.v[0].num_partitions = row->manual ? -1 : N;
+    req.topics.v[0].replication_factor = row->manual ? -1 : 2;
+    if (row->manual)
         PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableReplicaAssignment, req.topics.v[0].assignments,
                         N);
-    for (int i = 0; row->by_hand && i < N; i++) {
+    for (int i = 0; row->manual && i < N; i++) {
         req.topics.v[0].assignments.v[i].partition_index = N - 1 - i;
-        by_hand(&w, &req.topics.v[0].assignments.v[i].broker_ids.v,
-                &req.topics.v[0].assignments.v[i].broker_ids.n, N - 1 - i);
+        assign_manually(&w, &req.topics.v[0].assignments.v[i].broker_ids.v,
+                        &req.topics.v[0].assignments.v[i].broker_ids.n, N - 1 - i);
     }
     steps = call_watched(&w, decide_create_topics, &req, &resp, 7);
     CHECK_EQ(resp.topics.v[0].error_code, 0);
@@ -129,7 +129,7 @@ TEST_EACH(steps, one_large_topic, GROWTHS)
     ctl_world_stop(&w);
 }
 
-/* So do partitions that are added, to two topics in one request. */
+/* CreatePartitions adds thousands of partitions to two topics in steps, and spreads their leaders evenly. */
 TEST_EACH(steps, partitions_are_added, GROWTHS)
 {
     enum { FROM = 1, TO = 5001 };
@@ -140,7 +140,7 @@ TEST_EACH(steps, partitions_are_added, GROWTHS)
     struct ctl_world w;
     int steps;
 
-    world(&w);
+    start_three_brokers(&w);
     proto_defaults(&CreateTopicsRequest_type, &first);
     PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, first.topics, 2);
     for (int i = 0; i < 2; i++) {
@@ -157,12 +157,12 @@ TEST_EACH(steps, partitions_are_added, GROWTHS)
         req.topics.v[k].name = SLICE(k ? "other" : "t");
         req.topics.v[k].count = TO;
         req.topics.v[k].assignments.n = -1;
-        if (row->by_hand)
+        if (row->manual)
             PROTO_ARRAY_NEW(&w.arena, CreatePartitionsRequest_CreatePartitionsAssignment,
                             req.topics.v[k].assignments, TO - FROM);
-        for (int i = FROM; row->by_hand && i < TO; i++)
-            by_hand(&w, &req.topics.v[k].assignments.v[i - FROM].broker_ids.v,
-                    &req.topics.v[k].assignments.v[i - FROM].broker_ids.n, i);
+        for (int i = FROM; row->manual && i < TO; i++)
+            assign_manually(&w, &req.topics.v[k].assignments.v[i - FROM].broker_ids.v,
+                            &req.topics.v[k].assignments.v[i - FROM].broker_ids.n, i);
     }
     steps = call_watched(&w, decide_create_partitions, &req, &resp, 3);
     CHECK(resp.results.n == 2 && resp.results.v[0].error_code == 0 && resp.results.v[1].error_code == 0);
@@ -177,8 +177,8 @@ TEST_EACH(steps, partitions_are_added, GROWTHS)
 
 /* ---- many ---- */
 
-/* Thousands of topics go in steps, by name and by id. One that is named in both ways stays, as in Kafka, also when
- * steps lie between the two. */
+/* Thousands of topics are deleted in steps, by name and by id. As in Kafka, a topic that the request names in both ways isn't deleted,
+ * even if different steps handle the two entries. */
 TEST(steps, many_topics_are_deleted)
 {
     enum { N = 3000 };
@@ -187,7 +187,7 @@ TEST(steps, many_topics_are_deleted)
     struct ctl_world w;
     int gone = 0;
 
-    world(&w);
+    start_three_brokers(&w);
     make_topics(&w, N);
     proto_defaults(&DeleteTopicsRequest_type, &req);
     proto_defaults(&DeleteTopicsResponse_type, &resp);
@@ -198,9 +198,10 @@ TEST(steps, many_topics_are_deleted)
         else
             req.topics.v[i].name = SLICE(arena_printf(&w.arena, "t%d", i));
     }
-    req.topics.v[N].name = SLICE("t1");                 /* whose id stands there too */
-    req.topics.v[N + 1].topic_id = topic(&w, "t0")->id; /* whose name does */
-    req.topics.v[N + 2].name = SLICE("t3"); /* whose id does, but a name that is there twice counts not */
+    req.topics.v[N].name = SLICE("t1");                 /* also named by id */
+    req.topics.v[N + 1].topic_id = topic(&w, "t0")->id; /* also named by name */
+    req.topics.v[N + 2].name =
+        SLICE("t3"); /* also named by id; the duplicate name is refused, so the id deletes it */
     req.topics.v[N + 3].name = SLICE("t3");
     CHECK(call_watched(&w, decide_delete_topics, &req, &resp, 6) >= N / CTL_STEP_MAX);
     CHECK(ctl_image(w.c)->topics.count == 2 && topic(&w, "t0") && topic(&w, "t1") && !topic(&w, "t3"));
@@ -215,8 +216,8 @@ TEST(steps, many_topics_are_deleted)
     ctl_world_stop(&w);
 }
 
-/* Elections look at all partitions in steps, those of a request as well as the controller's own. */
-TEST(steps, elections_concern_all_partitions)
+/* Leader elections visit all partitions in steps, whether a client requests them or the controller starts them. */
+TEST(steps, elections_visit_all_partitions_in_steps)
 {
     enum { N = 9000, SEEN_COST = 4 };
     struct ElectLeadersRequest elect;
@@ -230,7 +231,7 @@ TEST(steps, elections_concern_all_partitions)
     bool fenced;
     int away = 0;
 
-    world(&w);
+    start_three_brokers(&w);
     proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 2);
@@ -257,7 +258,7 @@ TEST(steps, elections_concern_all_partitions)
     ctl_world_stop(&w);
 }
 
-/* The settings of thousands of topics change in steps, and each topic's as a whole: one wrong one, and none does. */
+/* The settings of thousands of topics change in steps. If one setting of a topic is invalid, none of that topic's settings changes. */
 TEST(steps, many_resources_change)
 {
     enum { N = 2000 };
@@ -269,12 +270,12 @@ TEST(steps, many_resources_change)
     struct image_configs it;
     int left = 0;
 
-    world(&w);
+    start_three_brokers(&w);
     make_topics(&w, N);
     proto_defaults(&IncrementalAlterConfigsRequest_type, &req);
     proto_defaults(&IncrementalAlterConfigsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, req.resources, N + 1);
-    for (int i = 0; i <= N; i++) { /* the last is the second's twin */
+    for (int i = 0; i <= N; i++) { /* the last resource duplicates the second */
         struct IncrementalAlterConfigsRequest_AlterConfigsResource *r = &req.resources.v[i];
 
         r->resource_type = CONFIG_TOPIC;
@@ -313,7 +314,7 @@ TEST(steps, many_resources_change)
     ctl_world_stop(&w);
 }
 
-/* One resource's changes are written in steps too. */
+/* Thousands of settings of a single resource are written in steps. */
 TEST(steps, one_resource_with_many_settings)
 {
     enum { N = 5000 };
@@ -322,7 +323,7 @@ TEST(steps, one_resource_with_many_settings)
     struct ctl_world w;
     int steps = 0, largest = 0;
 
-    world(&w);
+    start_three_brokers(&w);
     proto_defaults(&IncrementalAlterConfigsRequest_type, &req);
     proto_defaults(&IncrementalAlterConfigsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, req.resources, 1);
@@ -341,7 +342,7 @@ TEST(steps, one_resource_with_many_settings)
     ctl_world_stop(&w);
 }
 
-/* The passwords of thousands of users change in steps. If one change of a user is wrong, none of this user is made. */
+/* The passwords of thousands of users change in steps. If one change of a user is invalid, none of that user's changes is made. */
 TEST(steps, many_passwords_change)
 {
     enum { N = 2000 };
@@ -349,7 +350,7 @@ TEST(steps, many_passwords_change)
     struct AlterUserScramCredentialsResponse resp;
     struct ctl_world w;
 
-    world(&w);
+    start_three_brokers(&w);
     proto_defaults(&AlterUserScramCredentialsRequest_type, &req);
     proto_defaults(&AlterUserScramCredentialsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, AlterUserScramCredentialsRequest_ScramCredentialUpsertion, req.upsertions, N);

@@ -1,6 +1,6 @@
 #include "tests/unit/metadata/cluster_world.h"
 
-/* UpdateFeatures, and what ELR asks of min.insync.replicas. */
+/* UpdateFeatures, and the rules for min.insync.replicas while ELR is enabled. */
 
 enum { UPGRADE = 1, SAFE = 2, UNSAFE = 3 };
 
@@ -28,7 +28,7 @@ static const struct UpdateFeaturesResponse *update(struct cluster *c, const stru
     return resp;
 }
 
-static void check_words(struct cluster *c, const struct UpdateFeaturesResponse *r, const char *want)
+static void check_error_message(struct cluster *c, const struct UpdateFeaturesResponse *r, const char *want)
 {
     const char *text = arena_str(&c->w.arena, r->error_message);
     const char *head = "The update failed for all features since the following feature had an error: ";
@@ -40,7 +40,7 @@ static void check_words(struct cluster *c, const struct UpdateFeaturesResponse *
 
 struct update_row {
     struct update u;
-    const char *words; /* NULL: it works */
+    const char *message; /* NULL: the update succeeds */
 };
 static const struct update_row ROWS[] = {
     {{FEATURE_METADATA, 30, UPGRADE}, NULL},
@@ -81,8 +81,8 @@ static const struct update_row ROWS[] = {
      "Invalid update version 1 for feature kraft.version. Can't downgrade to a newer version."},
 };
 
-/* Each update does what it says, or is refused in Kafka's words and changes nothing. */
-TEST_EACH(features, update, ROWS)
+/* A feature update either sets the level, or is refused with Kafka's message and changes nothing. */
+TEST_EACH(features, update_is_applied_or_refused, ROWS)
 {
     const struct UpdateFeaturesResponse *r;
     struct cluster c;
@@ -92,8 +92,8 @@ TEST_EACH(features, update, ROWS)
     cluster_join(&c, 1, NULL);
     before = image_feature(ctl_image(c.w.c), row->u.name);
     r = update(&c, &row->u, 1, false);
-    if (row->words) {
-        check_words(&c, r, row->words);
+    if (row->message) {
+        check_error_message(&c, r, row->message);
         CHECK_EQ(image_feature(ctl_image(c.w.c), row->u.name), before);
     } else {
         CHECK_EQ(r->error_code, 0);
@@ -102,7 +102,7 @@ TEST_EACH(features, update, ROWS)
     cluster_stop(&c);
 }
 
-/* Several features go together or not at all, and one may need the other of the same request. */
+/* The feature updates of one request apply together or not at all. One update may depend on another in the same request. */
 TEST(features, all_or_none)
 {
     const struct update bad[] = {{FEATURE_ELR, 1, UPGRADE}, {FEATURE_METADATA, 99, UPGRADE}};
@@ -114,7 +114,7 @@ TEST(features, all_or_none)
     cluster_join(&c, 1, NULL);
     CHECK(update(&c, bad, 2, false)->error_code);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 0);
-    check_words(
+    check_error_message(
         &c, update(&c, alone, 1, false),
         "Invalid update version 1 for feature eligible.leader.replicas.version. "
         "eligible.leader.replicas.version could not be set to 1 because it depends on metadata.version "
@@ -127,12 +127,12 @@ TEST(features, all_or_none)
     cluster_stop(&c);
 }
 
-/* Of a feature that a request names more than once the last level counts, and it is one record: what goes together in one batch
- * doesn't grow with the request. */
-TEST(features, a_name_said_often_counts_once)
+/* If a request names a feature many times, the last level counts and one record is written. So the records always fit into one
+ * batch. */
+TEST(features, repeated_feature_is_written_once)
 {
     enum { N = 2 * CTL_BATCH_MAX };
-    struct update often[N];
+    struct update repeated[N];
     struct cluster c;
     int64_t offset;
 
@@ -140,16 +140,17 @@ TEST(features, a_name_said_often_counts_once)
     cluster_join(&c, 1, NULL);
     offset = ctl_image(c.w.c)->offset;
     for (int i = 0; i < N; i++)
-        often[i] = i % 2 ? (struct update){FEATURE_ELR, 1, UPGRADE}
-                         : (struct update){FEATURE_METADATA, i < N - 2 ? 99 : 30, UPGRADE};
-    CHECK_EQ(update(&c, often, N, false)->error_code, 0);
+        repeated[i] = i % 2 ? (struct update){FEATURE_ELR, 1, UPGRADE}
+                            : (struct update){FEATURE_METADATA, i < N - 2 ? 99 : 30, UPGRADE};
+    CHECK_EQ(update(&c, repeated, N, false)->error_code, 0);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 1);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_METADATA), 30);
-    CHECK_EQ(ctl_image(c.w.c)->offset, offset + 3); /* both, and the one min.insync.replicas */
+    CHECK_EQ(ctl_image(c.w.c)->offset, offset + 3); /* two features and min.insync.replicas */
     cluster_stop(&c);
 }
 
-/* A downgrade that would lose something names each record and is refused; an unsafe one of ELR gives it up. */
+/* A safe downgrade of ELR is refused, and the error lists the partitions that would lose their ELR. An unsafe downgrade clears the
+ * ELR. */
 TEST(features, a_downgrade_says_what_it_would_lose)
 {
     static const int32_t two[] = {1, 2};
@@ -164,7 +165,7 @@ TEST(features, a_downgrade_says_what_it_would_lose)
     cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
     CHECK(cluster_fence(&c, 2));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2/1 L1 E0 elr 2");
-    check_words(
+    check_error_message(
         &c, update(&c, &elr, 1, false),
         "Invalid update version 0 for feature eligible.leader.replicas.version. Refusing to perform the "
         "requested downgrade because it would delete: the eligible leaders of PARTITION t-0");
@@ -195,8 +196,8 @@ TEST(features, switching_elr_off_spares_leaderless_partitions)
     cluster_stop(&c);
 }
 
-/* A level must suit every broker that is registered, fenced ones too. */
-TEST(features, brokers_must_be_able_to)
+/* A feature update is refused unless every registered broker, even a fenced one, supports the level. */
+TEST(features, every_broker_must_support_the_level)
 {
     struct BrokerRegistrationRequest req;
     struct BrokerRegistrationResponse resp;
@@ -215,9 +216,10 @@ TEST(features, brokers_must_be_able_to)
     req.log_dirs.n = 1;
     cluster_call(&c, decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4);
     CHECK_EQ(resp.error_code, 0);
-    check_words(&c, update(&c, &up, 1, false),
-                "Invalid update version 1 for feature eligible.leader.replicas.version. Broker 4 does not "
-                "support this feature.");
+    check_error_message(
+        &c, update(&c, &up, 1, false),
+        "Invalid update version 1 for feature eligible.leader.replicas.version. Broker 4 does not "
+        "support this feature.");
     cluster_stop(&c);
 }
 
@@ -251,8 +253,9 @@ static const char *brokers_min_isr(struct cluster *c, const char *broker)
     return v.p ? arena_str(&c->w.arena, v) : NULL;
 }
 
-/* With ELR on, the brokers' min.insync.replicas is written down, brokers lose their own, and neither comes undone. */
-TEST(features, min_isr_stands_under_elr)
+/* Enabling ELR writes a cluster-wide min.insync.replicas and removes the values of single brokers. Afterwards the cluster-wide value
+ * can't be removed, and no broker can get its own. */
+TEST(features, elr_enforces_one_min_isr_for_all_brokers)
 {
     struct UnregisterBrokerResponse gone = {0};
     struct cluster c;
@@ -276,8 +279,8 @@ TEST(features, min_isr_stands_under_elr)
     cluster_stop(&c);
 }
 
-/* A release whose features aren't all here is refused, and the refusal names those that come later. */
-TEST(features, a_release_names_what_is_missing)
+/* An upgrade to a Kafka release with features that weir lacks is refused, and the error lists those features. */
+TEST(features, refusal_lists_unsupported_features)
 {
     const struct update release[] = {{"share.version", 1, UPGRADE},
                                      {FEATURE_KRAFT, 1, UPGRADE},
@@ -287,16 +290,15 @@ TEST(features, a_release_names_what_is_missing)
 
     cluster_start(&c);
     cluster_join(&c, 1, NULL);
-    check_words(
+    check_error_message(
         &c, update(&c, release, 4, false),
         "Invalid update version 1 for feature share.version. Local controller 1 does not support this "
         "feature. Left to a later version of weir: share.version, streams.version");
     cluster_stop(&c);
 }
 
-/* What is decided of kraft.version is a record in one batch with the others, once; it never goes down. Where the quorum began with
- * it there is none. */
-TEST(features, kraft_version_is_the_quorums)
+/* An upgrade of kraft.version writes a feature record, unless the quorum already has that level. A downgrade is refused. */
+TEST(features, kraft_version_is_written_once_and_never_lowered)
 {
     const struct update both[] = {{FEATURE_KRAFT, 1, UPGRADE}, {FEATURE_GROUP, 1, UPGRADE}};
     const struct update down[] = {{FEATURE_KRAFT, 0, SAFE}};
@@ -319,10 +321,11 @@ TEST(features, kraft_version_is_the_quorums)
     req.feature_updates.n = 1;
     req.validate_only = true;
     CHECK(!features_kraft(&req, r));
-    for (int i = 0; i < 2; i++) { /* … before the quorum has come to it, too */
-        check_words(&c, update(&c, down, 1, false),
-                    "Invalid update version 0 for feature kraft.version. Can't downgrade the version of "
-                    "this feature.");
+    for (int i = 0; i < 2; i++) { /* before and after the quorum has reached the level */
+        check_error_message(
+            &c, update(&c, down, 1, false),
+            "Invalid update version 0 for feature kraft.version. Can't downgrade the version of "
+            "this feature.");
         c.w.rules.kraft_version = 1;
     }
     offset = ctl_image(c.w.c)->offset;
@@ -351,7 +354,7 @@ static const struct level_row {
 } LEVELS[] = {{7, 1, 0, -1, -1}, {10, 2, 0, -1, -1}, {11, 2, 0, -1, 0}, {14, 2, 0, -1, 0}, {15, 2, 0, 0, 0},
               {16, 2, 0, 0, 0},  {17, 3, 1, 0, 0},   {29, 3, 2, 0, 0},  {30, 4, 2, 0, 0}};
 
-/* The newest version in which the image's records of this type are written; -1: there is none. */
+/* Returns the highest version among the image's records of this type; -1: there are none. */
 static int version_written(struct cluster *c, enum record_type type)
 {
     struct image_records all = image_records(ctl_image(c->w.c));
@@ -398,7 +401,7 @@ TEST_EACH(features, records_fit_the_metadata_version, LEVELS)
     cluster_stop(&c);
 }
 
-/* Before metadata.version records log directories, a broker may have only one. */
+/* A broker may have several log directories only if metadata.version supports them. */
 TEST(features, several_log_directories_need_their_metadata_version)
 {
     struct cluster c;

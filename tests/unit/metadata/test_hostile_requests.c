@@ -125,7 +125,7 @@ static int16_t huge_heartbeat(struct cluster *c)
 }
 
 static const struct {
-    int16_t (*ask)(struct cluster *c);
+    int16_t (*send_request)(struct cluster *c);
     enum err err;
 } HUGE_RECORDS[] = {{huge_salt, E_UNACCEPTABLE_CREDENTIAL},
                     {huge_controller, E_INVALID_REGISTRATION},
@@ -139,7 +139,7 @@ TEST_EACH(hostile_requests, no_record_is_larger_than_a_batch, HUGE_RECORDS)
 
     cluster_start(&c);
     cluster_join(&c, 1, NULL);
-    CHECK_EQ(row->ask(&c), err_wire(row->err));
+    CHECK_EQ(row->send_request(&c), err_wire(row->err));
     CHECK(c.w.largest < CTL_BATCH_BYTES);
     cluster_stop(&c);
 }

@@ -6,7 +6,7 @@
 
 enum { OLD_MAX = 12 };
 
-/* A history that keeps some of its images, with their hashes. */
+/* A sequence of images with random changes, and their hashes. */
 struct history {
     struct heap *heap;
     struct free_list g;
@@ -29,7 +29,7 @@ static void history_start(struct history *h, uint64_t seed)
     h->hash[0] = image_hash(h->old[0], h->heap);
 }
 
-/* One more image, `records` further than the newest. */
+/* Adds an image that is the newest one plus `records` random records. */
 static struct image *history_step(struct history *h, int records)
 {
     struct image *draft = image_draft(h->old[h->n - 1], &h->g);
@@ -59,7 +59,7 @@ static void history_end(struct history *h)
 
 static const uint64_t SEEDS[] = {1, 2, 3, 4, 5, 6, 7, 8};
 
-/* An image never changes once it is sealed, whatever happens to those made from it, and all is freed. */
+/* A sealed image never changes, whatever happens to the images derived from it. No memory leaks. */
 TEST_EACH(image, old_image_never_changes, SEEDS)
 {
     struct history h;
@@ -73,8 +73,8 @@ TEST_EACH(image, old_image_never_changes, SEEDS)
     history_end(&h);
 }
 
-/* From any earlier image, or a later one, the way of what changed leads to the same hash as a walk over all. */
-TEST_EACH(image, hash_follows_what_changed, SEEDS)
+/* Updating a hash by the difference between any two images gives the same result as hashing the whole image. */
+TEST_EACH(image, incremental_hash_equals_full_hash, SEEDS)
 {
     struct history h;
 
@@ -88,7 +88,7 @@ TEST_EACH(image, hash_follows_what_changed, SEEDS)
     history_end(&h);
 }
 
-/* An image is what its records say: replayed in canonical order on nothing they give it again. */
+/* Listing an image as records and replaying them on an empty image gives an equal image. */
 TEST_EACH(image, records_replayed_give_the_image, SEEDS)
 {
     struct history h;
@@ -108,19 +108,20 @@ TEST_EACH(image, records_replayed_give_the_image, SEEDS)
     history_end(&h);
 }
 
-static void tell_topic(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void report_topic(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     bytes_printf(arg, "%c>%c ", before ? before->name.p[0] : '-', after ? after->name.p[0] : '-');
 }
 
-/* A topic that has the id of an earlier one but another name is another topic: brokers must delete the earlier one's directories. */
+/* If a topic id is reused under another name, the diff reports a deletion and a creation. Brokers must delete the old topic's
+ * directories. */
 TEST(image, a_reused_id_is_a_deletion_and_a_creation)
 {
     const struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("a"), {{1}}}},
                                     {.type = RECORD_REMOVE_TOPIC, .remove_topic = {{{1}}}},
                                     {.type = RECORD_TOPIC, .topic = {SLICE("b"), {{1}}}}};
     struct history h;
-    struct bytes told;
+    struct bytes reported;
 
     history_start(&h, 1);
     for (; h.n <= 3; h.n++) {
@@ -128,10 +129,10 @@ TEST(image, a_reused_id_is_a_deletion_and_a_creation)
         image_replay(h.old[h.n], &h.g, &v[h.n - 1]);
         image_seal(h.old[h.n]);
     }
-    bytes_init(&told, h.heap);
-    image_diff(h.old[1], h.old[3], &(struct image_diff){.topic = tell_topic, .arg = &told});
-    CHECK(slice_eq(bytes_slice(&told), SLICE("a>- ->b ")));
-    bytes_drop(&told);
+    bytes_init(&reported, h.heap);
+    image_diff(h.old[1], h.old[3], &(struct image_diff){.topic = report_topic, .arg = &reported});
+    CHECK(slice_eq(bytes_slice(&reported), SLICE("a>- ->b ")));
+    bytes_drop(&reported);
     history_end(&h);
 }
 
@@ -164,7 +165,7 @@ static void patch_broker(void *arg, const struct image_broker *before, const str
                                                                .broker_epoch = before->reg.epoch}});
 }
 
-static void patch_gone(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void patch_deleted_topic(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     if (!after)
         apply(arg,
@@ -184,7 +185,7 @@ static void patch_partition(void *arg, const struct image_topic *t, const struct
     struct meta_record r;
 
     if (!after)
-        return; /* went with its topic */
+        return; /* it was deleted with its topic */
     partition_record(t, after, &r);
     apply(arg, &r);
 }
@@ -192,7 +193,7 @@ static void patch_partition(void *arg, const struct image_topic *t, const struct
 static void patch_controller(void *arg, const struct image_controller *before,
                              const struct image_controller *after)
 {
-    CHECK(after != NULL); /* none ever goes */
+    CHECK(after != NULL); /* controllers are never unregistered */
     apply(arg, &(struct meta_record){.type = RECORD_REGISTER_CONTROLLER, .register_controller = after->reg});
 }
 
@@ -233,7 +234,7 @@ static void patch_quota(void *arg, const struct image_quota *before, const struc
     apply(arg, &r);
 }
 
-/* What a diff between two images tells turns the first into the second. */
+/* Applying the diff between two images to the first image gives the second. */
 TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
 {
     struct history h;
@@ -244,7 +245,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
     for (int i = 1; i < h.n; i++) {
         const struct image *a = image_settled(h.old[i - 1]), *b = image_settled(h.old[i]);
         struct patch p = {.draft = image_draft(a, &h.g), .g = &h.g};
-        struct image_diff gone = {.topic = patch_gone, .arg = &p};
+        struct image_diff gone = {.topic = patch_deleted_topic, .arg = &p};
         struct image_diff rest = {.feature = patch_feature,
                                   .broker = patch_broker,
                                   .controller = patch_controller,
@@ -256,7 +257,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
                                   .quota = patch_quota,
                                   .arg = &p};
 
-        image_diff(a, b, &gone); /* a name may be taken again in the same stretch */
+        image_diff(a, b, &gone); /* deletions first: a new topic may reuse the name */
         image_diff(a, b, &rest);
         p.draft->next_producer_id = b->next_producer_id;
         CHECK(image_equal(p.draft, b, h.heap));
@@ -265,7 +266,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
     history_end(&h);
 }
 
-/* A snapshot written in steps while the newest image goes on is the image that it was begun from. */
+/* A snapshot that is written in steps reads back as the image that it started from, even if the metadata changes meanwhile. */
 TEST_EACH(image, snapshot_round_trips, SEEDS)
 {
     struct history h;
@@ -294,8 +295,8 @@ TEST_EACH(image, snapshot_round_trips, SEEDS)
     history_end(&h);
 }
 
-/* A snapshot that was cut off anywhere is refused. */
-TEST(image, cut_snapshot_is_refused)
+/* A truncated snapshot is refused, wherever it ends. */
+TEST(image, truncated_snapshot_is_refused)
 {
     struct history h;
     struct snapshot_writer w;
@@ -322,9 +323,9 @@ TEST(image, cut_snapshot_is_refused)
     history_end(&h);
 }
 
-/* A checkpoint's records are zstd, in batches of a size that a reader can bound; a compressed batch that promises more
- * records than a checkpoint's may have is refused before anything is made for them. */
-TEST(image, snapshot_is_packed_and_bounded)
+/* A snapshot's data batches are compressed with zstd. A compressed batch that claims too many records is refused before memory is
+ * allocated for them. */
+TEST(image, snapshot_batches_are_compressed_and_bounded)
 {
     struct history h;
     struct snapshot_writer w;
@@ -397,8 +398,8 @@ static void batch_of(struct history *h, struct meta_record r, struct bytes *out)
     bytes_drop(&value);
 }
 
-/* A snapshot is refused if it has an invalid record, which is named, or if it ends inside a transaction. */
-TEST(image, a_snapshot_that_no_leader_writes_is_refused)
+/* A snapshot is refused if it has an invalid record or ends inside a transaction. The error names the invalid record. */
+TEST(image, invalid_snapshot_is_refused)
 {
     char why[REFUSAL_TEXT_MAX];
     struct history h;
@@ -415,7 +416,7 @@ TEST(image, a_snapshot_that_no_leader_writes_is_refused)
     history_end(&h);
 }
 
-/* A batch of 2 MB that promises as many records is refused, in a snapshot and in the log, before memory is taken for them. */
+/* A 2 MB batch that claims two million records is refused before memory is allocated for them, both in a snapshot and in the log. */
 TEST(image, a_batch_of_too_many_records_is_refused)
 {
     enum { BYTES = 2 << 20 };
@@ -439,7 +440,7 @@ TEST(image, a_batch_of_too_many_records_is_refused)
     history_end(&h);
 }
 
-/* Topics are walked by name, and names that differ only by '.' and '_' find each other. */
+/* Topics are listed in the order of their names. Names that differ only in '.' and '_' are found as collisions. */
 TEST(image, names_in_order_and_collisions)
 {
     struct history h;
@@ -466,8 +467,8 @@ TEST(image, names_in_order_and_collisions)
     history_end(&h);
 }
 
-/* A record that can't happen to an image is an error where it comes from a file, and the image stays as it was. */
-TEST(image, what_cannot_happen_is_said)
+/* image_refuses() rejects records that don't fit the image, such as a duplicate topic or the removal of an unknown broker. */
+TEST(image, impossible_records_are_refused)
 {
     struct heap *h = heap_new(false);
     struct free_list g;
@@ -483,17 +484,17 @@ TEST(image, what_cannot_happen_is_said)
     r.topic.name = SLICE("t");
     CHECK(!image_refuses(i, &r, &a));
     image_replay(i, &g, &r);
-    CHECK(image_refuses(i, &r, &a)); /* twice */
+    CHECK(image_refuses(i, &r, &a)); /* the topic exists already */
     r = (struct meta_record){.type = RECORD_PARTITION,
                              .partition = {.topic = {{1}},
                                            .index = 1,
                                            .leader = LEADER_NONE,
                                            .replicas = {(const int32_t[]){1}, 1},
                                            .dirs = {(const struct uuid[]){{{1}}}, 1}}};
-    CHECK(image_refuses(i, &r, &a)); /* the first is missing */
+    CHECK(image_refuses(i, &r, &a)); /* partition 0 is missing */
     r.partition.index = 0;
     r.partition.leader_epoch = INT32_MAX;
-    CHECK(image_refuses(i, &r, &a)); /* the next one would be negative */
+    CHECK(image_refuses(i, &r, &a)); /* the next epoch would overflow */
     r.partition.leader_epoch = 0;
     CHECK(!image_refuses(i, &r, &a));
     r = (struct meta_record){.type = RECORD_REMOVE_TOPIC, .remove_topic = {.topic_id = {{2}}}};

@@ -1,4 +1,4 @@
-/* What tools lean on that read metadata of others: Kafka's records, refusals, faults, states. */
+/* Code for tools that read metadata written by others: decoding Kafka's records, checking records and images, and computing states. */
 #include "metadata/image_check.h"
 #include "metadata/states.h"
 #include "proto/varint.h"
@@ -53,7 +53,7 @@ static struct meta_record topic(const char *name, uint8_t id)
 }
 
 static const int32_t BROKERS[] = {1, 2, 3};
-static const struct uuid DIRS[] = {{{9}}, {{9}}, {{[15] = 2}}}; /* the third: lost */
+static const struct uuid DIRS[] = {{{9}}, {{9}}, {{[15] = 2}}}; /* the third is DirectoryId.LOST */
 
 static struct meta_record partition(uint8_t id, int32_t index, int32_t leader, int isr)
 {
@@ -86,7 +86,7 @@ static struct slice value_of(struct world *w, const struct proto_type *t, int16_
     return s;
 }
 
-/* Each record, in each version, comes back as it was written. */
+/* Every version of every metadata record decodes to the message that was encoded. */
 TEST(record, each_version_is_read)
 {
     struct world w;
@@ -107,37 +107,39 @@ TEST(record, each_version_is_read)
     world_end(&w);
 }
 
-static uint8_t few(struct world *w)
+static uint8_t random_below_4(struct world *w)
 {
     return (uint8_t)test_random_below(&w->r, 4);
 }
 
-/* Names and numbers that meet: of random ones, none would. */
-static void make_meet(struct world *w, struct meta_record *r)
+/* Maps ids and names into a small range, so that random records often refer to the same things. */
+static void narrow_ids(struct world *w, struct meta_record *r)
 {
     switch (r->type) {
     case RECORD_REGISTER_BROKER:
-        r->register_broker.id = few(w);
-        r->register_broker.epoch = few(w);
+        r->register_broker.id = random_below_4(w);
+        r->register_broker.epoch = random_below_4(w);
         break;
     case RECORD_UNREGISTER_BROKER:
-        r->unregister_broker.broker_id = few(w);
+        r->unregister_broker.broker_id = random_below_4(w);
         break;
     case RECORD_BROKER_CHANGE:
-        r->broker_change.id = few(w);
-        r->broker_change.epoch = few(w);
+        r->broker_change.id = random_below_4(w);
+        r->broker_change.epoch = random_below_4(w);
         break;
     case RECORD_TOPIC:
-        *r = topic(few(w) ? "a.b" : "a_b", few(w));
+        *r = topic(random_below_4(w) ? "a.b" : "a_b", random_below_4(w));
         break;
     case RECORD_REMOVE_TOPIC:
-        r->remove_topic.topic_id = (struct uuid){{few(w)}};
+        r->remove_topic.topic_id = (struct uuid){{random_below_4(w)}};
         break;
     case RECORD_PARTITION:
-        r->partition.topic = (struct uuid){{few(w)}};
-        r->partition.index = few(w);
-        if (few(w)) {
-            struct record_partition sound = partition(few(w), few(w), few(w) - 1, few(w)).partition;
+        r->partition.topic = (struct uuid){{random_below_4(w)}};
+        r->partition.index = random_below_4(w);
+        if (random_below_4(w)) {
+            struct record_partition sound =
+                partition(random_below_4(w), random_below_4(w), random_below_4(w) - 1, random_below_4(w))
+                    .partition;
 
             sound.elr = r->partition.elr;
             sound.last_elr = r->partition.last_elr;
@@ -145,8 +147,8 @@ static void make_meet(struct world *w, struct meta_record *r)
         }
         break;
     case RECORD_PARTITION_CHANGE:
-        r->partition_change.topic = (struct uuid){{few(w)}};
-        r->partition_change.index = few(w);
+        r->partition_change.topic = (struct uuid){{random_below_4(w)}};
+        r->partition_change.index = random_below_4(w);
         break;
     default:
         break;
@@ -159,8 +161,8 @@ static void count_fault(void *arg, const char *sentence, bool note)
     *(int *)arg += !note;
 }
 
-/* Whatever records say, in whatever order, an image takes them or a sentence says why not; nothing asserts. */
-TEST(record, none_asserts)
+/* Random records in random order are either replayed or refused with a reason. None fails an assertion. */
+TEST(record, random_records_fail_no_assertion)
 {
     struct world w;
     int taken = 0, refused = 0, faults = 0;
@@ -176,10 +178,10 @@ TEST(record, none_asserts)
 
         wire_random(kind->type, v, &w.r, &w.a, msg);
         s = value_of(&w, kind->type, kind->key, v, msg);
-        if (few(&w) == 0)
+        if (random_below_4(&w) == 0)
             s.p[test_random_below(&w.r, s.len)] ^= (uint8_t)(1u << test_random_below(&w.r, 8));
         if (!record_decode(s, &w.a, &r)) {
-            make_meet(&w, &r);
+            narrow_ids(&w, &r);
             if (apply(&w, &r))
                 refused++;
             else
@@ -195,8 +197,8 @@ TEST(record, none_asserts)
 
 /* ---- refusals ---- */
 
-/* A record that contradicts what is there is refused with a sentence that names both, and changes nothing. */
-TEST(image_check, contradictions_are_refused_in_words)
+/* A record that contradicts the image is refused with a message that explains the conflict, and changes nothing. */
+TEST(image_check, contradicting_record_is_refused_with_a_reason)
 {
     struct world w;
     struct meta_record r[] = {broker(1, 5, false), topic("a", 1), partition(1, 0, 1, 2)};
@@ -210,7 +212,7 @@ TEST(image_check, contradictions_are_refused_in_words)
     r[1].topic.topic_id.b[0] = 2;
     CHECK_STR(apply(&w, &r[1]), "topic a is created, but it exists");
     r[2].partition.index = 2;
-    CHECK_STR(apply(&w, &r[2]), "partition 2 of a comes where 1 is the next");
+    CHECK_STR(apply(&w, &r[2]), "partition 2 of a is out of order: expected partition 1");
     r[2].partition.index = 1;
     r[2].partition.dirs.n = 1;
     CHECK_STR(apply(&w, &r[2]), "a-1 has 3 replicas and 1 directories");
@@ -253,8 +255,8 @@ static const struct {
     {-1, BROKER_LIST(1, 2), BROKER_LIST(2), .recovering = true},
 };
 
-/* A partition must keep the promises of image.h, whether a record creates it or changes it. */
-TEST_EACH(image_check, a_partition_is_sound_or_refused, PARTITIONS)
+/* A record that creates or changes a partition is refused if the result would break a rule of image.h. */
+TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
 {
     struct world w;
     struct meta_record first[] = {topic("a", 1), partition(1, 0, 1, 2)};
@@ -289,7 +291,7 @@ TEST_EACH(image_check, a_partition_is_sound_or_refused, PARTITIONS)
     world_end(&w);
 }
 
-/* No topic can take the directory of the metadata log, and no ACL has a number without a meaning. */
+/* A topic named __cluster_metadata is refused. So is an ACL with an invalid resource type, pattern type, operation or permission. */
 TEST(image_check, reserved_names_and_unknown_numbers_are_refused)
 {
     const struct meta_record good = {.type = RECORD_ACL,
@@ -311,7 +313,7 @@ TEST(image_check, reserved_names_and_unknown_numbers_are_refused)
     world_end(&w);
 }
 
-static void one_fault(void *arg, const char *sentence, bool note)
+static void store_fault(void *arg, const char *sentence, bool note)
 {
     (void)snprintf(arg, 160, "%s%s", note ? "note: " : "", sentence);
 }
@@ -325,20 +327,20 @@ static const struct {
               {1, 2, true, false, "a-0: its leader 1 is fenced, but broker 2 could lead"},
               {1, 2, false, true,
                "note: 1 partitions are led by a broker that is about to shut down, but others could lead: "
-               "that is so while it leaves"},
+               "this is normal while it shuts down"},
               {1, 1, true, false, ""},
               {1, 1, false, true, ""},
               {-1, 1, true, false, ""},
               {-1, 1, false, true, ""},
               {-1, 1, false, false,
-               "note: 1 partitions have no leader, but one broker that could lead: that is so while it is "
-               "fenced, leaves or comes back"},
+               "note: 1 partitions have no leader, but one broker could lead: this is normal while it is "
+               "being fenced, stopped or unfenced"},
               {-1, 2, false, false, "a-0: it has no leader, but broker 1 of the ISR could lead"},
               {-1, 2, true, false, "a-0: it has no leader, but broker 2 of the ISR could lead"}};
 
-/* What can't be true of a cluster is told of its image as a fault, what may be in the midst of a decision as a note, and
- * nothing is told of one that is well. */
-TEST_EACH(image_check, faults_are_told, FAULTS)
+/* image_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing for a
+ * healthy image. */
+TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
 {
     struct world w;
     struct meta_record r[] = {broker(1, 5, row->fenced), broker(2, 6, false), broker(3, 7, false),
@@ -349,15 +351,16 @@ TEST_EACH(image_check, faults_are_told, FAULTS)
     world_start(&w, 1);
     for (int i = 0; i < 5; i++)
         CHECK(!apply(&w, &r[i]));
-    image_faults(w.draft, w.heap, one_fault, got);
+    image_faults(w.draft, w.heap, store_fault, got);
     CHECK_STR(got, row->sentence);
     world_end(&w);
 }
 
 /* ---- states ---- */
 
-/* A partition is New until it has a leader, Online while that lives, Offline when it is gone, Nonexistent elsewhere. */
-TEST(states, of_partitions_and_replicas)
+/* The states New, Online, Offline and Nonexistent of partitions and replicas follow from the leader, the brokers and the
+ * directories. */
+TEST(states, states_are_computed_from_the_image)
 {
     static const int32_t adding[] = {2};
     struct world w;

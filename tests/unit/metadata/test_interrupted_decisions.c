@@ -1,4 +1,4 @@
-/* A controller ends between the batches of one decision: what the next one makes of it. */
+/* A controller fails between the batches of one decision. These tests check how the next controller recovers. */
 #include "tests/unit/metadata/cluster_world.h"
 
 enum { PARTITIONS = 2500 };
@@ -6,11 +6,11 @@ enum { PARTITIONS = 2500 };
 static const struct midway {
     bool elr;
     int dirs;
-    enum { FENCE, UNREGISTER, TAKE_BACK, LOSE_DIR } what;
-} WALKS[] = {{.what = FENCE},     {.elr = true, .what = FENCE},     {.what = UNREGISTER},
-             {.what = TAKE_BACK}, {.elr = true, .what = TAKE_BACK}, {.dirs = 2, .what = LOSE_DIR}};
+    enum { FENCE, UNREGISTER, UNFENCE, LOSE_DIR } what;
+} INTERRUPTIONS[] = {{.what = FENCE},   {.elr = true, .what = FENCE},   {.what = UNREGISTER},
+                     {.what = UNFENCE}, {.elr = true, .what = UNFENCE}, {.dirs = 2, .what = LOSE_DIR}};
 
-static int leaderless(struct cluster *c)
+static int count_leaderless(struct cluster *c)
 {
     struct image_topics topics = image_topics_from(ctl_image(c->w.c), SLICE_NULL);
     const struct image_topic *t = image_topics_next(&topics);
@@ -21,7 +21,7 @@ static int leaderless(struct cluster *c)
     return n;
 }
 
-static void beat(struct cluster *c, struct BrokerHeartbeatRequest *req)
+static void init_heartbeat(struct cluster *c, struct BrokerHeartbeatRequest *req)
 {
     const struct image_broker *b = image_broker(ctl_image(c->w.c), 1);
 
@@ -31,8 +31,8 @@ static void beat(struct cluster *c, struct BrokerHeartbeatRequest *req)
     req->current_metadata_offset = ctl_image(c->w.c)->offset;
 }
 
-/* The decision that is broken off after its first batch. */
-static void break_off(struct cluster *c, const struct midway *row)
+/* Starts the row's decision, and lets the follower take over after the first batch. */
+static void interrupt_decision(struct cluster *c, const struct midway *row)
 {
     const struct image_broker *b = image_broker(ctl_image(c->w.c), 1);
     struct broker_fence f = {.id = 1, .epoch = b->reg.epoch};
@@ -44,9 +44,9 @@ static void break_off(struct cluster *c, const struct midway *row)
     struct uuid lost = b->reg.dirs.v[0];
     bool fenced;
 
-    if (row->what == TAKE_BACK)
+    if (row->what == UNFENCE)
         CHECK(cluster_fence(c, 1));
-    beat(c, &req);
+    init_heartbeat(c, &req);
     proto_defaults(&BrokerHeartbeatResponse_type, &resp);
     proto_defaults(&UnregisterBrokerResponse_type, &left);
     if (row->what == LOSE_DIR) {
@@ -61,7 +61,7 @@ static void break_off(struct cluster *c, const struct midway *row)
         cluster_takeover(c, decide_broker_heartbeat, &in, &resp, 2, 1);
 }
 
-static int elect(struct cluster *c)
+static int elect_stranded(struct cluster *c)
 {
     struct balance_done done = {0};
 
@@ -71,14 +71,14 @@ static int elect(struct cluster *c)
     return done.elected;
 }
 
-static void all_led(struct cluster *c)
+static void check_all_have_leaders(struct cluster *c)
 {
-    CHECK_EQ(leaderless(c), 0);
+    CHECK_EQ(count_leaderless(c), 0);
     CHECK_STR(cluster_text(c, "t", 0), "1/1 L1 E2");
 }
 
-/* Partitions in a directory that was told of. */
-static void place(struct cluster *c)
+/* Assigns all partitions to the broker's first directory. */
+static void assign_to_first_dir(struct cluster *c)
 {
     struct AssignReplicasToDirsRequest req;
     struct AssignReplicasToDirsResponse resp;
@@ -99,7 +99,7 @@ static void place(struct cluster *c)
     cluster_call(c, decide_assign_replicas, &req, &resp, 0);
 }
 
-static void begin(struct cluster *c, const struct midway *row)
+static void start_cluster(struct cluster *c, const struct midway *row)
 {
     cluster_start(c);
     if (row->elr)
@@ -109,48 +109,49 @@ static void begin(struct cluster *c, const struct midway *row)
     cluster_join(c, 1, NULL);
     CHECK_EQ(cluster_create(c, "t", PARTITIONS, 1), 0);
     if (row->what == LOSE_DIR)
-        place(c);
+        assign_to_first_dir(c);
 }
 
-/* A controller that ends while it fences a broker, unregisters it, takes it back or hears of a lost directory leaves partitions
- * without a leader. If the broker lives on, the next one elects them, in steps and once. */
-TEST_EACH(midway, the_next_controller_elects_who_was_left, WALKS)
+/* If a controller fails while it fences, unfences or unregisters a broker, or handles a failed directory, some partitions are left
+ * without a leader. If the broker is still alive, the next controller elects it for them. */
+TEST_EACH(midway, next_controller_elects_the_missing_leaders, INTERRUPTIONS)
 {
     struct BrokerHeartbeatRequest req;
     struct cluster c;
     int left;
 
-    begin(&c, row);
-    break_off(&c, row);
-    left = leaderless(&c);
+    start_cluster(&c, row);
+    interrupt_decision(&c, row);
+    left = count_leaderless(&c);
     CHECK(left > 900 && left < PARTITIONS - 900);
     proto_defaults(&BrokerHeartbeatRequest_type, &req);
     CHECK(!cluster_beat(&c, 1, &req).is_fenced);
-    CHECK_EQ(leaderless(&c), left); /* by itself it stays so */
-    CHECK_EQ(elect(&c), left);
-    all_led(&c);
-    CHECK_EQ(elect(&c), 0);
+    CHECK_EQ(count_leaderless(&c), left); /* a heartbeat alone elects no leader */
+    CHECK_EQ(elect_stranded(&c), left);
+    check_all_have_leaders(&c);
+    CHECK_EQ(elect_stranded(&c), 0);
     CHECK(cluster_fence(&c, 1));
-    CHECK_EQ(leaderless(&c), PARTITIONS);
-    CHECK_EQ(elect(&c), 0); /* fenced for good: nobody may lead */
+    CHECK_EQ(count_leaderless(&c), PARTITIONS);
+    CHECK_EQ(elect_stranded(&c), 0); /* the only replica is fenced, so it can't lead */
     cluster_join(&c, 1, NULL);
-    CHECK_EQ(leaderless(&c), 0);
+    CHECK_EQ(count_leaderless(&c), 0);
     cluster_stop(&c);
 }
 
-/* One that is being fenced at that moment, now by the next controller, leads nothing afterwards, whatever comes first. */
-TEST(midway, who_is_fenced_again_is_fenced)
+/* If the next controller repeats an interrupted fencing, the broker leads nothing afterwards, even if it was elected again in
+ * between. */
+TEST(midway, next_controller_completes_the_fencing)
 {
     for (int first = 0; first < 2; first++) {
         struct cluster c;
 
-        begin(&c, &WALKS[0]);
-        break_off(&c, &WALKS[0]);
+        start_cluster(&c, &INTERRUPTIONS[0]);
+        interrupt_decision(&c, &INTERRUPTIONS[0]);
         if (first)
-            CHECK(elect(&c) > 0);
+            CHECK(elect_stranded(&c) > 0);
         CHECK(cluster_fence(&c, 1));
-        CHECK_EQ(elect(&c), 0);
-        CHECK_EQ(leaderless(&c), PARTITIONS);
+        CHECK_EQ(elect_stranded(&c), 0);
+        CHECK_EQ(count_leaderless(&c), PARTITIONS);
         cluster_stop(&c);
     }
 }

@@ -1,4 +1,5 @@
-/* Decisions larger than a batch: cut by number and by bytes, in steps, as transactions where they count together. */
+/* Decisions that are larger than a batch. They are split by record count and by size, and become transactions if they must be
+ * atomic. */
 #include "tests/unit/metadata/meta_world.h"
 
 /* Submits a topic of more partitions than a batch can hold. */
@@ -12,8 +13,8 @@ static void submit_large(struct ctl_world *w, struct ctl_call *call, struct Crea
     ctl_world_turns(w);
 }
 
-/* A topic that a batch can't hold goes out in batches of at most 1,000 records, at most four in flight, and nobody sees a
- * part of it: what is published is without it until the end of the transaction has committed. */
+/* A topic that doesn't fit into one batch is written as a transaction, with at most 1,000 records in a batch and four batches in
+ * flight. The topic becomes visible only when the end of the transaction has committed. */
 TEST(controller, large_topic_is_a_transaction)
 {
     struct CreateTopicsResponse resp;
@@ -39,7 +40,7 @@ TEST(controller, large_topic_is_a_transaction)
     ctl_world_stop(&w);
 }
 
-/* A leader that finds a transaction open undoes it before it decides anything, and its topic can be made again. */
+/* A new leader aborts an open transaction before it decides anything. The transaction's topic can then be created again. */
 TEST(controller, new_leader_undoes_an_open_transaction)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *made;
@@ -58,7 +59,7 @@ TEST(controller, new_leader_undoes_an_open_transaction)
     ctl_lost(w.c);
     w.n_proposed = 0;
     CHECK(call.done && call.err == E_NOT_CONTROLLER);
-    ctl_lead(w.c, 9, ctl_tip(w.c)->offset + 2); /* behind the barrier */
+    ctl_lead(w.c, 9, ctl_tip(w.c)->offset + 2); /* after the new leader's barrier record */
     again = create_one(&w, "t", 2, 1);
     made = created(&w, &again);
     CHECK_EQ(made->error_code, 0);
@@ -67,7 +68,7 @@ TEST(controller, new_leader_undoes_an_open_transaction)
     ctl_world_stop(&w);
 }
 
-/* A decision whose request exceeds its memory after some batches leaves nothing behind. */
+/* If a request exceeds its memory limit after some batches, its transaction is aborted and leaves nothing behind. */
 TEST(controller, a_request_that_exceeds_its_memory_is_undone)
 {
     struct allowance allowance = {0};
@@ -93,7 +94,7 @@ TEST(controller, a_request_that_exceeds_its_memory_is_undone)
     ctl_world_stop(&w);
 }
 
-/* The partitions that a topic gets later are a transaction, too, if a batch can't hold them. */
+/* CreatePartitions uses a transaction if the new partitions don't fit into one batch. */
 TEST(controller, large_growth_is_a_transaction)
 {
     struct CreatePartitionsRequest req;
@@ -122,7 +123,7 @@ TEST(controller, large_growth_is_a_transaction)
     ctl_world_stop(&w);
 }
 
-/* Whoever follows batch by batch sees the same as the leader at every offset, a transaction that was undone included. */
+/* After each batch of a transaction, a follower has the same visible image as the leader. */
 TEST(controller, follower_sees_transactions_as_the_leader_does)
 {
     struct CreateTopicsResponse resp;
@@ -149,7 +150,7 @@ TEST(controller, follower_sees_transactions_as_the_leader_does)
     ctl_world_stop(&leader);
 }
 
-/* Where metadata.version has no transactions yet, the topic grows batch by batch, each complete in itself. */
+/* If metadata.version is too old for transactions, a large topic grows batch by batch, and it is valid after each batch. */
 TEST(controller, large_topic_before_transactions)
 {
     const struct bootstrap old = {.features.metadata = METADATA_VERSION_BEGIN_END - 1};
@@ -173,8 +174,8 @@ TEST(controller, large_topic_before_transactions)
     ctl_world_stop(&w);
 }
 
-/* A request that brings megabytes goes out in batches of about one: a follower that waits for the end of a larger one would
- * take its leader for dead. */
+/* A request with megabytes of settings is written in batches of about 1 MB. A follower that had to wait for a larger batch would
+ * consider its leader dead. */
 TEST(controller, large_values_go_in_batches_of_bounded_size)
 {
     enum { GROUPS = 200, VALUE = 30000 };
@@ -207,7 +208,7 @@ TEST(controller, large_values_go_in_batches_of_bounded_size)
     ctl_world_stop(&w);
 }
 
-/* So do the settings of one new topic, though they count only as a whole: nobody sees a part of it. */
+/* The large settings of a new topic are split into batches of about 1 MB. The topic becomes visible only when all have committed. */
 TEST(controller, a_topic_with_large_values_goes_in_batches_of_bounded_size)
 {
     enum { SETTINGS = 200, VALUE = 30000 };
@@ -243,7 +244,7 @@ TEST(controller, a_topic_with_large_values_goes_in_batches_of_bounded_size)
     ctl_world_stop(&w);
 }
 
-/* What counts together and fits by number is still cut by bytes. */
+/* A decision that writes 200 large settings, which must apply atomically. */
 static void decide_whole(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct slice *value = in;
@@ -257,7 +258,8 @@ static void decide_whole(const struct image *tip, const void *in, void *out, str
                                   .value = *value};
 }
 
-TEST(controller, what_counts_together_goes_in_batches_of_bounded_size)
+/* Records that must apply atomically are split by size, even if their number fits into one batch. */
+TEST(controller, atomic_records_go_in_batches_of_bounded_size)
 {
     enum { VALUE = 30000 };
     struct ctl_world w;
@@ -275,8 +277,8 @@ TEST(controller, what_counts_together_goes_in_batches_of_bounded_size)
     ctl_world_stop(&w);
 }
 
-/* A request for thousands of topics is decided in steps: no turn makes more records than a step may, batches hold 1,000
- * at most and are complete in themselves, and the reply is as if it had been decided at once. */
+/* A request for thousands of topics is decided in steps. No turn writes more than 1,000 records, and the response is the same as
+ * without steps. */
 TEST(controller, a_large_decision_goes_in_steps)
 {
     enum { TOPICS = 3000 };
@@ -292,7 +294,7 @@ TEST(controller, a_large_decision_goes_in_steps)
     proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, TOPICS);
-    for (int i = 0; i < TOPICS; i++) { /* the last one's name stands there twice */
+    for (int i = 0; i < TOPICS; i++) { /* the last name duplicates the first */
         req.topics.v[i].name = SLICE(arena_printf(&w.arena, "t%d", i == TOPICS - 1 ? 0 : i));
         req.topics.v[i].num_partitions = 2;
         req.topics.v[i].replication_factor = 1;
@@ -314,7 +316,8 @@ TEST(controller, a_large_decision_goes_in_steps)
     ctl_world_stop(&w);
 }
 
-/* Leadership that is lost between the steps of a decision ends it; what had committed stays, and nothing leaks. */
+/* If the controller loses its leadership between the steps of a decision, the request fails, its uncommitted records are discarded, and
+ * nothing leaks. */
 TEST(controller, loses_leadership_between_steps)
 {
     struct CreateTopicsRequest req;

@@ -1,4 +1,4 @@
-/* Requests that bring as many entries as a frame may hold. */
+/* Requests with very many entries, and settings whose values are lists. */
 #include "metadata/list_value.h"
 #include "tests/unit/metadata/meta_world.h"
 #include <time.h>
@@ -27,7 +27,7 @@ static const struct list_case LISTS[] = {
     {"a,b,c", "x,b,,", false, "a,c"},
 };
 
-/* APPEND and SUBTRACT do to a list what Kafka's do, empty elements included. */
+/* APPEND and SUBTRACT change a list as in Kafka, also if it has empty elements. */
 TEST_EACH(many, list_values, LISTS)
 {
     struct heap *h = heap_new(false);
@@ -79,7 +79,7 @@ static void set_many(struct ctl_world *w, int n)
     CHECK_EQ(resp.responses.v[0].error_code, 0);
 }
 
-/* Sets n settings and takes them back by naming as many others. */
+/* Sets n settings, then replaces them with n others through AlterConfigs. */
 static void replace_many(struct ctl_world *w, int n)
 {
     struct AlterConfigsRequest req;
@@ -100,9 +100,9 @@ static void replace_many(struct ctl_world *w, int n)
     CHECK_EQ(resp.responses.v[0].error_code, 0);
 }
 
-static enum err all_is_fine(const void *arg, enum config_resource type, struct slice resource,
-                            const struct slice *names, const struct slice *values, int n, char *why,
-                            size_t room)
+static enum err accept_all(const void *arg, enum config_resource type, struct slice resource,
+                           const struct slice *names, const struct slice *values, int n, char *why,
+                           size_t room)
 {
     return E_OK;
 }
@@ -118,7 +118,7 @@ static clock_t time_of_work(int n)
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    w.rules.check_all = all_is_fine;
+    w.rules.check_all = accept_all;
     proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 1);

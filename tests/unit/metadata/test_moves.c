@@ -1,10 +1,11 @@
 #include "tests/unit/metadata/cluster_world.h"
 
-/* Reassignments (KIP-455), directories, and where new partitions go. cluster_text() says "replicas/ISR leader epoch …". */
+/* Reassignments (KIP-455), log directories, and the placement of new partitions. cluster_text() returns "replicas/ISR leader epoch
+ * …". */
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};
 
-static void six(struct cluster *c)
+static void start_six_brokers(struct cluster *c)
 {
     cluster_start(c);
     for (int i = 1; i <= 6; i++)
@@ -12,8 +13,8 @@ static void six(struct cluster *c)
     cluster_place(c, "t", 3, ONE_TWO_THREE);
 }
 
-/* n < 0: cancel. */
-static const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *moved(
+/* Requests a reassignment and returns the partition's result. n < 0 cancels the reassignment. */
+static const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *reassign(
     struct cluster *c, const char *topic, int32_t index, int n, const int32_t *to, bool any_factor)
 {
     struct AlterPartitionReassignmentsRequest req;
@@ -34,7 +35,7 @@ static const struct AlterPartitionReassignmentsResponse_ReassignablePartitionRes
     return &resp->responses.v[0].partitions.v[0];
 }
 
-static enum err in_sync(struct cluster *c, const char *topic, int n, const int32_t *isr)
+static enum err report_isr(struct cluster *c, const char *topic, int n, const int32_t *isr)
 {
     const struct record_partition *p = cluster_part(c, topic, 0);
     struct AlterPartitionRequest req;
@@ -57,7 +58,7 @@ static enum err in_sync(struct cluster *c, const char *topic, int n, const int32
                : E_OK;
 }
 
-static int32_t listed(struct cluster *c)
+static int32_t count_reassignments(struct cluster *c)
 {
     struct ListPartitionReassignmentsRequest req;
     struct ListPartitionReassignmentsResponse resp;
@@ -70,86 +71,86 @@ static int32_t listed(struct cluster *c)
     return resp.topics.n ? resp.topics.v[0].partitions.n : 0;
 }
 
-/* A partition moves by adding who is to have it, waiting until they are in sync, and letting the others go: its leader too,
- * who is told that another was elected. */
+/* A reassignment first adds the new replicas, and removes the old ones when the new ones are in sync. A removed leader gets
+ * NEW_LEADER_ELECTED. */
 TEST(moves, a_partition_moves_in_two_steps)
 {
     static const int32_t to[] = {4, 5, 3}, most[] = {1, 2, 3, 4}, all[] = {1, 2, 3, 4, 5};
     struct cluster c;
 
-    six(&c);
-    CHECK_EQ(moved(&c, "t", 0, 3, to, true)->error_code, 0);
+    start_six_brokers(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "4 5 3 1 2/1 2 3 L1 E0 adding 4 5 removing 1 2");
-    CHECK_EQ(listed(&c), 1);
-    CHECK_OK(in_sync(&c, "t", 4, most));
+    CHECK_EQ(count_reassignments(&c), 1);
+    CHECK_OK(report_isr(&c, "t", 4, most));
     CHECK_STR(cluster_text(&c, "t", 0), "4 5 3 1 2/1 2 3 4 L1 E0 adding 4 5 removing 1 2");
-    CHECK_EQ(in_sync(&c, "t", 5, all), E_NEW_LEADER_ELECTED);
+    CHECK_EQ(report_isr(&c, "t", 5, all), E_NEW_LEADER_ELECTED);
     CHECK_STR(cluster_text(&c, "t", 0), "4 5 3/3 4 5 L4 E1");
-    CHECK_EQ(listed(&c), 0);
+    CHECK_EQ(count_reassignments(&c), 0);
     cluster_stop(&c);
 }
 
-/* An order of the same replicas is another order at once; fewer of them too, in a new epoch. */
-TEST(moves, what_needs_no_waiting_is_done_at_once)
+/* A reassignment that only reorders or removes replicas completes at once. Removing replicas starts a new leader epoch. */
+TEST(moves, reordering_or_removing_replicas_completes_at_once)
 {
-    static const int32_t turned[] = {3, 2, 1}, fewer[] = {2, 3};
+    static const int32_t reversed[] = {3, 2, 1}, fewer[] = {2, 3};
     struct cluster c;
 
-    six(&c);
-    CHECK_EQ(moved(&c, "t", 0, 3, turned, false)->error_code, 0);
+    start_six_brokers(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, reversed, false)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "3 2 1/1 2 3 L1 E0");
-    CHECK_EQ(moved(&c, "t", 0, 2, fewer, true)->error_code, 0);
+    CHECK_EQ(reassign(&c, "t", 0, 2, fewer, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "2 3/2 3 L2 E1");
     cluster_stop(&c);
 }
 
-/* A replica that stays but isn't in sync doesn't hold up the others. */
+/* A reassignment completes even if a replica that it keeps is out of sync. */
 TEST(moves, an_unhealthy_replica_that_stays_blocks_no_move)
 {
     static const int32_t to[] = {1, 2, 4}, synced[] = {1, 3, 4};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     CHECK(cluster_fence(&c, 2));
-    CHECK_EQ(moved(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 4 3/1 3 L1 E0 adding 4 removing 3");
-    CHECK_OK(in_sync(&c, "t", 3, synced));
+    CHECK_OK(report_isr(&c, "t", 3, synced));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 4/1 4 L1 E1");
     cluster_stop(&c);
 }
 
-/* A move to fewer replicas waits for all of them: else it could leave a smaller ISR than it found. */
-TEST(moves, a_smaller_replication_factor_waits_for_all_who_stay)
+/* A reassignment to fewer replicas waits until all remaining ones are in sync. Otherwise it could shrink the ISR. */
+TEST(moves, lower_replication_factor_waits_for_all_remaining_replicas)
 {
     static const int32_t five[] = {1, 2, 3, 4, 5}, to[] = {3, 4, 5, 6}, some[] = {1, 2, 6},
                          all[] = {1, 2, 3, 4, 5, 6};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     cluster_place(&c, "u", 5, five);
     for (int i = 3; i <= 5; i++)
         CHECK(cluster_fence(&c, i));
-    CHECK_EQ(moved(&c, "u", 0, 4, to, true)->error_code, 0);
-    CHECK_OK(in_sync(&c, "u", 3, some));
+    CHECK_EQ(reassign(&c, "u", 0, 4, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "u", 3, some));
     CHECK_STR(cluster_text(&c, "u", 0), "3 4 5 6 1 2/1 2 6 L1 E0 adding 6 removing 1 2");
     for (int i = 3; i <= 5; i++)
         cluster_join(&c, i, "a");
-    CHECK_EQ(in_sync(&c, "u", 6, all), E_NEW_LEADER_ELECTED);
+    CHECK_EQ(report_isr(&c, "u", 6, all), E_NEW_LEADER_ELECTED);
     CHECK_STR(cluster_text(&c, "u", 0), "3 4 5 6/3 4 5 6 L3 E1");
     cluster_stop(&c);
 }
 
-/* A move that is cancelled leaves who was there before, and the leader among them. */
-TEST(moves, cancelled)
+/* Cancelling a reassignment restores the original replicas, and one of them leads. */
+TEST(moves, cancelling_restores_the_old_replicas)
 {
     static const int32_t to[] = {4, 5, 6}, some[] = {1, 2, 3, 4};
     struct cluster c;
 
-    six(&c);
-    CHECK_EQ(moved(&c, "t", 0, -1, NULL, true)->error_code, err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
-    CHECK_EQ(moved(&c, "t", 0, 3, to, true)->error_code, 0);
-    CHECK_OK(in_sync(&c, "t", 4, some));
-    CHECK_EQ(moved(&c, "t", 0, -1, NULL, true)->error_code, 0);
+    start_six_brokers(&c);
+    CHECK_EQ(reassign(&c, "t", 0, -1, NULL, true)->error_code, err_wire(E_NO_REASSIGNMENT_IN_PROGRESS));
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 4, some));
+    CHECK_EQ(reassign(&c, "t", 0, -1, NULL, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 2 3 L1 E1");
     cluster_stop(&c);
 }
@@ -162,15 +163,15 @@ TEST(moves, one_reassignment_replaces_another)
                          all[] = {1, 2, 3, 4, 6};
     struct cluster c;
 
-    six(&c);
-    CHECK_EQ(moved(&c, "t", 0, 3, first, true)->error_code, 0);
-    CHECK_OK(in_sync(&c, "t", 4, some));
-    CHECK_EQ(moved(&c, "t", 0, 3, second, true)->error_code, 0);
+    start_six_brokers(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, first, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 4, some));
+    CHECK_EQ(reassign(&c, "t", 0, 3, second, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "t", 0), "4 6 3 1 2/1 2 3 L1 E1 adding 4 6 removing 1 2");
-    CHECK_EQ(in_sync(&c, "t", 5, all), E_NEW_LEADER_ELECTED);
+    CHECK_EQ(report_isr(&c, "t", 5, all), E_NEW_LEADER_ELECTED);
     CHECK_STR(cluster_text(&c, "t", 0), "4 6 3/3 4 6 L4 E2");
-    CHECK_EQ(moved(&c, "t", 0, 3, first, true)->error_code, 0);
-    CHECK_EQ(moved(&c, "t", 0, 3, second, true)->error_code, 0); /* back to what there was */
+    CHECK_EQ(reassign(&c, "t", 0, 3, first, true)->error_code, 0);
+    CHECK_EQ(reassign(&c, "t", 0, 3, second, true)->error_code, 0); /* back to the current replicas */
     CHECK_STR(cluster_text(&c, "t", 0), "4 6 3/3 4 6 L4 E3");
     cluster_stop(&c);
 }
@@ -184,32 +185,34 @@ TEST(moves, throttles_end_with_the_last_move)
     static const int32_t to[] = {4, 2, 3}, all[] = {1, 2, 3, 4};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     cluster_set(&c, CONFIG_TOPIC, "t", leader, "0:1,0:2,0:3");
     cluster_set(&c, CONFIG_TOPIC, "t", follower, "*");
-    CHECK_EQ(moved(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
     CHECK(image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), leader).p);
-    CHECK_EQ(in_sync(&c, "t", 4, all), E_NEW_LEADER_ELECTED);
+    CHECK_EQ(report_isr(&c, "t", 4, all), E_NEW_LEADER_ELECTED);
     CHECK(!image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), leader).p);
-    CHECK(image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), follower).p); /* "*" is the operator's */
+    CHECK(image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), follower)
+              .p); /* "*" was set by an operator and stays */
     cluster_stop(&c);
 }
 
-/* When all who were there before have fallen out, going back would lose records: only where the topic allows it. */
+/* If no original replica is in sync, cancelling a reassignment could lose records. It is refused unless the topic allows unclean
+ * elections. */
 TEST(moves, cancelled_uncleanly_where_the_topic_allows)
 {
     static const int32_t two[] = {1, 2}, to[] = {4, 5}, both[] = {1, 2, 4};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     cluster_place(&c, "u", 2, two);
-    CHECK_EQ(moved(&c, "u", 0, 2, to, true)->error_code, 0);
-    CHECK_OK(in_sync(&c, "u", 3, both));
+    CHECK_EQ(reassign(&c, "u", 0, 2, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "u", 3, both));
     CHECK(cluster_fence(&c, 1) && cluster_fence(&c, 2));
     CHECK_STR(cluster_text(&c, "u", 0), "4 5 1 2/4 L4 E1 adding 4 5 removing 1 2");
-    CHECK_EQ(moved(&c, "u", 0, -1, NULL, true)->error_code, err_wire(E_INVALID_REPLICA_ASSIGNMENT));
+    CHECK_EQ(reassign(&c, "u", 0, -1, NULL, true)->error_code, err_wire(E_INVALID_REPLICA_ASSIGNMENT));
     cluster_set(&c, CONFIG_TOPIC, "u", "unclean.leader.election.enable", "true");
-    CHECK_EQ(moved(&c, "u", 0, -1, NULL, true)->error_code, 0);
+    CHECK_EQ(reassign(&c, "u", 0, -1, NULL, true)->error_code, 0);
     CHECK_STR(cluster_text(&c, "u", 0), "1 2/1 L-1 E2");
     cluster_stop(&c);
 }
@@ -250,16 +253,16 @@ static const struct refused_move REFUSED[] = {
     {"t", 0, 2, {1, 2}, false, E_INVALID_REPLICATION_FACTOR, "The replication factor is changed from 3 to 2"},
 };
 
-/* A move that can't be is refused in Kafka's words, and nothing changes. */
+/* An invalid reassignment is refused with Kafka's error code and message, and changes nothing. */
 TEST_EACH(moves, refused_as_kafka_does, REFUSED)
 {
     const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *p;
     struct cluster c;
     int64_t before;
 
-    six(&c);
+    start_six_brokers(&c);
     before = ctl_image(c.w.c)->offset;
-    p = moved(&c, row->topic, row->index, row->n, row->to, row->any_factor);
+    p = reassign(&c, row->topic, row->index, row->n, row->to, row->any_factor);
     CHECK_EQ(p->error_code, err_wire(row->err));
     CHECK_STR(arena_str(&c.w.arena, p->error_message), row->text);
     CHECK_EQ(ctl_image(c.w.c)->offset, before);
@@ -268,7 +271,8 @@ TEST_EACH(moves, refused_as_kafka_does, REFUSED)
 
 /* ---- directories ---- */
 
-static int16_t assigned(struct cluster *c, int32_t broker, struct uuid dir, const char *topic, int32_t index)
+static int16_t assign_dir(struct cluster *c, int32_t broker, struct uuid dir, const char *topic,
+                          int32_t index)
 {
     const struct image_topic *t = image_topic_by_name(ctl_image(c->w.c), SLICE(topic));
     struct AssignReplicasToDirsRequest req;
@@ -290,21 +294,21 @@ static int16_t assigned(struct cluster *c, int32_t broker, struct uuid dir, cons
     return resp.directories.v[0].topics.v[0].partitions.v[0].error_code;
 }
 
-/* A broker says where its replica lies; in a directory that isn't online it leaves the ISR, and another leads. */
+/* A broker reports the directory of its replica. If that directory is offline, the replica leaves the ISR and another one leads. */
 TEST(moves, replicas_are_assigned_to_directories)
 {
     struct uuid gone = {{9, 9}}, there;
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     there = image_broker(ctl_image(c.w.c), 1)->reg.dirs.v[0];
-    CHECK_EQ(assigned(&c, 1, there, "none", 0), err_wire(E_UNKNOWN_TOPIC_ID));
-    CHECK_EQ(assigned(&c, 1, there, "t", 7), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
-    CHECK_EQ(assigned(&c, 6, there, "t", 0), err_wire(E_NOT_LEADER_OR_FOLLOWER));
-    CHECK_EQ(assigned(&c, 1, DIR_UNASSIGNED, "t", 0), 0);
+    CHECK_EQ(assign_dir(&c, 1, there, "none", 0), err_wire(E_UNKNOWN_TOPIC_ID));
+    CHECK_EQ(assign_dir(&c, 1, there, "t", 7), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(assign_dir(&c, 6, there, "t", 0), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    CHECK_EQ(assign_dir(&c, 1, DIR_UNASSIGNED, "t", 0), 0);
     CHECK(uuid_eq(cluster_part(&c, "t", 0)->dirs.v[0], DIR_UNASSIGNED));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 2 3 L1 E0");
-    CHECK_EQ(assigned(&c, 1, gone, "t", 0), 0);
+    CHECK_EQ(assign_dir(&c, 1, gone, "t", 0), 0);
     CHECK(uuid_eq(cluster_part(&c, "t", 0)->dirs.v[0], gone));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/2 3 L2 E1");
     cluster_stop(&c);
@@ -316,11 +320,11 @@ TEST(moves, the_only_replica_is_found_again)
     struct uuid gone = {{9, 9}};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     cluster_place(&c, "own", 1, ONE_TWO_THREE);
-    CHECK_EQ(assigned(&c, 1, gone, "own", 0), 0);
+    CHECK_EQ(assign_dir(&c, 1, gone, "own", 0), 0);
     CHECK_STR(cluster_text(&c, "own", 0), "1/1 L-1 E1");
-    CHECK_EQ(assigned(&c, 1, image_broker(ctl_image(c.w.c), 1)->reg.dirs.v[0], "own", 0), 0);
+    CHECK_EQ(assign_dir(&c, 1, image_broker(ctl_image(c.w.c), 1)->reg.dirs.v[0], "own", 0), 0);
     CHECK_STR(cluster_text(&c, "own", 0), "1/1 L1 E2");
     cluster_stop(&c);
 }
@@ -331,13 +335,13 @@ TEST(moves, a_replica_that_is_copied_anew_is_not_eligible)
     struct uuid gone = {{9, 9}};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     cluster_place(&c, "two", 2, ONE_TWO_THREE);
     cluster_set(&c, CONFIG_TOPIC, "two", "min.insync.replicas", "2");
-    CHECK_EQ(assigned(&c, 2, gone, "two", 0), 0);
+    CHECK_EQ(assign_dir(&c, 2, gone, "two", 0), 0);
     CHECK_STR(cluster_text(&c, "two", 0), "1 2/1 L1 E0 elr 2");
-    CHECK_EQ(assigned(&c, 2, image_broker(ctl_image(c.w.c), 2)->reg.dirs.v[0], "two", 0), 0);
+    CHECK_EQ(assign_dir(&c, 2, image_broker(ctl_image(c.w.c), 2)->reg.dirs.v[0], "two", 0), 0);
     CHECK_STR(cluster_text(&c, "two", 0), "1 2/1 L1 E0");
     CHECK(cluster_fence(&c, 1));
     CHECK_EQ(cluster_part(&c, "two", 0)->leader, NOBODY);
@@ -346,14 +350,13 @@ TEST(moves, a_replica_that_is_copied_anew_is_not_eligible)
 
 /* ---- placement ---- */
 
-/* The textbook example: six brokers in two racks, ten partitions of three replicas. Each partition lies in both racks, and
- * leaders and followers are spread evenly. */
+/* With six brokers in two racks, each of ten partitions has replicas in both racks. Leaders and followers are spread evenly. */
 TEST(moves, ten_partitions_on_six_brokers_in_two_racks)
 {
     int leads[7] = {0}, holds[7] = {0};
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     CHECK_EQ(cluster_create(&c, "ten", 10, 3), 0);
     for (int i = 0; i < 10; i++) {
         const struct record_partition *p = cluster_part(&c, "ten", i);
@@ -376,13 +379,12 @@ TEST(moves, ten_partitions_on_six_brokers_in_two_racks)
     cluster_stop(&c);
 }
 
-/* Fenced brokers take replicas only where there aren't enough others, never lead and aren't in sync; without an unfenced
- * one there is no topic. */
+/* A fenced broker may get replicas of a new partition, but it isn't in the ISR. If all brokers are fenced, no topic can be created. */
 TEST(moves, fenced_brokers_and_new_partitions)
 {
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     CHECK_EQ(cluster_create(&c, "big", 1, 7), err_wire(E_INVALID_REPLICATION_FACTOR));
     CHECK(cluster_fence(&c, 6) && cluster_fence(&c, 5));
     CHECK_EQ(cluster_create(&c, "four", 20, 4), 0);
@@ -403,7 +405,7 @@ TEST(moves, cordoned_brokers_get_nothing_new)
     struct BrokerHeartbeatRequest beat;
     struct cluster c;
 
-    six(&c);
+    start_six_brokers(&c);
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
     beat.cordoned_log_dirs.v = (struct uuid *)image_broker(ctl_image(c.w.c), 2)->reg.dirs.v;
     beat.cordoned_log_dirs.n = 1;

@@ -1,11 +1,11 @@
 #include "tests/unit/metadata/cluster_world.h"
 
-/* Who is in sync, who leads: by fencing, unfencing, AlterPartition, ElectLeaders, with ELR and without. cluster_text()
- * says "replicas/ISR leader epoch …". */
+/* How fencing, unfencing, AlterPartition and ElectLeaders change the ISR and the leader, with and without ELR. cluster_text() returns
+ * "replicas/ISR leader epoch …". */
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};
 
-static void three(struct cluster *c)
+static void start_with_topic(struct cluster *c)
 {
     cluster_start(c);
     for (int i = 1; i <= 4; i++)
@@ -22,31 +22,32 @@ static void unfence(struct cluster *c, int32_t id)
     CHECK(!cluster_beat(c, id, &beat).is_fenced);
 }
 
-/* A broker that is fenced leaves every ISR, the next in sync leads, and the last one stays in the ISR without leading. */
+/* A fenced broker leaves the ISR, and the next in-sync replica leads. The last in-sync replica stays in the ISR when it is fenced, but
+ * doesn't lead. */
 TEST(change, fenced_one_after_the_other)
 {
     static const char *const want[] = {"1 2 3/2 3 L2 E1", "1 2 3/3 L3 E2", "1 2 3/3 L-1 E3"};
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     for (int32_t i = 0; i < 3; i++) {
         CHECK(cluster_fence(&c, i + 1));
         CHECK_STR(cluster_text(&c, "t", 0), want[i]);
     }
     unfence(&c, 1);
-    CHECK_STR(cluster_text(&c, "t", 0), want[2]); /* it isn't in sync: waiting is better than losing */
+    CHECK_STR(cluster_text(&c, "t", 0), want[2]); /* broker 1 is out of sync, so it isn't elected */
     unfence(&c, 3);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E4");
     cluster_stop(&c);
 }
 
-/* A topic that would rather lose than wait takes whoever lives, as a partition that recovers; its leader says when that
- * is done. */
+/* If the topic allows unclean elections and no in-sync replica is left, any live replica is elected, and the partition is marked as
+ * recovering. */
 TEST(change, unclean_election_where_the_topic_allows)
 {
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     cluster_set(&c, CONFIG_TOPIC, "t", "unclean.leader.election.enable", "true");
     CHECK(cluster_fence(&c, 2) && cluster_fence(&c, 3));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 L1 E0");
@@ -56,13 +57,13 @@ TEST(change, unclean_election_where_the_topic_allows)
     cluster_stop(&c);
 }
 
-/* With ELR, whoever leaves an ISR that is smaller than min.insync.replicas may lead again, the last leader too; a broker
- * that lost what it had may not. */
+/* With ELR, a replica stays eligible to lead if the ISR is below min.insync.replicas after it leaves. A broker that may have lost
+ * records loses its eligibility. */
 TEST(change, eligible_leaders)
 {
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
     CHECK(cluster_fence(&c, 3));
@@ -81,12 +82,12 @@ TEST(change, eligible_leaders)
     cluster_stop(&c);
 }
 
-/* When nobody is left in ISR and ELR, the one who led last leads again, uncleanly. */
+/* If ISR and ELR are both empty, the last known leader is elected again, uncleanly. */
 TEST(change, the_last_known_leader)
 {
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     CHECK(cluster_fence(&c, 2) && cluster_fence(&c, 3));
     CHECK_OK(cluster_register(&c, 1, NULL, false));
@@ -98,12 +99,12 @@ TEST(change, the_last_known_leader)
     cluster_stop(&c);
 }
 
-/* A change of min.insync.replicas ends every claim that rests on the old one. */
+/* Changing min.insync.replicas clears the ELR of the affected partitions. */
 TEST(change, min_isr_clears_elr)
 {
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     cluster_place(&c, "u", 3, ONE_TWO_THREE);
     CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "3");
@@ -118,14 +119,14 @@ TEST(change, min_isr_clears_elr)
     cluster_stop(&c);
 }
 
-/* Where all who were in sync are gone when ELR is given up, they are eligible until one of them leads, as in Kafka: the only replica
- * of a topic leads again when it is back, and one of several; not one that comes back after a power cut. */
-TEST(change, elr_ends_and_who_comes_back_leads)
+/* As in Kafka, a partition with an empty ISR keeps its ELR when the feature is disabled, until one of those replicas returns and leads.
+ * A broker that returns after a power cut isn't elected, unless it has the only replica. */
+TEST(change, leaderless_partitions_keep_their_elr_when_elr_is_disabled)
 {
     static const int32_t alone[] = {1};
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     cluster_place(&c, "alone", 1, alone);
     CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "2");
@@ -142,7 +143,7 @@ TEST(change, elr_ends_and_who_comes_back_leads)
     CHECK_OK(cluster_register(&c, 2, NULL, true));
     unfence(&c, 2);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/2 L2 E2");
-    CHECK(cluster_fence(&c, 2)); /* from now on as ever without ELR */
+    CHECK(cluster_fence(&c, 2)); /* from here on, the rules without ELR apply */
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/2 L-1 E3");
     unfence(&c, 2);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/2 L2 E4");
@@ -152,13 +153,13 @@ TEST(change, elr_ends_and_who_comes_back_leads)
 /* ---- AlterPartition ---- */
 
 struct alter_row {
-    int32_t broker;   /* who asks */
-    int leader_epoch; /* beside the partition's */
+    int32_t broker;   /* the sender of the request */
+    int leader_epoch; /* relative to the partition's epoch */
     int partition_epoch;
     int n;
     int32_t isr[4];
     int recovery;
-    int broker_epoch; /* of the last in the ISR, beside its own; -99: -1 */
+    int broker_epoch; /* of the last ISR member, relative to its real epoch; -99 sends -1 */
     enum err err;
 };
 static const struct alter_row ALTERS[] = {
@@ -170,17 +171,17 @@ static const struct alter_row ALTERS[] = {
     {1, -1, 0, 2, {1, 2}, 0, 0, E_FENCED_LEADER_EPOCH},
     {1, 0, -1, 2, {1, 2}, 0, 0, E_INVALID_UPDATE_VERSION},
     {2, 0, 0, 2, {1, 2}, 0, 0, E_INVALID_REQUEST},
-    {1, 0, 0, 2, {2, 3}, 0, 0, E_INVALID_REQUEST}, /* without itself */
-    {1, 0, 0, 2, {1, 1}, 0, 0, E_INVALID_REQUEST}, /* twice */
-    {1, 0, 0, 2, {1, 5}, 0, 0, E_INVALID_REQUEST}, /* no replica */
+    {1, 0, 0, 2, {2, 3}, 0, 0, E_INVALID_REQUEST}, /* the leader is missing */
+    {1, 0, 0, 2, {1, 1}, 0, 0, E_INVALID_REQUEST}, /* a duplicate */
+    {1, 0, 0, 2, {1, 5}, 0, 0, E_INVALID_REQUEST}, /* 5 is not a replica */
     {1, 0, 0, 0, {0}, 0, 0, E_INVALID_REQUEST},
-    {1, 0, 0, 1, {1}, 1, 0, E_INVALID_REQUEST}, /* it has recovered */
+    {1, 0, 0, 1, {1}, 1, 0, E_INVALID_REQUEST}, /* the partition isn't recovering */
     {1, 0, 0, 1, {1}, 9, 0, E_INVALID_REQUEST},
     {1, 0, 0, 2, {1, 4}, 0, 0, E_INELIGIBLE_REPLICA}, /* fenced */
     {1, 0, 0, 2, {1, 2}, 0, 7, E_INELIGIBLE_REPLICA}, /* another incarnation */
 };
 
-static int16_t altered(struct cluster *c, const struct alter_row *row, const char *topic)
+static int16_t send_alter_partition(struct cluster *c, const struct alter_row *row, const char *topic)
 {
     const struct record_partition *p = cluster_part(c, topic, 0);
     struct AlterPartitionRequest req;
@@ -219,31 +220,32 @@ static int16_t altered(struct cluster *c, const struct alter_row *row, const cha
     return resp->topics.v[0].partitions.v[0].error_code;
 }
 
-/* A leader's word on its ISR is taken, or refused with the code from which it learns what it has missed. */
+/* AlterPartition applies a leader's valid ISR change. It refuses a stale or invalid one with the matching error code. */
 TEST_EACH(change, alter_partition, ALTERS)
 {
     static const int32_t replicas[] = {1, 2, 3, 4};
     struct cluster c;
     const char *before;
 
-    three(&c);
+    start_with_topic(&c);
     cluster_place(&c, "four", 4, replicas);
     CHECK(cluster_fence(&c, 4));
-    (void)altered(&c, &(struct alter_row){.broker = 1, .n = 2, .isr = {1, 3}}, "four"); /* epochs aren't 0 */
+    (void)send_alter_partition(&c, &(struct alter_row){.broker = 1, .n = 2, .isr = {1, 3}},
+                               "four"); /* epochs aren't 0 */
     before = cluster_text(&c, "four", 0);
-    CHECK_EQ(altered(&c, row, "four"), err_wire(row->err));
+    CHECK_EQ(send_alter_partition(&c, row, "four"), err_wire(row->err));
     CHECK((row->err != E_OK) == (strcmp(before, cluster_text(&c, "four", 0)) == 0));
     cluster_stop(&c);
 }
 
-/* An answer of the wrong broker epoch, or for a topic that is gone, tells so. */
-TEST(change, alter_partition_of_strangers)
+/* AlterPartition refuses a request with a stale broker epoch or an unknown topic id. */
+TEST(change, alter_partition_refuses_stale_broker_and_unknown_topic)
 {
     struct AlterPartitionRequest req;
     struct AlterPartitionResponse resp;
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     proto_defaults(&AlterPartitionRequest_type, &req);
     proto_defaults(&AlterPartitionResponse_type, &resp);
     PROTO_ARRAY_NEW(&c.w.arena, AlterPartitionRequest_TopicData, req.topics, 1);
@@ -260,7 +262,7 @@ TEST(change, alter_partition_of_strangers)
 
 /* ---- ElectLeaders ---- */
 
-static int16_t elected(struct cluster *c, const char *topic, int32_t index, int type)
+static int16_t request_election(struct cluster *c, const char *topic, int32_t index, int type)
 {
     struct ElectLeadersRequest req;
     struct ElectLeadersResponse *resp = arena_alloc(&c->w.arena, sizeof(*resp));
@@ -276,41 +278,43 @@ static int16_t elected(struct cluster *c, const char *topic, int32_t index, int 
     return resp->replica_election_results.v[0].partition_result.v[0].error_code;
 }
 
-/* An election on request: what isn't needed or possible is said, what is possible is done. */
+/* ElectLeaders runs preferred and unclean elections, and returns an error if an election isn't needed or isn't possible. */
 TEST(change, elections_on_request)
 {
     enum { PREFERRED, UNCLEAN, UNKNOWN };
     struct cluster c;
 
-    three(&c);
-    CHECK_EQ(elected(&c, "t", 0, PREFERRED), err_wire(E_ELECTION_NOT_NEEDED));
-    CHECK_EQ(elected(&c, "t", 0, UNCLEAN), err_wire(E_ELECTION_NOT_NEEDED));
-    CHECK_EQ(elected(&c, "t", 1, PREFERRED), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
-    CHECK_EQ(elected(&c, "none", 0, PREFERRED), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
-    CHECK_EQ(elected(&c, "t", 0, UNKNOWN), err_wire(E_INVALID_REQUEST));
+    start_with_topic(&c);
+    CHECK_EQ(request_election(&c, "t", 0, PREFERRED), err_wire(E_ELECTION_NOT_NEEDED));
+    CHECK_EQ(request_election(&c, "t", 0, UNCLEAN), err_wire(E_ELECTION_NOT_NEEDED));
+    CHECK_EQ(request_election(&c, "t", 1, PREFERRED), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(request_election(&c, "none", 0, PREFERRED), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(request_election(&c, "t", 0, UNKNOWN), err_wire(E_INVALID_REQUEST));
     CHECK(cluster_fence(&c, 1));
-    CHECK_EQ(elected(&c, "t", 0, PREFERRED), err_wire(E_PREFERRED_LEADER_NOT_AVAILABLE));
+    CHECK_EQ(request_election(&c, "t", 0, PREFERRED), err_wire(E_PREFERRED_LEADER_NOT_AVAILABLE));
     unfence(&c, 1);
-    CHECK_EQ(elected(&c, "t", 0, PREFERRED), err_wire(E_PREFERRED_LEADER_NOT_AVAILABLE)); /* not in sync */
-    CHECK_EQ(altered(&c, &(struct alter_row){.broker = 2, .n = 3, .isr = {1, 2, 3}}, "t"), 0);
-    CHECK_EQ(elected(&c, "t", 0, PREFERRED), 0);
+    CHECK_EQ(request_election(&c, "t", 0, PREFERRED),
+             err_wire(E_PREFERRED_LEADER_NOT_AVAILABLE)); /* not in sync */
+    CHECK_EQ(send_alter_partition(&c, &(struct alter_row){.broker = 2, .n = 3, .isr = {1, 2, 3}}, "t"), 0);
+    CHECK_EQ(request_election(&c, "t", 0, PREFERRED), 0);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 2 3 L1 E2");
     CHECK(cluster_fence(&c, 1) && cluster_fence(&c, 2) && cluster_fence(&c, 3));
-    CHECK_EQ(elected(&c, "t", 0, UNCLEAN), err_wire(E_ELIGIBLE_LEADERS_NOT_AVAILABLE));
+    CHECK_EQ(request_election(&c, "t", 0, UNCLEAN), err_wire(E_ELIGIBLE_LEADERS_NOT_AVAILABLE));
     unfence(&c, 1);
-    CHECK_EQ(elected(&c, "t", 0, UNCLEAN), 0);
+    CHECK_EQ(request_election(&c, "t", 0, UNCLEAN), 0);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 L1 E6 recovering");
     cluster_stop(&c);
 }
 
 static const bool ELR[] = {false, true};
 
-/* A broker that comes without a directory leads nothing that lies there, and all of it when the directory is back. */
-TEST_EACH(change, a_missing_directory_takes_its_leaders_along, ELR)
+/* A broker that restarts without a log directory doesn't lead the partitions in it. It can lead them again when the directory is
+ * back. */
+TEST_EACH(change, broker_does_not_lead_partitions_of_a_missing_directory, ELR)
 {
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     if (*row)
         CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
     cluster_place(&c, "own", 1, ONE_TWO_THREE);
@@ -326,33 +330,33 @@ TEST_EACH(change, a_missing_directory_takes_its_leaders_along, ELR)
     cluster_stop(&c);
 }
 
-/* What lies in missing directories alone begins anew when an unclean election is asked for, and not by itself; nor while a
- * broker is away that may have it. */
+/* If all replicas of a partition are in missing directories, a requested unclean election restarts it empty. That never happens
+ * automatically, nor while a broker that may have the data is fenced. */
 TEST(change, an_unclean_election_gives_a_missing_directory_up)
 {
     struct balance b = {.max = 100};
     struct balance_done done;
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     cluster_place(&c, "two", 2, ONE_TWO_THREE);
     cluster_set(&c, CONFIG_TOPIC, "two", "unclean.leader.election.enable", "true");
     c.dirs_gone = 1;
     cluster_join(&c, 1, NULL);
     CHECK(cluster_fence(&c, 2));
     CHECK_STR(cluster_text(&c, "two", 0), "1 2/2 L-1 E2");
-    CHECK_EQ(elected(&c, "two", 0, 1), err_wire(E_ELIGIBLE_LEADERS_NOT_AVAILABLE));
+    CHECK_EQ(request_election(&c, "two", 0, 1), err_wire(E_ELIGIBLE_LEADERS_NOT_AVAILABLE));
     cluster_join(&c, 2, NULL);
     cluster_call(&c, decide_unclean_leaders, &b, &done, 0);
     CHECK_EQ(done.elected, 0);
     CHECK_STR(cluster_text(&c, "two", 0), "1 2/2 L-1 E2");
-    CHECK_EQ(elected(&c, "two", 0, 1), 0);
+    CHECK_EQ(request_election(&c, "two", 0, 1), 0);
     CHECK_STR(cluster_text(&c, "two", 0), "1 2/1 L1 E3 recovering");
     CHECK(uuid_eq(cluster_part(&c, "two", 0)->dirs.v[0], image_broker(ctl_image(c.w.c), 1)->reg.dirs.v[0]));
     cluster_stop(&c);
 }
 
-/* Preferred leaders come back by themselves where a broker leads less than its share, in steps of the asked size. */
+/* Leader balancing elects preferred leaders for brokers that lead less than their share, and at most `max` in one decision. */
 TEST(change, balance_in_steps)
 {
     struct balance b = {.max = 4, .percent = 10};
@@ -360,7 +364,7 @@ TEST(change, balance_in_steps)
     struct cluster c;
     int steps = 0, led = 0;
 
-    three(&c);
+    start_with_topic(&c);
     CHECK_EQ(cluster_create(&c, "many", 30, 2), 0);
     CHECK(cluster_fence(&c, 2));
     unfence(&c, 2);
@@ -396,18 +400,18 @@ TEST(change, balance_in_steps)
     CHECK(steps > 1);
     for (int i = 0; i < 30; i++)
         led += cluster_part(&c, "many", i)->leader == cluster_part(&c, "many", i)->replicas.v[0];
-    CHECK(led >= 29); /* what is left is within a tenth of a broker's share */
+    CHECK(led >= 29); /* the remaining imbalance is below 10 percent */
     cluster_stop(&c);
 }
 
-/* A topic that begins to allow unclean elections gets its leaders with the next round. */
+/* After a topic starts to allow unclean elections, the controller's next check elects leaders for its leaderless partitions. */
 TEST(change, leaderless_partitions_are_found)
 {
     struct balance b = {.max = 100};
     struct balance_done done;
     struct cluster c;
 
-    three(&c);
+    start_with_topic(&c);
     CHECK(cluster_fence(&c, 2) && cluster_fence(&c, 3) && cluster_fence(&c, 1));
     unfence(&c, 2);
     cluster_call(&c, decide_unclean_leaders, &b, &done, 0);

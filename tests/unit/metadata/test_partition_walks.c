@@ -1,11 +1,11 @@
-/* Decisions that look at every partition: in steps, with the same outcome as at once. */
+/* Decisions that visit every partition run in steps, and have the same result as without steps. */
 #include "base/check.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 enum { PARTITIONS = 3000, TURNS_MIN = 3 /* a step looks at 1,200 partitions at most */ };
 
-/* Three brokers; broker 3 has no replica but in "on3". */
-static void three(struct cluster *c)
+/* Starts three brokers. The topic "many" has replicas only on brokers 1 and 2. */
+static void start_three_brokers(struct cluster *c)
 {
     cluster_start(c);
     for (int i = 1; i <= 2; i++)
@@ -22,8 +22,8 @@ static void commit_all(struct cluster *c)
     }
 }
 
-/* Decides and commits; how many turns of the control loop it took, none of which made more records than a step may. */
-static int turns(struct cluster *c, ctl_decide_fn decide, const void *in, void *out, int16_t version)
+/* Decides and commits a request, and returns how many turns of the control loop it took. No turn may write more than a batch. */
+static int count_turns(struct cluster *c, ctl_decide_fn decide, const void *in, void *out, int16_t version)
 {
     int64_t offset = ctl_tip(c->w.c)->offset;
     struct ctl_call call;
@@ -48,13 +48,13 @@ static int fence(struct cluster *c, int32_t id)
 {
     struct broker_fence f = {.id = id, .epoch = image_broker(ctl_image(c->w.c), id)->reg.epoch};
     bool fenced = false;
-    int n = turns(c, decide_fence_broker, &f, &fenced, 0);
+    int n = count_turns(c, decide_fence_broker, &f, &fenced, 0);
 
     CHECK(fenced && image_broker(ctl_image(c->w.c), id)->reg.fenced);
     return n;
 }
 
-static int beat(struct cluster *c, int32_t id, bool leave, struct BrokerHeartbeatResponse *resp)
+static int send_heartbeat(struct cluster *c, int32_t id, bool leave, struct BrokerHeartbeatResponse *resp)
 {
     struct BrokerHeartbeatRequest req;
     struct broker_heartbeat in = {.request = &req, .lowest_offset = INT64_MAX};
@@ -65,10 +65,10 @@ static int beat(struct cluster *c, int32_t id, bool leave, struct BrokerHeartbea
     req.broker_epoch = image_broker(ctl_image(c->w.c), id)->reg.epoch;
     req.current_metadata_offset = ctl_image(c->w.c)->offset;
     req.want_shut_down = leave;
-    return turns(c, decide_broker_heartbeat, &in, resp, 2);
+    return count_turns(c, decide_broker_heartbeat, &in, resp, 2);
 }
 
-/* How many partitions have this leader, and that nobody is in an ISR who is `out`. */
+/* Counts the partitions with this leader, and checks that broker `out` is in no ISR. */
 static int led_by(struct cluster *c, int32_t leader, int32_t out)
 {
     const struct image_topic *t = image_topic_by_name(ctl_image(c->w.c), SLICE("many"));
@@ -81,13 +81,12 @@ static int led_by(struct cluster *c, int32_t leader, int32_t out)
     return led;
 }
 
-/* Fencing changes every partition of a broker, a thousand records a batch; a broker that has none is fenced in as many
- * steps as it takes to see that. */
+/* Fencing a broker changes its partitions in steps. The search takes several steps even if the broker has no partitions. */
 TEST(walk, fencing_goes_in_steps)
 {
     struct cluster c;
 
-    three(&c);
+    start_three_brokers(&c);
     CHECK(fence(&c, 1) >= PARTITIONS / CTL_STEP_MAX);
     CHECK_EQ(led_by(&c, 2, 1), PARTITIONS);
     CHECK(fence(&c, 3) >= TURNS_MIN);
@@ -95,46 +94,47 @@ TEST(walk, fencing_goes_in_steps)
     cluster_stop(&c);
 }
 
-/* A broker that comes back leads what nobody leads: the record that it is back first, the partitions behind it. */
+/* An unfenced broker is elected, in steps, for the partitions that have no leader. */
 TEST(walk, unfencing_goes_in_steps)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
 
-    three(&c);
+    start_three_brokers(&c);
     (void)fence(&c, 1);
     (void)fence(&c, 2);
     CHECK_EQ(led_by(&c, -1, 1), PARTITIONS);
-    CHECK(beat(&c, 2, false, &resp) >= PARTITIONS / CTL_STEP_MAX);
+    CHECK(send_heartbeat(&c, 2, false, &resp) >= PARTITIONS / CTL_STEP_MAX);
     CHECK(!resp.is_fenced);
     CHECK_EQ(led_by(&c, 2, 1), PARTITIONS);
     cluster_stop(&c);
 }
 
-/* Whether a broker that wants to go still leads is found out in steps, too; then its leaders move, and it may go. */
-TEST(walk, leaving_goes_in_steps)
+/* A controlled shutdown searches for the broker's leaderships in steps, and moves them in steps. Then the broker may stop. */
+TEST(walk, controlled_shutdown_goes_in_steps)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
 
-    three(&c);
-    CHECK(beat(&c, 3, true, &resp) >= TURNS_MIN);
+    start_three_brokers(&c);
+    CHECK(send_heartbeat(&c, 3, true, &resp) >= TURNS_MIN);
     CHECK(resp.should_shut_down);
-    CHECK(beat(&c, 1, true, &resp) >= PARTITIONS / CTL_STEP_MAX);
+    CHECK(send_heartbeat(&c, 1, true, &resp) >= PARTITIONS / CTL_STEP_MAX);
     CHECK(!resp.should_shut_down && !resp.is_fenced);
     CHECK_EQ(led_by(&c, 2, 1), PARTITIONS);
-    CHECK(beat(&c, 1, true, &resp) >= TURNS_MIN);
+    CHECK(send_heartbeat(&c, 1, true, &resp) >= TURNS_MIN);
     CHECK(resp.should_shut_down);
     cluster_stop(&c);
 }
 
-/* A new incarnation registers when the last partition knows that the old one is gone, and gets that offset as its epoch. */
+/* A restarted broker is registered only after it has been removed from every ISR. Its epoch is the offset of the registration
+ * record. */
 TEST(walk, registering_anew_goes_in_steps)
 {
     struct cluster c;
     int64_t offset;
 
-    three(&c);
+    start_three_brokers(&c);
     offset = ctl_image(c.w.c)->offset;
     CHECK_OK(cluster_register(&c, 1, NULL, true));
     CHECK_EQ(image_broker(ctl_image(c.w.c), 1)->reg.epoch, offset + PARTITIONS + 1);
@@ -142,7 +142,7 @@ TEST(walk, registering_anew_goes_in_steps)
     cluster_stop(&c);
 }
 
-/* Leadership that is lost between the steps ends it: nothing leaks, and no leader is fenced. */
+/* If the controller loses its leadership in the middle of fencing, the request fails, the broker stays unfenced, and nothing leaks. */
 TEST(walk, leadership_lost_between_steps)
 {
     struct ctl_call call;
@@ -150,7 +150,7 @@ TEST(walk, leadership_lost_between_steps)
     struct broker_fence f = {.id = 1};
     bool fenced;
 
-    three(&c);
+    start_three_brokers(&c);
     f.epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
     ctl_world_submit(&c.w, &call, decide_fence_broker, &f, &fenced, 0);
     CHECK(ctl_turn(c.w.c, 0) && ctl_turn(c.w.c, 0));

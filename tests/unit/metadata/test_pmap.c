@@ -31,7 +31,7 @@ static struct pval *number_copy(struct free_list *g, const struct pval *v)
 
 static const struct pmap_kind NUMBERS = {.key = number_key, .drop = number_drop, .copy = number_copy};
 
-/* A map beside an array that says what it should hold. */
+/* A map, and an array with its expected contents. */
 struct pair {
     struct pmap map;
     uint32_t want[KEYS]; /* 0: absent */
@@ -99,8 +99,8 @@ static void pair_copy(struct pair *to, const struct pair *from)
     to->map = pmap_ref(&from->map);
 }
 
-/* Old roots never change, whatever is put, edited and removed in those made from them, and nothing leaks. */
-TEST(pmap, old_roots_never_change)
+/* Putting, editing and removing values in a copy of a map never changes the original. No memory leaks. */
+TEST(pmap, copies_are_independent)
 {
     enum { OLD = 6 };
     struct heap *h = heap_new(false);
@@ -133,7 +133,7 @@ TEST(pmap, old_roots_never_change)
     heap_drop(h);
 }
 
-/* A map that is emptied again in any order stays a tree and ends without a node. */
+/* Removing all keys in random order keeps the tree valid and frees every node. */
 TEST(pmap, emptied_map_has_no_nodes)
 {
     struct heap *h = heap_new(false);
@@ -162,7 +162,7 @@ TEST(pmap, emptied_map_has_no_nodes)
     heap_drop(h);
 }
 
-/* Keys that come in order fill their nodes, so that a large image stays small. */
+/* Inserting keys in ascending order fills the nodes almost completely, so a large image needs little memory. */
 TEST(pmap, keys_in_order_fill_nodes)
 {
     struct heap *h = heap_new(true);
@@ -193,7 +193,7 @@ static void diff_each(void *arg, const struct pval *before, const struct pval *a
     d->calls++;
 }
 
-/* What a diff tells turns one map into the other. */
+/* Applying the diff between two maps to one of them gives the other. */
 TEST(pmap, diff_applied_gives_the_other)
 {
     struct heap *h = heap_new(true);
@@ -224,7 +224,7 @@ TEST(pmap, diff_applied_gives_the_other)
     heap_drop(h);
 }
 
-/* A walk from a key begins with the first key that isn't smaller. */
+/* pmap_from() starts at the first key that is equal to or greater than the given one. */
 TEST(pmap, walk_from_key)
 {
     struct heap *h = heap_new(true);
@@ -245,7 +245,7 @@ TEST(pmap, walk_from_key)
     heap_drop(h);
 }
 
-/* A walk that skips to a key goes on as one that begins there. It never goes back. */
+/* After pmap_skip_to(), an iterator continues as if it had started at that key. It never moves backwards. */
 TEST(pmap, walk_skips_to_key)
 {
     struct heap *h = heap_new(true);
@@ -270,8 +270,8 @@ TEST(pmap, walk_skips_to_key)
     heap_drop(h);
 }
 
-/* A step of the free list ends after so many values as well as after so many nodes. */
-TEST(pmap, a_large_map_goes_in_steps)
+/* A large map is freed in steps. The limit of a step counts values as well as nodes. */
+TEST(pmap, a_large_map_is_freed_in_steps)
 {
     enum { VALUES = 60000, STEP = 1000, VALUES_MAX = 8 * STEP };
     struct heap *h = heap_new(false);

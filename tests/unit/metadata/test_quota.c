@@ -25,7 +25,7 @@ static const struct order {
              {"", "", true, true},    {"", "c", true, true},    {"u", NULL, true, false},
              {"u", "", true, true},   {"u", "c", true, true}};
 
-/* Each quota in the list takes precedence over all before it. */
+/* Quotas for users and client ids have Kafka's order of precedence: each entry of ORDER overrides all before it. */
 TEST(quota, entities_have_the_order_of_kafka)
 {
     struct quota_client c = {SLICE("u"), SLICE("c")}, other = {SLICE("v"), SLICE("d")};
@@ -55,13 +55,13 @@ static const struct {
 } DELAYS[] = {{0, 100, 10000, 0},        {1000, 100, 10000, 0},    {1001, 100, 10000, 10},
               {2000, 100, 10000, 10000}, {2000, 100, 10500, 9500}, {1e30, 1, 10000, INT32_MAX}};
 
-/* After the delay, the average rate equals the quota. */
+/* The throttle delay is just long enough to bring the client's average rate down to its quota. */
 TEST_EACH(quota, delay_brings_the_average_back, DELAYS)
 {
     CHECK_EQ(quota_delay_ms(row->used, row->per_second, row->elapsed_ms), row->delay_ms);
 }
 
-/* A token bucket allows its burst at once and one more request, and then the rate. */
+/* A token bucket allows its burst plus one request at once. After that it limits the client to the quota's rate. */
 TEST(quota, bucket_holds_the_rate_after_its_burst)
 {
     struct quota_bucket b = {0};

@@ -1,29 +1,29 @@
 #include "tests/unit/metadata/cluster_world.h"
 
-/* Random histories of a cluster: whatever brokers, leaders and operators do, every image keeps its invariants, and the
- * log says the same as the decisions (cluster_call() checks both after each step). */
+/* Runs random operations of brokers, leaders and operators. After each one, cluster_call() checks the image's invariants, and that
+ * replaying the log gives the same image. */
 
 enum { BROKERS = 6, STEPS = 400 };
 
-struct story {
+struct scenario {
     struct cluster c;
     struct test_random r;
     bool elr;
 };
 
-static int32_t any_broker(struct story *s)
+static int32_t any_broker(struct scenario *s)
 {
     return (int32_t)test_random_below(&s->r, BROKERS);
 }
 
-static const struct image_topic *any_topic(struct story *s)
+static const struct image_topic *any_topic(struct scenario *s)
 {
     const char *name = arena_printf(&s->c.w.arena, "t%d", (int)test_random_below(&s->r, 4));
 
     return image_topic_by_name(ctl_image(s->c.w.c), SLICE(name));
 }
 
-static struct ids any_replicas(struct story *s)
+static struct ids any_replicas(struct scenario *s)
 {
     int32_t *v = arena_alloc(&s->c.w.arena, BROKERS * sizeof(*v));
     int n = 0, want = 1 + (int)test_random_below(&s->r, 4);
@@ -37,14 +37,14 @@ static struct ids any_replicas(struct story *s)
     return (struct ids){v, n};
 }
 
-static void do_register(struct story *s)
+static void do_register(struct scenario *s)
 {
     int32_t id = any_broker(s);
 
     (void)cluster_register(&s->c, id, id % 2 ? "a" : "b", test_random_below(&s->r, 2));
 }
 
-static void do_beat(struct story *s)
+static void do_beat(struct scenario *s)
 {
     int32_t id = any_broker(s);
     struct BrokerHeartbeatRequest beat;
@@ -63,12 +63,12 @@ static void do_beat(struct story *s)
     (void)cluster_beat(&s->c, id, &beat);
 }
 
-static void do_fence(struct story *s)
+static void do_fence(struct scenario *s)
 {
     (void)cluster_fence(&s->c, any_broker(s));
 }
 
-static void do_unregister(struct story *s)
+static void do_unregister(struct scenario *s)
 {
     struct UnregisterBrokerRequest req = {.broker_id = any_broker(s)};
     struct UnregisterBrokerResponse resp = {0};
@@ -76,7 +76,7 @@ static void do_unregister(struct story *s)
     cluster_call(&s->c, decide_unregister_broker, &req, &resp, 0);
 }
 
-static void do_create(struct story *s)
+static void do_create(struct scenario *s)
 {
     const char *name = arena_printf(&s->c.w.arena, "t%d", (int)test_random_below(&s->r, 4));
 
@@ -84,7 +84,7 @@ static void do_create(struct story *s)
                          1 + (int)test_random_below(&s->r, 4));
 }
 
-static void do_delete(struct story *s)
+static void do_delete(struct scenario *s)
 {
     const struct image_topic *t = any_topic(s);
     struct DeleteTopicsRequest req;
@@ -99,8 +99,8 @@ static void do_delete(struct story *s)
     cluster_call(&s->c, decide_delete_topics, &req, &resp, 6);
 }
 
-/* A leader tells an ISR; mostly as it should. */
-static void do_alter(struct story *s)
+/* A leader sends AlterPartition, sometimes with a stale epoch. */
+static void do_alter(struct scenario *s)
 {
     const struct image_topic *t = any_topic(s);
     struct AlterPartitionRequest req;
@@ -136,7 +136,7 @@ static void do_alter(struct story *s)
     cluster_call(&s->c, decide_alter_partition, &req, &resp, 2);
 }
 
-static void do_elect(struct story *s)
+static void do_elect(struct scenario *s)
 {
     struct ElectLeadersRequest req;
     struct ElectLeadersResponse resp;
@@ -148,7 +148,7 @@ static void do_elect(struct story *s)
     cluster_call(&s->c, decide_elect_leaders, &req, &resp, 2);
 }
 
-static void do_balance(struct story *s)
+static void do_balance(struct scenario *s)
 {
     struct balance b = {.max = 3, .percent = 10};
     struct balance_done done = {0};
@@ -158,8 +158,8 @@ static void do_balance(struct story *s)
     CHECK(done.elected <= b.max);
 }
 
-/* One partition is named twice: the second move is decided on what the first has made. */
-static void do_reassign(struct story *s)
+/* Reassigns a partition once or twice in one request. The second reassignment must see the result of the first. */
+static void do_reassign(struct scenario *s)
 {
     const struct image_topic *t = any_topic(s);
     struct AlterPartitionReassignmentsRequest req;
@@ -183,7 +183,7 @@ static void do_reassign(struct story *s)
     cluster_call(&s->c, decide_alter_reassignments, &req, &resp, 1);
 }
 
-static void do_assign(struct story *s)
+static void do_assign(struct scenario *s)
 {
     const struct image_topic *t = any_topic(s);
     const struct image_broker *b = image_broker(ctl_image(s->c.w.c), any_broker(s));
@@ -207,7 +207,7 @@ static void do_assign(struct story *s)
     cluster_call(&s->c, decide_assign_replicas, &req, &resp, 0);
 }
 
-static void do_setting(struct story *s)
+static void do_setting(struct scenario *s)
 {
     static const char *const values[] = {"1", "2", "3"};
     const struct image_topic *t = any_topic(s);
@@ -232,19 +232,19 @@ static void do_setting(struct story *s)
     }
 }
 
-typedef void (*deed)(struct story *);
-static const deed DEEDS[] = {do_register, do_beat,     do_beat,   do_beat,    do_beat,      do_fence,
-                             do_fence,    do_create,   do_create, do_delete,  do_alter,     do_alter,
-                             do_alter,    do_alter,    do_alter,  do_elect,   do_balance,   do_reassign,
-                             do_reassign, do_reassign, do_assign, do_setting, do_unregister};
+typedef void (*action)(struct scenario *);
+static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,    do_beat,      do_fence,
+                                 do_fence,    do_create,   do_create, do_delete,  do_alter,     do_alter,
+                                 do_alter,    do_alter,    do_alter,  do_elect,   do_balance,   do_reassign,
+                                 do_reassign, do_reassign, do_assign, do_setting, do_unregister};
 
 static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12};
 
-/* Any order of registrations, heartbeats, fencings, elections, ISR changes, moves, settings and deletions leaves a sound
- * image that the log gives again. */
+/* Any sequence of registrations, heartbeats, fencings, elections, ISR changes, reassignments, setting changes and deletions leaves a
+ * valid image. Replaying the log gives the same image. */
 TEST_EACH(history, keeps_every_invariant, HISTORIES)
 {
-    struct story s = {.elr = *row % 2};
+    struct scenario s = {.elr = *row % 2};
     struct cluster *c = &s.c;
 
     cluster_start(c);
@@ -256,7 +256,7 @@ TEST_EACH(history, keeps_every_invariant, HISTORIES)
     if (s.elr)
         CHECK_EQ(cluster_feature(c, FEATURE_ELR, 1, 1), 0);
     for (int i = 0; i < STEPS; i++) {
-        DEEDS[test_random_below(&s.r, sizeof(DEEDS) / sizeof(DEEDS[0]))](&s);
+        ACTIONS[test_random_below(&s.r, sizeof(ACTIONS) / sizeof(ACTIONS[0]))](&s);
         arena_reset(&c->w.arena);
     }
     cluster_stop(c);

@@ -4,7 +4,7 @@
 static const int32_t THREE[] = {1, 2, 3};
 static const struct uuid DIRS[] = {{{1}}, {{2}}, {{3}}};
 
-/* Record, and its bytes: a change here changes the format. */
+/* A record and its expected encoding. Changing these bytes changes the format on disk. */
 struct golden {
     struct meta_record r;
     const char *hex;
@@ -122,7 +122,7 @@ static void check_hex(struct slice got, const char *want)
     CHECK_STR(text, want);
 }
 
-/* Each record has its bytes, and they say the same record again. */
+/* Each record encodes to its expected bytes, and these bytes decode to the same record. */
 TEST_EACH(record, golden_bytes, GOLDEN)
 {
     struct heap *h = heap_new(true);
@@ -142,7 +142,7 @@ TEST_EACH(record, golden_bytes, GOLDEN)
     heap_drop(h);
 }
 
-/* No bytes make decoding read outside of them or fail to end. */
+/* Decoding random bytes always terminates and never reads out of bounds. */
 TEST(record, random_bytes_are_refused_or_read)
 {
     struct heap *h = heap_new(true);

@@ -251,7 +251,7 @@ static bool acl_applies(const struct image_acl *a, const struct acl_question *q)
 }
 
 /* Checks the ACLs of one principal. Returns `result` unchanged if none of them applies. */
-static enum acl_answer decide_for(const struct image *i, const struct acl_question *q, enum acl_answer result)
+static enum acl_result decide_for(const struct image *i, const struct acl_question *q, enum acl_result result)
 {
     uint64_t hash = map_hash(SEED, q->who.name);
     const struct image_acl *a;
@@ -262,8 +262,8 @@ static enum acl_answer decide_for(const struct image *i, const struct acl_questi
         if (!acl_applies(a, q))
             continue;
         if (a->acl.permission_type != ACL_ALLOW)
-            return ACL_SAYS_NO;
-        result = ACL_SAYS_YES;
+            return ACL_DENIED;
+        result = ACL_ALLOWED;
     }
     return result;
 }
@@ -271,13 +271,13 @@ static enum acl_answer decide_for(const struct image *i, const struct acl_questi
 static const struct principal everybody = {.type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
                                            .name = {.p = (uint8_t *)"*", .len = 1}};
 
-enum acl_answer acl_decide(const struct image *i, const struct acl_question *q)
+enum acl_result acl_decide(const struct image *i, const struct acl_question *q)
 {
     struct acl_question all = *q;
-    enum acl_answer result = decide_for(i, q, ACL_SAYS_NOTHING);
+    enum acl_result result = decide_for(i, q, ACL_NO_MATCH);
 
     all.who = everybody;
-    return result == ACL_SAYS_NO ? result : decide_for(i, &all, result);
+    return result == ACL_DENIED ? result : decide_for(i, &all, result);
 }
 
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name)

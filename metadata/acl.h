@@ -74,12 +74,12 @@ struct acl_question {
     enum acl_resource type;
     struct slice name;
 };
-enum acl_answer {
-    ACL_SAYS_NOTHING, /* no ACL allows or denies it */
-    ACL_SAYS_YES,
-    ACL_SAYS_NO
+enum acl_result {
+    ACL_NO_MATCH, /* no ACL allows or denies it */
+    ACL_ALLOWED,
+    ACL_DENIED
 };
-enum acl_answer acl_decide(const struct image *i, const struct acl_question *q);
+enum acl_result acl_decide(const struct image *i, const struct acl_question *q);
 /* Returns true if the client may do q->operation to at least one resource of the type. q->name is ignored. */
 bool acl_allows_some(const struct image *i, const struct acl_question *q);
 /* Returns true if the resource has an ACL, for any principal. */

@@ -157,7 +157,7 @@ void changer_topic(struct changer *c, const struct image_topic *t)
     c->min_isr = parse_int_or(topic_setting(c->tip, c->out->rules, t->name, SETTING_MIN_ISR), 1);
     if (c->min_isr > factor)
         c->min_isr = factor;
-    c->may_lose =
+    c->unclean_allowed =
         slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "unclean.leader.election.enable"));
     c->moving = count_moving(c);
     c->durable = slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "log.durable"));
@@ -212,7 +212,7 @@ static void change_begin(struct changer *c, const struct image_partition *p, str
     if (c->remembers)
         seen = map_get(&c->seen, seen_key(key, c->topic->id, partition_index(p)));
     *ch = (struct change){.old = seen ? seen->now : r.partition, .dir_broker = NOBODY, .emptied = NOBODY};
-    ch->election = c->may_lose ? ELECT_UNCLEAN : ELECT_ONLINE;
+    ch->election = c->unclean_allowed ? ELECT_UNCLEAN : ELECT_ONLINE;
     ch->replicas = ch->old.replicas;
     ch->isr = ch->old.isr;
     ch->removing = ch->old.removing;

@@ -41,9 +41,9 @@ struct changer {
     bool remembers;  /* later changes of this decision see the earlier ones */
     struct map seen; /* topic id and partition number -> struct seen */
     const struct image_topic *topic;
-    int min_isr;   /* of that topic, at most its replication factor */
-    bool may_lose; /* unclean.leader.election.enable of that topic */
-    bool durable;  /* its log.durable: replicated records are on disk */
+    int min_isr;          /* of that topic, at most its replication factor */
+    bool unclean_allowed; /* unclean.leader.election.enable of that topic */
+    bool durable;         /* its log.durable: replicated records are on disk */
     int moving; /* how many of its partitions are being reassigned; counted only if the topic has throttles */
 };
 

@@ -245,7 +245,7 @@ static void elect_some(struct elections *s, struct changer *c, const struct bala
         if (type == PREFERRED ? !out_of_balance(s, p, b->percent) : p->leader != NOBODY)
             continue;
         changer_topic(c, s->electing.topic);
-        if (type == UNCLEAN && !c->may_lose)
+        if (type == UNCLEAN && !c->unclean_allowed)
             continue;
         if (s->done.elected == b->max) {
             s->done.more = true;

@@ -94,7 +94,7 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
         return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
                          "Invalid replica assignment: addingReplicas contains all replicas.");
     if (ch->isr.n == 0) {
-        if (!c->may_lose)
+        if (!c->unclean_allowed)
             return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
                              "Unable to revert partition assignment for %.*s:%d because it would require an "
                              "unclean leader election.",

@@ -64,7 +64,7 @@ struct image *image_draft(const struct image *base, struct free_list *fl)
     return i;
 }
 
-void image_return(struct image *draft, const struct image *base, struct free_list *fl)
+void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl)
 {
     struct image was = *draft;
 

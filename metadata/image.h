@@ -248,7 +248,7 @@ struct image *image_draft(const struct image *base,
                           struct free_list *fl); /* equal to base; base stays as it is */
 void image_seal(struct image *draft);
 /* Sets the draft back to the contents of `base`; its offset, epoch and time stay. */
-void image_return(struct image *draft, const struct image *base, struct free_list *fl);
+void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl);
 /* Applies the next record to the draft. Asserts that the record is valid: decisions write no others, and records from files are checked
  * before (image_check.h). */
 void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r);

@@ -67,7 +67,7 @@ const char *refuse_abort_transaction(const struct image *i, const struct meta_re
 void replay_abort_transaction(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     ASSERT(i->before);
-    image_return(i, i->before, fl);
+    image_roll_back(i, i->before, fl);
 }
 
 void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r)

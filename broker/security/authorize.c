@@ -29,15 +29,15 @@ bool authorizer_is_super_user(const struct authorizer *a, const struct principal
 
 bool authorizer_allows(const struct authorizer *a, const struct image *image, const struct acl_question *q)
 {
-    enum acl_answer said;
+    enum acl_result said;
 
     if (authorizer_is_super_user(a, &q->who))
         return true;
     if (!image)
         return false;
     said = acl_decide(image, q);
-    return said == ACL_SAYS_NOTHING ? a->allow_everyone && !acl_exists(image, q->type, q->name)
-                                    : said == ACL_SAYS_YES;
+    return said == ACL_NO_MATCH ? a->allow_everyone && !acl_exists(image, q->type, q->name)
+                                : said == ACL_ALLOWED;
 }
 
 bool authorizer_allows_some(const struct authorizer *a, const struct image *image,

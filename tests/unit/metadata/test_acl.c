@@ -42,36 +42,36 @@ struct rule {
     struct acl_text acls[3];
     enum acl_operation op;
     const char *topic;
-    enum acl_answer answer;
+    enum acl_result expected;
 };
 static const struct rule RULES[] = {
-    {{{0}}, OP_READ, "t", ACL_SAYS_NOTHING},
-    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_YES},
-    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_WRITE, "t", ACL_SAYS_NOTHING},
-    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t2", ACL_SAYS_NOTHING},
-    {{{"User:b", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_NOTHING},
-    {{{"Group:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_NOTHING},
-    {{{"User:*", "*", ALLOW, OP_ALL, ACL_LITERAL, "*"}}, OP_ALTER, "t", ACL_SAYS_YES},
-    {{{"User:a", "*", ALLOW, OP_READ, ACL_PREFIXED, "t"}}, OP_READ, "t2", ACL_SAYS_YES},
-    {{{"User:a", "*", ALLOW, OP_READ, ACL_PREFIXED, "t2"}}, OP_READ, "t", ACL_SAYS_NOTHING},
+    {{{0}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_ALLOWED},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_WRITE, "t", ACL_NO_MATCH},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t2", ACL_NO_MATCH},
+    {{{"User:b", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"Group:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"User:*", "*", ALLOW, OP_ALL, ACL_LITERAL, "*"}}, OP_ALTER, "t", ACL_ALLOWED},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_PREFIXED, "t"}}, OP_READ, "t2", ACL_ALLOWED},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_PREFIXED, "t2"}}, OP_READ, "t", ACL_NO_MATCH},
     /* A DENY overrides every ALLOW, whatever its pattern type. */
     {{{"User:a", "*", ALLOW, OP_ALL, ACL_LITERAL, "t"}, {"User:*", "*", DENY, OP_READ, ACL_PREFIXED, "t"}},
      OP_READ,
      "t",
-     ACL_SAYS_NO},
+     ACL_DENIED},
     /* Hosts may be written in any form. */
-    {{{"User:a", "10.0.0.7", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_YES},
-    {{{"User:a", "::ffff:10.0.0.7", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_YES},
-    {{{"User:a", "10.0.0.8", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_NOTHING},
-    {{{"User:a", "a host", DENY, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_SAYS_NOTHING},
+    {{{"User:a", "10.0.0.7", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_ALLOWED},
+    {{{"User:a", "::ffff:10.0.0.7", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_ALLOWED},
+    {{{"User:a", "10.0.0.8", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"User:a", "a host", DENY, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
     /* An ALLOW implies other operations, a DENY doesn't. */
-    {{{"User:a", "*", ALLOW, OP_WRITE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_SAYS_YES},
-    {{{"User:a", "*", ALLOW, OP_CREATE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_SAYS_NOTHING},
-    {{{"User:a", "*", ALLOW, OP_ALTER_CONFIGS, ACL_LITERAL, "t"}}, OP_DESCRIBE_CONFIGS, "t", ACL_SAYS_YES},
+    {{{"User:a", "*", ALLOW, OP_WRITE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_ALLOWED},
+    {{{"User:a", "*", ALLOW, OP_CREATE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_NO_MATCH},
+    {{{"User:a", "*", ALLOW, OP_ALTER_CONFIGS, ACL_LITERAL, "t"}}, OP_DESCRIBE_CONFIGS, "t", ACL_ALLOWED},
     {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"}, {"User:a", "*", DENY, OP_WRITE, ACL_LITERAL, "t"}},
      OP_DESCRIBE,
      "t",
-     ACL_SAYS_YES},
+     ACL_ALLOWED},
 };
 
 /* acl_decide() follows each rule of Kafka's authorizer. */
@@ -86,7 +86,7 @@ TEST_EACH(acl, rules_of_kafka, RULES)
     i = image_new(&g);
     for (int n = 0; n < 3 && row->acls[n].principal; n++)
         add(i, &g, n + 1, &row->acls[n]);
-    CHECK_EQ(acl_decide(i, &q), row->answer);
+    CHECK_EQ(acl_decide(i, &q), row->expected);
     heap_drop(h);
 }
 
@@ -108,9 +108,9 @@ static const char *random_name(struct test_random *r, char *buffer)
     return buffer;
 }
 
-static enum acl_answer decide_by_full_search(const struct image *i, const struct acl_question *q)
+static enum acl_result decide_by_full_search(const struct image *i, const struct acl_question *q)
 {
-    enum acl_answer result = ACL_SAYS_NOTHING;
+    enum acl_result result = ACL_NO_MATCH;
     struct image_acls w = image_acls_all(i);
     const struct image_acl *a;
 
@@ -125,8 +125,8 @@ static enum acl_answer decide_by_full_search(const struct image *i, const struct
             (!slice_eq(a->who.name, q->who.name) && !slice_eq(a->who.name, SLICE("*"))))
             continue;
         if (a->acl.permission_type == ACL_DENY)
-            return ACL_SAYS_NO;
-        result = ACL_SAYS_YES;
+            return ACL_DENIED;
+        result = ACL_ALLOWED;
     }
     return result;
 }
@@ -358,7 +358,7 @@ static clock_t decide_once_for_each_acl(int acls)
         (void)snprintf(user, sizeof(user), "u%d", n % 100);
         (void)snprintf(topic, sizeof(topic), "orders-%d", n % (acls / 50));
         q = question(user, OP_READ, topic);
-        result += acl_decide(i, &q) == ACL_SAYS_YES;
+        result += acl_decide(i, &q) == ACL_ALLOWED;
     }
     from = clock() - from;
     CHECK(result > 0);

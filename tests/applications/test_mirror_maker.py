@@ -10,7 +10,7 @@ from harness.process import Process
 from harness.wait import until
 
 TOPIC, GROUP, PARTITIONS, BATCH = "orders", "billing", 4, 1000
-# So that the test needn't wait for minutes.
+# Shortens MirrorMaker's intervals, so that the test needn't wait for minutes.
 SHORT_INTERVALS = """\
 plugin.discovery=service_load
 weir.offset.flush.interval.ms=1000
@@ -53,8 +53,8 @@ def test_records_settings_and_offsets_arrive(cluster, tmp_path, rounds):
     numbers.write()
     consume_in_group(source, BATCH)
 
-    def wait_equal(ask):
-        until(f"{ask.__name__} are Kafka's", lambda: ask(cluster) == ask(source), state=lambda: (ask(cluster), ask(source)))
+    def wait_equal(query):
+        until(f"{query.__name__} are Kafka's", lambda: query(cluster) == query(source), state=lambda: (query(cluster), query(source)))
 
     config = tmp_path / "mm2.properties"
     config.write_text(readme_settings(source, cluster) + SHORT_INTERVALS)

@@ -41,32 +41,32 @@ class Bench(ThreeNodes):
         self.system, self.scale, self.figures = system, scale, figures
         self.node = self.meter = None
 
-    def say(self, row, value):
+    def report(self, row, value):
         self.figures.setdefault(row, {})[self.system] = value
         print(f"  {self.system:6} {row}: {value:.4g}", file=sys.stderr, flush=True)
 
-    # A node's life.
+    # Starting and stopping a node.
 
     def start(self, name, settings=()):
-        """Settings may name {port}, the node's own."""
+        """Starts a node. In the settings, {port} stands for the node's port."""
         self.node = systems.SYSTEMS[self.system].node(systems.new_directory(f"{self.system}-{name}"))
         self.node.settings += [s.format(port=self.node.port) for s in settings]
         return self.launch()
 
     def launch(self):
-        """Seconds from exec to the first answered Metadata."""
+        """Seconds from exec to the first Metadata response."""
         self.node.command = self.node.prepare()
         at = time.monotonic()
         Process.start(self.node)
-        probe.seconds_until(self.answers, limit=120, step=0.0005)
+        probe.seconds_until(self.responds, limit=120, step=0.0005)
         seconds = time.monotonic() - at
         self.meter = Meter(self.node.pid)
         return seconds
 
-    def answers(self):
+    def responds(self):
         if not self.node.alive():
             raise RuntimeError(f"{self.system} ended: {self.node.tail()}")
-        return probe.metadata_answers(self.node.port)
+        return probe.serves_metadata(self.node.port)
 
     def stop(self):
         if self.node and self.node.alive():
@@ -105,26 +105,26 @@ class Bench(ThreeNodes):
         seconds = [self.start("start")]
         self.meter.quiet_since()
         time.sleep(2)
-        self.say("idle_mib", self.meter.resident_mib())
-        self.say("idle_cpu", self.meter.idle_percent(10 if self.scale < 1 else 30))
-        self.say("idle_mib", self.meter.resident_mib())
+        self.report("idle_mib", self.meter.resident_mib())
+        self.report("idle_cpu", self.meter.idle_percent(10 if self.scale < 1 else 30))
+        self.report("idle_mib", self.meter.resident_mib())
         for _ in range(2):
             at = time.monotonic()
             self.node.stop()
             stop_s = time.monotonic() - at
             self.meter.close()
             seconds.append(self.launch())
-        self.say("start_s", sorted(seconds[1:])[0])
-        self.say("start_first_s", seconds[0])
-        self.say("stop_s", stop_s)
+        self.report("start_s", sorted(seconds[1:])[0])
+        self.report("start_first_s", seconds[0])
+        self.report("stop_s", stop_s)
         self.stop()
 
     def cpu_row(self, row, payload, span):
         per = payload / GB
-        self.say(row, span.cpu / per)
-        self.say(row + "_user", span.user / per)
-        self.say(row + "_kthreads", span.kernel / per)
-        self.say(row + "_all", (span.cpu + span.kernel) / per)
+        self.report(row, span.cpu / per)
+        self.report(row + "_user", span.user / per)
+        self.report(row + "_kthreads", span.kernel / per)
+        self.report(row + "_all", (span.cpu + span.kernel) / per)
 
     def produce_row(self, row, topic, size, gb, **settings):
         self.create([topic], PARTITIONS)
@@ -135,24 +135,24 @@ class Bench(ThreeNodes):
             out = self.load("produce", topic, partitions=PARTITIONS, records=records, size=size, acks=1, linger_ms=5,
                             **settings)
         self.cpu_row(row, out["bytes"], span)
-        self.say(row + "_mb_s", out["bytes"] / 1e6 / out["seconds"])
+        self.report(row + "_mb_s", out["bytes"] / 1e6 / out["seconds"])
         return records
 
     def consume_row(self, row, topic, records, **settings):
         with Span(self.meter, sync=False) as span:
             out = self.load("consume", topic, partitions=PARTITIONS, records=records, **settings)
         self.cpu_row(row, out["bytes"], span)
-        self.say(row + "_mb_s", out["bytes"] / 1e6 / out["seconds"])
+        self.report(row + "_mb_s", out["bytes"] / 1e6 / out["seconds"])
 
     def group_produce(self):
         self.start("produce")
-        self.produce_row("warm_1k", "warm", 1024, 0.5) # a JVM compiles while it is warm
+        self.produce_row("warm_1k", "warm", 1024, 0.5) # warms up the JVM
         records = self.produce_row("produce_1k", "p1k", 1024, 1)
         self.consume_row("warm_consume", "p1k", records)
         self.consume_row("consume_1k", "p1k", records)
         self.produce_row("produce_16k", "p16k", 1024, 1, batch_size=16384)
         self.produce_row("produce_100", "p100", 100, 0.5)
-        self.say("after_mib", self.meter.resident_mib())
+        self.report("after_mib", self.meter.resident_mib())
         self.stop()
 
     def group_tls(self):
@@ -165,7 +165,7 @@ class Bench(ThreeNodes):
                            f"controller.quorum.voters=1@127.0.0.1:{controller}",
                            "ssl.keystore.type=PEM", f"ssl.keystore.location={authority.issue('broker')}"])
         client = {"bootstrap_servers": f"127.0.0.1:{tls}", "security_protocol": "ssl", "ssl_ca_location": authority.file}
-        self.produce_row("warm_tls", "warm", 1024, 0.5, **client) # a JVM compiles while it is warm
+        self.produce_row("warm_tls", "warm", 1024, 0.5, **client) # warms up the JVM
         records = self.produce_row("tls_produce_1k", "t1k", 1024, 1, **client)
         self.consume_row("warm_tls_consume", "t1k", records, **client)
         self.consume_row("tls_consume_1k", "t1k", records, **client)
@@ -173,7 +173,7 @@ class Bench(ThreeNodes):
         for _ in range(2):
             with Span(self.meter, sync=False) as span:
                 probe.handshakes(tls, authority.file, count)
-        self.say("tls_handshake_us", span.cpu / count * 1e6)
+        self.report("tls_handshake_us", span.cpu / count * 1e6)
         self.stop()
 
     def group_codecs(self):
@@ -181,15 +181,15 @@ class Bench(ThreeNodes):
         for codec in ("lz4", "zstd"):
             records = self.produce_row(f"produce_{codec}", codec, 1024, 1, compression_codec=codec)
             self.consume_row(f"consume_{codec}", codec, records)
-        self.say("after_codecs_mib", self.meter.resident_mib())
+        self.report("after_codecs_mib", self.meter.resident_mib())
         self.stop()
 
     def group_java(self):
-        """As many producers of applications are: small batches, because twelve partitions share what 5 ms bring."""
+        """Imitates a typical application's producer: batches are small, because 5 ms of records are spread over twelve partitions."""
         self.start("java")
         self.create(["java"], 12)
         count = max(100000, int(self.scale * GB / 1024))
-        # A JVM compiles while it is warm: the first run isn't counted.
+        # The first run warms up the JVM and isn't counted.
         for _ in range(2):
             RESERVE.fill(count * 1024 + RESERVE_MORE)
             with Span(self.meter) as span:
@@ -201,9 +201,9 @@ class Bench(ThreeNodes):
                                        "batch.size=65536"], capture_output=True, text=True, timeout=1800)
             if done.returncode or f"{count} records sent" not in done.stdout:
                 raise RuntimeError(f"{done.stdout[-1000:]}{done.stderr[-1000:]}")
-        self.say("java_us", span.cpu / count * 1e6)
-        self.say("java_all_us", (span.cpu + span.kernel) / count * 1e6)
-        self.say("java_per_s", float(re.search(r"([0-9.]+) records/sec", done.stdout.splitlines()[-1]).group(1)))
+        self.report("java_us", span.cpu / count * 1e6)
+        self.report("java_all_us", (span.cpu + span.kernel) / count * 1e6)
+        self.report("java_per_s", float(re.search(r"([0-9.]+) records/sec", done.stdout.splitlines()[-1]).group(1)))
         self.stop()
 
     def group_requests(self):
@@ -211,15 +211,15 @@ class Bench(ThreeNodes):
         for row, flight in (("request_5", 5), ("request_1", 1)):
             self.create([row], 1)
             count = max(2000, int(100000 * self.scale))
-            # A JVM compiles while it is warm: the first run isn't counted.
+            # The first run warms up the JVM and isn't counted.
             for _ in range(2):
                 with Span(self.meter) as span:
                     out = self.load("produce", row, partitions=1, records=count, size=1024, acks="all", linger_ms=0,
                                     enable_idempotence="true", batch_num_messages=1,
                                     max_in_flight_requests_per_connection=flight)
-            self.say(row + "_us", span.cpu / out["acked"] * 1e6)
-            self.say(row + "_all_us", (span.cpu + span.kernel) / out["acked"] * 1e6)
-            self.say(row + "_per_s", out["acked"] / out["seconds"])
+            self.report(row + "_us", span.cpu / out["acked"] * 1e6)
+            self.report(row + "_all_us", (span.cpu + span.kernel) / out["acked"] * 1e6)
+            self.report(row + "_per_s", out["acked"] / out["seconds"])
         self.stop()
 
     def group_latency(self):
@@ -233,12 +233,12 @@ class Bench(ThreeNodes):
                 out = self.load("latency", row, partitions=partitions, rate=1000, records=count, size=1024, acks="all",
                                 linger_ms=0)
             for what in ("p50_ms", "p99_ms", "max_ms"):
-                self.say(f"{row}_{what}", out[what])
-            self.say(f"{row}_cpu_us", span.cpu / out["acked"] * 1e6)
+                self.report(f"{row}_{what}", out[what])
+            self.report(f"{row}_cpu_us", span.cpu / out["acked"] * 1e6)
         self.stop()
 
     def group_burst(self):
-        """Long enough for a checkpoint (log.flush.offset.checkpoint.interval.ms, 60 s) to fall into the row."""
+        """Runs long enough to include a checkpoint (log.flush.offset.checkpoint.interval.ms, 60 s)."""
         self.start("burst")
         self.create(["burst"], PARTITIONS)
         self.load("latency", "burst", partitions=PARTITIONS, rate=1000, records=5000, size=1024, acks="all", linger_ms=0)
@@ -248,13 +248,13 @@ class Bench(ThreeNodes):
         out = self.load("latency", "burst", partitions=PARTITIONS, rate=1000, records=70000, size=1024, acks="all",
                         linger_ms=0)
         for what in ("p50_ms", "p99_ms", "max_ms"):
-            self.say(f"burst_{what}", out[what])
+            self.report(f"burst_{what}", out[what])
         self.stop()
 
-    def made(self, topics, partitions):
-        """Creates them. Seconds until each has a leader; until the node is quiet."""
+    def time_creation(self, topics, partitions):
+        """Creates the topics. Returns the seconds until each partition has a leader, and until the node is idle."""
         start = time.monotonic()
-        for i in range(0, len(topics), 5): # Kafka decides at most 10,000 records a request
+        for i in range(0, len(topics), 5): # Kafka's controller writes at most 10,000 records per request
             self.create(topics[i:i + 5], partitions)
         probe.seconds_until(lambda: probe.partitions_led(self.node.port, topics) == len(topics) * partitions, step=0.005)
         led = time.monotonic()
@@ -264,24 +264,24 @@ class Bench(ThreeNodes):
         self.kill()
         at = time.monotonic()
         self.launch()
-        self.say(row + "_metadata_s", time.monotonic() - at)
+        self.report(row + "_metadata_s", time.monotonic() - at)
         probe.seconds_until(lambda: probe.produced(self.node.port, topic))
-        self.say(row + "_s", time.monotonic() - at)
+        self.report(row + "_s", time.monotonic() - at)
 
     def group_partitions(self):
         self.start("partitions")
         self.meter.quiet_since()
         topics = [f"many-{i}" for i in range(10)]
-        led, quiet = self.made(topics, 1000)
-        self.say("create_10k_led_s", led)
-        self.say("create_10k_s", quiet)
-        self.say("memory_10k_mib", self.meter.resident_mib())
+        led, quiet = self.time_creation(topics, 1000)
+        self.report("create_10k_led_s", led)
+        self.report("create_10k_s", quiet)
+        self.report("memory_10k_mib", self.meter.resident_mib())
         time.sleep(5)
-        self.say("idle_10k_cpu", self.meter.idle_percent(10 if self.scale < 1 else 30))
+        self.report("idle_10k_cpu", self.meter.idle_percent(10 if self.scale < 1 else 30))
         for t in topics:
             self.load("touch", t, partitions=1000, acks=1)
-        self.say("memory_10k_used_mib", self.meter.resident_mib())
-        self.say("idle_10k_used_cpu", self.meter.idle_percent(10))
+        self.report("memory_10k_used_mib", self.meter.resident_mib())
+        self.report("idle_10k_used_cpu", self.meter.idle_percent(10))
         self.restart_row("restart_10k", topics[3])
         self.stop()
 
@@ -294,9 +294,9 @@ class Bench(ThreeNodes):
         with ThreadPoolExecutor(1) as thread:
             scraped, waits = thread.submit(probe.seconds_until, scrape), []
             while not waits or not scraped.done():
-                waits.append(probe.seconds_until(self.answers))
-        self.say("scrape_100k_s", scraped.result())
-        self.say("scrape_100k_wait_s", max(waits))
+                waits.append(probe.seconds_until(self.responds))
+        self.report("scrape_100k_s", scraped.result())
+        self.report("scrape_100k_wait_s", max(waits))
 
     def group_many(self):
         if self.system != "weir":
@@ -304,13 +304,13 @@ class Bench(ThreeNodes):
         metrics_port = free_port()
         self.start("many", [f"metrics.listener=127.0.0.1:{metrics_port}"])
         topics = [f"many-{i}" for i in range(100)]
-        led, quiet = self.made(topics, 1000)
-        self.say("create_100k_s", quiet)
-        self.say("memory_100k_mib", self.meter.resident_mib())
-        self.say("idle_100k_cpu", self.meter.idle_percent(10))
+        led, quiet = self.time_creation(topics, 1000)
+        self.report("create_100k_s", quiet)
+        self.report("memory_100k_mib", self.meter.resident_mib())
+        self.report("idle_100k_cpu", self.meter.idle_percent(10))
         self.scrape_rows(metrics_port)
         self.restart_row("restart_100k", topics[30])
-        self.say("memory_100k_restarted_mib", self.meter.resident_mib())
+        self.report("memory_100k_restarted_mib", self.meter.resident_mib())
         self.stop()
 
     def group_members(self):
@@ -318,10 +318,10 @@ class Bench(ThreeNodes):
         self.start("members")
         self.create([members.TOPIC], 1)
         group = members.settled(self.node.port, 100)
-        self.say("rebalance_100_ms", 1000 * sorted(members.rebalance(group) for _ in range(21))[10])
+        self.report("rebalance_100_ms", 1000 * sorted(members.rebalance(group) for _ in range(21))[10])
         count = max(5000, int(30000 * self.scale))
         for row, call in (("heartbeat", lambda _: group[0].heartbeat()), ("group_commit", group[0].commit)):
-            for turn in range(2): # the first one warms
+            for turn in range(2): # the first turn is a warm-up
                 times = []
                 with Span(self.meter) as span:
                     for i in range(count):
@@ -329,15 +329,15 @@ class Bench(ThreeNodes):
                         call(turn * count + i)
                         times.append(time.monotonic() - at)
             times.sort()
-            self.say(f"{row}_us", span.cpu / count * 1e6)
-            self.say(f"{row}_p50_ms", 1000 * times[count // 2])
-            self.say(f"{row}_p99_ms", 1000 * times[count * 99 // 100])
+            self.report(f"{row}_us", span.cpu / count * 1e6)
+            self.report(f"{row}_p50_ms", 1000 * times[count // 2])
+            self.report(f"{row}_p99_ms", 1000 * times[count * 99 // 100])
         for row, call in (("heartbeats", members.heartbeats), ("group_commits", members.commits)):
             for _ in range(2):
                 with Span(self.meter) as span:
                     for _ in range(count // len(group)):
                         call(group)
-            self.say(f"{row}_us", span.cpu / count * 1e6)
+            self.report(f"{row}_us", span.cpu / count * 1e6)
         self.stop()
 
     def group_groups(self):
@@ -346,14 +346,14 @@ class Bench(ThreeNodes):
         self.create([members.TOPIC], 1)
         self.create(["settle"], 1000)
         group = members.settled(self.node.port, 1000)
-        self.say("rebalance_1000_ms", 1000 * sorted(members.rebalance(group) for _ in range(5))[2])
-        self.say("settle_1000_s", members.settle(self.node.port, "new", "settle", 1000))
+        self.report("rebalance_1000_ms", 1000 * sorted(members.rebalance(group) for _ in range(5))[2])
+        self.report("settle_1000_s", members.settle(self.node.port, "new", "settle", 1000))
         file = members.connection(self.node.port)
         for i in range(11000):
-            if i == 1000: # the first ones warm
+            if i == 1000: # the first 1,000 are a warm-up
                 before = self.meter.resident_mib()
             members.Consumer(file, f"group-{i}", "m", members.TOPIC).heartbeat()
-        self.say("memory_group_kib", (self.meter.resident_mib() - before) * 1024 / 10000)
+        self.report("memory_group_kib", (self.meter.resident_mib() - before) * 1024 / 10000)
         self.stop()
 
     def group_tools(self):
@@ -367,8 +367,8 @@ class Bench(ThreeNodes):
                 raise RuntimeError(f"{done.args}: {done.stdout}{done.stderr}")
             wall, now = time.monotonic() - at, resource.getrusage(resource.RUSAGE_CHILDREN)
             runs.append((wall, now.ru_utime + now.ru_stime - used.ru_utime - used.ru_stime))
-        self.say("tool_ms", 1000 * sorted(r[0] for r in runs)[len(runs) // 2])
-        self.say("tool_cpu_ms", 1000 * sorted(r[1] for r in runs)[len(runs) // 2])
+        self.report("tool_ms", 1000 * sorted(r[0] for r in runs)[len(runs) // 2])
+        self.report("tool_cpu_ms", 1000 * sorted(r[1] for r in runs)[len(runs) // 2])
         self.stop()
 
 
@@ -395,7 +395,7 @@ def floor(mode, *args):
 
 
 def floors(scale, only, figures):
-    def say(row, value):
+    def report(row, value):
         figures.setdefault(row, {})["floor"] = value
 
     os.makedirs(systems.DATA, exist_ok=True)
@@ -405,25 +405,25 @@ def floors(scale, only, figures):
                            ("consume_1k", 1000000)):
             mode = row.split("_")[0]
             cpu, kernel, out = floor(mode, size, frame)
-            say(row, cpu * GB / out["bytes"])
-            say(row + "_kthreads", kernel * GB / out["bytes"])
-            say(row + "_all", (cpu + kernel) * GB / out["bytes"])
+            report(row, cpu * GB / out["bytes"])
+            report(row + "_kthreads", kernel * GB / out["bytes"])
+            report(row + "_all", (cpu + kernel) * GB / out["bytes"])
             if mode == "produce" and row == "produce_16k":
-                floor("produce", size, 1000000) # what consume reads
+                floor("produce", size, 1000000) # writes the data that the consume row reads
     if "requests" in only:
         for row, flight in (("request_5", 5), ("request_1", 1)):
             cpu, kernel, out = floor("request", max(2000, int(100000 * scale)), flight)
-            say(row + "_us", cpu * 1e6 / out["frames"])
-            say(row + "_all_us", (cpu + kernel) * 1e6 / out["frames"])
+            report(row + "_us", cpu * 1e6 / out["frames"])
+            report(row + "_all_us", (cpu + kernel) * 1e6 / out["frames"])
     if "members" in only:
         cpu, _, out = floor("members", max(100, int(1000 * scale)), 100)
-        say("heartbeats_us", cpu * 1e6 / out["frames"])
+        report("heartbeats_us", cpu * 1e6 / out["frames"])
     if "latency" in only:
         for row, files in (("durable_1", 1), ("durable_300", 300)):
             done = subprocess.run([BIN / "bench_floor", "sync", os.path.join(systems.DATA, "floor.sync"),
                                    str(max(1000, int(5000 * scale))), str(files)], check=True, capture_output=True)
             for what, value in json.loads(done.stdout).items():
-                say(f"{row}_{what}", value)
+                report(f"{row}_{what}", value)
     if os.path.exists(os.path.join(systems.DATA, "floor.dat")):
         os.unlink(os.path.join(systems.DATA, "floor.dat"))
 
@@ -448,7 +448,7 @@ def main():
             bench = Bench(system, args.scale, figures)
             try:
                 getattr(bench, "group_" + group)()
-            except Exception as e: # the other rows still say something
+            except Exception as e: # the other rows are still useful
                 failed.append(f"{system} {group}: {e}")
                 print("FAILED", failed[-1], file=sys.stderr)
             finally:

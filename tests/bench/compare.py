@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Two builds of weir beside each other: both run, their rows take turns, and the medians of the brokers' CPU are
+"""Two builds of weir side by side: both run, measurements alternate, and the medians of the brokers' CPU are
 printed. It shows differences of a few percent where single runs, an hour apart, differ by half.
 
     compare.py ROW,… TURNS NAME=PROGRAM NAME=PROGRAM
@@ -35,7 +35,7 @@ def start(name, program):
 
 
 def free_pages(node):
-    """What the turn before wrote leaves memory now, so that this one's pages are there already."""
+    """Frees the pages that the previous turn wrote, so that this turn reuses pages that the host has already mapped."""
     for path in glob.glob(os.path.join(glob.escape(str(node.node.data)), "**", "turn*", "*.log"), recursive=True):
         os.truncate(path, 0)
 

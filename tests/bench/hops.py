@@ -25,7 +25,7 @@ LINE = re.compile(r"\s*(?P<comm>\S.*?)\s+(?P<pid>\d+)/\d+\s+(?P<at>[\d.]+):\s+sy
 
 
 def commits(text, leader, client):
-    """One request of the client to the next: the moments of its syncs."""
+    """For each interval between two client requests, the times of its syncs."""
     now = None
     for found in map(LINE.match, text.splitlines()):
         if not found:
@@ -45,7 +45,7 @@ def row(name, values):
 
 
 def traced(leader, seconds):
-    """perf's lines, while topics are made."""
+    """perf's output while topics are being created."""
     with tempfile.TemporaryDirectory() as d, voters.connect(leader) as connection:
         data = os.path.join(d, "perf.data")
         perf = subprocess.Popen(["perf", "record", "-q", "-a", "-m", "16384", "-o", data, "-e", ",".join(EVENTS), "sleep", str(seconds)])

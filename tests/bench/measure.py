@@ -123,9 +123,9 @@ class Span:
 
 
 class Reserve:
-    """Pages that a virtual machine's host has given already, for what a row will write: a page's first use costs several
-    times what copying into it does, and the host takes back what lies free for seconds. They are held as a file in memory
-    and freed inside the row's span."""
+    """Pre-touched pages for the data that a row will write. In a virtual machine, the first use of a page costs several times as much as
+    copying into it, and the host reclaims pages that stay free for seconds. So the pages are held as a file in memory, and freed during the
+    measurement."""
 
     def __init__(self):
         self.path = f"/dev/shm/bench-{os.getpid()}"
@@ -142,7 +142,7 @@ class Reserve:
 
 
 def touch_memory(gib):
-    """Does the same for the memory that the clients will use: uses `gib` and frees them again."""
+    """Pre-touches memory for the clients, like Reserve: writes `gib` GiB and frees them."""
     pid = os.fork()
     if pid == 0:
         try:

@@ -1,4 +1,4 @@
-"""Members of a consumer group that use so little time themselves that only the broker's counts: both protocols over bare sockets."""
+"""Minimal consumer group members for both protocols, over bare sockets. They are so cheap that only the broker's time counts."""
 import socket
 import struct
 import time
@@ -31,7 +31,7 @@ class Member:
     def send(self, key, version, body):
         self.socket.sendall(probe.request(key, version, text(self.group) + body))
 
-    def answer(self):
+    def read_response(self):
         size = struct.unpack(">i", self.file.read(4))[0]
         return self.file.read(size)[4:]
 
@@ -40,7 +40,7 @@ class Member:
                   text("range") + struct.pack(">i", 0))
 
     def joined(self):
-        out = self.answer()
+        out = self.read_response()
         error, self.generation = struct.unpack_from(">hi", out, 4)
         if not error:
             (_, leader, self.id), _ = texts(out[10:], 3)
@@ -54,7 +54,7 @@ class Member:
 
     def heartbeat(self, error=b"\0\0"):
         self.send(HEARTBEAT, 1, struct.pack(">i", self.generation) + text(self.id))
-        got = self.answer()[4:6]
+        got = self.read_response()[4:6]
         if got != error:
             check(got)
         return got == error
@@ -65,7 +65,7 @@ class Member:
 
     def commit(self, offset):
         self.send_commit(offset)
-        check(self.answer()[-2:])
+        check(self.read_response()[-2:])
 
 
 def heartbeats(members):
@@ -73,7 +73,7 @@ def heartbeats(members):
     for m in members:
         m.send(HEARTBEAT, 1, struct.pack(">i", m.generation) + text(m.id))
     for m in members:
-        check(m.answer()[4:6])
+        check(m.read_response()[4:6])
 
 
 def commits(members):
@@ -81,7 +81,7 @@ def commits(members):
     for m in members:
         m.send_commit(1)
     for m in members:
-        check(m.answer()[-2:])
+        check(m.read_response()[-2:])
 
 
 def check(error):
@@ -89,13 +89,13 @@ def check(error):
         raise RuntimeError(f"error {struct.unpack('>h', error)[0]}")
 
 
-def coordinator_is_there(port, group):
-    found = probe.ask(port, probe.request(FIND, 0, text(group)))
+def coordinator_is_ready(port, group):
+    found = probe.exchange(port, probe.request(FIND, 0, text(group)))
     if not found or found[:2] != b"\0\0":
         return False
     m = Member(port, group)
     m.send(HEARTBEAT, 1, struct.pack(">i", 0) + text("nobody"))
-    return struct.unpack_from(">h", m.answer(), 4)[0] == 25 # UNKNOWN_MEMBER_ID
+    return struct.unpack_from(">h", m.read_response(), 4)[0] == 25 # UNKNOWN_MEMBER_ID
 
 
 def finish(members):
@@ -106,7 +106,7 @@ def finish(members):
     for m in members:
         m.sync(members)
     for m in members:
-        check(m.answer()[4:6])
+        check(m.read_response()[4:6])
 
 
 def rebalance(members):
@@ -124,13 +124,13 @@ def rebalance(members):
 
 def settled(port, n):
     """Starts a new group, and returns its members."""
-    probe.seconds_until(lambda: coordinator_is_there(port, "g"), limit=60, step=0.1)
+    probe.seconds_until(lambda: coordinator_is_ready(port, "g"), limit=60, step=0.1)
     group = [Member(port, "g") for _ in range(n)]
     group[0].join()
     finish(group[:1])
     for m in group[1:]:
         m.join()
-    time.sleep(1) # the group waits for the first one, and so for those that come before it
+    time.sleep(1) # the group waits for the first member, and so also for the members that join before it
     group[0].join()
     finish(group)
     return group
@@ -160,14 +160,14 @@ def varint_bytes(n):
 
 
 class Consumer:
-    """A member that subscribes to one topic. Members may share a socket, because no answer waits for other members."""
+    """A member that subscribes to one topic. Members may share a socket, because no response waits for other members."""
 
     def __init__(self, file, group, name, topic):
         self.file, self.group, self.id, self.topic = file, group, name, topic
         self.epoch, self.topic_id, self.owns, self.due = 0, bytes(16), [], 0
 
     def heartbeat(self):
-        """Sends a full heartbeat, so that the answer has the assignment. Returns true if it has changed."""
+        """Sends a full heartbeat, so that the response has the assignment. Returns true if it has changed."""
         owned = b"\1"
         if self.owns:
             owned = b"\2" + self.topic_id + varint_bytes(len(self.owns) + 1) + struct.pack(f">{len(self.owns)}i", *self.owns) + b"\0"
@@ -200,7 +200,7 @@ def settle(port, group, topic, count):
     while {tuple(m.owns[1:]) for m in members} != {()} or len({p for m in members for p in m.owns}) < count:
         m = min(members, key=lambda m: m.due)
         time.sleep(max(0, m.due - time.monotonic()))
-        while m.heartbeat():  # what it was given, or gives up, is told at once
+        while m.heartbeat():  # a member acknowledges each change of its assignment at once
             pass
     return time.monotonic() - joined
 

@@ -31,8 +31,8 @@ def batch(value):
     return struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail)) + tail
 
 
-def ask(port, message, timeout=30):
-    """The answer without its length and correlation id. None if there was no answer."""
+def exchange(port, message, timeout=30):
+    """Sends a request, and returns the response without its length and correlation id, or None if there is no response."""
     try:
         with socket.create_connection(("127.0.0.1", port), timeout=timeout) as s:
             s.sendall(message)
@@ -50,15 +50,15 @@ def ask(port, message, timeout=30):
 METADATA_BROKERS = request(3, 1, struct.pack(">i", 0)) # no topics
 
 
-def metadata_answers(port):
-    """True if the broker is in its own answer."""
-    out = ask(port, METADATA_BROKERS)
+def serves_metadata(port):
+    """True if the broker lists itself in its Metadata response."""
+    out = exchange(port, METADATA_BROKERS)
     return out is not None and struct.unpack(">i", out[:4])[0] > 0
 
 
 def partitions_led(port, topics):
     """How many partitions of these topics have a leader, each with one replica."""
-    out = ask(port, request(3, 1, struct.pack(">i", len(topics)) + b"".join(text(t) for t in topics)))
+    out = exchange(port, request(3, 1, struct.pack(">i", len(topics)) + b"".join(text(t) for t in topics)))
     if out is None:
         return 0
     brokers, at, led = struct.unpack_from(">i", out)[0], 4, 0
@@ -86,7 +86,7 @@ def produced(port, topic, partition=0):
     """True if one record was acknowledged."""
     records = batch(b"probe")
     body = struct.pack(">hhii", -1, 1, 30000, 1) + text(topic) + struct.pack(">iii", 1, partition, len(records)) + records
-    out = ask(port, request(0, 3, body))
+    out = exchange(port, request(0, 3, body))
     if out is None:
         return False
     at = 4 + 2 + len(topic) + 4 + 4
@@ -94,7 +94,7 @@ def produced(port, topic, partition=0):
 
 
 def handshakes(port, authority, n):
-    """Connects n times over TLS, each time with an answered request."""
+    """Connects n times over TLS, with one request and response each time."""
     context = ssl.create_default_context(cafile=authority)
     context.set_ecdh_curve("prime256v1") # both systems choose it; else OpenSSL does what the machine is configured for
     for _ in range(n):
@@ -104,7 +104,7 @@ def handshakes(port, authority, n):
 
 
 def seconds_until(what, limit=300, step=0.001):
-    """Measures how long it takes until what() is true, to one step."""
+    """Measures how long it takes until what() is true, with a resolution of `step` seconds."""
     start = time.monotonic()
     while not what():
         if time.monotonic() - start > limit:

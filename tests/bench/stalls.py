@@ -3,8 +3,8 @@
 
     tests/bench/stalls.py [--topics 1000] [--partitions 100] [--tries 3]
 
-The loops tell each callback of more than 2 ms themselves (trace row loop_stalled). A request is made so many times and the
-least of its longest callbacks counts: what the machine's other work held up shows in some of the tries only. DISK loops
+Each loop logs its callbacks of more than 2 ms (trace event loop_stalled). Each request is sent --tries times, and the
+minimum of the longest callbacks counts, because other load on the machine delays only some tries. DISK loops
 other than the control loop may wait for a disk, so they are left out."""
 import argparse
 import re
@@ -39,8 +39,8 @@ def create(names, partitions, configs=()):
     return request(CREATE, 4, array(topics) + struct.pack(">ib", 60000, 0))
 
 
-def create_told(names, partitions):
-    """Version 7, whose answer contains every setting."""
+def create_v7(names, partitions):
+    """CreateTopics version 7, whose response contains every setting."""
     short = [bytes([len(n) + 1]) + n.encode() for n in names]
     topics = [n + struct.pack(">ih", partitions, 1) + b"\1\1\0" for n in short]
     return request(CREATE, 7, compact(topics) + struct.pack(">ib", 60000, 0) + b"\0", flexible=True)
@@ -88,40 +88,40 @@ class Stalls:
         self.names = {int(s[0], 16) - base: s[-1] for s in symbols if len(s) == 3 and s[1] in "tT"}
 
     def new(self):
-        """Returns the new ones since the last call: loop -> (microseconds, request)."""
+        """Returns the stalls logged since the last call: loop -> (microseconds, callback)."""
         time.sleep(0.3)
-        said, longest = self.node.output(), {}
-        for loop, us, what in STALL.findall(said[self.at:]):
+        output, longest = self.node.output(), {}
+        for loop, us, what in STALL.findall(output[self.at:]):
             loop = "net" if loop.startswith("net") else loop
             us, name = int(us), self.names.get(int(what, 16), what)
             if loop in ("net", "control") and us > longest.get(loop, (0, ""))[0]:
                 longest[loop] = (us, name)
-        self.at = len(said)
+        self.at = len(output)
         return longest
 
 
-def show(name, tries, answer):
+def show(name, tries, response_bytes):
     cells = []
     for loop in ("net", "control"):
         worst = min((t.get(loop, (0, "")) for t in tries), key=lambda c: c[0])
         cells.append(f"{worst[0] / 1000:9.1f} ms {worst[1]:<18}" if worst[0] else f"{'≤ 2':>9} ms {'':<18}")
-    print(f"{name:<44} {cells[0]} {cells[1]} {answer / 1e6:8.2f} MB", flush=True)
+    print(f"{name:<44} {cells[0]} {cells[1]} {response_bytes / 1e6:8.2f} MB", flush=True)
 
 
-def measure(stalls, name, asks, tries):
-    """asks: what makes the request for try number i; it runs on a connection of its own."""
+def measure(stalls, name, requests_for, tries):
+    """requests_for(i) returns the requests of try number i. Each try has its own connection."""
     longest, size = [], 0
     stalls.new()
     for i in range(tries):
         with Connection(stalls.node.bootstrap) as c:
-            size = sum(len(c.ask(a)) for a in asks(i))
+            size = sum(len(c.exchange(a)) for a in requests_for(i))
         longest.append(stalls.new())
     show(name, longest, size)
 
 
 def begin(node):
     with Connection(node.bootstrap) as c:
-        assert c.ask(alter(8, "1", "server", "DEBUG"))[8:14] == b"\0\0\0\1\0\0"
+        assert c.exchange(alter(8, "1", "server", "DEBUG"))[8:14] == b"\0\0\0\1\0\0"
 
 
 def rows(stalls, o):
@@ -136,8 +136,8 @@ def rows(stalls, o):
     measure(stalls, "DescribeConfigs of 1,000 topics", lambda i: [describe(names[:1000])], o.tries)
     measure(stalls, "DescribeLogDirs, nothing touched", lambda i: [log_dirs()], o.tries)
     measure(stalls, "create one topic of 10,000", lambda i: [create([f"big-{i}"], 10000)], o.tries)
-    measure(stalls, "create 1,000 topics, settings told",
-            lambda i: [create_told([f"told-{i}-{j}" for j in range(1000)], 1)], o.tries)
+    measure(stalls, "create 1,000 topics, settings returned",
+            lambda i: [create_v7([f"told-{i}-{j}" for j in range(1000)], 1)], o.tries)
     measure(stalls, "grow a topic by 9,000",
             lambda i: [create([f"grown-{i}"], 1), grow(f"grown-{i}", 9001)], o.tries)
     measure(stalls, "delete 1,000 topics", lambda i: [delete([f"told-{i}-{j}" for j in range(1000)])], o.tries)
@@ -153,7 +153,7 @@ def main():
     o = p.parse_args()
     node = Node(systems.new_directory("stalls"), ["auto.create.topics.enable=false"]).start()
     begin(node)
-    print(f"{'longest callback':<44} {'NET loops':>31} {'control loop':>31} {'answer':>11}")
+    print(f"{'longest callback':<44} {'NET loops':>31} {'control loop':>31} {'response':>11}")
     rows(Stalls(node), o)
     node.kill()
     check_serves(node.start())

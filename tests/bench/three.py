@@ -18,7 +18,7 @@ def create_at(node, topic, partitions, replicas):
     """Creates a topic without a client library, which would choose the broker itself."""
     with wire.Connection(node.bootstrap) as connection:
         connection.send(voters.creation(topic, partitions, replicas))
-        voters.answered(connection, topic)
+        voters.check_created(connection, topic)
 
 
 class Meters:
@@ -62,18 +62,18 @@ class Three:
                 break
             except Exception: # brokers are still being registered
                 time.sleep(1)
-        self.whole(topic)
+        self.wait_in_sync(topic)
 
     def create_many(self):
         """10,000 partitions."""
-        for i in range(10): # Kafka decides at most 10,000 records a request
+        for i in range(10): # Kafka's controller writes at most 10,000 records per request
             self.create(f"many-{i}", 1000)
         time.sleep(3)
 
     def leader(self, topic):
         return self.nodes[self.admin.list_topics(topic, timeout=30).topics[topic].partitions[0].leader - 1]
 
-    def whole(self, topic):
+    def wait_in_sync(self, topic):
         """Waits until every partition has a leader and all replicas in sync."""
         for _ in range(600):
             partitions = self.admin.list_topics(topic, timeout=30).topics[topic].partitions.values()
@@ -111,19 +111,19 @@ class ThreeNodes:
         three = Three(self.system)
         try:
             time.sleep(5)
-            self.say("three_idle_mib", three.meter.resident_mib())
+            self.report("three_idle_mib", three.meter.resident_mib())
             three.create("three", 6)
             records = int(self.scale * 1e9 / 1024)
-            for _ in range(2): # a JVM compiles while it is warm
+            for _ in range(2): # the first run warms up the JVM
                 with Span(three.meter) as span:
                     out = self.load_three(three, "produce", "three", partitions=6, records=records, size=1024, acks="all",
                                           linger_ms=5)
-            self.say("three_produce_all", (span.cpu + span.kernel) / out["bytes"] * 1e9)
+            self.report("three_produce_all", (span.cpu + span.kernel) / out["bytes"] * 1e9)
             three.create("slow", 1)
             out = self.load_three(three, "latency", "slow", rate=1000, records=max(5000, int(20000 * self.scale)), size=1024,
                                   acks="all", linger_ms=0)
-            self.say("three_latency_p50_ms", out["p50_ms"])
-            self.say("three_latency_p99_ms", out["p99_ms"])
+            self.report("three_latency_p50_ms", out["p50_ms"])
+            self.report("three_latency_p99_ms", out["p99_ms"])
         finally:
             three.stop()
 
@@ -132,11 +132,11 @@ class ThreeNodes:
         try:
             three.create("slow", 1)
             three.create_many()
-            self.say("three_10k_cpu", three.meter.idle_percent(10 if self.scale < 1 else 30))
-            self.say("three_10k_mib", max(m.resident_mib() for m in three.meter.each))
+            self.report("three_10k_cpu", three.meter.idle_percent(10 if self.scale < 1 else 30))
+            self.report("three_10k_mib", max(m.resident_mib() for m in three.meter.each))
             out = self.load_three(three, "latency", "slow", rate=1000, records=5000, size=1024, acks="all", linger_ms=0)
-            self.say("three_10k_latency_p50_ms", out["p50_ms"])
-            self.say("three_10k_latency_p99_ms", out["p99_ms"])
+            self.report("three_10k_latency_p50_ms", out["p50_ms"])
+            self.report("three_10k_latency_p99_ms", out["p99_ms"])
         finally:
             three.stop()
 
@@ -154,7 +154,7 @@ class ThreeNodes:
             raise RuntimeError(f"records were lost: {out}")
         if not node.alive():
             node.start()
-        three.whole("gap")
+        three.wait_in_sync("gap")
         return out["max_ms"]
 
     def group_failover(self):
@@ -164,14 +164,14 @@ class ThreeNodes:
         try:
             three.create("gap", 3)
             gaps = sorted(self.gap(three, seconds, lambda n: n.kill()) for _ in range(kills))
-            self.say("failover_ms", gaps[len(gaps) // 2])
-            self.say("failover_max_ms", gaps[-1])
-            self.say("restart_ms", max(self.gap(three, seconds, lambda n: (n.stop(), n.start())) for _ in range(3)))
+            self.report("failover_ms", gaps[len(gaps) // 2])
+            self.report("failover_max_ms", gaps[-1])
+            self.report("restart_ms", max(self.gap(three, seconds, lambda n: (n.stop(), n.start())) for _ in range(3)))
         finally:
             three.stop()
 
     def group_takeover(self):
-        """The active controller is killed, and at that moment a client asks another broker for a new topic."""
+        """The active controller is killed, and at that moment a client sends CreateTopics to another broker."""
         if self.system != "weir":
             return
         cluster, seconds = Cluster(systems.new_directory("takeover"), program=systems.SYSTEMS[self.system]).start(), []
@@ -185,7 +185,7 @@ class ThreeNodes:
                 create_at(next(node for node in cluster.nodes if node is not active), f"next-{i}", 1, 1)
                 seconds.append(time.monotonic() - at)
                 active.start()
-            self.say("takeover_100k_s", max(seconds))
+            self.report("takeover_100k_s", max(seconds))
         finally:
             cluster.kill()
             shutil.rmtree(cluster.dir)
@@ -195,11 +195,11 @@ class ThreeNodes:
         try:
             three.create("transactions", 6)
             count = max(300, int(3000 * self.scale))
-            for turn in range(2): # a JVM compiles while it is warm
+            for turn in range(2): # the first turn warms up the JVM
                 out, span = self.transactions(three, count, f"bench-{turn}")
-            self.say("transactions_per_s", count / out["seconds"])
-            self.say("transaction_p50_ms", out["p50_ms"])
-            self.say("transaction_p99_ms", out["p99_ms"])
-            self.say("transaction_us", (span.cpu + span.kernel) / count * 1e6)
+            self.report("transactions_per_s", count / out["seconds"])
+            self.report("transaction_p50_ms", out["p50_ms"])
+            self.report("transaction_p99_ms", out["p99_ms"])
+            self.report("transaction_us", (span.cpu + span.kernel) / count * 1e6)
         finally:
             three.stop()

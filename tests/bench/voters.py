@@ -1,13 +1,13 @@
 #!/usr/bin/python3
-"""Three voters in three processes on one disk: what they hold, and how fast they commit.
+"""Three voters in three processes on one disk: their memory use, and how fast they commit.
 
     voters.py [--turns N] [--out FILE]
 
-one        CreateTopics of one partition at the active controller, the next when the last was answered; in turns with `sync`, a
-           quarter of a second each, because a disk that others use too is another one a moment later
+one        CreateTopics of one partition at the active controller, one request at a time; alternates with `sync`, a
+           quarter of a second each, because the speed of a shared disk changes from moment to moment
 sync       three processes append 512 bytes to a file of their own and wait for fdatasync, again and again: a commit needs that
            of two voters, at the same time
-batched    CreateTopics of 1,000 partitions with three replicas each, eight under way: decided, agreed on, replayed by all three
+batched    CreateTopics of 1,000 partitions with three replicas each, eight in flight: decided, agreed on, replayed by all three
 idle       what the three processes hold in memory together"""
 import argparse
 import json
@@ -28,25 +28,25 @@ VOTERS, TURN_S, FLIGHT, TOPICS, PARTITIONS = 3, 0.25, 8, 100, 1000
 SETTINGS = ("metadata.log.max.record.bytes.between.snapshots=2000000000",)
 
 
-def sync_some(path, seconds, said):
+def sync_some(path, seconds, results):
     n, end = 0, time.monotonic() + seconds
     with open(path, "ab", buffering=0) as f:
         while time.monotonic() < end:
             f.write(b"\0" * 512)
             os.fdatasync(f.fileno())
             n += 1
-    said.put(n / seconds)
+    results.put(n / seconds)
 
 
 def sync_rate():
     """Syncs a second, with three processes at once."""
-    said = multiprocessing.Queue()
-    all_of = [multiprocessing.Process(target=sync_some, args=(os.path.join(DATA, f"sync{i}"), TURN_S, said))
+    results = multiprocessing.Queue()
+    processes = [multiprocessing.Process(target=sync_some, args=(os.path.join(DATA, f"sync{i}"), TURN_S, results))
               for i in range(VOTERS)]
-    for p in all_of:
+    for p in processes:
         p.start()
-    rates = [said.get() for _ in all_of]
-    for p in all_of:
+    rates = [results.get() for _ in processes]
+    for p in processes:
         p.join()
     return statistics.mean(rates)
 
@@ -56,7 +56,7 @@ def creation(topic, partitions, replicas):
     return wire.request(wire.CREATE_TOPICS, 4, body)
 
 
-def answered(connection, topic):
+def check_created(connection, topic):
     a = connection.response()
     error = struct.unpack_from(">h", a, 4 + 8 + 2 + len(topic))[0]
     assert error == 0, f"{topic}: error {error}"
@@ -67,17 +67,17 @@ def commit_rate(connection, turn):
     while time.monotonic() < began + TURN_S:
         topic = f"one-{turn}-{n}"
         connection.send(creation(topic, 1, 1))
-        answered(connection, topic)
+        check_created(connection, topic)
         n += 1
     return n / (time.monotonic() - began)
 
 
 def batched(leader, connection):
-    """Records a second, from the first request to the last answer."""
+    """Records a second, from the first request to the last response."""
     first, began = describe_quorum(leader).high_watermark, time.monotonic()
     for i in range(TOPICS + FLIGHT):
         if i >= FLIGHT:
-            answered(connection, f"many-{i - FLIGHT}")
+            check_created(connection, f"many-{i - FLIGHT}")
         if i < TOPICS:
             connection.send(creation(f"many-{i}", PARTITIONS, VOTERS))
     seconds = time.monotonic() - began

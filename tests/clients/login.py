@@ -1,4 +1,4 @@
-"""What the tests of logins share.
+"""Shared helpers for the login tests.
 
 A login program takes CA HOST:PORT,PROTOCOL,MECHANISM,USER,PASSWORD... It tries each login, and prints `ok`, `refused` or an error."""
 from clients import toolchain

@@ -13,12 +13,12 @@ name first:
     read-CODEC           RECORD   (each record of PREFIX-CODEC)
     read-idem-CODEC      RECORD
     offset-CODEC         from, RECORD
-    time-CODEC           timestamp, offset, the record's timestamp (where the client tells; else -)
+    time-CODEC           timestamp, offset, the record's timestamp (or - if the client doesn't return it)
     ends-CODEC           first offset, next offset
 
 RECORD is: offset, timestamp, key, value, headers; in RECORDS the same without the offset. Bytes are hex, null is -.
 Headers are name=hex, separated by commas. A check that fails prints one line whose second field is ERROR, and the
-client goes on. Whatever else a client prints goes to stderr.
+client continues. Whatever else a client prints goes to stderr.
 """
 
 GROUP = 8
@@ -29,7 +29,7 @@ CODECS = {"none": 0, "gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
 
 
 def records():
-    """40 records: (timestamp, key, value, headers). Nulls, empties, bytes that aren't text, time that steps back."""
+    """40 records: (timestamp, key, value, headers). They include nulls, empty and binary values, and timestamps that go backwards."""
     out = []
     for i in range(40):
         key = None if i % 5 == 0 else b"" if i == 1 else f"key-{i % 7}".encode() + b"\xff\x00\xc3\xa9"[:i % 4]

@@ -1,4 +1,4 @@
-"""Reads record batches from a partition's segments, by Kafka's format and nothing of ours."""
+"""Reads record batches from a partition's segments. It follows Kafka's format and uses none of weir's code."""
 import glob
 import os
 import struct
@@ -26,7 +26,7 @@ def crc32c(data):
 
 
 def batches(directory):
-    """Every batch of the partition's directory, in order, as a dict; raises ValueError where one is wrong."""
+    """Every batch of the partition's directory, in order, as a dict; raises ValueError on an invalid batch."""
     expect = None
     for path in sorted(glob.glob(os.path.join(glob.escape(directory), "*.log"))):
         with open(path, "rb") as f:

@@ -1,4 +1,4 @@
-"""The newest release of each client makes every call that it offers for what weir has. The results are Kafka's.
+"""The newest release of each client makes every call of its API that weir supports. The results must equal Kafka's.
 
 Each program takes BOOTSTRAP PREFIX, names its topics PREFIX-..., and prints a line for each call: its name, a tab, the result."""
 import re
@@ -23,7 +23,7 @@ REPLACEMENTS = [
     (WORD % r"(?!A{22})[\w+/-]{21}[AQgw](?<![a-z-]{22})(?:==)?|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", "ID"),
     (r'"Uuid":\[(?!0,0,0,0)[\d,]*\]', '"Uuid":ID'),
     (WORD % r"1[7-9]\d{11}|2\d{12}", "TIME"),
-    # weir words its error messages itself. The error codes are compared.
+    # weir has its own error messages, so only the error codes are compared.
     (r'("(?:error_message|ErrMessage|ErrorMessage|ErrMsg)": ?)(?:null|"(?:\\.|[^"\\])*")', r"\1MESSAGE"),
     (r'(?<=Error): [^"]*', ": MESSAGE"),
     # Breaks long results into lines.

@@ -1,4 +1,4 @@
-"""Members of consumer groups share a topic, leave, return, and outlive brokers.
+"""Members of consumer groups share a topic, leave, return, and survive broker failures.
 
 A member takes BOOTSTRAP GROUP TOPIC [NAME=VALUE...]. A topic that begins with ^ is a pattern. The member prints `assigned PARTITION...`,
 `revoked PARTITION...`, `lost PARTITION...` and `read VALUE`. On SIGTERM it leaves its group."""
@@ -23,7 +23,7 @@ def librdkafka():
 
 
 NEW_PROTOCOL = "group.protocol=consumer"  # KIP-848
-KEEP_METADATA = "metadata.recovery.strategy=none"  # or a Java client whose only broker is away forgets its topics, and joins again
+KEEP_METADATA = "metadata.recovery.strategy=none"  # otherwise a Java client whose only broker is down forgets its topics and rejoins
 CLIENTS = {
     "java": (java, [KEEP_METADATA]),
     "java-cooperative": (java, [KEEP_METADATA,
@@ -75,7 +75,7 @@ class Group:
         return self.members[-1]
 
     def set_session_timeout(self, ms):
-        """Applies to the members that join later. In the new protocol it is a setting of the group."""
+        """Sets the session timeout of members that join later. In the new protocol it is a group setting."""
         if NEW_PROTOCOL in self.settings:
             self.brokers.weir("configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config",
                               f"consumer.session.timeout.ms={ms}")
@@ -145,7 +145,7 @@ def test_members_continue_where_the_group_was(node, client):
 
 @each(TAKE_SETTINGS)
 def test_removed_member_joins_again(node, client):
-    """A member that is silent for longer than its session is removed. When it continues, it notices that and gets its partitions again."""
+    """A member that sends no heartbeat within its session timeout is removed. When it resumes, it rejoins and gets its partitions again."""
     group = Group(node, client)
     group.set_session_timeout(10000)
     member = group.join()

@@ -82,7 +82,7 @@ def relay(client, server):
 
 
 def test_replayed_login_is_refused(secure, realm, keytabs, tmp_path):
-    """Someone who has recorded the bytes of a login can't log in with them."""
+    """An attacker who has recorded the bytes of a login can't log in by replaying them."""
     address, config = ("127.0.0.1", secure.ports["SASL_PLAINTEXT"]), tmp_path / "client.properties"
     config.write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n"
                       f"{jaas_config(keytabs['broker'])}\n")

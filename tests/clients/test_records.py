@@ -12,8 +12,8 @@ COUNT = len(records.records())
 # command: builds the client.
 # found, not_found: how it prints the result of a search by timestamp.
 # reads_from_time: it also prints the records from there on.
-# null_header: what it writes for a header without a value.
-# reads: it reads at all. Otherwise the Java client reads what it wrote.
+# null_header: what the client writes for a header without a value.
+# reads: whether the client can consume. Otherwise the Java client reads what it wrote.
 Client = namedtuple("Client", "command found not_found reads_from_time null_header reads", defaults=[True, None, True])
 LIBRDKAFKA, JAVA = ("{offset}\t-", "-1\t-"), ("{offset}\t{time}", "none")
 CLIENTS = {
@@ -45,7 +45,7 @@ def topics(name):
 
 def expected_records(name):
     """The records with their offsets, as the client prints them."""
-    if name == "kcat":  # it writes its own
+    if name == "kcat":  # kcat writes different records
         values = [f"key-{i % 7}\tweir {i:03} {'x' * 100}" if i % 5 else f"None\tno key {'y' * 100} {i}" for i in range(COUNT)]
         return [f"{offset}\tnow\t{value}\ta\t1\tb\ttwo\ta\t" for offset, value in enumerate(values)]
     null = CLIENTS[name].null_header
@@ -54,7 +54,7 @@ def expected_records(name):
 
 
 def expected_searches(client, lines):
-    """A search finds the first record whose timestamp isn't lower."""
+    """The expected results of searches by timestamp: the first record with that timestamp or a later one."""
     for wanted in records.TIMES:
         offset, time = next(((i, record[0]) for i, record in enumerate(records.records()) if record[0] >= wanted), (COUNT, None))
         yield f"{wanted}\t" + (client.found.format(offset=offset, time=time) if time else client.not_found)
@@ -111,5 +111,5 @@ def kafka_node(tmp_path_factory):
 @pytest.mark.xdist_group("records-on-kafka")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_client_reports_the_same_with_kafka(kafka_node, name, tmp_path):
-    """What the test above expects of weir is what Kafka does."""
+    """A live Kafka meets the same expectations as weir does in the test above."""
     check_report(kafka_node, name, tmp_path)

@@ -20,8 +20,8 @@ CLIENTS = {
     "franz-go": lambda: [*toolchain.go("franz"), "steady"],
     "sarama": lambda: [*toolchain.go("sarama"), "steady"],
 }
-# What the default settings of a producer promise. librdkafka isn't idempotent, so a retry may double a record. sarama has acks=1, so a
-# change of the leader may also lose one.
+# The clients whose default settings guarantee idempotence. With librdkafka, a retry may duplicate a record. sarama has acks=1, so a leader
+# change may also lose a record.
 IDEMPOTENT = {"java", "franz-go"}
 ACKS_ALL = {*IDEMPOTENT, "librdkafka"}
 
@@ -56,7 +56,7 @@ def controlled_shutdowns(node):
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_clients_continue_without_errors(cluster, tmp_path, rounds):
     """A node hands over its partitions before its process ends. No client gets an error, each consumer reads exactly what is stored, and
-    no record is lost or doubled unless the settings of its producer allow that."""
+    no record is lost or duplicated unless the settings of its producer allow that."""
     commands = {name: build() for name, build in CLIENTS.items()}
     for name in commands:
         clients.create_topic(cluster, name, PARTITIONS, replicas=3)
@@ -94,7 +94,7 @@ def test_clients_continue_without_errors(cluster, tmp_path, rounds):
             if name in IDEMPOTENT:
                 assert numbers == list(range(len(numbers))), name
 
-    # The leaders moved because each node asked for it, not because the controller noticed that the node was gone.
+    # The leaders moved because each node requested it, not because the controller noticed that the node was gone.
     last = cluster.nodes[-1]
     last.stop()
     assert controlled_shutdowns(last)[:3 * rounds] == [node.id for node in cluster.nodes * rounds]

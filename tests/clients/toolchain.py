@@ -1,5 +1,5 @@
 """Builds the clients of each language. Each function returns the command that runs one. Downloads stay in the caches of the package
-managers; what is built lies in build/cache."""
+managers; build results go to build/cache."""
 import os
 import shutil
 import sys

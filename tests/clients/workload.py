@@ -1,4 +1,4 @@
-"""What the tests share in which clients or applications work while brokers are killed."""
+"""Helpers for tests in which clients or applications run while brokers are killed."""
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
 
@@ -57,7 +57,7 @@ class TopicReader:
         return self
 
     def read_to_end(self):
-        """Only for a new reader."""
+        """Reads to the end of the topic. Call it only on a new reader."""
         return self.read_until("each partition is read to its end", lambda: len(self._ends) == len(self.records))
 
 

@@ -1,4 +1,4 @@
-"""The files of fresh Debian systems."""
+"""Builds the root file systems of fresh Debian installations."""
 import platform
 import re
 import shutil
@@ -37,14 +37,14 @@ def bootstrap(directory, release, variant, packages):
 
 
 def package_in(sources):
-    """The package that `make deb` has built there."""
+    """The package that `make deb` has built in `sources`."""
     packages = list((sources / "build/package").glob("weir_*.deb"))
     assert len(packages) == 1, "run `make deb` first"
     return packages[0]
 
 
 def system_for(package):
-    """This computer's release of Debian, with systemd and with all that the package depends on."""
+    """A root file system with this computer's Debian release, systemd, and the package's dependencies."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
     needs = [need.split()[0] for need in run("dpkg-deb", "-f", package, "Depends").stdout.split(",")]
     return cached("debian-with-systemd", [release, needs], lambda directory: bootstrap(directory, release, "minbase", SYSTEMD + needs))

@@ -54,7 +54,8 @@ class Machine:
         self.nspawn.start()
 
     def has_booted(self):
-        """Its first process is the child of nspawn. Before that, nspawn has another child, which prepares the container."""
+        """True once the container's init process, a child of nspawn, runs. Before that, nspawn has another child that prepares the
+        container."""
         self.init = Path(f"/proc/{self.nspawn.pid}/task/{self.nspawn.pid}/children").read_text().strip()
         (RUN / self.name / "pid").write_text(self.init)
         return self.init.isdigit() and self.sh("systemctl is-system-running", code=None) in ("running", "degraded")
@@ -87,7 +88,7 @@ class Machine:
 
 
 class Machines(list):
-    """Boots machines with copies of the system. The desk has the programs of the package; the machines don't have them yet."""
+    """Boots machines with copies of the system. The operator's computer (`desk`) has the package's programs; the machines don't yet."""
 
     def __init__(self, count, system, package):
         network.isolate()

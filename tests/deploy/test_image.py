@@ -27,7 +27,7 @@ KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094 KAFKA_HEAP_OPTS=-Xmx1g""".split(
 
 @pytest.fixture
 def root(tmp_path):
-    """The files of the image, unpacked as an engine would."""
+    """The files of the image, unpacked as a container engine would do it."""
     root = tmp_path / "root"
     network.isolate()
     debian.mount_cgroups()
@@ -59,7 +59,7 @@ def test_image_is_smaller_than_60_mb():
 
 
 def test_image_starts_as_testcontainers_starts_it(root, tmp_path):
-    """Testcontainers sets Kafka's variables and starts a script of its own. The node doesn't run as root, and says once that Java's
+    """Testcontainers sets Kafka's environment variables and starts its own script. The node doesn't run as root, and logs once that Java's
     variables have no effect."""
     script = "export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://testbox:9093; exec /etc/kafka/docker/run"
     container = Process(tmp_path, inside(root, *TESTCONTAINERS, "bash", "-c", script)).start().wait_for_output(READY)
@@ -75,7 +75,7 @@ def test_docker_runs_the_image_without_any_setting_and_stops_it_cleanly(root, tm
         return (done.stdout + done.stderr).strip()
 
     engine = Process(tmp_path, ["dockerd", "--storage-driver=vfs", "--bridge=none", "--iptables=false", f"--data-root={tmp_path}/docker"])
-    engine.start().wait_until("the engine answers", lambda: run("docker", "version", code=None).returncode == 0)
+    engine.start().wait_until("the engine responds", lambda: run("docker", "version", code=None).returncode == 0)
     at_end(engine.stop)
     docker("load", "-i", IMAGE)
     docker("run", "-d", "--name", "kafka", "--network=host", docker("images", "--format", "{{.Repository}}:{{.Tag}}"))

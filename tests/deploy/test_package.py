@@ -54,7 +54,7 @@ def test_installing_neither_enables_nor_starts_the_service(installed):
 
 
 def test_settings_can_be_checked_before_the_first_start(installed):
-    """The command is the one that the file of settings recommends."""
+    """The command that the configuration file recommends checks the settings before the first start."""
     installed.sh(re.search(r"# After a change: (.*) &&", installed.sh(f"cat {SETTINGS}"))[1])
 
 
@@ -78,7 +78,8 @@ def test_killed_node_is_restarted_after_a_second_but_not_twice_in_10_seconds(mac
 
 
 def test_watchdog_restarts_a_node_that_hangs(machine):
-    """The unit's watchdog waits for 60 s, this one for 15. The node tells it every 10 s that it works."""
+    """systemd restarts a node that stops notifying the watchdog, which it normally does every 10 s. The test lowers the timeout from 60 s
+    to 15 s."""
     drop_ins = machine.root / "etc/systemd/system/weir.service.d"
     drop_ins.mkdir()
     (drop_ins / "test.conf").write_text("[Service]\nWatchdogSec=15\n")
@@ -104,7 +105,7 @@ def test_upgrade_leaves_a_node_of_a_cluster_running_and_says_how_to_restart_it(m
     assert machine.service("MainPID") == before
 
 
-def test_wrong_setting_ends_the_service_for_good(installed):
+def test_invalid_setting_stops_the_service_without_a_restart(installed):
     installed.add_settings("num.io.threads=many")
     installed.sh("systemctl start weir", code=1)
     assert (installed.service("ExecMainStatus"), installed.service("ActiveState")) == ("78", "failed")

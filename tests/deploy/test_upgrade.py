@@ -106,7 +106,7 @@ class BusyCluster:
         self.wait_progress()
 
     def level(self):
-        """A version that supports only level 0 doesn't list the feature."""
+        """The level of the feature weir.version. A version that supports only level 0 doesn't list the feature."""
         listed = re.search(r"Feature: weir.version.*FinalizedVersionLevel: (\d+)", self.machines.weir("features", "describe"))
         return int(listed[1]) if listed else 0
 

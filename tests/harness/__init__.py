@@ -1,4 +1,4 @@
-"""What the tests in Python share. README.md lists the modules."""
+"""Shared helpers of the Python tests. README.md lists the modules."""
 import os
 from pathlib import Path
 

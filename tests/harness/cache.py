@@ -8,8 +8,8 @@ from harness import BUILD
 
 
 def cached(name, sources, make):
-    """The directory that make(directory) has filled. It is made again when a source has changed: a file, or any other value. Tests that
-    run side by side wait for the one that makes it."""
+    """Returns a cache directory that make(directory) has filled. It is rebuilt when one of `sources` (files or other values) changes.
+    Parallel tests wait for the test that builds it."""
     directory = BUILD / "cache" / name
     directory.parent.mkdir(parents=True, exist_ok=True)
     digest = hashlib.sha256(b"".join(s.read_bytes() if isinstance(s, Path) else repr(s).encode() for s in sources)).hexdigest()

@@ -1,4 +1,4 @@
-"""Whatever a test or a fixture starts ends with that test or fixture, also if it fails. In a script it ends with the script."""
+"""Stops everything that a test or fixture has started when it ends, even if it fails. In a script, that happens at exit."""
 import atexit
 import contextlib
 

@@ -21,7 +21,7 @@ def producer(brokers, settings=None):
 
 
 def consumer(brokers, settings=None):
-    """Commits nothing, checks CRCs, and reports the end of a partition."""
+    """A consumer that commits nothing, checks CRCs, and reports the end of a partition."""
     return Consumer(settings_for(brokers, {"group.id": "test", "enable.auto.commit": False, "auto.offset.reset": "error",
                                            "check.crcs": True, "enable.partition.eof": True, "fetch.wait.max.ms": 50, **(settings or {})}))
 

@@ -12,16 +12,16 @@ Quorum = namedtuple("Quorum", "leader epoch high_watermark voters")
 Voter = namedtuple("Voter", "directory_id end_offset last_fetch last_caught_up")
 
 
-def ask_controller(member, request):
+def call_controller(member, request):
     """Sends a request to the member's controller listener, and returns the response without its correlation id."""
     with wire.Connection(member.controller_address) as connection:
-        return connection.ask(request)[4:]
+        return connection.exchange(request)[4:]
 
 
 def describe_quorum(member):
     """The quorum as its leader sees it, from DescribeQuorum 2. None if the member doesn't lead."""
     body = b"\2" + b"\x13__cluster_metadata" + b"\2" + struct.pack(">i", 0) + b"\0\0\0"
-    response = ask_controller(member, wire.request(wire.DESCRIBE_QUORUM, 2, body, flexible=True))
+    response = call_controller(member, wire.request(wire.DESCRIBE_QUORUM, 2, body, flexible=True))
     at = 28 + max(response[3], 1)  # the partition's error code. Each error code is followed by a message.
     if response[1:3] != b"\0\0" or response[at:at + 2] != b"\0\0":
         return None
@@ -49,7 +49,7 @@ class Cluster(Brokers):
 
     @property
     def bootstrap(self):
-        """The brokers that run and aren't paused; all brokers if there is none."""
+        """The addresses of the brokers that run and aren't paused, or of all brokers if there are none."""
         return ",".join(node.bootstrap for node in responsive(self.brokers) or self.brokers)
 
     def node(self, node_id):
@@ -69,7 +69,7 @@ class Cluster(Brokers):
             node.kill()
 
     def stop(self):
-        """Stops the members that the test hasn't ended itself, brokers first. Fails if one has ended by itself, or doesn't stop cleanly."""
+        """Stops the members that the test hasn't stopped, brokers first. Fails if one has exited by itself, or doesn't stop cleanly."""
         for node in sorted(self.nodes, key=lambda node: CONTROLLER in node.roles):
             if node.popen:
                 node.stop()

@@ -15,7 +15,7 @@ VERSION = "4.3.1"
 SERVER = f"server-{VERSION}"
 POM = Path(__file__).with_name("pom.xml")
 
-# What weir does by itself when it is a single node.
+# The settings that Kafka needs as a single node. weir chooses them automatically.
 SINGLE_NODE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
                "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
                "group.initial.rebalance.delay.ms=0"]
@@ -51,13 +51,13 @@ class Tools:
     def __init__(self):
         self._java = subprocess.Popen(java_program(SERVER, Path(__file__).with_name("Tools.java")), stdin=subprocess.PIPE,
                                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-                                      env={**os.environ, "LOG4J_LEVEL": "OFF"})  # or the log would be mixed into standard output
+                                      env={**os.environ, "LOG4J_LEVEL": "OFF"})  # or else the log would be mixed into standard output
         at_end(self._java.wait)
         at_end(self._java.kill)
-        self("kafka.tools.StorageTool", "random-uuid")  # the first tool's output has the messages of the libraries
+        self("kafka.tools.StorageTool", "random-uuid")  # a dummy run that absorbs the libraries' startup messages
 
     def __call__(self, tool, *words):
-        """tool: the name of its class. The result is like that of subprocess.run()."""
+        """Runs the tool whose Java class is `tool`. The result is like that of subprocess.run()."""
         command = [tool, *map(str, words)]
         self._java.stdin.write("\t".join(command).encode() + b"\n")
         self._java.stdin.flush()

@@ -1,4 +1,4 @@
-"""Clients that work while a test causes faults, and the checks of what was stored. Their topics have PARTITIONS partitions."""
+"""Clients that run while a test injects faults, and the checks of what was stored. Their topics have PARTITIONS partitions."""
 import collections
 import threading
 import time
@@ -10,15 +10,15 @@ from harness.cleanup import at_end
 from harness.wait import LIMIT, until
 
 PARTITIONS = 3
-IN_FLIGHT = 400  # records of one producer
+IN_FLIGHT = 400  # the most unacknowledged records per producer
 # With two requests in flight, an idempotent librdkafka before 2.3 can end with a fatal error (its pull request 4438): a leader dies with a
-# batch, the next leader refuses the retry for now, and so it must answer the following batch with OUT_OF_ORDER_SEQUENCE_NUMBER.
+# batch, the next leader refuses the retry for now, and so it must reject the following batch with OUT_OF_ORDER_SEQUENCE_NUMBER.
 PRODUCER = {"acks": "all", "linger.ms": 2, "max.in.flight": 1 if libversion()[1] < 0x02030000 else 5}
 NOT_FAILURES = (KafkaError._PARTITION_EOF, KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN)
 
 
 class Worker(threading.Thread):
-    """A thread that works until `ending` is set, at the latest until the end of the test."""
+    """A thread that runs until `ending` is set or the test ends."""
 
     def __init__(self, name):
         super().__init__(name=name, daemon=True)
@@ -140,7 +140,7 @@ class Reader(Worker):
             self._consumer.close()
 
     def end_with(self, stored):
-        """Fails unless it has read exactly these records."""
+        """Stops the reader, and fails unless it has read exactly these records."""
         until(f"the {self.name} has read everything", lambda: not self.is_alive() or sum(map(len, self.stored)) >= sum(map(len, stored)))
         self.end()
         assert self.stored == stored, f"the {self.name} has read other records than are stored"
@@ -164,7 +164,7 @@ def check_acked(load, acked, stored):
 
 def end_and_check(brokers, *loads):
     """Ends the loads of one topic, and returns its records. Fails if one is lost or torn, or if an idempotent producer's records are
-    doubled or out of order."""
+    duplicated or out of order."""
     for load in loads:
         load.end()
     stored = read_all(brokers, loads[0].topic)
@@ -188,7 +188,7 @@ class Transactions(Worker):
     def _new_producer(self):
         producer = clients.producer(self.brokers, {"transactional.id": self.name, "linger.ms": 0, "transaction.timeout.ms": 30000})
         # If librdkafka before 2.10 connects to a node just as it dies, it finds no coordinator until that node is back.
-        # So this gives up early, and run() takes a new producer.
+        # So this gives up early, and run() creates a new producer.
         producer.init_transactions(10)
         return producer
 
@@ -198,7 +198,7 @@ class Transactions(Worker):
             producer.produce(self.topic, value_of(self.name, number), partition=partition)
         commit = number % 4 != 0
         if not commit:
-            producer.flush(60)  # or the client drops what it hasn't sent
+            producer.flush(60)  # otherwise the client drops the records that it hasn't sent
         while True:
             try:
                 (producer.commit_transaction if commit else producer.abort_transaction)(60)

@@ -1,4 +1,4 @@
-"""A network of a test's own: namespaces that are joined by a bridge. It needs root."""
+"""A private network for one test: namespaces joined by a bridge. It needs root."""
 import ctypes
 import os
 
@@ -6,7 +6,7 @@ from harness.cleanup import at_end
 from harness.process import run
 
 SUBNET = "10.77.0"
-NOBODY = "02:00:00:00:00:ee"  # a frame to this address reaches nobody, and causes no error
+NOBODY = "02:00:00:00:00:ee"  # Ethernet frames to this address are dropped silently
 CLONE_FS = 0x200
 NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 

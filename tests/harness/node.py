@@ -16,7 +16,7 @@ def weir(*words, **options):
 
 
 class Brokers:
-    """What a test can do with everything that has `bootstrap`: a node or a cluster, of weir or of Kafka."""
+    """Base class for anything that has `bootstrap`: a node or a cluster, of weir or of Kafka."""
 
     def weir(self, command, *words, **options):
         """Runs a command of weir against these brokers. `command` may have several words."""
@@ -27,7 +27,7 @@ class Brokers:
 
 
 class Node(Process, Brokers):
-    """`weir server --data`, which needs no file of settings. settings: strings NAME=VALUE."""
+    """A node run as `weir server --data`, which needs no configuration file. settings: strings NAME=VALUE."""
 
     binary = WEIR
 
@@ -74,7 +74,7 @@ class Member(Node):
         return f"{self.host}:{self.controller_port}"
 
     def write_config(self):
-        """Of two lines for one setting, only the later one is written. A line `NAME` without a value removes the setting."""
+        """Writes server.properties. If a setting occurs twice, the later line wins. A line `NAME` without a value removes the setting."""
         listeners = {BROKER: f"PLAINTEXT://{self.bootstrap}", CONTROLLER: f"CONTROLLER://{self.controller_address}"}
         lines = [f"process.roles={self.roles}", f"node.id={self.id}", f"log.dirs={self.data}",
                  "listeners=" + ",".join(listeners[role] for role in self.roles.split(",")), "controller.listener.names=CONTROLLER",
@@ -103,7 +103,7 @@ class WeirProgram:
 
     name = "weir"
     stop_code = 0
-    settings = ["quorum.election.ms=1000"]  # longer than a busy machine holds up a process
+    settings = ["quorum.election.ms=1000"]  # longer than a busy machine stalls a process
 
     def node(self, directory, settings=()):
         return Node(directory, settings)

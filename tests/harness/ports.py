@@ -2,7 +2,7 @@
 import random
 import socket
 
-# The kernel gives none of these to outgoing connections. No recording has a number of this range that a test could take for its port.
+# Below the kernel's ephemeral ports. No recording contains a number in this range that a test could mistake for its port.
 PORTS = range(20001, 29000)
 
 _random = random.SystemRandom()

@@ -1,4 +1,4 @@
-"""Programs that tests run: in the background (Process), or to their end (run)."""
+"""Runs programs for tests: in the background (Process), or to completion (run)."""
 import os
 import re
 import signal
@@ -82,7 +82,7 @@ class Process:
         assert exit_code == self.stop_code, f"{self.dir} exited with {exit_code}"
 
     def output(self, ever=False):
-        """What it has printed since its last start, or since its first."""
+        """The process's output since its last start, or with `ever` since its first."""
         with self.output_path.open("rb") as f:
             f.seek(0 if ever else self._output_start)
             return f.read().decode(errors="replace")
@@ -103,7 +103,7 @@ class Process:
         return self
 
     def memory(self, figure="VmRSS"):
-        """A figure of /proc/PID/status, in bytes."""
+        """A value from /proc/PID/status, in bytes."""
         return int(re.search(figure + r":\s+(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
 
     def reset_peak_memory(self):

@@ -43,8 +43,8 @@ class Recording:
         return {case: lines.rstrip("\n") for case, lines in parse(text).items()}
 
     def check(self, cases):
-        """cases: name -> text, in which only what differs between two runs of Kafka has been replaced. Fails on any other difference, on a
-        case that only one side has, and on an intended difference that is gone."""
+        """Compares `cases` (name -> text, with run-specific values masked) with the recording. Fails on an unlisted difference, on a case
+        that only one side has, and on a listed difference that no longer occurs."""
         assert cases and parse(render(cases)) == cases, "there is no case, or one has a line that begins with === or ###"
         if self.record:
             self.path.parent.mkdir(parents=True, exist_ok=True)

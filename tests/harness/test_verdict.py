@@ -1,4 +1,4 @@
-"""Green means that everything ran and nothing failed: each fault that is planted here makes a step of .ci/run red."""
+"""A CI step passes only if everything ran and nothing failed. Each fault injected here must make a step of .ci/run fail."""
 import os
 import shutil
 
@@ -11,7 +11,7 @@ from harness.recording import Recording
 TARGETS = "test sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test".split()
 PASSING = "def test_passes():\n    pass\n"
 
-# Name -> a test with a fault, and what the step must say about it.
+# Name -> a test with a fault, and what the step must report about it.
 PLANTED = {
     "record-lost-on-the-first-run-only": ("""
 from pathlib import Path
@@ -102,7 +102,8 @@ def test_step_is_red_without_tests_or_if_its_exit_code_and_its_count_disagree(tm
 
 @pytest.mark.parametrize("target", TARGETS)
 def test_make_target_fails_if_pytest_fails(tmp_path, target):
-    """The pytest of this test says that a test has passed, and fails. Nothing is installed or built."""
+    """A make target fails if pytest exits with an error, even after printing that a test passed. pytest is a stub; nothing is built or
+    installed."""
     for program in "unit", "unit_uv":
         (tmp_path / program).symlink_to("/bin/true")
     code, passed, failed, _ = step(tmp_path, "make", "-C", ROOT, target, "-o", "deb", "-o", "image", "INSTALL=:", "BUILD=:",

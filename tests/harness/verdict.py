@@ -1,4 +1,4 @@
-"""What makes a run red, besides a failed test: a sanitizer's report from any process, a skip in CI, and a run in which nothing passed."""
+"""Fails a run without a failed test if any process has a sanitizer report, a test is skipped in CI, or no test passed."""
 import os
 import shutil
 import tempfile

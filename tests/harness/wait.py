@@ -6,7 +6,7 @@ LIMIT = 120  # seconds; a test that passes never comes near it, not even on a bu
 
 def until(what, check, seconds=LIMIT, ignore=(), state=None, longest_pause=0.1):
     """Repeats check() until its result is true, and returns that result. Exceptions of the types in `ignore` mean "not yet". If the event
-    doesn't come, the failure shows what state() returns."""
+    doesn't occur, the failure shows what state() returns."""
     end, pause, error = time.monotonic() + seconds, min(0.005, longest_pause), None
     while True:
         try:

@@ -100,7 +100,7 @@ class Connection:
     def response(self):
         return self.read(struct.unpack(">i", self.read(4))[0])
 
-    def ask(self, data):
+    def exchange(self, data):
         self.send(data)
         return self.response()
 
@@ -127,11 +127,11 @@ class Connection:
 
 
 def check_serves(node):
-    """Fails unless the node answers a new client."""
+    """Fails unless the node responds to a new client."""
     assert node.alive(), "the node has ended"
     with Connection(node.bootstrap) as c:
-        assert c.ask(request(API_VERSIONS, 0, b""))[4:6] == b"\0\0"
-        c.ask(request(METADATA, 1, struct.pack(">i", 0)))
+        assert c.exchange(request(API_VERSIONS, 0, b""))[4:6] == b"\0\0"
+        c.exchange(request(METADATA, 1, struct.pack(">i", 0)))
 
 
 def library(name, function, result=ctypes.c_size_t):
@@ -142,17 +142,17 @@ def library(name, function, result=ctypes.c_size_t):
 
 def compress(codec, data):
     """Compresses data. codec: 1 gzip, 2 snappy, 3 lz4, 4 zstd."""
-    room = ctypes.create_string_buffer(len(data) + len(data) // 4 + 65536)
-    n, size = ctypes.c_size_t(len(data)), ctypes.c_size_t(len(room))
+    output = ctypes.create_string_buffer(len(data) + len(data) // 4 + 65536)
+    n, size = ctypes.c_size_t(len(data)), ctypes.c_size_t(len(output))
     if codec == 1:
         c = zlib.compressobj(9, zlib.DEFLATED, 31)
         return c.compress(data) + c.flush()
     if codec == 2:
-        assert library("libsnappy.so.1", "snappy_compress", ctypes.c_int)(data, n, room, ctypes.byref(size)) == 0
-        return room.raw[:size.value]
+        assert library("libsnappy.so.1", "snappy_compress", ctypes.c_int)(data, n, output, ctypes.byref(size)) == 0
+        return output.raw[:size.value]
     if codec == 3:
-        independent = struct.pack("IIIIQIIiIIIII", 4, 1, *[0] * 11) + bytes(8)  # blocks of 64 KB, as Kafka wants them
-        made = library("liblz4.so.1", "LZ4F_compressFrame")(room, size, data, n, independent)
-        return room.raw[:made]
-    made = library("libzstd.so.1", "ZSTD_compress")(room, size, data, n, ctypes.c_int(9))
-    return room.raw[:made]
+        independent = struct.pack("IIIIQIIiIIIII", 4, 1, *[0] * 11) + bytes(8)  # blocks of 64 KB, as Kafka requires
+        made = library("liblz4.so.1", "LZ4F_compressFrame")(output, size, data, n, independent)
+        return output.raw[:made]
+    made = library("libzstd.so.1", "ZSTD_compress")(output, size, data, n, ctypes.c_int(9))
+    return output.raw[:made]

@@ -1,4 +1,4 @@
-"""Record batches of every version, valid and invalid. They are made from Kafka's format, without code of weir."""
+"""Record batches of every version, valid and invalid. They are made from Kafka's format, without weir's code."""
 import gzip
 import struct
 import zlib

@@ -77,7 +77,7 @@ class WeirScripts(KafkaTools):
 
 
 def single_node(program, directory):
-    """A node of weir or Kafka with the same server.properties, so that the tools have the same to show."""
+    """A node of weir or Kafka with the same server.properties, so that the tools' output is comparable."""
     return Cluster(directory, [COMBINED], SINGLE_NODE, program).nodes[0]
 
 
@@ -92,7 +92,7 @@ def lines_of(text):
 
 
 def add_case(cases, name, text):
-    """A command line that has run before gets a number."""
+    """Adds a case. If the command line has run before, a number is added to its name."""
     names = itertools.chain([name], (f"{name} ({n})" for n in itertools.count(2)))
     cases[next(name for name in names if name not in cases)] = text
 
@@ -155,9 +155,11 @@ def wait_metadata_applied(*addresses):
     for _ in range(2):
         value = wire.text(str(next(_marks)))
         with wire.Connection(addresses[0]) as broker:
-            response = broker.ask(wire.request(INCREMENTAL_ALTER_CONFIGS, 0, group + struct.pack(">i", 1) + name + b"\0" + value + b"\0"))
+            response = broker.exchange(wire.request(INCREMENTAL_ALTER_CONFIGS, 0,
+                                                    group + struct.pack(">i", 1) + name + b"\0" + value + b"\0"))
         assert response[12:14] == b"\0\0", response
         describe = wire.request(DESCRIBE_CONFIGS, 1, group + struct.pack(">i", 1) + name + b"\0")
         for address in addresses:
             with wire.Connection(address) as node:
-                until(f"{address} has applied the metadata", lambda: name + value in node.ask(describe), state=lambda: node.ask(describe))
+                until(f"{address} has applied the metadata", lambda: name + value in node.exchange(describe),
+                      state=lambda: node.exchange(describe))

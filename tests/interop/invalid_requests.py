@@ -480,7 +480,7 @@ CONFIGS = {
 
 
 def records():
-    """The large batch is made here, because its CRC takes too long for an import."""
+    """The cases for the record APIs. The large batch is built here, because its CRC is too slow to compute at import time."""
     return {"Produce": (3, 13, [("a large batch", produce(batch(values=(b"x" * 1100000,)))), *PRODUCE]), **RECORDS}
 
 

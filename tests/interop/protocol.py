@@ -30,7 +30,7 @@ class Client:
         at_end(self._java.wait)
         at_end(self._java.kill)
 
-    def ask(self, api, version, body, mode="ask", connection="", source="127.0.0.1", client_id="test"):
+    def exchange(self, api, version, body, mode="ask", connection="", source="127.0.0.1", client_id="test"):
         """Returns the response. Requests.java explains the modes."""
         request = {"api": api, "version": version, "body": self._encode(body), "mode": mode, "port": self.node.port, "from": source,
                    "connection": f"{self.node.pid} {source} {connection}", "clientId": client_id, "timeoutMs": self.timeout * 1000}
@@ -52,15 +52,15 @@ class Client:
         return base64.b64encode(value).decode() if isinstance(value, bytes) else value
 
     def require(self, api, version, body, **options):
-        """A request that prepares a test. It must succeed."""
-        response = self.ask(api, version, body, **options)
+        """Sends a request that prepares a test, and fails on an error."""
+        response = self.exchange(api, version, body, **options)
         assert error_codes(response) == {"NONE"}, f"{api}: {response}"
         return response
 
     def wait_for(self, what, condition, api, version, body, **options):
         """Polls until condition(response) is true, and returns that response."""
         def check():
-            last[:] = [self.ask(api, version, body, **options)]
+            last[:] = [self.exchange(api, version, body, **options)]
             assert "outcome" not in last[0], f"{api}: {last[0]}"
             return condition(last[0])
         last = []
@@ -74,7 +74,8 @@ class Client:
         self.wait_for_leader(topic, partitions)
 
     def wait_for_leader(self, topic, partitions):
-        """Kafka responds to CreateTopics before its broker leads the partitions. Learns the topic's id, and returns its metadata."""
+        """Waits until the broker leads the partitions, which in Kafka is after the CreateTopics response. Stores the topic's id, and
+        returns its metadata."""
         ends = [{"partitionIndex": i, "timestamp": -1} for i in range(partitions)]
         self.wait_for(f"the node leads {topic}", lambda response: error_codes(response) == {"NONE"},
                       "ListOffsets", 5, {"replicaId": -1, "topics": [{"name": topic, "partitions": ends}]})
@@ -84,7 +85,7 @@ class Client:
         return metadata["topics"][0]
 
     def wait_for_coordinator(self, kind):
-        """Has the coordinator's topic created, and waits until all its partitions are loaded."""
+        """Triggers the creation of the coordinator's topic, and waits until all its partitions are loaded."""
         def loaded(response):
             return not error_codes(response) & NOT_LOADED
         self.wait_for("the coordinator's topic exists", loaded, "FindCoordinator", 6, {"keyType": kind, "coordinatorKeys": KEYS[:1]})
@@ -94,7 +95,7 @@ class Client:
             self.wait_for("the transaction coordinator has loaded", loaded, "DescribeTransactions", 0, {"transactionalIds": KEYS})
 
     def wait_for_producer_ids(self):
-        """A broker first has to get a block of ids from the controller. This uses up one id."""
+        """Waits until the broker has a block of producer ids from the controller. This uses up one id."""
         self.wait_for("the broker has producer ids", lambda response: response["errorCode"] == "NONE",
                       "InitProducerId", 4, {"transactionalId": None})
 
@@ -114,10 +115,10 @@ class Script(Client):
         return self.versions[api][self.highest]
 
     def call(self, api, body, **options):
-        return self.keep(api, self.ask(api, self.version(api), body, **options))
+        return self.keep(api, self.exchange(api, self.version(api), body, **options))
 
     def call_until(self, what, condition, api, body, **options):
-        """Keeps only the response that shows the event."""
+        """Repeats the call until the condition holds, and records only that last response."""
         return self.keep(api, self.wait_for(what, condition, api, self.version(api), body, **options))
 
     def keep(self, api, response):

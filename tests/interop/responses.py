@@ -5,8 +5,8 @@ import time
 
 ZERO_ID, UNKNOWN_ID = "AAAAAAAAAAAAAAAAAAAAAA", "AAAAAAAAAAAAAAAAAAB7Qg"
 
-# weir has its own wording. Of these fields, only whether they have a text is compared. The message beside an error code isn't compared at
-# all: both programs leave it out at times, and clients then show the code's own text.
+# weir has its own wording, so these fields are compared only for whether they have a text. The message beside an error code isn't compared
+# at all: both programs sometimes omit it, and clients then show the code's default text.
 WORDING = {"errorMessage", "batchIndexErrorMessage", "documentation"}
 
 # The only lists that are sorted: API -> fields. Each of their entries has a key, by which clients find it. Kafka fills them from hash
@@ -51,7 +51,7 @@ class Normalizer:
     def __init__(self, node):
         self.node, self.began = node, time.time() * 1000
         self.names = {}  # random text -> its name; tests add the ids of members
-        self.producers = {}  # tests empty it for each case
+        self.producers = {}  # producer id -> its number; tests clear it for each case
         self.epoch = None  # the partitions' leader epoch after a restart, which raises it in Kafka but not in a single node of weir
 
     def __call__(self, api, value, key=None):

@@ -1,4 +1,4 @@
-"""Kafka's Admin client goes on creating topics when the active controller crashes."""
+"""Kafka's Admin client keeps creating topics when the active controller crashes."""
 import pytest
 
 from clients import toolchain
@@ -28,5 +28,5 @@ def test_no_creation_of_a_topic_fails(tmp_path):
         cluster.active_controller(other_than=active)
         active.start()
     wait_for_ten_more()
-    # A request that the broker has repeated finds its own topic, as in Kafka.
+    # If the broker has retried a request, the retry may get TopicExistsException, as in Kafka.
     assert [line for line in results() if not line.startswith("created ") and "TopicExistsException" not in line] == []

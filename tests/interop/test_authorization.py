@@ -156,7 +156,7 @@ def acl(kind, name, operation=ALL, host=CLIENT, permission=ALLOW):
 
 
 def set_acls(client, host, acls):
-    """Replaces the host's ACLs. Kafka responds before its broker knows of the change."""
+    """Replaces the host's ACLs, and waits for the change, because Kafka responds before its broker has applied it."""
     def wait_for_count(n):
         client.wait_for(f"{host} has {n} ACLs", lambda response: sum(len(r["acls"]) for r in response["resources"]) == n,
                         "DescribeAcls", 3, of_host)
@@ -193,7 +193,8 @@ def acl_sets(relevant):
 
 
 def describe(responses):
-    """responses: text -> the names of the ACLs that led to it. The first text is that without ACLs; those that aren't named got it too."""
+    """responses: response text -> the names of the ACL sets that produced it. The first is the response without ACLs, which all unnamed
+    sets got too."""
     refused, *others = responses
     return "\n".join([f"without ACLs, and with any that isn't named: {refused}",
                       *(f"with {', '.join(responses[text])}: {text}" for text in others)])
@@ -214,7 +215,7 @@ def test_responses(program, recording, tmp_path):
     for acls, requests in batches.values():
         set_acls(client, CLIENT, acls)
         for case, name, api, version, body in requests:
-            response = client.ask(api, version, body, source=CLIENT)
+            response = client.exchange(api, version, body, source=CLIENT)
             assert response != IMPOSSIBLE, case
             found[case][render(client.normalizer(api, response))].append(name)
     node.stop()
@@ -231,7 +232,7 @@ def in_order(output):
 
 
 def test_weir_acls_prints_what_kafka_acls_prints(kafka_tools, tmp_path):
-    """Each tool runs the same commands against a node of its own."""
+    """`weir acls` and kafka-acls.sh print the same for the same commands. Each runs against its own node."""
     for_kafka, for_weir = (Node(tmp_path / name, [*SETTINGS, "super.users=User:ANONYMOUS"]).start() for name in ("a", "b"))
     for command in COMMANDS:
         expected = kafka_tools("org.apache.kafka.tools.AclCommand", "--bootstrap-server", for_kafka.bootstrap, *command.split())

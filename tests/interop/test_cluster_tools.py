@@ -1,4 +1,4 @@
-"""Kafka's own command-line tools print on a cluster of weir what they print on a cluster of Kafka."""
+"""Kafka's command-line tools print the same output for a weir cluster as for a Kafka cluster."""
 import re
 
 import pytest
@@ -47,7 +47,7 @@ topics --list
 * features downgrade --unsafe --feature kraft.version=0
 * features describe
 
-# What each broker answers for itself, whichever controller is active.
+# Requests that each broker handles itself, whichever controller is active.
 * configs --alter --entity-type brokers --entity-name {first} --add-config log.cleaner.threads=2
 * configs --alter --entity-type brokers --entity-name {last} --add-config log.cleaner.threads=2
 configs --describe --entity-type brokers --entity-name {last}
@@ -80,14 +80,14 @@ features upgrade --release-version 4.3
 
 
 def without_placement(text):
-    """Replaces what Kafka draws by lot: the active controller, the brokers of replicas, and the order of observers."""
+    """Masks what Kafka chooses at random: the active controller, the brokers of replicas, and the order of observers."""
     text = re.sub(r"(LeaderId: +|Local controller )\d", r"\1N", text)
     text = re.sub(r"(?:Leader|Replicas|Isr): [\d,]+", lambda ids: re.sub(r"\d", "N", ids[0]), text)
     return mask_column(sort_list(text, "CurrentObservers: +", "{.*?}"), "NodeId", "N")
 
 
 def without_named_loggers(text):
-    """Kafka has a logger for each class that it has loaded so far."""
+    """Removes the named loggers, because Kafka has one for each class that it has loaded so far."""
     return re.sub(r"(?m)^  (?!root=)\S+=[A-Z]+ sensitive=false synonyms={}\n", "", text)
 
 
@@ -97,7 +97,7 @@ def wait_applied(cluster):
 
 
 def addresses(cluster):
-    """Whom a tool asks -> its address and the option for it."""
+    """Target of a tool -> its address and the command-line option for it."""
     active = cluster.active_controller()
     found = {"brokers": (cluster.bootstrap, "--bootstrap-server"),
              "active controller": (active.controller_address, "--bootstrap-controller")}
@@ -128,7 +128,7 @@ def start(cluster, tools):
           .stdout.count("127.0.0.1") == len(cluster.controllers))
     until("the tool shows each node without lag", lambda: ["0"] * len(cluster.nodes) == re.findall(
         r"(?m)^\d\s+\S+\s+\d+\s+(\d+)\s", tools("metadata-quorum describe --replication", cluster.bootstrap).stdout))
-    if len(cluster.controllers) > 1:  # Kafka's followers tell it only some fetch timeouts after an election
+    if len(cluster.controllers) > 1:  # Kafka's followers report it only several fetch timeouts after an election
         until("the leader knows which kraft.version the voters support",
               lambda: tools("features upgrade --feature kraft.version=1 --dry-run", cluster.bootstrap).returncode == 0)
     return cluster
@@ -143,7 +143,7 @@ def check_metadata_diff(cluster):
 
 
 def test_combined_nodes(program, recording, kafka_tools, tmp_path):
-    """Three nodes are brokers and controllers."""
+    """The tools print the same as with Kafka on three nodes that are both brokers and controllers."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
     cluster = start(Cluster(tmp_path, [COMBINED] * 3, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)
@@ -152,7 +152,7 @@ def test_combined_nodes(program, recording, kafka_tools, tmp_path):
 
 
 def test_separate_controllers(program, recording, kafka_tools, tmp_path):
-    """Three controllers have two brokers. At the end one broker is killed and unregistered."""
+    """The tools print the same as with Kafka on three controllers and two brokers. At the end one broker is killed and unregistered."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
     cluster = start(Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)
@@ -172,15 +172,15 @@ def test_release_upgrades(program, recording, kafka_tools, tmp_path):
     recording.check(cases)
 
 
-def test_metadata_diff_knows_equal_passwords_and_quotas(cluster):
-    """Passwords and quotas that two copies of the metadata share are no difference."""
+def test_metadata_diff_ignores_equal_passwords_and_quotas(cluster):
+    """`weir metadata diff` reports no difference for passwords and quotas that are equal in two copies of the metadata."""
     for setting in ("SCRAM-SHA-256=[password=x]", "producer_byte_rate=1000"):
         cluster.weir("configs", "--alter", "--entity-type", "users", "--entity-name", "ann", "--add-config", setting)
     check_metadata_diff(cluster)
 
 
 def test_preferred_leader_is_elected_on_request(kafka_tools, tmp_path):
-    """A broker that was down leads again when Kafka's tool asks for it, or weir's, which prints the same."""
+    """A restarted broker leads again after a preferred leader election by Kafka's tool or by weir's. Both tools print the same."""
     cluster = Cluster(tmp_path, settings=["auto.leader.rebalance.enable=false"]).start()
     tools = KafkaTools(kafka_tools, tmp_path)
     clients.create_topic(cluster, "t", assignment=[[1, 2, 3]] * 2)

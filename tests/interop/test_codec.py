@@ -9,7 +9,7 @@ from harness import BIN, kafka
 from harness.process import run
 
 pytestmark = pytest.mark.java
-VALUES = 25  # of each message and version
+VALUES = 25  # random messages for each message type and version
 
 
 def compare(directory, seed):
@@ -26,7 +26,7 @@ def test_each_codec_reads_and_rewrites_the_bytes_of_the_other(tmp_path):
 
 @pytest.mark.soak
 def test_the_codecs_agree_with_a_fresh_seed(tmp_path):
-    """SEED in the environment repeats a run."""
+    """The codecs also agree with a new random seed. SEED in the environment repeats a run."""
     seed = os.environ.get("SEED") or random.SystemRandom().randrange(1 << 31)
     print(f"SEED={seed}")
     compare(tmp_path, seed)

@@ -19,7 +19,7 @@ BIG, BIG_COUNT = "disk-big", 3000  # several segments, with entries in their ind
 TOPICS = [*SMALL, BIG]
 COMPLAINT = re.compile(r"(?i)mismatch|isvalid: false|not found in the log|out of order|could not|exception|corrupt|non-consecutive|"
                        r"should be")
-# The tool begins every file as if at offset -1, and so says this of each segment but a partition's first.
+# Kafka's tool assumes offset -1 before every file, so it prints this false warning for each segment but a partition's first.
 FALSE_COMPLAINT = re.compile(r"Non-consecutive offsets in .*/0*(\d+)\.log\n  -1 is followed by \1\n")
 
 
@@ -105,7 +105,7 @@ def test_aborted_transactions(program, recording, kafka_tools, tmp_path):
         else:
             producers[i].produce("t", step.encode(), partition=0)
             assert producers[i].flush(LIMIT) == 0
-        # A transaction ends for its producer before the marker is written.
+        # The producer gets its EndTxn response before the marker is written.
         until(f"offset {offset} is written", lambda: uncommitted.get_watermark_offsets(TopicPartition("t", 0), LIMIT)[1] > offset)
     consumer, committed = clients.consumer(node, {"isolation.level": "read_committed"}), []
     consumer.assign([TopicPartition("t", 0, 0)])
@@ -116,7 +116,7 @@ def test_aborted_transactions(program, recording, kafka_tools, tmp_path):
     uncommitted.close()
     node.stop()
     index = dump_log(kafka_tools, list(node.data.glob("t-0/*.txnindex"))).replace(str(node.data), "<data>")
-    ids = list(dict.fromkeys(re.findall(r"producerId: \d+", index)))  # each program hands them out in blocks of its own
+    ids = list(dict.fromkeys(re.findall(r"producerId: \d+", index)))  # each program allocates producer ids in its own blocks
     index = re.sub(r"producerId: \d+", lambda match: f"producerId: <producer {ids.index(match[0]) + 1}>", index)
     recording.check({"committed records": "\n".join([*committed, f"end {message.offset()}"]), "kafka-dump-log.sh": index})
 
@@ -125,7 +125,7 @@ def test_aborted_transactions(program, recording, kafka_tools, tmp_path):
 @pytest.mark.kafka
 @pytest.mark.parametrize("writer, reader", [(weir_program, kafka.program), (kafka.program, weir_program)], ids=["to_kafka", "to_weir"])
 def test_copied_partitions_are_served_and_take_new_records(records_file, tmp_path, writer, reader):
-    """The directories of one program's partitions replace those of the other's. Only the id of the topic is changed."""
+    """weir and Kafka each serve and append to partition directories copied from the other. Only the topic id is changed."""
     source, target = writer.node(tmp_path / "source").start(), reader.node(tmp_path / "target").start()
     written = fill(source, records_file)
     source.stop()

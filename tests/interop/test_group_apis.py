@@ -17,7 +17,7 @@ VERSIONS = {
     "ConsumerGroupHeartbeat": (0, 1), "ConsumerGroupDescribe": (0, 1),
 }
 NEVER_MS = 900000  # a timeout that no test reaches
-TIMEOUT_MS = 4000  # one that a test waits for; a few calls must fit into it
+TIMEOUT_MS = 4000  # a timeout that a test waits for; a few calls must fit into it
 SETTINGS = ["group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=100", "group.max.size=3", "group.consumer.max.size=3",
             "group.consumer.assignment.interval.ms=0", f"group.consumer.max.session.timeout.ms={NEVER_MS}",
             f"group.consumer.session.timeout.ms={NEVER_MS}", "group.consumer.min.heartbeat.interval.ms=100",
@@ -45,7 +45,7 @@ class Group:
         return self.script.call("OffsetCommit", body)
 
     def fetch(self, topics=((TOPIC, (0, 1)),), **ids):
-        """In the form of either version; only the later one names the member."""
+        """Sends OffsetFetch in the old or the new format. Only the new format names the member."""
         topics = topics and [{"name": name, "partitionIndexes": partitions} for name, partitions in topics]
         if self.script.highest:
             topics = topics and [{**t, "topicId": f"$id:{t['name']}"} for t in topics]
@@ -62,7 +62,7 @@ class Group:
                              "DescribeGroups", 5, {"groups": [self.name]})
 
     def listed(self, **filters):
-        """Keeps only this group's entry of the list."""
+        """Sends ListGroups, and records only this group's entry."""
         response = self.script.call("ListGroups", filters if self.script.highest else {})
         response["groups"] = [g for g in response["groups"] if g["groupId"] == self.name]
 
@@ -110,7 +110,7 @@ class Member:
 
     def begin(self, api, body):
         """Sends a request whose response may wait for other members."""
-        self.script.ask(api, self.script.version(api), body, connection=self.connection, mode="send")
+        self.script.exchange(api, self.script.version(api), body, connection=self.connection, mode="send")
 
     def begin_join(self, **fields):
         if not self.id and not self.instance and self.script.highest:
@@ -139,7 +139,7 @@ class Member:
         self.call("Heartbeat", self.identity(**{"generationId": self.generation, **fields}))
 
     def wait_for_rebalance(self):
-        """Another member's request is on its way."""
+        """Waits for the rebalance that another member's pending request starts."""
         self.script.call_until("a rebalance begins", lambda response: response["errorCode"] != "NONE", "Heartbeat",
                                self.identity(generationId=self.generation), connection=self.connection)
 
@@ -220,7 +220,7 @@ def classic(script):
 
 
 def refused(script):
-    """Requests of members that are refused."""
+    """Requests of classic members that the coordinator refuses."""
     group, a, b = stable_group(script)
     for fields in ({"memberId": "unknown"}, {"memberId": ""}, {"generationId": 1}, {"generationId": 9}, {"generationId": -1},
                    {"groupId": "no such"}, {"groupId": ""}):
@@ -239,7 +239,7 @@ def refused(script):
                    {"protocols": []}, {"sessionTimeoutMs": 99}, {"sessionTimeoutMs": 1 << 30}, {"memberId": "unknown"}, {"groupId": ""},
                    {"groupId": "no such", "memberId": "unknown"}):
         c.call("JoinGroup", {**c.identity(**c.join_fields), **fields})
-    group.commit()  # from outside
+    group.commit()  # from a client that isn't a member
     group.delete_offset()
     group.delete_offset(OTHER)
     group.delete()
@@ -252,7 +252,7 @@ def refused(script):
         m.begin_join()
     for m in (a, b, c):
         m.end_join()
-    Member(group, "d").join()  # one too many
+    Member(group, "d").join()  # exceeds the group's maximum size
     for m in (a, b, c):
         m.leave()
     group.inspect()
@@ -272,7 +272,7 @@ def timeouts(script):
     a.join()
     a = Member(group, "new a", **{name: 500 for name in rebalance_timeout})
     a.join()
-    group.wait_until_empty()  # it doesn't ask for its assignment
+    group.wait_until_empty()  # it doesn't request its assignment
     group.describe()
     a.sync({a: [0]})
     group.inspect()
@@ -322,7 +322,7 @@ def static(script):
 
 
 def protocols(script):
-    """Of the protocols that all members support, the group uses the one that most prefer."""
+    """Among the protocols that all members support, the group uses the one with the most votes."""
     group = Group(script)
     a = Member(group, "a", protocols=("x", "range", "z"), kind="connect")
     b = Member(group, "b", protocols=("z", "range"), kind="connect")
@@ -399,7 +399,7 @@ class Consumer:
         return response
 
     def acknowledge(self, **fields):
-        """Reports that it owns what it was given."""
+        """Sends a heartbeat that confirms the member's assignment."""
         return self.heartbeat(topicPartitions=self.owned or [], **fields)
 
     def commit(self, offset=5, **fields):
@@ -452,14 +452,14 @@ def consumers(script):
 
 
 def consumers_refused(script):
-    """Requests of members of the new protocol that are refused."""
+    """Requests of new-protocol members that the coordinator refuses."""
     group = Group(script)
     a = Consumer(group, "a")
     a.heartbeat(memberEpoch=5)
     a.heartbeat(memberEpoch=-1)
     a.heartbeat(serverAssignor="bogus")
     a.heartbeat(groupId="")
-    made = a.heartbeat(memberId="")  # the first version makes an id
+    made = a.heartbeat(memberId="")  # in the first version, the coordinator generates the member id
     if made["memberId"]:
         a.heartbeat(memberId=made["memberId"], memberEpoch=-1)
     a.heartbeat(rebalanceTimeoutMs=-1)
@@ -484,10 +484,10 @@ def consumers_refused(script):
     b, c, d = (Consumer(group, name) for name in "bcd")
     b.heartbeat()
     c.heartbeat()
-    d.heartbeat()  # one too many
+    d.heartbeat()  # exceeds the group's maximum size
     Member(group, "one too many").join()
     a.heartbeat()
-    a.heartbeat(memberEpoch=0)  # it begins anew
+    a.heartbeat(memberEpoch=0)  # the member rejoins
     for m in (a, b, c):
         m.heartbeat(memberEpoch=-1)
     group.inspect()
@@ -500,7 +500,7 @@ def consumers_static(script):
     i = {"instanceId": "i"}
     a.heartbeat(**i)
     a.acknowledge(**i)
-    new.heartbeat(**i)  # the old one is still there
+    new.heartbeat(**i)  # the old member is still in the group
     a.heartbeat(instanceId="other")
     a.heartbeat(memberEpoch=-2, **i)
     group.inspect()
@@ -526,7 +526,8 @@ def patterns(script):
     if script.highest:
         group = Group(script)
         a = Consumer(group, "a", subscribedTopicRegex=f"{TOPIC}|nothing", subscribedTopicNames=[])
-        until("the coordinator has matched the pattern", lambda: a.learn(script.ask("ConsumerGroupHeartbeat", 1, a.body())) and a.owned)
+        until("the coordinator has matched the pattern",
+              lambda: a.learn(script.exchange("ConsumerGroupHeartbeat", 1, a.body())) and a.owned)
         a.acknowledge()
         group.inspect()
         a.heartbeat(subscribedTopicRegex="(")
@@ -573,7 +574,7 @@ def converted(script):
     group.inspect()
     b.heartbeat(memberEpoch=-1)
     a = Member(group, "a again")
-    a.join()  # and an empty one of the new protocol
+    a.join()  # an empty group of the new protocol is replaced, too
     a.sync({a: [0, 1]})
     group.inspect()
 

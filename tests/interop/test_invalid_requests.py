@@ -16,7 +16,7 @@ KAFKA_HANGS_S = 10  # Kafka never responds to a few requests. Only a test with K
 
 
 def prepare(client):
-    """Creates what the head of invalid_requests.py describes."""
+    """Creates the topics and the group that the docstring of invalid_requests.py lists."""
     client.create_topic("a", 3, {"retention.ms": "-1"})
     client.create_topic("w", 2, {"retention.ms": "-1"})
     client.create_topic("compact", 1, {"cleanup.policy": "compact"})
@@ -42,7 +42,7 @@ def send(client, api, version, fields, new):
     """Returns the normalized response. new: the name for which `<new>` stands."""
     client.normalizer.names.update({new + suffix: f"<new>{suffix}" for suffix in ("", "b", ".x", "_x")})
     client.normalizer.producers.clear()
-    response = client.ask(api, version, replace_new(fields, new), mode="probe" if fields.get("acks") == 0 else "ask")
+    response = client.exchange(api, version, replace_new(fields, new), mode="probe" if fields.get("acks") == 0 else "ask")
     return client.normalizer(api, response)
 
 

@@ -86,7 +86,7 @@ def controller(kafka_tools, tmp_path_factory):
     tools.wait_unfenced(one.bootstrap, 2)
     run_lines(WITH_BOTH_BROKERS)
     create_and_expire_token(tools, one, sasl_ports[0])
-    producer = clients.producer(one, {"enable.idempotence": True})  # makes the broker ask for a block of producer ids
+    producer = clients.producer(one, {"enable.idempotence": True})  # makes the broker request a block of producer ids
     producer.produce("orders", "value")
     assert producer.flush(LIMIT) == 0
     two.kill()
@@ -120,7 +120,7 @@ def test_dump_prints_each_record_as_kafka_does(log, kafka_tools):
     assert weir("dump", *words).stdout.split("\n") == expected.split("\n")
 
 
-def test_files_tell_the_history(log):
+def test_verify_blame_and_at_read_kafkas_files(log):
     """`verify` finds no damage, `blame` shows a change of the leader, and `at` shows the one topic that is left."""
     assert weir("metadata", "verify", log).stdout.endswith(": no faults\n")
     assert re.search(r"partition orders-0: leader [12] -> [12] ", weir("metadata", "blame", log, "orders-0").stdout)
@@ -128,7 +128,7 @@ def test_files_tell_the_history(log):
 
 
 def test_running_controller_shows_what_its_files_have(controller):
-    """The controller has snapshots, so it sends the newest one first."""
+    """Reading from a running controller gives the same metadata as its files. It has snapshots, so it sends the newest one first."""
     address = ["--bootstrap-controller", controller.controller_address]
     assert len(weir("metadata", "diff", controller.data / "__cluster_metadata-0", *address).stdout.splitlines()) == 2  # only the headings
     verified = weir("metadata", "verify", *address).stdout

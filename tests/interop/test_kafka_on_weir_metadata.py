@@ -15,7 +15,7 @@ from real.controllers import current_quorum, first_number, segments, snapshots
 SNAPSHOT_BYTES = "metadata.log.max.record.bytes.between.snapshots"
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
             f"{SNAPSHOT_BYTES}=20000"]
-# Makes a snapshot due. Compressed, the whole snapshot would be shorter than this one record, and Kafka refuses such a batch.
+# Triggers a snapshot. Compressed, the whole snapshot would be shorter than this one record, and Kafka refuses such a batch.
 LONG_LIST = ",".join(["0:1"] * 6000)
 IN_THE_SNAPSHOT = f"""
 topics --create --topic orders --partitions 3 --config retention.ms=86400000
@@ -131,7 +131,8 @@ def wait_endpoints_in_log(cluster):
 
 
 def test_log_gets_the_endpoints_when_kraft_version_is_raised(cluster):
-    """Kafka then no longer takes them from controller.quorum.voters."""
+    """When kraft.version is raised, the log gets the voters' endpoints, because Kafka then no longer reads controller.quorum.voters for
+    them."""
     assert endpoints_in_log(cluster.nodes[0]) == {}
     cluster.weir("features", "upgrade", "--feature", "kraft.version=1")
     wait_endpoints_in_log(cluster)

@@ -1,4 +1,4 @@
-"""Kafka's own command-line tools print on a node of weir what they print on a node of Kafka."""
+"""Kafka's command-line tools print the same output for a weir node as for a Kafka node."""
 import json
 
 import pytest
@@ -78,7 +78,7 @@ def write_records(node):
 
 
 def test_single_node(program, recording, kafka_tools, tmp_path):
-    """Each line has the outputs and the exit code that it has with Kafka."""
+    """Each command line has the same output and exit code as with Kafka."""
     tools, node = KafkaTools(kafka_tools, tmp_path), single_node(program, tmp_path).start()
     (tmp_path / "topics.json").write_text(json.dumps({"version": 1, "topics": [{"topic": "a"}]}))
     write_plan(tmp_path / "plan.json", "a", [1])

@@ -15,7 +15,7 @@ from interop.command_lines import CLASSES, KafkaTools, add_case, lines_of
 
 pytestmark = pytest.mark.java
 
-# {own} is a topic that differs for the two, because the line changes it for good.
+# {own} is a separate topic for each of the two tools, because the command changes it permanently.
 LINES = {"topics": """
 topics --create --topic {own} --partitions 2
 topics --create --topic t --if-not-exists
@@ -106,7 +106,7 @@ def compare(node, kafka_tools, tmp_path):
     """Fails unless both have the same standard output and exit code for each line. Returns these."""
     def printed(tools, line, own):
         done = tools(line.format(own=own), node.bootstrap)
-        text = re.sub(r"(?m)(?<=\t)2\d(?= *\t$)", "2N", done.stdout) if "find-hanging" in line else done.stdout  # minutes go by
+        text = re.sub(r"(?m)(?<=\t)2\d(?= *\t$)", "2N", done.stdout) if "find-hanging" in line else done.stdout  # the age varies
         return f"{text.replace(own, 'own')}exit code {done.returncode}"
 
     def compare(lines):
@@ -122,7 +122,7 @@ def compare(node, kafka_tools, tmp_path):
 
 @pytest.mark.parametrize("subject", LINES)
 def test_administration(subject, node, compare, tmp_path):
-    """The node has one topic with three records of an idempotent producer."""
+    """Kafka's tools and weir's commands print the same for a node with one topic that has three records of an idempotent producer."""
     (tmp_path / "offsets.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 2}]}))
     (tmp_path / "offsets.csv").write_text("t,0,1\n")
     clients.create_topic(node, "t", config={"retention.ms": "-1"})
@@ -136,7 +136,8 @@ def test_administration(subject, node, compare, tmp_path):
 
 
 def test_hanging_transaction(node, compare):
-    """Both find and abort a transaction that no coordinator knows. A broker accepts such a one only without verification."""
+    """Kafka's tool and weir's both find and abort a transaction that no coordinator knows. Creating it requires disabling transaction
+    verification."""
     node.weir("configs", "--alter", "--broker-defaults", "--add-config", "transaction.partition.verification.enable=false")
     began, transactional, producer_id = int(time.time() - 20 * 60) * 1000, 0x10, 424242
     tail = struct.pack(">hiqqqhii", transactional, 0, began, began, producer_id, 0, 0, 1) + wire.record(0, b"value")
@@ -145,7 +146,7 @@ def test_hanging_transaction(node, compare):
         clients.create_topic(node, topic)
         body = wire.text("gone") + struct.pack(">hii", -1, 5000, 1) + wire.text(topic) + struct.pack(">iii", 1, 0, len(batch)) + batch
         with wire.Connection(node.bootstrap) as connection:
-            assert wire.produce_error(connection.ask(wire.request(wire.PRODUCE, 7, body))) == (0, 0)
+            assert wire.produce_error(connection.exchange(wire.request(wire.PRODUCE, 7, body))) == (0, 0)
     node.weir("configs", "--alter", "--broker-defaults", "--delete-config", "transaction.partition.verification.enable")
     before, *_, after = compare(lines_of(HANGING_TRANSACTION))
     assert str(producer_id) in before and str(producer_id) not in after

@@ -1,4 +1,4 @@
-"""Under the names of Kafka's scripts, weir prints on weir what Kafka's tools print on Kafka."""
+"""Run under the names of Kafka's scripts against weir, weir's commands print what Kafka's tools print against Kafka."""
 import json
 import re
 import time
@@ -21,7 +21,7 @@ def write_files(directory):
 
 
 def fill(node):
-    """Two topics and a group. Each record is a batch of its own, and lies half an hour or more before or after the test."""
+    """Creates two topics and a group. Each record is its own batch, with a timestamp at least half an hour before or after the test."""
     for topic, partitions in (("test-a", 3), ("test-b", 1)):
         clients.create_topic(node, topic, partitions, config={"retention.ms": "-1"})
     producer = clients.producer(node, {"enable.idempotence": True})

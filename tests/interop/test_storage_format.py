@@ -47,7 +47,7 @@ def first_voters(kafka_tools, data):
 
 
 def test_first_voters(program, recording, kafka_tools, tmp_path):
-    """Each way to name the first voters, right or wrong, on each kind of node."""
+    """Each valid or invalid way to specify the initial voters has the same result as with Kafka, on each kind of node."""
     tools = KafkaTools(kafka_tools, tmp_path) if program.name == "kafka" else WeirScripts(tmp_path)
     config, cases = tmp_path / "server.properties", {}
     for kind, lines in ARGUMENTS.items():

@@ -20,7 +20,7 @@ VERSIONS = {
     "EndTxn": (0, 5), "WriteTxnMarkers": (1, 2), "DescribeTransactions": (0, 0), "ListTransactions": (0, 2), "DescribeProducers": (0, 0),
     "Produce": (3, 13), "Fetch": (4, 18), "ListOffsets": (2, 11), "OffsetFetch": (7, 10), "DeleteTopics": (1, 5),
 }
-# The highest ones that clients use with transaction.version 1.
+# The highest versions that clients use with transaction.version 1.
 VERSIONS_1 = {"Produce": 11, "TxnOffsetCommit": 4, "EndTxn": 4}
 SETTINGS = ["transaction.abort.timed.out.transaction.cleanup.interval.ms=100"]
 LAST_EPOCH = 32766  # of a producer id
@@ -46,7 +46,7 @@ class TransactionScript(Script):
 
     def downgrade(self):
         feature = {"feature": "transaction.version", "maxVersionLevel": 1, "upgradeType": 2}
-        self.keep("UpdateFeatures", self.ask("UpdateFeatures", 2, {"featureUpdates": [feature]}))
+        self.keep("UpdateFeatures", self.exchange("UpdateFeatures", 2, {"featureUpdates": [feature]}))
         finalized = {"name": "transaction.version", "maxVersionLevel": 1, "minVersionLevel": 1}
         self.wait_for("the broker uses transaction.version 1", lambda response: finalized in response["finalizedFeatures"],
                       "ApiVersions", 4, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})
@@ -79,9 +79,9 @@ class Producer:
         self.learn(self.script.call("InitProducerId", {"transactionalId": self.name, "transactionTimeoutMs": 600000, **fields}))
 
     def take_over(self, **fields):
-        """InitProducerId aborts the open transaction. A coordinator may refuse the request and want it again after the abort."""
+        """Sends InitProducerId, which aborts the open transaction. The coordinator may require a retry after the abort."""
         body = {"transactionalId": self.name, "transactionTimeoutMs": 600000, **fields}
-        response = self.script.ask("InitProducerId", self.script.version("InitProducerId"), body)
+        response = self.script.exchange("InitProducerId", self.script.version("InitProducerId"), body)
         refused = response["errorCode"] == "CONCURRENT_TRANSACTIONS"
         self.script.keep("InitProducerId", {"outcome": "CONCURRENT_TRANSACTIONS, and is sent again" if refused else "is sent once"})
         if refused:
@@ -125,7 +125,7 @@ class Producer:
                              "DescribeTransactions", 0, {"transactionalIds": [self.name]})
 
     def wait_for_markers(self):
-        """The coordinator responds before it has written the markers. Until then, it refuses the producer's requests."""
+        """Waits for the markers. The coordinator responds before it has written them, and refuses the producer's requests until then."""
         self.wait_for_state("no transaction is ending", lambda state: not state.startswith("Prepare"))
 
     def describe(self):
@@ -185,7 +185,7 @@ def whole_transaction(script, committed):
     old = p.identity()
     p.end(committed)
     p.describe()
-    script.call("EndTxn", {**old, "committed": committed})  # a client that has lost the response asks again
+    script.call("EndTxn", {**old, "committed": committed})  # a client that has lost the response retries
     script.call("EndTxn", {**old, "committed": not committed})
     p.producers()
     p.read()
@@ -199,7 +199,7 @@ def whole_transaction(script, committed):
 
 
 def try_each_call(p, **ids):
-    """Each call of a producer, when it isn't allowed."""
+    """Tries each transactional request in a state in which the producer may not send it."""
     p.add(**ids)
     p.add_offsets(**ids)
     p.commit_offset(7, **ids)
@@ -452,7 +452,7 @@ def state_partition(name):
 
 
 def store_last_epoch(script, name):
-    """Stores a transactional id whose producer has reached the last epoch but one, in the coordinator's topic and in Kafka's format."""
+    """Stores a transactional id whose producer has reached the second-to-last epoch, in the coordinator's topic and in Kafka's format."""
     producer_id = script.call("InitProducerId", {"transactionalId": None, "transactionTimeoutMs": 0})["producerId"]
     key = struct.pack(">hh", 0, len(name)) + name.encode()
     value = struct.pack(">hqhibiqq", 0, producer_id, LAST_EPOCH - 1, 60000, 0, -1, now(), -1)

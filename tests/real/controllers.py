@@ -1,4 +1,4 @@
-"""What the tests of the controllers share: clients that create topics, and views of the quorum and of the metadata log."""
+"""Helpers for the tests of the controllers: clients that create topics, and functions that inspect the quorum and the metadata log."""
 import base64
 import re
 import struct
@@ -22,7 +22,8 @@ def others(nodes, *excluded):
 
 
 def watch(what, seconds, check):
-    """Fails unless check() is true again and again. This is for events that must not happen, and that a timeout would cause."""
+    """Polls check() for `seconds`, and fails if it is ever false. Use it for an event that a timeout would cause and that must not
+    happen."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         assert check(), what
@@ -34,11 +35,11 @@ def watch(what, seconds, check):
 def request_topic(connection, topic, partitions=1, replicas=1, timeout=LIMIT):
     """Sends one CreateTopics, and returns its error code."""
     body = struct.pack(">i", 1) + wire.text(topic) + struct.pack(">ihiii?", partitions, replicas, 0, 0, timeout * 1000, False)
-    return struct.unpack_from(">h", connection.ask(wire.request(wire.CREATE_TOPICS, 4, body)), 14 + len(topic))[0]
+    return struct.unpack_from(">h", connection.exchange(wire.request(wire.CREATE_TOPICS, 4, body)), 14 + len(topic))[0]
 
 
 def create_topics(broker, *topics, **options):
-    """Creates the topics one by one through this very broker. Unlike a client library, it repeats no request."""
+    """Creates the topics one by one through this broker. Unlike a client library, it never retries a request."""
     with wire.Connection(broker.bootstrap) as connection:
         for topic in topics:
             assert request_topic(connection, topic, **options) == 0, topic
@@ -93,7 +94,7 @@ class TopicCreator(Worker):
         self._disconnect()
 
     def created(self, since=0):
-        """The successful requests that began after this time."""
+        """The successful requests that began after `since`."""
         return [result for result in self.results if result.error == 0 and result.began > since]
 
     def errors(self, since=0):
@@ -101,7 +102,7 @@ class TopicCreator(Worker):
 
 
 def wait_created(creators, count=5):
-    """Waits until each creator has succeeded with this many requests that began after this call."""
+    """Waits until each creator has succeeded with `count` requests that began after this call."""
     now = time.monotonic()
     for creator in creators:
         until(f"the {creator.name} creates more topics", lambda: len(creator.created(now)) >= count, state=lambda: creator.results[-3:])

@@ -1,4 +1,4 @@
-"""Any request and response of proto/schema, as dictionaries with the schema's names of fields."""
+"""Encodes any request and decodes any response of proto/schema. A message is a dictionary with the schema's field names."""
 import re
 import runpy
 import socket
@@ -32,14 +32,14 @@ def unsigned(n):
 
 
 class Encoded:
-    """An array whose elements are bytes already."""
+    """An array whose elements are already encoded."""
 
     def __init__(self, n, data):
         self.n, self.data = n, data
 
 
 class Nested(dict):
-    """A message in a field of bytes, behind its version."""
+    """A message that is embedded in a bytes field, prefixed with its version."""
 
     def __init__(self, name, version, **fields):
         super().__init__(fields)
@@ -47,7 +47,7 @@ class Nested(dict):
 
 
 class Codec:
-    """One message in one version."""
+    """Encodes and decodes one version of one message type."""
 
     def __init__(self, name, version):
         self.message, self.version = MESSAGES[name], version
@@ -96,7 +96,7 @@ class Codec:
         return self.length(f, len(value), True) + b"".join(self.element(f, e) for e in value)
 
     def encode(self, values, of=None):
-        """Leaves out the values that this version lacks."""
+        """Encodes `values`, omitting the fields that this version lacks."""
         out, tagged = [], []
         for f in self.fields(of):
             if not self.has(f.tagged):
@@ -120,7 +120,7 @@ class Codec:
         return None if n < 0 else source.take(n).decode(errors="replace") if f.kind == "string" else source.take(n)
 
     def decode(self, source, of=None):
-        """Skips tagged fields."""
+        """Decodes a message, or the struct of the field `of`. Skips tagged fields."""
         values = {f.name: [self.read_element(source, f) for _ in range(self.read_length(source, f, True))] if f.array
                   else self.read_element(source, f) for f in self.fields(of) if not self.has(f.tagged)}
         if self.flexible:
@@ -187,4 +187,4 @@ class Client(wire.Connection):
         assert not errors(self.call("SaslAuthenticate", 1, AuthBytes=f"\0{user}\0{user}")), f"{user} can't log in"
 
     def call(self, api, version, **values):
-        return response(api, version, self.ask(frame(api, version, values)))
+        return response(api, version, self.exchange(frame(api, version, values)))

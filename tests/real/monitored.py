@@ -1,4 +1,4 @@
-"""What the tests of metrics, alerts and the status page share: a cluster that serves them, and clients that give it something to show."""
+"""Helpers for the tests of metrics, alerts and the status page: a cluster that serves metrics, and clients that generate traffic."""
 import urllib.request
 
 from harness import clients

@@ -9,7 +9,7 @@ from real.messages import KEYS, Codec
 
 
 def seeded_random():
-    """Random numbers. A failure shows their seed, and SEED=n in the environment gives them again."""
+    """Returns a random number generator. A failed test prints the seed; SEED=n in the environment repeats the run."""
     seed = int(os.environ.get("SEED", random.randrange(1000000)))
     print(f"SEED={seed}")
     return random.Random(seed)

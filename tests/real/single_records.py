@@ -10,19 +10,19 @@ from harness.wait import until
 
 @functools.lru_cache
 def batch_of(value):
-    """Cached, because Python takes long for the CRC of a large value."""
+    """A batch with one record. It is cached, because computing the CRC of a large value is slow in Python."""
     return wire.batch(wire.record(0, value))
 
 
 def large_value(offset):
-    """60 KB. It differs from the values of the neighbouring offsets."""
+    """A value of 60 KB that differs from the values of the neighbouring offsets."""
     return b"%d" % (offset % 7) * 60000
 
 
 def produce(node, topic, value, partition=0):
     """Returns the error code and the offset."""
     with wire.Connection(node.bootstrap) as connection:
-        return wire.produce_error(connection.ask(wire.produce(topic, batch_of(value), partition=partition)))
+        return wire.produce_error(connection.exchange(wire.produce(topic, batch_of(value), partition=partition)))
 
 
 def produce_megabytes(node, topic, megabytes):
@@ -33,14 +33,14 @@ def produce_megabytes(node, topic, megabytes):
 def fetch(node, topic, offset, partition=0):
     """Returns the error code and the bytes of the batches from that offset on."""
     with wire.Connection(node.bootstrap) as connection:
-        response = connection.ask(wire.fetch(topic, offset, partition=partition))
+        response = connection.exchange(wire.fetch(topic, offset, partition=partition))
     at = 4 + 4 + 4 + 2 + len(topic) + 4 + 4
     code, _high_watermark, _last_stable_offset, _aborted, size = struct.unpack_from(">hqqii", response, at)
     return code, response[-size:] if size > 0 else b""
 
 
 def fetch_without_reading(connection, topic):
-    """Requests so much that the responses fill the buffers of both sockets, and wait in the node."""
+    """Fetches so much data without reading it that both socket buffers fill up, and responses queue in the node."""
     connection.send(wire.fetch(topic, 0, 50 << 20) * 200)
 
 

@@ -14,13 +14,13 @@ from real.messages import NUMBERS, Client, Codec, Encoded, Nested
 from real.sweep_world import fill
 
 APIS = messages.served_apis()
-HUGE = 10000  # elements of a request, in all its arrays
-TOO_MANY = 500000  # more than anybody may send
+HUGE = 10000  # total number of array elements in a huge request
+TOO_MANY = 500000  # more elements than the node accepts from any user
 LONG_STRING, LONG_BYTES, LONG_ARRAY_BYTES = 32767, 1 << 20, 4 << 20
 CLUSTER_AUTHORIZATION_FAILED = 31
 
 Target = namedtuple("Target", "api version listener user")
-Place = namedtuple("Place", "path codec field")  # of a field in a request
+Place = namedtuple("Place", "path codec field")  # the location of a field in a request
 
 
 def places(codec, values, path=(), of=None):
@@ -88,7 +88,7 @@ def extremes(kind):
 
 
 def cases(codec, valid, sizes):
-    """Yields the name of each case, and a function that makes its request of a valid one."""
+    """Yields the name of each case, and a function that turns a valid request into that case."""
     def setting(place, new):
         return lambda values: changed(values, place.path, new)
 
@@ -113,7 +113,7 @@ def cases(codec, valid, sizes):
                 yield f"{name(p)} {TOO_MANY} duplicates", filling(p, duplicates, TOO_MANY)
             if f.kind == "string" or f.is_struct() and p.codec.fields(f)[0].kind == "string":
                 yield f"{name(p)} of long names", filling(p, distinct, LONG_ARRAY_BYTES // LONG_STRING, LONG_STRING)
-            # A name beside or above an array may be copied for each of its elements.
+            # The node may copy a string in the array's struct, or in an enclosing one, once for each element.
             for s in every:
                 if s.field.kind == "string" and not s.field.array and s.path[:-1] == p.path[:len(s.path) - 1]:
                     for size in sizes:
@@ -132,13 +132,13 @@ def cases(codec, valid, sizes):
 
 
 def targets(api, versions=None):
-    """By default, in the API's first and last version."""
+    """The targets to which an API's cases are sent. By default they use the API's first and last version."""
     served, listeners, _ = APIS[api]
     return [Target(api, *rest) for rest in itertools.product(versions or sorted({served[0], served[-1]}), listeners, ("owner", "nobody"))]
 
 
 class Sweep:
-    """Sends cases to the active controller of a world."""
+    """Sends cases to the active controller of a World (sweep_world.py)."""
 
     def __init__(self, world):
         self.world, self.node, self.clients = world, world.node, {}
@@ -150,7 +150,7 @@ class Sweep:
             each.close()
 
     def node_is_idle(self):
-        """Looks at all threads twice, because work goes from one to another."""
+        """Checks all threads of the node twice, because work moves from one thread to another."""
         def sleeps(thread):
             try:
                 return os.pread(thread.fileno(), 100, 0).rpartition(b") ")[2][:1] in b"SZ"
@@ -162,8 +162,8 @@ class Sweep:
         return self.node.controller_address if target.listener == "controller" else self.node.bootstrap
 
     def exchange(self, target, frame, wait=False):
-        """Returns the response. None: the node has closed the connection, or (unless `wait`) is idle and lets the request wait, as some
-        requests are meant to."""
+        """Returns the response. Returns None if the node has closed the connection, or (unless `wait`) if it is idle and holds the request,
+        which is normal for some APIs."""
         key = self.address(target), target.user
         try:
             client = self.clients[key] = self.clients.get(key) or Client(*key)

@@ -1,7 +1,7 @@
 """The cluster that the sweep runs against, and a valid request of each API for that cluster.
 
 A field gets its value from World.values() by its name, else by its entity in the schema, else it keeps its default. So a new API
-needs a line here only if that request would be refused, or if it changes something that must be put back."""
+needs a line here only if that request would be refused, or if it changes something that must be restored."""
 import re
 import struct
 import uuid
@@ -154,7 +154,7 @@ class World:
                 TopicData=[dict(Name=topic, PartitionData=[dict(Index=i, Records=records) for i in partitions])])
 
     def coordinated(self, prefix, key_type, n=1):
-        """Names of groups (0) or transactions (1) that this node coordinates."""
+        """Returns n group ids (key_type 0) or transactional ids (1) that this node coordinates."""
         found = self.do("FindCoordinator", 4, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}" for i in range(4 * n + 50)])
         return [c["Key"] for c in found["Coordinators"] if c["NodeId"] == self.node.id][:n]
 
@@ -196,7 +196,7 @@ class World:
         self.begin_transaction(self.transaction, range(1, PARTITIONS))
 
     def values(self, api, listener):
-        """The fields of a valid request, but for those that its scene gives."""
+        """The fields of a valid request, except those that the API's scene supplies."""
         subscription = Nested("ConsumerProtocolSubscription", 3, Topics=["swept"], UserData=b"", GenerationId=1, RackId="rack",
                               OwnedPartitions=[dict(Topic="swept", Partitions=[0])])
         setting = {"ResourceType": TOPIC, "ResourceName": "spare", "Name": "retention.ms", "Value": "1000000"}
@@ -252,7 +252,7 @@ class World:
                 "NodeStatus": dict(NodeId=self.node.id),
             }.get(api, {})}
 
-    # Scenes. Each makes what a request needs and may destroy, yields its values, and removes what the request has left.
+    # A scene is the fixture of one request: it creates what the request needs, yields the field values, and cleans up afterwards.
 
     def metadata_log(self):
         log = self.do("DescribeQuorum", 0, self.controller, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])
@@ -266,7 +266,8 @@ class World:
             def remove():
                 names = sorted(self.list_topics() - self.topics - {"spare"})
                 self.admin.call("DeleteTopics", 3, TopicNames=["spare", *names[-1000:]], TimeoutMs=LIMIT * 1000)
-                # The controller may respond before the broker shows a change. After its own change, the broker shows all earlier ones.
+                # The controller may respond before a change is visible on the broker. Once this change is visible, all earlier ones are
+                # too.
                 self.spare_id = self.create_topic("spare", 2)
                 return self.list_topics() <= self.topics | {"spare"}
             until("the topics of a request are deleted", remove)
@@ -284,7 +285,7 @@ class World:
 
     @contextmanager
     def classic_scene(self):
-        """A new group each time: a member that a request has added would hold up the next rebalance."""
+        """Uses a new group each time, because a member added by an earlier request would delay the next rebalance."""
         self.new_groups = self.new_groups or self.coordinated(uuid.uuid4().hex, 0, 100)
         member = self.join_classic(self.new_groups.pop())
         yield member
@@ -299,7 +300,7 @@ class World:
 
     @contextmanager
     def transaction_scene(self):
-        """A new producer each time: a partition remembers the highest epoch that a request has claimed."""
+        """Uses a new producer each time, because a partition remembers the highest epoch that a request has claimed."""
         self.new_transactions = self.new_transactions or self.coordinated(uuid.uuid4().hex, 1, 100)
         values = dict(self.begin_transaction(self.new_transactions.pop(), [1]), groupId=self.own_group)
         self.do("AddOffsetsToTxn", 0, **fill(Codec("AddOffsetsToTxnRequest", 0), values))
@@ -344,16 +345,16 @@ SCENES = {
     "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
 }
 
-# APIs whose request from here gets an error even with all rights, and why.
+# The APIs whose generated request gets an error even with all permissions, and why.
 REFUSED = {
     "SaslHandshake": "the user has logged in",
     "SaslAuthenticate": "the user has logged in",
     "ElectLeaders": "the preferred replica leads",
-    "DescribeCluster": "version 0 can't ask for controllers",
+    "DescribeCluster": "version 0 can't request controllers",
     "BrokerRegistration": "version 0 has no directories",
     "FetchSnapshot": "there is no snapshot yet",
     **dict.fromkeys(("AlterPartition", "AssignReplicasToDirs"), "the broker has no replicas"),
-    **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are those of a setting"),
+    **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are fixed by a setting"),
     **dict.fromkeys(("RaftHello", "Raft"), "the sweep isn't a voter"),
 }
 

@@ -3,16 +3,17 @@ import struct
 
 import pytest
 
-from harness.cluster import Cluster, ask_controller
+from harness.cluster import Cluster, call_controller
 from harness.wait import until
 from real.controllers import TopicCreator, directory_id, end_creators, others, wait_created, wait_for_topics, wait_for_voters
 from real.voter_requests import add_voter, listeners, remove_voter
 
 
 def change_voters(cluster, request):
-    """A leader refuses the change while it is new, or busy with the change before, or hasn't heard from the new voter."""
+    """Retries the request: a leader refuses it while newly elected, while the previous change is pending, or until the new voter has
+    contacted it."""
     def error_code():
-        return struct.unpack_from(">h", ask_controller(cluster.active_controller(), request), 5)[0]
+        return struct.unpack_from(">h", call_controller(cluster.active_controller(), request), 5)[0]
     until("the active controller changes the voters", lambda: error_code() == 0, ignore=OSError, state=error_code)
 
 
@@ -22,8 +23,8 @@ def add(cluster, node):
 
 @pytest.mark.tsan
 def test_voters_change_while_topics_are_created(tmp_path):
-    """One voter becomes three. The leader is removed and added again without a restart, and the three survive a kill. Clients see no error
-    but closed connections, and every topic exists."""
+    """The quorum grows from one voter to three. The leader is removed and added again without a restart, and the quorum survives a kill.
+    Clients see no errors except closed connections, and every topic exists."""
     cluster = Cluster(tmp_path)
     first, *observers = cluster.nodes
     for node in cluster.nodes:

@@ -1,4 +1,4 @@
-"""What a clean shutdown saves the next start, and what a start does without one."""
+"""After a clean shutdown the next start skips log recovery. After an unclean one it scans the logs."""
 import signal
 
 import pytest
@@ -9,7 +9,7 @@ from real.single_records import large_value, produce, read_values
 
 
 def scan_lines(node):
-    """The lines about partitions that this start has scanned. Every start reads the metadata log."""
+    """The log lines about partitions scanned at this start, excluding the metadata log, which every start reads."""
     return [line for line in node.output().splitlines() if "scanned" in line and "__cluster_metadata" not in line]
 
 
@@ -17,7 +17,7 @@ def scan_lines(node):
 @pytest.mark.tsan
 def test_signals_stop_a_node_under_load_cleanly(node):
     """After SIGTERM or SIGINT there is a clean-shutdown marker, the next start scans nothing, and no record is lost."""
-    assert "power" not in node.output()  # a new directory is no sign of a power cut
+    assert "power" not in node.output()  # a new directory must not be mistaken for a power failure
     clients.create_topic(node, "plain", PARTITIONS)
     clients.create_topic(node, "durable", PARTITIONS, config={"log.durable": "true"})
     loads = [Load(node, topic, f"{topic}-{idempotent}", idempotent).start()

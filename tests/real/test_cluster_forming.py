@@ -1,4 +1,4 @@
-"""Nodes form a cluster by `weir server --cluster`, without a file of settings. Each "machine" is a process with ports of its own."""
+"""Nodes form a cluster by `weir server --cluster`, without a configuration file. Each "machine" is a process with ports of its own."""
 import shutil
 
 import pytest
@@ -60,8 +60,8 @@ def machines(tmp_path):
     return Machines(tmp_path)
 
 
-def test_machines_say_which_ones_they_wait_for(machines):
-    """They form the cluster when the last one has started. After that, any two are enough."""
+def test_nodes_log_which_peers_they_wait_for(machines):
+    """Nodes log which others they wait for, and form the cluster when the last one starts. After that, any two nodes are enough."""
     first, second, third = machines.nodes
     third.start(wait=False).wait_for_output(f"waits for {machines.addresses[0]}, {machines.addresses[1]}")
     second.start(wait=False)
@@ -94,7 +94,7 @@ def test_machine_is_killed_while_the_cluster_forms(machines, node_id, step):
 
 
 def test_first_machine_with_an_empty_disk_forms_no_new_cluster(machines):
-    """The machine that would begin a new cluster waits while it is alone, and then joins the old one."""
+    """If the node that would bootstrap a new cluster loses its disk, it waits while it is alone, and then joins the existing cluster."""
     first, second, third = machines.nodes
     cluster_id = machines.start()
     machines.wait_until_voters_can_change()
@@ -110,7 +110,7 @@ def test_first_machine_with_an_empty_disk_forms_no_new_cluster(machines):
 
 
 def test_broker_joins_if_its_id_is_free(machines, tmp_path):
-    """A second broker with the same id is refused, and so is a broker with the id of a controller."""
+    """A new broker joins only if its id is unused. It is refused if another broker or a controller has that id."""
     def newcomer(name, node_id):
         return Node(tmp_path / name, flags=["--node-id", node_id, "--join", ",".join(machines.addresses)])
     cluster_id = machines.start()
@@ -140,7 +140,7 @@ def test_single_node_grows_into_a_cluster(machines):
 
 
 def test_dead_machine_is_replaced_by_one_with_another_address(machines, tmp_path):
-    """The two others restart one by one with the new list, and then the new machine starts. After that, it votes."""
+    """The two surviving nodes restart one by one with the new address list. Then the new machine starts and becomes a voter."""
     first, second, third = machines.nodes
     cluster_id = machines.start()
     machines.wait_until_voters_can_change()

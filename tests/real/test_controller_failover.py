@@ -53,14 +53,14 @@ class LibrdkafkaCreator(TopicCreator):
 
 
 def knows_a_leader(controller):
-    """According to the last line in its log that says who leads."""
+    """True if the controller's latest log line about leadership names a leader."""
     lines = re.findall(r"(leads|no leader of) the metadata", controller.output())
     return lines[-1:] == ["leads"]
 
 
 @pytest.mark.parametrize("interrupt, restore", [(Member.kill, Member.start), (Member.pause, Member.resume)], ids=["killed", "paused"])
 def test_librdkafka_sees_no_error_while_controllers_fail(tmp_path, interrupt, restore):
-    """The active one of three separate controllers fails, or a follower, or both. No request gets an error, and every topic exists."""
+    """Of three dedicated controllers, the active one fails, or a follower, or both. No request gets an error, and every topic exists."""
     cluster = Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2).start()
     creators = [LibrdkafkaCreator(broker).start() for broker in cluster.brokers]
     wait_created(creators)

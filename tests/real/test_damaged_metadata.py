@@ -17,7 +17,7 @@ def flip_bit(path, position):
 
 
 def check_refuses_damage(node, segment, position):
-    """With a flipped bit in the segment, the node ends, names the file and the batch, and cuts nothing off."""
+    """With a flipped bit in the segment, the node exits, logs the file and the batch, and truncates nothing."""
     flip_bit(segment, position)
     damaged = segment.read_bytes()
     assert node.start(wait=False).wait() > 0
@@ -29,7 +29,8 @@ def check_refuses_damage(node, segment, position):
 @pytest.mark.parametrize("roles", [pytest.param([COMBINED] * 3, id="voter"),
                                    pytest.param([CONTROLLER, BROKER, BROKER], id="observer", marks=pytest.mark.tsan)])
 def test_damaged_snapshot_is_set_aside(tmp_path, roles):
-    """The node logs the damage, starts from the snapshot before and its log, and has the same topics as the others."""
+    """A node with a corrupt snapshot logs the damage, starts from the previous snapshot and its log, and has the same topics as the
+    others."""
     cluster = Cluster(tmp_path, roles, [*FREQUENT_SNAPSHOTS, "metadata.log.segment.ms=200"]).start()
     victim = others(cluster.brokers, cluster.active_controller())[0]
     other, topics = others(cluster.brokers, victim)[0], set()
@@ -53,7 +54,7 @@ def test_damaged_snapshot_is_set_aside(tmp_path, roles):
 
 
 def test_damaged_batch_stops_one_voter_of_three(cluster):
-    """The others continue. When the committed batch is restored, the voter takes part again."""
+    """A voter with a corrupt committed batch doesn't start, and the others continue. Once the batch is restored, the voter rejoins."""
     create_topics(cluster.nodes[0], *(f"t{n}" for n in range(50)))
     leader = cluster.wait_voters_caught_up()
     victim = others(cluster.nodes, leader)[0]

@@ -10,7 +10,7 @@ from harness.process import Process, run
 
 @pytest.fixture
 def demo(tmp_path):
-    """The script, not started yet. As in a terminal, it leads a process group."""
+    """The demo script, not started yet. It leads its own process group, as it would in a terminal."""
     scratch = tmp_path / "scratch"
     scratch.mkdir()
     demo = Process(tmp_path / "demo", ["setsid", ROOT / "tests" / "demo.py"], env={"TMPDIR": str(scratch)})

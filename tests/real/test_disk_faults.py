@@ -35,8 +35,8 @@ def wait_until_it_stores(node, topic):
 
 @pytest.mark.root
 def test_full_log_directory(tmp_path):
-    """A full disk refuses records with a retriable error, serves consumers, and continues when there is space. A restart on a full disk
-    loses nothing."""
+    """On a full disk, the node rejects records with a retriable error, still serves consumers, and recovers when space is freed. A restart
+    on a full disk loses nothing."""
     with Tmpfs(tmp_path / "disk", 12) as disk:
         node = Node(tmp_path, [f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/data", SMALL_SEGMENTS]).start()
         clients.create_topic(node, "full", 3)
@@ -87,7 +87,8 @@ def test_full_disk_with_the_metadata_log(tmp_path):
 
 @pytest.mark.root
 def test_start_on_a_disk_without_a_free_byte(tmp_path):
-    """Records and another program's file fill the only disk. The node starts on its reserve, and deleting a topic makes space again."""
+    """Records and another program's file fill the only disk. The node starts by using its reserved space, and deleting a topic frees
+    space."""
     with Tmpfs(tmp_path / "data", 16) as disk:
         node = Node(tmp_path, [SMALL_SEGMENTS]).start()
         for topic in ("big", "small"):
@@ -106,7 +107,7 @@ def test_start_on_a_disk_without_a_free_byte(tmp_path):
         assert "reserve" in node.output()
         node.stop()
         start_and_check()
-        assert "reserve" not in node.output()  # the first start has used it
+        assert "reserve" not in node.output()  # the first start has used up the reserve
 
         admin = clients.admin(node)
         admin.delete_topics(["big"], operation_timeout=LIMIT, request_timeout=LIMIT)["big"].result()
@@ -118,8 +119,8 @@ def test_start_on_a_disk_without_a_free_byte(tmp_path):
 
 @pytest.mark.basic
 def test_a_wrong_bit_affects_only_its_batch(node):
-    """A fetch of a damaged batch gets CORRUPT_MESSAGE, the log names the place, and everything else is served, after a clean stop and after
-    kill -9. The partition also continues if a whole file is missing."""
+    """A fetch of a damaged batch gets CORRUPT_MESSAGE, the log names the location, and everything else is served, after a clean stop and
+    after kill -9. The partition also continues if a whole file is missing."""
     count, value = 40, os.urandom(500)
     clients.create_topic(node, "damaged", 3)
     for partition in range(3):

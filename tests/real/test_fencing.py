@@ -21,7 +21,8 @@ def reason_for_fencing(cluster, broker, fault):
 
 
 def test_killed_broker_is_fenced_without_a_timeout(tmp_path):
-    """It is fenced as soon as its port refuses. It takes part again as soon as it is back, also if it is killed again at once."""
+    """A killed broker is fenced as soon as its port refuses connections. It rejoins as soon as it restarts, even if it is then killed again
+    at once."""
     cluster = Cluster(tmp_path, settings=[f"broker.session.timeout.ms={HOUR_MS}", f"broker.fence.grace.ms={HOUR_MS}"]).start()
     for _ in range(3):
         victim = others(cluster.nodes, cluster.active_controller())[0]
@@ -33,7 +34,7 @@ def test_killed_broker_is_fenced_without_a_timeout(tmp_path):
 
 
 def test_paused_broker_is_fenced_when_its_session_times_out(tmp_path):
-    """Its port still accepts connections, so it gets the whole timeout."""
+    """A paused broker's port still accepts connections, so the broker is fenced only after the full session timeout."""
     cluster = Cluster(tmp_path, settings=[STEADY_LEADER, "broker.heartbeat.interval.ms=1000", "broker.session.timeout.ms=4000"]).start()
     victim = others(cluster.nodes, cluster.active_controller())[0]
     victim.stop()

@@ -28,16 +28,16 @@ def connect(node):
         yield lambda: connections.enter_context(wire.Connection(node.bootstrap))
 
 
-def ask(node, frame):
-    """The response on a new connection. None if the node closes the connection."""
+def exchange(node, frame):
+    """Sends the frame on a new connection and returns the response, or None if the node closes the connection."""
     with suppress(ConnectionError), wire.Connection(node.bootstrap) as connection:
-        return connection.ask(frame)
+        return connection.exchange(frame)
 
 
-def ask_at_once(node, frame, count):
-    """Sends the frame on several connections, and checks that other clients are served meanwhile. Returns the results of ask()."""
+def exchange_in_parallel(node, frame, count):
+    """Sends the frame on several connections, and checks that other clients are served meanwhile. Returns the results of each."""
     with ThreadPoolExecutor(count) as threads:
-        jobs = [threads.submit(ask, node, frame) for _ in range(count)]
+        jobs = [threads.submit(exchange, node, frame) for _ in range(count)]
         until("each request has ended", lambda: wire.check_serves(node) or all(job.done() for job in jobs))
     return [job.result() for job in jobs]
 
@@ -111,7 +111,7 @@ def test_invalid_batches_are_not_stored(node, rng):
     }
     for name, codec in CODECS.items():
         compressed = wire.compress(codec, two)
-        assert wire.produce_error(ask(node, wire.produce("checked", wire.batch(compressed, codec, 2))))[0] == 0, name
+        assert wire.produce_error(exchange(node, wire.produce("checked", wire.batch(compressed, codec, 2))))[0] == 0, name
         invalid |= {f"{name}: random bytes": wire.batch(rng.randbytes(200), codec),
                     f"{name}: truncated": wire.batch(compressed[:-4], codec, 2),
                     f"{name}: a wrong count": wire.batch(compressed, codec, 3),
@@ -119,9 +119,9 @@ def test_invalid_batches_are_not_stored(node, rng):
         for _ in range(30):
             changed = bytearray(compressed)
             changed[rng.randrange(len(changed))] ^= 1 << rng.randrange(8)
-            ask(node, wire.produce("unchecked", wire.batch(bytes(changed), codec, 2)))
+            exchange(node, wire.produce("unchecked", wire.batch(bytes(changed), codec, 2)))
     for what, batch in invalid.items():
-        response = ask(node, wire.produce("checked", batch))
+        response = exchange(node, wire.produce("checked", batch))
         assert response is None or wire.produce_error(response)[0] != 0, what
 
     valid = wire.produce("checked", wire.batch(two, count=2)), wire.fetch("checked")
@@ -134,19 +134,19 @@ def test_invalid_batches_are_not_stored(node, rng):
 
 @pytest.mark.parametrize("codec, megabytes", [("gzip", 300), ("snappy", 15), ("lz4", 200), ("zstd", 300)])
 def test_decompression_bombs_take_limited_memory(node, codec, megabytes):
-    """Small batches that decompress to large ones, for a topic that stores them as they are and for one that compresses them again."""
+    """Small batches that decompress to huge sizes take limited memory, whether the topic stores them unchanged or recompresses them."""
     clients.create_topic(node, "unchanged", 3)
     clients.create_topic(node, "recompressed", 3, config={"compression.type": "lz4"})
     batch = wire.batch(wire.compress(CODECS[codec], wire.record(0, bytes(megabytes * MB))), CODECS[codec])
     assert len(batch) < MB
     before = node.reset_peak_memory()
     for topic in ("unchanged", "recompressed"):
-        ask_at_once(node, wire.produce(topic, batch), 3)
+        exchange_in_parallel(node, wire.produce(topic, batch), 3)
     check_peak_memory(node, before, 500 * MB)
 
 
 def test_slow_clients_block_nobody(node, connect):
-    """Connections that stop within the length of a frame, or send a huge frame byte by byte, keep nobody from being served. If another
+    """Connections that stall inside a frame's length prefix, or send a huge frame byte by byte, don't block other clients. If another
     request needs their memory, the node closes them."""
     for i in range(200):
         connect().send(bytes(i % 4))
@@ -158,13 +158,13 @@ def test_slow_clients_block_nobody(node, connect):
             with suppress(ConnectionError):
                 connection.send(b"x")
         wire.check_serves(node)
-    connect().ask(wire.produce("unknown", bytes(200000)))
+    connect().exchange(wire.produce("unknown", bytes(200000)))
     node.wait_for_output("closed a slow connection because others wait for memory")
 
 
 @pytest.mark.tsan
 def test_clients_that_never_read_take_limited_memory(node, connect):
-    """60 clients fetch gigabytes and read nothing. Other clients are served meanwhile, and after these have gone."""
+    """60 clients fetch gigabytes and read nothing. Other clients are served meanwhile, and after the 60 disconnect."""
     clients.create_topic(node, "unread", 3)
     produce_megabytes(node, "unread", 20)
     before = node.reset_peak_memory()
@@ -180,7 +180,7 @@ def test_clients_that_never_read_take_limited_memory(node, connect):
 
 
 def test_idle_connections_cost_little(node, connect):
-    """Each of ten thousand idle connections takes less than 4 KB, and its descriptor is closed when the client goes."""
+    """Each of ten thousand idle connections takes less than 4 KB, and its descriptor is closed when the client disconnects."""
     count = min(10000, resource.getrlimit(resource.RLIMIT_NOFILE)[1] // 2 - 500)  # connections may take half of the descriptors
     before = node.reset_peak_memory()
     connections = [connect() for _ in range(count)]
@@ -196,19 +196,19 @@ def test_huge_frames_share_one_budget(node):
     """24 clients send 60 MB each at once. The node's budget for them is 384 MB, and each gets a response."""
     frame = wire.produce("unknown", bytes(60 * MB), acks=1)
     before = node.reset_peak_memory()
-    assert all(ask_at_once(node, frame, 24))
+    assert all(exchange_in_parallel(node, frame, 24))
     check_peak_memory(node, before, 600 * MB)
 
 
 def test_fetches_of_very_many_partitions_take_limited_memory(node):
-    """Such requests wait for memory in turn. One that names too many partitions is refused, and `weir status` reports that."""
+    """Fetches of very many partitions queue for memory. A fetch with too many partitions is refused, and `weir status` reports that."""
     def fetch_of(count):
         head = struct.pack(">iiiibi", -1, 0, 1, 1, 0, 1) + wire.text("many") + struct.pack(">i", count)
         return wire.request(wire.FETCH, 4, head + struct.pack(">iqi", 0, 0, 1) * count)
 
     clients.create_topic(node, "many", 3)
     before = node.reset_peak_memory()
-    assert ask_at_once(node, fetch_of(3000000), 3) == [None] * 3
-    assert all(ask_at_once(node, fetch_of(40000), 10))
+    assert exchange_in_parallel(node, fetch_of(3000000), 3) == [None] * 3
+    assert all(exchange_in_parallel(node, fetch_of(40000), 10))
     check_peak_memory(node, before, 400 * MB)
     assert "a request was refused as too large on broker" in node.weir("status", code=None).stdout

@@ -1,4 +1,4 @@
-"""Hostile bytes on the controllers' listener are refused with a reason in the log, and don't disturb the cluster."""
+"""Malicious requests on the controllers' listener are refused with a reason in the log, and don't disturb the cluster."""
 import itertools
 import re
 import struct
@@ -15,14 +15,14 @@ from real.voter_requests import (RAFT, RAFT_HELLO, add_voter, compact, flexible_
 pytestmark = pytest.mark.asan
 
 ENVELOPE, FETCH_SNAPSHOT = 58, 59
-APPEND, VOTE, VOTE_RESULT, REMOVED, KINDS = 4, 6, 7, 10, range(4, 15)  # of proto/quorum.proto, and some unknown ones
+APPEND, VOTE, VOTE_RESULT, REMOVED, KINDS = 4, 6, 7, 10, range(4, 15)  # message kinds of proto/quorum.proto, and some unknown ones
 UNKNOWN_ID, UNKNOWN_DIRECTORY = 77, b"\7" * 16
 INT32_MAX = 2**31 - 1
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    """Each voter is connected to the two others."""
+    """A cluster in which each voter is connected to the two others."""
     cluster = Cluster(tmp_path, settings=[STEADY_LEADER]).start()
     for node, peer in itertools.permutations(cluster.nodes, 2):
         node.wait_for_output(f"connected to controller {peer.id}")
@@ -36,12 +36,12 @@ def server_id(node):
 
 
 def vote_request(epoch, sender, receiver, disrupt=False):
-    """It claims a longer log than all others. disrupt: the leader has asked the candidate to stand for election."""
+    """A vote request that claims the longest log. disrupt: it also claims that the leader asked the candidate to stand for election."""
     return raft_message(epoch, sender, receiver, VOTE, {1: 1 << 40, 2: epoch, 4: disrupt})
 
 
 def disruptive_messages(epoch, sender, receiver):
-    """Well-formed messages that disturb a node that believes them: vote requests, a leader's heartbeat, and the news of its removal."""
+    """Well-formed messages that would disrupt a node that trusted them: vote requests, a leader's heartbeat, and a removal notice."""
     return [vote_request(epoch, sender, receiver), vote_request(epoch, sender, receiver, disrupt=True),
             raft_message(epoch, sender, receiver, APPEND, {}), raft_message(epoch, sender, receiver, REMOVED, {1: 1 << 40})]
 
@@ -54,9 +54,9 @@ def is_refused(voter, *frames):
     """True if the last of these frames on one connection gets an error, or closes the connection."""
     with wire.Connection(voter.controller_address) as connection:
         for frame in frames[:-1]:
-            connection.ask(frame)
+            connection.exchange(frame)
         try:
-            return error_code(connection.ask(frames[-1])) > 0
+            return error_code(connection.exchange(frames[-1])) > 0
         except ConnectionError:
             return True
 
@@ -68,7 +68,7 @@ def wait_for_line(node, pattern):
 # ---- attacks on one voter ----
 
 def send_false_identities(voter, cluster):
-    """Wrong hellos, and Raft messages without a hello, after a wrong one, and from a node that isn't a voter."""
+    """Sends invalid hellos (the voters' handshake). Sends Raft messages without a hello, after an invalid one, and as a non-voter."""
     peer, third = others(cluster.nodes, voter)
     epoch = 1 << 20
     wrong_hellos = {"it belongs to cluster another": hello(peer.id, directory_id(peer), voter.id, "another"),
@@ -79,7 +79,7 @@ def send_false_identities(voter, cluster):
                     "its node id or directory id is missing": hello(peer.id, bytes(16), voter.id)}
     for reason, wrong in wrong_hellos.items():
         with wire.Connection(voter.controller_address) as connection:
-            assert error_code(connection.ask(wrong)) > 0, reason
+            assert error_code(connection.exchange(wrong)) > 0, reason
         wait_for_line(voter, f"refused a connection from controller.*{reason}")
         assert is_refused(voter, wrong, vote_request(epoch, server_id(peer), server_id(voter))), reason
     for sender in (peer, third):
@@ -87,7 +87,7 @@ def send_false_identities(voter, cluster):
     assert is_refused(voter, raft_message(epoch, server_id(peer), server_id(voter), APPEND, b"\xff" * 60))
     for sender in (UNKNOWN_ID, UNKNOWN_ID + 1, server_id(peer)):  # the hello is accepted, but the voter ignores what follows
         with wire.Connection(voter.controller_address) as connection:
-            connection.ask(hello(UNKNOWN_ID, UNKNOWN_DIRECTORY, voter.id))
+            connection.exchange(hello(UNKNOWN_ID, UNKNOWN_DIRECTORY, voter.id))
             connection.send(b"".join(disruptive_messages(epoch, sender, server_id(voter))))
             connection.drain(0.2)
     assert "dropped a message" not in voter.output(), "the test's messages are malformed, so they prove nothing"
@@ -138,7 +138,7 @@ def invalid_reads(epoch):
 
 
 def invalid_envelopes(rng):
-    """They contain nothing, a part of a request, random bytes, another envelope, or a request that no broker forwards."""
+    """Envelope requests that contain nothing, a truncated request, random bytes, another envelope, or a request that no broker forwards."""
     def envelope(contents):
         return flexible_request(ENVELOPE, 0, compact(contents) + compact(b"") + compact(b"\x7f\0\0\1"))
     request = wire.request(wire.CREATE_TOPICS, 4, struct.pack(">i", 1) + wire.text("t") + struct.pack(">i", 1))[4:]
@@ -174,15 +174,15 @@ def test_attack_does_not_disturb_the_quorum(cluster, attack):
 
 
 def test_voter_that_sends_an_invalid_message_is_disconnected(cluster):
-    """Without a hello, the message gets an error. After the hello of a real voter, it closes the connection."""
+    """An invalid Raft message gets an error before the hello (handshake). After a real voter's hello, the node closes the connection."""
     receiver = cluster.active_controller()
     sender = others(cluster.nodes, receiver)[0]
     sender.kill()
     junk = flexible_request(RAFT, 0, compact("junk"))
     with wire.Connection(receiver.controller_address) as connection:
-        assert error_code(connection.ask(junk)) > 0
+        assert error_code(connection.exchange(junk)) > 0
     with wire.Connection(receiver.controller_address) as connection:
-        assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+        assert error_code(connection.exchange(hello(sender.id, directory_id(sender), receiver.id))) == 0
         connection.send(junk)
         assert connection.sock.recv(1) == b""
     receiver.wait_for_output(f"dropped a message from node {sender.id}")
@@ -191,26 +191,27 @@ def test_voter_that_sends_an_invalid_message_is_disconnected(cluster):
 
 
 def test_voter_that_sends_an_unknown_field_or_kind_stays_connected(cluster):
-    """A later version may send them. Each message gets a response without an error, on the same connection."""
+    """A newer version may send unknown fields or message kinds. Each such message gets a response without an error, and the connection
+    stays open."""
     receiver = cluster.active_controller()
     sender = others(cluster.nodes, receiver)[0]
     sender.kill()
     with wire.Connection(receiver.controller_address) as connection:
-        assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+        assert error_code(connection.exchange(hello(sender.id, directory_id(sender), receiver.id))) == 0
         for kind, fields in [(1001, {1: b"a new kind"}), (VOTE_RESULT, {1000: b"a new field"}), (VOTE_RESULT, {})]:
-            assert error_code(connection.ask(raft_message(1, server_id(sender), server_id(receiver), kind, fields))) == 0
+            assert error_code(connection.exchange(raft_message(1, server_id(sender), server_id(receiver), kind, fields))) == 0
     assert "dropped a message" not in receiver.output()
 
 
 def test_voter_sends_random_messages(cluster):
-    """The two others keep running, and agree with that voter again when it behaves."""
+    """While one voter sends random messages, the two others keep running. When it behaves again, all three agree."""
     rng, leader = seeded_random(), cluster.active_controller()
     sender = others(cluster.nodes, leader)[0]
     sender.kill()
 
     def send_as_voter(receiver, messages, seconds):
         with wire.Connection(receiver.controller_address) as connection:
-            assert error_code(connection.ask(hello(sender.id, directory_id(sender), receiver.id))) == 0
+            assert error_code(connection.exchange(hello(sender.id, directory_id(sender), receiver.id))) == 0
             connection.send(messages)
             connection.drain(seconds)
 

@@ -30,7 +30,7 @@ def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
         node.kill()
         acked = {load: load.acked.copy() for load in loads}
         for load in loads:
-            load.on_hold = True  # or on a slow machine, the topics would grow faster than they are read
+            load.on_hold = True  # otherwise, on a slow machine, the topics would grow faster than they are read
         node.start()
         stored = {topic: read_all(node, topic) for topic in TOPICS}
         for load in loads:

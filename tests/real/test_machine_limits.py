@@ -1,4 +1,4 @@
-"""What a node does when it reaches a limit of the machine, and what it tells the operator."""
+"""What a node does when it reaches a limit of the machine, and what it reports to the operator."""
 import socket
 from contextlib import ExitStack
 
@@ -11,8 +11,8 @@ from real.single_records import batch_of, produce, read_values
 
 
 def test_more_connections_than_descriptors(tmp_path):
-    """The log directories stay online, existing connections work, also for partitions whose files aren't open yet, and new connections are
-    accepted when there is room."""
+    """When clients open more connections than there are descriptors, the log directories stay online and existing connections work, even
+    for partitions whose files aren't open yet. New connections are accepted once descriptors are free."""
     partitions, soft_limit, hard_limit = 400, 256, 1024
     node = Node(tmp_path, ["log.segment.bytes=1048576"])
     node.prefix = ["prlimit", f"--nofile={soft_limit}:{hard_limit}"]
@@ -24,8 +24,8 @@ def test_more_connections_than_descriptors(tmp_path):
         def produce_and_fetch(topic, offset):
             for p in range(partitions):
                 value = b"value %d" % p
-                assert wire.produce_error(connection.ask(wire.produce(topic, batch_of(value), partition=p))) == (0, offset)
-                assert value in connection.ask(wire.fetch(topic, offset, partition=p))
+                assert wire.produce_error(connection.exchange(wire.produce(topic, batch_of(value), partition=p))) == (0, offset)
+                assert value in connection.exchange(wire.fetch(topic, offset, partition=p))
 
         produce_and_fetch("old", 0)
         descriptors = node.open_files()
@@ -58,7 +58,7 @@ def test_a_start_with_too_many_threads_names_the_setting(tmp_path):
     assert "num.network.threads=100000: it must be between 1 and 1000" in output_of_failed_start(node)
 
 
-@pytest.mark.no_sanitizer  # it needs descriptors of its own
+@pytest.mark.no_sanitizer  # the sanitizer needs descriptors of its own
 @pytest.mark.parametrize("limit, messages", [
     (20, ["open files", "may have 20: raise the limit (ulimit -n"]),
     (4, ["can't start: could not create a descriptor for signals: Too many open files; raise"])])

@@ -44,7 +44,7 @@ def test_voter_with_an_empty_disk_votes_again(cluster):
 
 
 def test_two_empty_disks_elect_no_leader(cluster, tmp_path):
-    """If two of three disks are replaced, the remaining voter says why nobody leads. With one of the old disks back, nothing is lost, and
+    """If two of three disks are replaced, the remaining voter logs why there is no leader. Once one old disk is back, nothing is lost, and
     the other voter is replaced."""
     create_topics(cluster.nodes[0], "kept")
     wait_for_voters(cluster, cluster.nodes)
@@ -59,7 +59,7 @@ def test_two_empty_disks_elect_no_leader(cluster, tmp_path):
     survivor.wait_for_output("2 of 3 voters have lost their directories")
 
     def leads(node):
-        with contextlib.suppress(OSError):  # it takes no requests yet
+        with contextlib.suppress(OSError):  # the node doesn't accept requests yet
             return describe_quorum(node)
     watch("a node leads", 5, lambda: not any(map(leads, cluster.nodes)))
     victims[0].kill()
@@ -72,9 +72,9 @@ def test_two_empty_disks_elect_no_leader(cluster, tmp_path):
 
 @pytest.mark.root
 @pytest.mark.tsan
-def test_voter_whose_disk_fails_ends(tmp_path):
-    """First the leader's metadata disk fails, then a follower's. That node ends and says what to do, and the others continue. When the
-    disk is back and the node is started, it votes again."""
+def test_voter_exits_if_its_disk_fails(tmp_path):
+    """First the leader's metadata disk fails, then a follower's. The node exits and logs what to do, and the others continue. When the disk
+    is back and the node is restarted, it votes again."""
     cluster = Cluster(tmp_path)
     with contextlib.ExitStack() as stack:
         disks = {node: stack.enter_context(Image(f"{tmp_path}/disk{node.id}", 64)) for node in cluster.nodes}

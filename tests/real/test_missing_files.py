@@ -18,7 +18,7 @@ TOPICS = [f"t{n}" for n in range(40)]
 ELECT_LEADERS, UNCLEAN = 43, 1
 
 
-def cut_metadata_log(node, fraction):
+def truncate_metadata_log(node, fraction):
     """Keeps this fraction of each segment. 0 removes the files."""
     for segment in segments(node):
         if fraction:
@@ -28,7 +28,7 @@ def cut_metadata_log(node, fraction):
 
 
 def refusal(node):
-    """Starts a node that must end with an error, and returns what it has printed."""
+    """Starts a node that must exit with an error, and returns what it has printed."""
     assert node.start(wait=False).wait() > 0
     return node.output()
 
@@ -55,12 +55,13 @@ def single_voter(tmp_path):
 
 @pytest.mark.parametrize("end", [Node.stop, Node.kill])
 def test_single_voter_does_not_start_without_the_end_of_its_log(single_voter, tmp_path, end):
-    """The segments are removed, or cut near their end, or cut before the snapshot. The node starts again when the files are back."""
+    """The only voter refuses to start if its metadata segments are removed, truncated near their end, or truncated before the snapshot. It
+    starts when the files are restored."""
     node, log = single_voter, single_voter.data / METADATA_LOG
     for fraction in (0, 0.9, 0.33):
         end(node)
         backup = shutil.copytree(log, tmp_path / "backup")
-        cut_metadata_log(node, fraction)
+        truncate_metadata_log(node, fraction)
         message = refusal(node)
         assert "is missing" in message and "weir quorum recover" in message
         shutil.rmtree(log)
@@ -69,14 +70,14 @@ def test_single_voter_does_not_start_without_the_end_of_its_log(single_voter, tm
         assert not strays(node.data)
 
 
-def test_single_voter_gives_up_the_missing_changes(single_voter):
+def test_single_voter_is_recovered_without_the_missing_changes(single_voter):
     """`weir quorum recover` shows which partitions the metadata has lost. After a confirmation the node starts, and keeps their files."""
     node = single_voter
     node.stop()
     node.settings = []  # so that no snapshot has the next topic
     create_with_a_record(node.start(), "late")
     node.stop()
-    cut_metadata_log(node, 0)
+    truncate_metadata_log(node, 0)
     preview = weir("quorum", "recover", "--data", node.data).stdout
     assert "late-0" in preview and "t0-0" not in preview and "Nothing was written" in preview
     refusal(node)
@@ -86,8 +87,8 @@ def test_single_voter_gives_up_the_missing_changes(single_voter):
     create_topics(node, "after")
 
 
-def test_partitions_without_metadata_are_no_new_cluster(tmp_path):
-    """The node doesn't start, also at the second try. It does when the metadata is back."""
+def test_node_with_partitions_but_no_metadata_refuses_to_start(tmp_path):
+    """A node with partitions but no metadata refuses to start, also at the second attempt. It starts once the metadata is restored."""
     node, = Cluster(tmp_path, [COMBINED]).start().nodes
     create_with_a_record(node, "t")
     node.stop()
@@ -109,7 +110,7 @@ def test_one_voter_of_three_copies_the_metadata_again(tmp_path):
     leader = cluster.wait_voters_caught_up()
     victim = others(cluster.nodes, leader)[0]
     victim.stop()
-    cut_metadata_log(victim, 0.9)
+    truncate_metadata_log(victim, 0.9)
     assert "metadata.log.dir" in refusal(victim)
     victim.settings.append(f"metadata.log.dir={victim.dir}/metadata")
     victim.write_config()
@@ -126,7 +127,7 @@ def elect_unclean(node, topic, partition):
     """Returns the partition's error code."""
     body = struct.pack(">bi", UNCLEAN, 1) + wire.text(topic) + struct.pack(">iii", 1, partition, LIMIT * 1000)
     with wire.Connection(node.bootstrap) as connection:
-        return struct.unpack_from(">h", connection.ask(wire.request(ELECT_LEADERS, 1, body)), 24 + len(topic))[0]
+        return struct.unpack_from(">h", connection.exchange(wire.request(ELECT_LEADERS, 1, body)), 24 + len(topic))[0]
 
 
 def test_missing_log_directory_takes_its_partitions_offline(tmp_path):

@@ -70,7 +70,7 @@ def test_the_list_of_metrics_and_the_alerts_are_up_to_date():
 
 @pytest.mark.needs("prometheus", "promtool")
 def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
-    """The alerts have their real durations. What the restart makes pending is over after it. promtool accepts the metrics."""
+    """With the real alert durations, a rolling restart fires no alert and leaves none pending. promtool accepts the metrics."""
     began = time.time()
     cluster = MonitoredCluster(tmp_path).start_with_traffic()
     prometheus = Prometheus(cluster, minute=60)
@@ -105,7 +105,7 @@ def test_dead_nodes_fire_alerts(tmp_path):
 
 @contextlib.contextmanager
 def stuck_thread(node, name):
-    """One thread of the node stands still, and the others continue."""
+    """Freezes one thread of the node while the others continue."""
     thread = next(int(task.name) for task in Path(f"/proc/{node.pid}/task").iterdir() if (task / "comm").read_text().strip() == name)
     libc = ctypes.CDLL(None, use_errno=True)
     assert libc.ptrace(PTRACE_ATTACH, thread, None, None) == 0, os.strerror(ctypes.get_errno())
@@ -136,7 +136,8 @@ class Crowd(Worker):
 @pytest.mark.root
 @pytest.mark.needs("prometheus")
 def test_each_other_fault_fires_its_alert(tmp_path):
-    """Too many connections, a stuck thread, a disk that fills up and dies, a missing replica, a slow group, and damaged records."""
+    """Each of these faults fires its alert: too many connections, a stuck thread, a disk that fills up and fails, a missing replica, a
+    lagging group, and corrupt records."""
     with Image(f"{tmp_path}/disk", 64) as disk:
         cluster = MonitoredCluster(tmp_path)
         first, second, third = cluster.nodes
@@ -177,7 +178,7 @@ def test_a_node_with_100000_partitions_serves_metrics_and_clients(tmp_path):
     until("all partitions are counted", counts_all)
     with ThreadPoolExecutor(1) as scraper:
         for _ in range(5):
-            time.sleep(0.3)  # within 250 ms, a scrape would get the figures of the one before
+            time.sleep(0.3)  # a scrape within 250 ms of the previous one would get cached values
             scrape = scraper.submit(counts_all)
             while not scrape.done():
                 wire.check_serves(node)

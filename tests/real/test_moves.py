@@ -17,7 +17,7 @@ RECORD_BYTES = 10_000
 
 
 def brokers_of(partition, shift):
-    """The two brokers for a partition. Each shift is another assignment."""
+    """The two brokers that host a partition. Each value of `shift` gives a different assignment."""
     return [(partition + shift) % 3 + 1, (partition + shift + 1) % 3 + 1]
 
 
@@ -26,7 +26,7 @@ def plan(topic, partitions, shift):
 
 
 def directories_of(broker, partition):
-    """All that the broker has of a partition of FILLED, without what is being deleted."""
+    """The broker's directories for a partition of FILLED, except those being deleted."""
     found = [*broker.dir.glob(f"*/{FILLED}-{partition}"), *broker.dir.glob(f"*/{FILLED}-{partition}.*")]
     return [path for path in found if not path.name.endswith("-delete")]
 
@@ -93,19 +93,20 @@ def cluster(request, tmp_path):
 
 
 def throttle_for(cluster):
-    """How many seconds a shift of FILLED shall take, and the rate for that. A third of the bytes comes to each broker."""
+    """Returns how many seconds a reassignment of FILLED should take, and the throttle rate for that. Each broker receives a third of the
+    bytes."""
     seconds = max(6, cluster.bytes // 60_000_000)
     return seconds, cluster.bytes // 3 // seconds
 
 
 def test_moves_can_be_cancelled_and_survive_a_kill(cluster):
-    """Cancelled moves leave nothing behind. Begun again, they end although a broker is killed."""
+    """Cancelled reassignments leave nothing behind. When started again, they complete although a broker is killed."""
     cluster.start_and_fill()
     moves = plan(FILLED, cluster.partitions, 1) + plan(LOADED, range(PARTITIONS), 1)
     cluster.reassign(moves, "--execute", "--throttle", throttle_for(cluster)[1])
     cluster.wait_move_begun()
     cluster.reassign(moves, "--cancel")
-    cluster.wait_placed(0, 1)  # some partitions may have arrived
+    cluster.wait_placed(0, 1)  # some partitions may have finished moving
 
     cluster.reassign(moves, "--execute")
     cluster.kill_and_restart(cluster.node(2))
@@ -113,8 +114,8 @@ def test_moves_can_be_cancelled_and_survive_a_kill(cluster):
     cluster.check_and_stop()
 
 
-def test_moves_keep_to_their_throttle(cluster):
-    """Throttled moves end, and no sooner than their rate allows."""
+def test_moves_respect_their_throttle(cluster):
+    """Throttled reassignments complete, but no sooner than their rate allows."""
     cluster.start_and_fill()
     seconds, rate = throttle_for(cluster)
     began = time.monotonic()
@@ -125,9 +126,9 @@ def test_moves_keep_to_their_throttle(cluster):
 
 
 def test_a_broker_is_drained_while_another_is_killed(cluster):
-    """The kill may end `weir drain`. A second call completes the work, and removes the throttle."""
+    """Killing a broker may make `weir drain` fail. Running it again completes the drain and removes the throttle."""
     cluster.start_and_fill()
-    cluster.reassign(plan(LOADED, range(PARTITIONS), 1), "--execute")  # with three replicas, no broker could be spared
+    cluster.reassign(plan(LOADED, range(PARTITIONS), 1), "--execute")  # with three replicas, no broker could be drained
     for node in cluster.nodes:
         until("two replicas each", lambda: all(len(p.replicas) == 2 for p in clients.partitions(node, LOADED).values()))
     drain = Process(cluster.dir / "drain", [WEIR, "drain", 3, "--bootstrap-server", cluster.bootstrap, "--throttle", cluster.bytes // 6])

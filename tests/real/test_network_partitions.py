@@ -28,7 +28,7 @@ def start_cluster(directory, roles=(COMBINED,) * 3):
         body = struct.pack(">ib", 1, BROKER_LOGGER) + wire.text(str(broker.id))
         body += struct.pack(">i", 1) + wire.text("metadata") + b"\0" + wire.text("TRACE") + b"\0"
         with wire.Connection(broker.bootstrap) as connection:
-            assert connection.ask(wire.request(INCREMENTAL_ALTER_CONFIGS, 0, body))[12:14] == b"\0\0"
+            assert connection.exchange(wire.request(INCREMENTAL_ALTER_CONFIGS, 0, body))[12:14] == b"\0\0"
     return cluster, network
 
 
@@ -52,13 +52,13 @@ def wait_for_new_leader(candidates, old):
 
 
 def check_no_split_brain(minority, majority, since):
-    """Once the majority has acknowledged a request that it got after the partition, the minority acknowledges no new one."""
+    """Once the majority has acknowledged a request sent after the network partition, the minority must acknowledge no new request."""
     first = min(result.ended for creator in majority for result in creator.created(since))
     assert not [result for creator in minority for result in creator.created(first)]
 
 
 def end_and_compare(cluster, creators):
-    """Every broker has every acknowledged topic and has had the same images. Every node has the same log."""
+    """Checks that every broker has every acknowledged topic and had the same metadata images, and that every node has the same log."""
     wait_for_topics(cluster.brokers, end_creators(creators.at(cluster.nodes)))
     wait_for_equal_logs(cluster)
 
@@ -102,7 +102,7 @@ def test_active_controller_is_cut_off(tmp_path, roles):
 
 @pytest.mark.parametrize("direction", ["from", "to"])
 def test_packets_of_the_leader_are_lost_in_one_direction(tmp_path, direction):
-    """Another voter leads, the old leader steps down, and nothing is lost."""
+    """If the leader's packets are dropped in one direction, another voter takes over, the old leader steps down, and nothing is lost."""
     cluster, network = start_cluster(tmp_path)
     old = cluster.active_controller()
     followers = others(cluster.nodes, old)
@@ -119,7 +119,8 @@ def test_packets_of_the_leader_are_lost_in_one_direction(tmp_path, direction):
 
 @pytest.mark.parametrize("direction", ["from", "to"])
 def test_packets_of_a_follower_are_lost_in_one_direction(tmp_path, direction):
-    """The follower and the leader don't hear each other for more than an election timeout. The leader and its epoch stay."""
+    """Packets between a follower and the leader are dropped in one direction for longer than an election timeout. The leader and its epoch
+    don't change."""
     cluster, network = start_cluster(tmp_path)
     leader = cluster.active_controller()
     epoch = describe_quorum(leader).epoch

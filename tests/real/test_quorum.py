@@ -18,7 +18,7 @@ def steady_cluster(tmp_path):
 
 @pytest.mark.basic
 def test_three_nodes_form_one_quorum(steady_cluster):
-    """One node leads, and all get what it accepts. It reports that the followers keep up, also while no record is written."""
+    """One node leads and replicates each change to the others. It reports the followers as caught up, even while no record is written."""
     leader = steady_cluster.active_controller()
     followers = others(steady_cluster.nodes, leader)
     with wire.Connection(leader.controller_address) as connection:
@@ -40,7 +40,8 @@ def test_three_nodes_form_one_quorum(steady_cluster):
 @pytest.mark.basic
 @pytest.mark.tsan
 def test_killed_leader_is_replaced(cluster):
-    """Another voter notices the death without a timeout, and leads with all acknowledged changes. The killed one returns and follows."""
+    """Another voter detects the leader's death without a timeout, and takes over with all acknowledged changes. The killed node returns as
+    a follower."""
     topics = set()
     for n in range(3):
         leader = cluster.wait_voters_caught_up()
@@ -54,7 +55,7 @@ def test_killed_leader_is_replaced(cluster):
 
 
 def test_one_voter_of_three_does_not_lead(cluster):
-    """Two voters accept changes, and one doesn't. When the others are back, all acknowledged changes are there."""
+    """Two voters of three accept changes, but one alone doesn't. When the others are back, all acknowledged changes are there."""
     create_topics(cluster.nodes[0], "before")
     leader = cluster.wait_voters_caught_up()
     follower, survivor = others(cluster.nodes, leader)
@@ -74,7 +75,7 @@ def test_one_voter_of_three_does_not_lead(cluster):
 
 
 def test_paused_leader_is_replaced_after_the_timeout(steady_cluster):
-    """A paused leader isn't taken for a dead one. When it continues, it follows the new leader and gets what it has missed."""
+    """A paused leader is replaced only after the election timeout. When it resumes, it follows the new leader and catches up."""
     old = steady_cluster.active_controller()
     create_topics(old, "before")
     old.pause()
@@ -88,8 +89,8 @@ def test_paused_leader_is_replaced_after_the_timeout(steady_cluster):
     wait_for_topics([new, old], ["before", "meanwhile"])
 
 
-def test_paused_follower_holds_up_nobody(steady_cluster):
-    """Changes commit without a paused follower. When it continues, it catches up and causes no election."""
+def test_paused_follower_does_not_block_commits(steady_cluster):
+    """Changes commit without a paused follower. When it resumes, it catches up and causes no election."""
     leader = steady_cluster.active_controller()
     epoch = describe_quorum(leader).epoch
     follower = others(steady_cluster.nodes, leader)[0]

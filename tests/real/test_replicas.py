@@ -1,5 +1,5 @@
 """Three nodes keep a topic with three replicas while they are killed, paused and restarted under load. No acknowledged record is lost or
-doubled. `make bench` measures how long clients wait."""
+duplicated. `make bench` measures how long clients wait."""
 import itertools
 
 import pytest
@@ -90,7 +90,8 @@ def test_killed_replicas_may_come_back_in_any_order(tmp_path):
 
 
 def test_a_paused_leader_loses_nothing_when_it_continues(tmp_path):
-    """A leader is paused until its successor has taken new records. Then it continues with the requests that were waiting for it."""
+    """A leader is paused until its successor has accepted new records. It then resumes and handles its queued requests, and no record is
+    lost."""
     cluster = start_cluster(tmp_path, ["broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=500"])
     loads = [Load(cluster, TOPIC).start()]
     for n in range(3):

@@ -47,7 +47,7 @@ def cluster(tmp_path, authority):
 
 @pytest.fixture
 def alice(authority):
-    """The settings of a client that has both."""
+    """The settings of a client that has both a certificate and a password."""
     keys = str(authority.issue("alice"))
     return {"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.username": "alice", "sasl.password": "secret",
             "ssl.ca.location": str(authority.file), "ssl.certificate.location": keys, "ssl.key.location": keys}
@@ -83,7 +83,7 @@ def test_a_cluster_with_tls_and_passwords_survives_its_active_controller(cluster
 
 @pytest.mark.needs("openssl")
 def test_a_client_needs_tls_and_a_certificate_and_the_password(cluster, alice):
-    """A client that lacks one of them gets no response, neither from a broker nor from a controller."""
+    """A client without TLS, a certificate or the password gets no response from a broker or a controller."""
     for wrong, reason in (({"sasl.password": "guess"}, "Authentication failed"),
                           ({"ssl.certificate.location": "", "ssl.key.location": ""}, "certificate required")):
         errors = []
@@ -94,11 +94,11 @@ def test_a_client_needs_tls_and_a_certificate_and_the_password(cluster, alice):
                 admin.list_topics(timeout=0.2)
             admin.poll(0)
             return reason in str(errors)
-        until(f"the client is told: {reason}", is_refused, state=lambda: errors[-3:])
+        until(f"the client gets the error: {reason}", is_refused, state=lambda: errors[-3:])
 
     for address in (cluster.node(1).bootstrap, cluster.node(1).controller_address):
         with wire.Connection(address) as connection, pytest.raises(ConnectionError):
-            connection.ask(wire.request(wire.API_VERSIONS, 0, b""))
+            connection.exchange(wire.request(wire.API_VERSIONS, 0, b""))
 
 
 @pytest.mark.needs("krb5kdc", "kinit")

@@ -40,7 +40,7 @@ def test_one_controller_and_two_brokers(tmp_path):
 
 
 def test_killed_broker_starts_from_its_own_copy(tmp_path):
-    """It fetches only the changes that it has missed."""
+    """A killed broker restarts from its own copy of the metadata log, and fetches only the changes that it has missed."""
     cluster = start_cluster(tmp_path, 1)
     survivor, victim = cluster.brokers
     clients.create_topic(survivor, "before", PARTITIONS)
@@ -73,7 +73,7 @@ def test_brokers_work_without_the_controller(tmp_path):
 
 
 def test_broker_waits_for_a_controller(tmp_path):
-    """A broker that finds no controller says so, and can be stopped."""
+    """A broker that finds no controller logs that, and can be stopped."""
     broker, = Cluster(tmp_path, [CONTROLLER, BROKER]).brokers
     broker.start(wait=False).wait_for_output("can't fetch the metadata log")
     broker.stop()
@@ -98,7 +98,7 @@ def test_brokers_follow_each_new_active_controller(tmp_path):
 
 @pytest.mark.tsan
 def test_broker_fetches_what_it_lacks(tmp_path):
-    """A broker that was down fetches the log. One that has lost its copy fetches a snapshot, too."""
+    """A broker that was down fetches the metadata log. A broker that has lost its copy also fetches a snapshot."""
     cluster = start_cluster(tmp_path, 1, FREQUENT_SNAPSHOTS)
     controller, other, broker = cluster.nodes
     topics = {f"t{n}" for n in range(40)}
@@ -116,7 +116,7 @@ def test_broker_fetches_what_it_lacks(tmp_path):
 
 
 def test_broker_that_was_down_for_long_fetches_a_snapshot(tmp_path):
-    """No controller's log has the changes that the broker has missed. It gets a snapshot and the log after it."""
+    """If the controllers have deleted the log segments that a broker has missed, the broker fetches a snapshot and the log after it."""
     cluster = start_cluster(tmp_path, 3, [*FREQUENT_SNAPSHOTS, "metadata.log.segment.ms=200"])
     other, broker = cluster.brokers
     topics = ["before"]
@@ -124,11 +124,11 @@ def test_broker_that_was_down_for_long_fetches_a_snapshot(tmp_path):
     broker.kill()
     end_of_its_copy = current_quorum(cluster).high_watermark
 
-    def create_until_the_logs_are_cut():
+    def create_until_old_segments_are_deleted():
         topics.append(f"t{len(topics)}")
         create_topics(other, topics[-1], partitions=4)
         return all(first_number(segments(controller)[0]) > end_of_its_copy for controller in cluster.controllers)
-    until("the controllers delete the start of their logs", create_until_the_logs_are_cut)
+    until("the controllers delete the start of their logs", create_until_old_segments_are_deleted)
     assert topic_names(broker.start()) == set(topics)
     assert "installed the snapshot" in broker.output()
     create_topics(broker, "after")

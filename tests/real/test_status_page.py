@@ -18,7 +18,7 @@ from real.monitored import GROUP, TOPIC, MonitoredCluster, http_get, serve_metri
 
 
 def test_the_page_shows_controllers_that_require_a_login(tmp_path):
-    """The pages of a broker and of a controller show both nodes, even if only the controller asks for a login."""
+    """The pages of a broker and of a controller show both nodes, even if only the controller requires a login."""
     cluster = Cluster(tmp_path, (CONTROLLER, BROKER), [
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
         "sasl.mechanism.controller.protocol=PLAIN", "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "

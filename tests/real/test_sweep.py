@@ -12,8 +12,8 @@ from real.sweep import APIS, HUGE, Sweep, Target, targets
 from real.sweep_world import World, batch, is_refused, new_cluster
 
 CALLBACK_MS = 20  # processor time
-# These APIs miss CALLBACK_MS with the largest cases, or come near it. They must stay below SLOW_CALLBACK_MS, which work that grows faster
-# than the request would not. The list only gets shorter.
+# With the largest cases, these APIs exceed CALLBACK_MS or come close. They must stay below SLOW_CALLBACK_MS, which catches work that grows
+# faster than the request size. Never add to this list.
 SLOW_APIS = {
     # They check rights and write a line of the audit log for each element.
     "Metadata", "DeleteTopics", "DeleteGroups", "AlterConfigs", "IncrementalAlterConfigs",
@@ -21,7 +21,7 @@ SLOW_APIS = {
     "OffsetCommit", "TxnOffsetCommit", "OffsetFetch", "DescribeGroups", "ConsumerGroupDescribe", "ConsumerGroupHeartbeat",
     "DescribeProducers"}
 SLOW_CALLBACK_MS = 100
-REQUEST_BYTES = 140 << 20  # by which a request may raise the node's resident memory: its limit of 128 MiB, and the step that exceeds it
+REQUEST_BYTES = 140 << 20  # allowed growth of resident memory per request: the 128 MiB limit, plus the step that exceeds it
 # The kernel charges a thread for interrupts, and a virtual machine for the first use of a page. That only ever adds time, so the processor
 # time of a case is the least of up to this many measurements. Too much memory or a crash fails the first time.
 MEASUREMENTS = 5
@@ -104,7 +104,8 @@ def check_api(sweep, api, versions, sizes):
 @pytest.mark.xdist_group("sweep")
 @pytest.mark.parametrize("api", APIS)
 def test_extreme_requests_are_cheap(shared_sweep, api):
-    """Each field is null, empty, huge, repeated, extreme or long in turn, in the API's first and last version."""
+    """Time and memory stay bounded when each field in turn is null, empty, huge, repeated, extreme or long, in the API's first and last
+    version."""
     check_api(shared_sweep, api, None, [HUGE])
 
 
@@ -117,8 +118,8 @@ def test_extreme_requests_of_all_versions_and_sizes_are_cheap(sweep, api, versio
 
 
 @pytest.mark.no_sanitizer
-def test_the_sweep_sees_the_cost_of_a_request(sweep):
-    """The bounds would hold for any node if the sweep didn't understand the log lines, or looked too early."""
+def test_the_sweep_measures_the_cost_of_a_request(sweep):
+    """The sweep really measures a request's cost. If it misread the log lines or checked too early, any node would pass."""
     target = Target("Metadata", 1, "broker", "nobody")
     costs = [measure(sweep, target, change) for _, change in sweep.cases(target, [HUGE])]
     assert max(callback.ms for callback, _ in costs) > 0 and max(memory for _, memory in costs) > 0
@@ -126,7 +127,7 @@ def test_the_sweep_sees_the_cost_of_a_request(sweep):
 
 @pytest.mark.no_sanitizer
 def test_a_long_request_is_not_overtaken(sweep):
-    """A request that a DISK loop handles in steps isn't overtaken by the next one of its connection."""
+    """A long request that a DISK loop handles in steps finishes before the next request on the same connection."""
     with messages.Client(sweep.node.bootstrap, "owner") as client:
         for count in (HUGE, 1):
             topic = dict(Name="spare", PartitionData=[dict(Records=batch())] * count)

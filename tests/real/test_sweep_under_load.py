@@ -20,7 +20,8 @@ ISR_CHANGE = re.compile(r"partition (\S+): requesting an ISR of (\d+) replicas i
 
 
 def limit_memory(node):
-    """Lets the node start in a cgroup below ours. If this machine doesn't allow that, it gets the budget that it would choose there."""
+    """Starts the node in a child cgroup with a memory limit. If this machine forbids that, sets the budget that the node would choose
+    there."""
     ours = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
     parent, limit = (("memory" + ours["memory"], "memory.limit_in_bytes") if "memory" in ours else (ours.get("", ""), "memory.max"))
     cgroup = Path(f"/sys/fs/cgroup/{parent}/weir-{os.getpid()}-{node.id}")
@@ -81,7 +82,7 @@ class HonestClients:
 
 
 class Attack(Sweep):
-    """Sends the requests that brokers forward to a broker that has to forward them."""
+    """A sweep that sends forwardable requests to a broker that isn't the active controller, so that it must forward them."""
 
     def address(self, target):
         _, _, forwarded = APIS[target.api]
@@ -105,7 +106,7 @@ class Attack(Sweep):
 
 
 def leader_epochs(world):
-    """Of the metadata log, and of the honest clients' partitions."""
+    """The leader epochs of the metadata log and of the honest clients' partitions."""
     topic = world.do("Metadata", 7, Topics=[dict(Name="honest")])["Topics"][0]
     return world.metadata_log()["LeaderEpoch"], [p["LeaderEpoch"] for p in topic["Partitions"]]
 
@@ -113,8 +114,9 @@ def leader_epochs(world):
 @pytest.mark.soak
 @pytest.mark.quiet
 @pytest.mark.no_sanitizer
-def test_honest_clients_notice_nothing(tmp_path):
-    """The clients get no error, no leader changes, and no ISR shrinks. SWEEP_SECONDS and SEED in the environment change the run."""
+def test_the_sweep_does_not_disturb_other_clients(tmp_path):
+    """During the sweep, clients get no error, no leader changes, and no ISR shrinks. The variables SWEEP_SECONDS and SEED control the
+    run."""
     seed = int(os.environ.get("SEED", random.randrange(1 << 30)))
     print(f"SEED={seed}")
     cluster = new_cluster(tmp_path, 3)

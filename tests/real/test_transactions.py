@@ -78,7 +78,7 @@ def test_transactions_survive_kills_of_their_coordinator(cluster):
 
 
 def test_an_open_transaction_times_out_after_all_nodes_were_killed(cluster):
-    """The transaction is aborted, and readers get what was committed after it."""
+    """A transaction that was open when all nodes were killed times out and is aborted. Readers then get the records committed after it."""
     begin_transaction(cluster, "open", "never committed", timeout_ms=5000)
     cluster.kill()
     cluster.start()
@@ -87,8 +87,8 @@ def test_an_open_transaction_times_out_after_all_nodes_were_killed(cluster):
 
 
 def test_a_follower_serves_only_committed_records(cluster):
-    """A consumer that reads from the follower in its rack (KIP-392) gets no aborted record. It gets what follows an open transaction
-    only when that has ended."""
+    """A consumer that reads from the follower in its rack (KIP-392) gets no aborted record. It gets the records after an open transaction
+    only when that transaction has ended."""
     leader = clients.leader_of(cluster, TOPIC, 0)
     follower = next(node for node in cluster.nodes if node is not leader)
     begin_transaction(cluster, "one", "a", "b").commit_transaction(LIMIT)

@@ -24,8 +24,8 @@ def unsent_bytes(node):
 
 @pytest.mark.root
 def test_connections_of_vanished_clients_are_closed(tmp_path):
-    """The node drops their responses long before the kernel would give up, which takes a quarter of an hour. A short interruption closes
-    nothing, and a client that is alive but doesn't read stays connected."""
+    """The node drops the responses of vanished clients long before the kernel's timeout of 15 minutes. A short interruption closes no
+    connection, and a live client that doesn't read stays connected."""
     cluster = Cluster(tmp_path, [COMBINED])
     Network(cluster)
     [node] = cluster.start().nodes
@@ -34,7 +34,7 @@ def test_connections_of_vanished_clients_are_closed(tmp_path):
     alive, *vanishing = connections = [wire.Connection(node.bootstrap) for _ in range(21)]
     for connection in connections:
         at_end(connection.close)
-        connection.ask(wire.request(wire.API_VERSIONS, 0, b""))  # now the node has accepted it
+        connection.exchange(wire.request(wire.API_VERSIONS, 0, b""))  # now the node has accepted it
     descriptors, last_request = node.open_files(), time.monotonic()
     for connection in connections:
         fetch_without_reading(connection, "much")

@@ -21,7 +21,7 @@ def compact(data):
 
 
 def flexible_request(key, version, body):
-    """The body has no tagged fields."""
+    """A request in a flexible version whose body has no tagged fields."""
     return wire.request(key, version, body + b"\0", flexible=True)
 
 

@@ -1,5 +1,5 @@
 """A proxy between a client and a broker that behaves like a broken cluster. It loses, repeats, reorders or alters a batch of records, and
-tells the client that all is well."""
+reports success to the client."""
 import struct
 
 from harness import wire
@@ -20,7 +20,7 @@ def find_batch(request):
 
 
 def without_producer_id(request, alter):
-    """With a producer id, the broker would notice the fault. `alter` also changes a letter of the first value."""
+    """Removes the producer id, with which the broker would detect the fault. `alter` also changes a letter of the first value."""
     request = bytearray(request)
     at, size = find_batch(request)
     struct.pack_into(">qhi", request, at + 43, -1, -1, -1)
@@ -42,7 +42,7 @@ class FaultyProxy(FrameServer):
         """Handles one request after the other, which is enough because the client waits for the response of each partition anyway."""
         with wire.Connection(self.node.bootstrap) as broker:
             for request in requests:
-                yield self.produce(broker, request) if api_key(request) == wire.PRODUCE else broker.ask(with_size(request))
+                yield self.produce(broker, request) if api_key(request) == wire.PRODUCE else broker.exchange(with_size(request))
 
     def produce(self, broker, request):
         self.batches += 1
@@ -51,18 +51,18 @@ class FaultyProxy(FrameServer):
         if fault in ("lost", "reordered"):
             self.delayed_request = request if fault == "reordered" else None
             return self.invent_response(request)
-        self.last_response = broker.ask(with_size(request))
+        self.last_response = broker.exchange(with_size(request))
         self.last_record_count = struct.unpack_from(">i", request, find_batch(request)[0] + 57)[0]
         if fault == "duplicate":
-            broker.ask(with_size(request))
+            broker.exchange(with_size(request))
         if self.delayed_request:
-            broker.ask(with_size(self.delayed_request))
+            broker.exchange(with_size(self.delayed_request))
             self.delayed_request = None
         return self.last_response
 
     def invent_response(self, request):
         """Derives the response from the last one, as if this batch had been stored behind that batch."""
         response = bytearray(request[4:8] + self.last_response[4:])
-        at = 5 + 1 + response[6] + 1 + 4 + 2  # of the base offset, in version 9 or later for one partition
+        at = 5 + 1 + response[6] + 1 + 4 + 2  # position of the base offset, in version 9 or later for one partition
         struct.pack_into(">q", response, at, struct.unpack_from(">q", response, at)[0] + self.last_record_count)
         return bytes(response)

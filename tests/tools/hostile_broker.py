@@ -1,4 +1,4 @@
-"""A broker that tells librdkafka of impossible topics, and refuses its group."""
+"""A fake broker that sends librdkafka invalid topic names, and rejects its group requests."""
 import struct
 
 from harness.wire import API_VERSIONS, METADATA
@@ -17,7 +17,7 @@ def array(items):
 
 
 class HostileBroker(FrameServer):
-    """It lists these topics, whichever topic is asked for. Each has one partition without a leader."""
+    """Lists these topics, whichever topic is requested. Each has one partition without a leader."""
 
     def __init__(self, topics):
         self.topics = topics

@@ -1,4 +1,4 @@
-"""What several tests of commands need."""
+"""Shared helpers for the tests of commands."""
 import fcntl
 import json
 import os

@@ -47,7 +47,7 @@ def test_tables_fit_the_terminal(cluster):
 
 
 def test_status_lists_the_worst_problem_first(cluster):
-    """Each problem comes with the next step, and the exit codes are those of monitoring plugins."""
+    """`weir status` suggests a next step for each problem, and uses the exit codes of monitoring plugins."""
     def is_critical():
         return cluster.json("status", code=None)["status"] == "CRITICAL"
 
@@ -68,7 +68,7 @@ def test_status_lists_the_worst_problem_first(cluster):
     until("the status isn't critical any more", lambda: not is_critical())
 
 
-def test_status_exits_with_3_if_it_finds_out_nothing():
+def test_status_exits_with_3_if_the_state_is_unknown():
     assert weir("status", "--bootstrap-server", "127.0.0.1:1", code=3).stderr.startswith("weir: no broker listens")
     assert weir("status", "--nonsense", code=3).stderr
 

@@ -67,7 +67,7 @@ def test_escape_sequences_are_printed_from_records_but_not_from_names(node):
 
 
 def test_consume_and_produce_distrust_the_broker():
-    """They accept no invalid topic names, and print the broker's error message without its escape sequences."""
+    """`consume` and `produce` reject invalid topic names from a broker, and print its error message without escape sequences."""
     broker = HostileBroker([b"x" * 600, b"^(", b"t"])
     assert broker.weir("consume --include .* --timeout-ms 1").stdout == ""
     error = broker.weir("consume --include .* --group g", code=1).stderr

@@ -31,7 +31,7 @@ class Lab(Brokers):
         return weir("lab", *words, "--dir", self.dir, code=code)
 
     def create_topic(self, topic, *arguments, **options):
-        """Returns when each node shows the topic."""
+        """Creates a topic, and waits until it is visible on each node."""
         clients.create_topic(self, topic, *arguments, **options)
         for address in self.bootstrap.split(","):
             clients.wait_in_sync(SimpleNamespace(bootstrap=address), topic)
@@ -71,7 +71,7 @@ def test_lab_names_a_node_that_cannot_start_and_the_reason(tmp_path):
 
 
 def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):
-    """The active controller is the last."""
+    """`weir roll` restarts the active controller last."""
     lab.create_topic("t", PARTITIONS, replicas=3)
     load, pids = Load(lab, "t").start(), lab.status("pid")
     load.wait_acked()
@@ -85,7 +85,7 @@ def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):
 
 
 def test_roll_refuses_to_make_a_topic_unavailable(lab):
-    """After a failure, it prints the command that continues."""
+    """`weir roll` stops if a restart would make a topic unavailable, and prints the command that resumes the roll."""
     lab.create_topic("single")
     pids = lab.status("pid")
     assert "--allow-unavailable" in lab.run("roll", code=1).stderr
@@ -120,7 +120,7 @@ def append_old_registration(metadata_dir, broker_id):
 
 
 def test_lab_starts_a_copy_of_a_cluster_from_its_metadata(lab, tmp_path):
-    """That works even if a broker had registered without log directories, and the copy can be rolled."""
+    """The copy starts even if a broker had registered without log directories, and `weir roll` works on it."""
     lab.weir("topics --create --topic t --partitions 6 --replication-factor 3 --config retention.ms=77777777")
     until("node 1 has the topic", lambda: weir("topics", "--list", "-b", lab.bootstrap.split(",")[0]).stdout)
     lab.run("stop")

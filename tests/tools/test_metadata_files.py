@@ -42,8 +42,8 @@ def test_json_has_what_kafka_prints_without_the_secrets_of_scram():
     assert len(expected) > 70
 
 
-def test_images_differences_blame_shell_and_statistics_are_as_written_down(request):
-    """commands.txt has each command and its output. --record writes the outputs anew."""
+def test_commands_print_their_stored_output(request):
+    """Each command in commands.txt prints the output stored there. --record updates the stored outputs."""
     file = FILES / "commands.txt"
     commands = re.findall(r"^### (.*)", file.read_text(), re.M)
     outputs = "".join(f"### {command}\n{metadata(*command.split()).stdout}" for command in commands)
@@ -65,7 +65,7 @@ def test_without_a_log_only_the_images_of_snapshots_are_known(copy):
 
 
 @pytest.mark.parametrize("damage", ["wrong_byte", "truncated"])
-def test_a_damaged_log_is_named_and_crashes_nothing(tmp_path, damage):
+def test_a_damaged_log_is_reported_without_a_crash(tmp_path, damage):
     log, path = LOG.read_bytes(), tmp_path / LOG.name
     for at in range(0, len(log), 601):
         path.write_bytes(log[:at] if damage == "truncated" else log[:at] + bytes([log[at] ^ 0x41]) + log[at + 1:])

@@ -41,7 +41,7 @@ def test_a_running_cluster_shows_the_same_as_its_directory(node):
 
 
 def test_diff_compares_two_states_in_the_order_of_the_arguments(node):
-    """Each may be of a directory or of a running cluster."""
+    """Each of the two states may come from a directory or from a running cluster."""
     before = json.loads(metadata("at", "--json", *live(node)))["offset"]
     node.weir("topics --create --topic a")
     assert "topic a: created" in metadata("diff", *live(node), before)
@@ -53,14 +53,14 @@ def test_diff_compares_two_states_in_the_order_of_the_arguments(node):
     assert "needs two states" in weir("metadata", "diff", *live(node), code=2).stderr
 
 
-def test_a_cluster_whose_log_was_cut_is_read_from_its_snapshot(node):
+def test_a_cluster_whose_old_segments_are_deleted_is_read_from_its_snapshot(node):
     node.stop()
     node.settings += ["metadata.log.max.record.bytes.between.snapshots=3000", "metadata.max.retention.bytes=4000",
                       "metadata.log.segment.ms=100"]
     node.start()
     topics = 0
     while topics < 20 or (node.data / FIRST_SEGMENT).exists():
-        assert topics < 2000, "the log isn't cut"
+        assert topics < 2000, "no old segment was deleted"
         node.weir(f"topics --create --topic t{topics} --partitions 4")
         topics += 1
     node.stop()  # so that no snapshot is being written, and no file deleted, while the commands read
@@ -102,7 +102,7 @@ def test_no_command_shows_a_password(node):
 
 
 def test_a_log_may_end_inside_a_transaction(node, tmp_path):
-    """Verify accepts each prefix of a log that ends after a batch, and adds a note if a transaction is open there."""
+    """`verify` accepts each prefix of a log that ends after a batch, and adds a note if a transaction is open there."""
     node.weir("topics --create --topic many --partitions 2500")
     node.stop()
     log, prefix = (node.data / FIRST_SEGMENT).read_bytes(), tmp_path / f"{0:020}.log"

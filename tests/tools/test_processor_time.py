@@ -7,7 +7,7 @@ import pytest
 @pytest.mark.no_sanitizer
 @pytest.mark.parametrize("command", ["topics --list", "consumer-groups --describe --group g"])
 def test_a_command_takes_at_most_8_ms_of_processor_time(node, command):
-    """It takes about 2 ms. Other work on the machine can only add to that, so the least of 20 runs counts."""
+    """A command takes about 2 ms. Other load on the machine can only add to that, so the test uses the minimum of 20 runs."""
     def processor_seconds():
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         node.weir(command)

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.asan
 
 
 def caught_up(cluster):
-    """The cluster, once each broker shows all changes. A command asks any broker, which may not be the one that answered the last."""
+    """Returns the cluster once all changes are visible on each broker. Consecutive commands may connect to different brokers."""
     wait_metadata_applied(*(node.bootstrap for node in cluster.brokers))
     return cluster
 
@@ -58,7 +58,7 @@ def test_execute_moves_replicas_and_prints_a_file_that_reverts_the_move(cluster,
 
 
 def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
-    """A command that follows the move removes the throttle. If no command does, `weir status` reports it."""
+    """A command that is watching the move removes the throttle. If none is, `weir status` reports the leftover throttle."""
     def throttles():
         entities = "--broker 1", "--broker 2", "--topic slow"
         return ["throttled" in cluster.weir(f"configs --describe {entity}").stdout for entity in entities]
@@ -104,7 +104,7 @@ def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
     cluster.stop()
 
 
-def test_balance_asks_first_and_writes_a_file_that_reverts_its_moves(cluster, tmp_path):
+def test_balance_needs_confirmation_and_writes_a_file_that_reverts_its_moves(cluster, tmp_path):
     create_topic(cluster, "heavy", "--replica-assignment", "1,1,1,1,1,1")
     cluster.weir("produce --topic heavy --property parse.key=true", input="".join(f"{i}\t{'x' * 4000}\n" for i in range(600)))
     rollback = tmp_path / "rollback.json"
@@ -154,7 +154,7 @@ def test_leader_election_with_dry_run_shows_which_leaders_would_change(tmp_path)
 
 
 def test_a_drained_broker_has_no_replicas_and_gets_no_new_ones(cluster):
-    """The command also says how to remove the broker."""
+    """`weir drain` also prints how to remove the broker."""
     def settings_of_broker():
         return cluster.weir("configs --describe --broker 3").stdout
 

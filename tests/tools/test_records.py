@@ -64,7 +64,7 @@ def test_perf_prints_kafkas_summary(node):
 
 
 def test_e2e_latency_prints_kafkas_summary(cluster):
-    """It creates its topic, and also takes the positional arguments of older versions of Kafka."""
+    """`weir e2e-latency` creates its topic, and also accepts the positional arguments of older Kafka versions."""
     output = cluster.weir("e2e-latency --topic late --num-records 20 --producer-acks all --record-size 10").stdout
     assert re.search(r"^Avg latency: \d+\.\d{4} ms\nPercentiles: 50th = \d+, 99th = \d+, 99.9th = \d+$", output, re.M)
     output = weir("e2e-latency", cluster.bootstrap, "late", 5, 1, 10).stdout

@@ -78,7 +78,7 @@ def test_dry_run_says_what_would_change_and_changes_nothing(node, tmp_path):
 
 
 def test_apply_makes_the_topics_match_a_file(cluster, tmp_path):
-    """It changes all or nothing, and deletes topics only with --prune."""
+    """`weir apply` makes all changes or none, and deletes topics only with --prune."""
     def topics():
         return {topic["topic"]: len(topic["partitions"]) for topic in broker.json("topics --describe")}
 

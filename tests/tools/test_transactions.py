@@ -42,7 +42,7 @@ def test_an_open_transaction_is_described_and_terminated(node):
 
 
 def test_an_open_transaction_is_aborted_by_its_offset(node):
-    """It doesn't count as hanging, because its coordinator knows it."""
+    """`find-hanging` doesn't list the open transaction, because its coordinator knows it."""
     abort = f"transactions abort --topic x --partition 0 --start-offset {leave_transaction_open(node, 'open')}"
     assert len(node.weir("transactions find-hanging --topic x --max-transaction-timeout 0").stdout.splitlines()) == 1  # the header
     assert "needs --topic or --broker-id" in node.weir("transactions find-hanging", code=2).stderr

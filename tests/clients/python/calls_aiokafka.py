@@ -1,4 +1,4 @@
-"""What aiokafka offers for what weir has: calls_aiokafka.py BOOTSTRAP PREFIX."""
+"""Makes every aiokafka call that weir supports: calls_aiokafka.py BOOTSTRAP PREFIX."""
 import asyncio
 import os
 import sys
@@ -25,7 +25,7 @@ async def produce(topic, count, **settings):
 
 
 async def start_early():
-    """A consumer asks for a topic that isn't there yet, with large answers under way, and gets its first record."""
+    """A consumer requests a topic that doesn't exist yet while large responses are in flight, and gets the topic's first record."""
     late, counts = TopicPartition(LATE, 0), {A: 0, LATE: 0}
     async with AIOKafkaConsumer(bootstrap_servers=BOOTSTRAP, auto_offset_reset="earliest", metadata_max_age_ms=500) as consumer:
         consumer.assign(PARTS)
@@ -37,14 +37,14 @@ async def start_early():
         return counts, [await consumer.position(tp) for tp in (*PARTS, late)]
 
 
-async def consumer_asks():
+async def consumer_queries():
     async with AIOKafkaConsumer(bootstrap_servers=BOOTSTRAP) as consumer:
         return ([t for t in await consumer.topics() if t.startswith(PREFIX)], await consumer.beginning_offsets(PARTS),
                 await consumer.end_offsets(PARTS), await consumer.offsets_for_times({PARTS[0]: NOW + 100, PARTS[1]: 1 << 45}))
 
 
 async def at_once():
-    """Many requests of several kinds before the first answer."""
+    """Sends many requests of several kinds before the first response arrives."""
     asked = [f for _ in range(30) for f in (admin.describe_cluster(), admin.describe_topics([A]), configs())]
     return len(await asyncio.gather(*asked))
 
@@ -54,9 +54,9 @@ async def own(names):
 
 
 async def configs():
-    """The settings that were changed."""
-    answer, = await admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, A)])
-    return [entry for r in answer.to_object()["resources"] for entry in r["config_entries"] if entry["config_source"] == 1]
+    """The settings that differ from their defaults."""
+    response, = await admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, A)])
+    return [entry for r in response.to_object()["resources"] for entry in r["config_entries"] if entry["config_source"] == 1]
 
 
 loop = asyncio.new_event_loop()
@@ -72,7 +72,7 @@ plain.run([(name, lambda call=call: loop.run_until_complete(call()), *until) for
     ("produce", lambda: produce(A, RECORDS, enable_idempotence=True)),
     ("produce without acks", lambda: produce(B, 100, acks=0)),
     ("many at once", at_once),
-    ("consumer asks", consumer_asks),
+    ("consumer asks", consumer_queries),
     ("start before the topic", start_early),
     ("alter", lambda: admin.alter_configs([ConfigResource(ConfigResourceType.TOPIC, A, {"max.message.bytes": "12345"})])),
     ("configs", configs, "12345"),

@@ -1,4 +1,4 @@
-"""What librdkafka offers for what weir has, through confluent-kafka: calls_confluent.py BOOTSTRAP PREFIX."""
+"""Makes every librdkafka call that weir supports, through confluent-kafka: calls_confluent.py BOOTSTRAP PREFIX."""
 import os
 import sys
 import time
@@ -20,12 +20,12 @@ admin = AdminClient(BASE)
 
 
 def own(metadata):
-    """Of all topics those of this run."""
+    """Keeps only the topics of this run."""
     return {t: d for t, d in metadata.topics.items() if t.startswith(PREFIX)}
 
 
 def produce(topic, count, **settings):
-    """Sends without waiting; tells how many records were acknowledged, and the errors."""
+    """Sends without waiting; returns how many records were acknowledged, and the errors."""
     producer, reports = Producer({**BASE, "linger.ms": 0, "batch.num.messages": 10, **settings}), []
     for i in range(count):
         producer.produce(topic, b"x" * 4000, str(i), partition=i % 3 if topic == A else 0, timestamp=NOW + i,
@@ -34,8 +34,8 @@ def produce(topic, count, **settings):
     return producer.flush(30), len(reports), [e for e in reports if e]
 
 
-def ask_for_new():
-    """A consumer asks for topics that aren't there yet, each time with large answers under way."""
+def request_new_topics():
+    """A consumer requests topics that don't exist yet, each time while large responses are in flight."""
     consumer = Consumer({**BASE, "group.id": PREFIX, "allow.auto.create.topics": True})
     consumer.get_watermark_offsets(PARTS[0], timeout=20)  # from here on it knows the leader, so it fetches at once
     for topic in NEW:
@@ -44,7 +44,7 @@ def ask_for_new():
 
 
 def start_early(topic, create):
-    """A consumer is assigned a partition of a topic that isn't there yet, and gets its first record."""
+    """A consumer is assigned a partition of a topic that doesn't exist yet, and gets its first record."""
     consumer = Consumer({**BASE, "group.id": PREFIX, "enable.auto.commit": False, "allow.auto.create.topics": not create,
                          "topic.metadata.refresh.interval.ms": 500, "auto.offset.reset": "earliest"})
     consumer.assign([*PARTS, TopicPartition(topic, 0, 0)])
@@ -68,7 +68,7 @@ def alter(kind, name, operation, setting, value=None):
 
 
 def configs(kind, name):
-    """The settings that were changed."""
+    """The settings that differ from their defaults."""
     entries, = admin.describe_configs([ConfigResource(kind, name)]).values()
     return {n: (e.value, e.is_read_only, list(e.synonyms)) for n, e in entries.result(30).items() if e.source in (1, 2)}
 
@@ -78,7 +78,7 @@ def offsets(spec):
 
 
 def at_once():
-    """Many requests of several kinds before the first answer."""
+    """Sends many requests of several kinds before the first response arrives."""
     asked = [f for _ in range(30) for f in (
         admin.describe_cluster(), *offsets(OffsetSpec.latest()).values(),
         *admin.describe_configs([ConfigResource(ResourceType.TOPIC, A)]).values(),
@@ -86,7 +86,7 @@ def at_once():
     return sum(f.result(30) is not None for f in asked)
 
 
-def consumer_asks():
+def consumer_queries():
     consumer = Consumer({**BASE, "group.id": PREFIX})
     return (own(consumer.list_topics(timeout=20)), consumer.get_watermark_offsets(PARTS[0], timeout=20),
             consumer.offsets_for_times([TopicPartition(A, 0, NOW + 100), TopicPartition(A, 1, 1 << 45)], timeout=20))
@@ -109,8 +109,8 @@ plain.run([
     ("latest", lambda: offsets(OffsetSpec.latest())),
     ("greatest time", lambda: offsets(OffsetSpec.max_timestamp())),
     ("at a time", lambda: offsets(OffsetSpec.for_timestamp(NOW + 100))),
-    ("consumer asks", consumer_asks),
-    ("ask for new topics", ask_for_new),
+    ("consumer asks", consumer_queries),
+    ("ask for new topics", request_new_topics),
     ("start before the topic", lambda: start_early(LATE, False)),
     ("start before it is created", lambda: start_early(LATER, True)),
     ("set", lambda: alter(TOPIC, A, OP.SET, "max.message.bytes", "12345")),

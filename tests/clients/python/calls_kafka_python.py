@@ -1,4 +1,4 @@
-"""What kafka-python offers for what weir has: calls_kafka_python.py BOOTSTRAP PREFIX."""
+"""Makes every kafka-python call that weir supports: calls_kafka_python.py BOOTSTRAP PREFIX."""
 import sys
 import time
 
@@ -16,7 +16,7 @@ admin = KafkaAdminClient(bootstrap_servers=BOOTSTRAP)
 
 
 def produce(topic, count, **settings):
-    """Sends without waiting; tells where the last records of topic A went."""
+    """Sends without waiting, and returns where the last records of topic A were stored."""
     producer = KafkaProducer(bootstrap_servers=BOOTSTRAP, batch_size=50_000, **settings)
     sent = [producer.send(topic, b"x" * 4000, partition=i % 3 if topic == A else 0, timestamp_ms=NOW + i)
             for i in range(count)]
@@ -26,7 +26,7 @@ def produce(topic, count, **settings):
 
 
 def start_early():
-    """A consumer asks for a topic that isn't there yet, with large answers under way, and gets its first record."""
+    """A consumer requests a topic that doesn't exist yet while large responses are in flight, and gets the topic's first record."""
     late, counts = TopicPartition(LATE, 0), {A: 0, LATE: 0}
     consumer = KafkaConsumer(bootstrap_servers=BOOTSTRAP, auto_offset_reset="earliest", metadata_max_age_ms=500)
     consumer.assign(PARTS)
@@ -43,7 +43,7 @@ def start_early():
     return counts, [consumer.position(tp) for tp in (*PARTS, late)], [consumer.highwater(tp) for tp in (*PARTS, late)]
 
 
-def consumer_asks():
+def consumer_queries():
     consumer = KafkaConsumer(bootstrap_servers=BOOTSTRAP)
     return ([t for t in consumer.topics() if t.startswith(PREFIX)], consumer.partitions_for_topic(A),
             consumer.beginning_offsets(PARTS), consumer.end_offsets(PARTS),
@@ -59,7 +59,7 @@ def configs(kind, name):
 
 
 def own(directories):
-    """Of all partitions those of this run."""
+    """Keeps only the partitions of this run."""
     return [{**p, "partition_size": p["partition_size"] > 0} for broker in directories for d in broker["log_dirs"]
             for t in d["topics"] if t["name"].startswith(PREFIX) for p in t["partitions"]]
 
@@ -79,7 +79,7 @@ plain.run([
     ("producers", lambda: [(s.producer_epoch, s.last_sequence) for p in admin.describe_producers(PARTS).values()
                             for s in p.active_producers]),
     ("directories", lambda: own(admin.describe_log_dirs())),
-    ("consumer asks", consumer_asks),
+    ("consumer asks", consumer_queries),
     ("start before the topic", start_early),
     ("alter", lambda: alter("TOPIC", A, max_message_bytes="12345", cleanup_policy=("APPEND", "compact"))),
     ("configs", lambda: configs("TOPIC", A), "12345"),

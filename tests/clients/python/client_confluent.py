@@ -1,4 +1,4 @@
-"""The client (records.py) on librdkafka, through confluent-kafka: Debian's, and the newest."""
+"""The client program that records.py specifies, on librdkafka through confluent-kafka (Debian's version and the newest)."""
 import os
 import sys
 
@@ -8,7 +8,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from clients import records
 
 
-def say(*fields):
+def report(*fields):
     print(*fields, sep="\t", flush=True)
 
 
@@ -16,7 +16,7 @@ def guarded(check, run, *args):
     try:
         run(check, *args)
     except (KafkaException, RuntimeError, BufferError) as e:
-        say(check, "ERROR", str(e).replace("\n", " "))
+        report(check, "ERROR", str(e).replace("\n", " "))
 
 
 class Client:
@@ -35,7 +35,7 @@ class Client:
                for t in self.topics()]
         for topic, future in sorted(admin.create_topics(new, request_timeout=30).items()):
             future.result()
-            say(check, topic)
+            report(check, topic)
 
     def produce(self, check, codec, topic, idempotent):
         producer = Producer({**self.base, "compression.type": codec, "enable.idempotence": idempotent, "acks": "all",
@@ -50,7 +50,7 @@ class Client:
         failed = [err for err, _ in reports if err]
         if failed or len(reports) != len(self.records):
             raise RuntimeError(f"{len(reports)} reports, {failed[:1]}")
-        say(check, min(o for _, o in reports), max(o for _, o in reports))
+        report(check, min(o for _, o in reports), max(o for _, o in reports))
 
     def read(self, check, topic, offset, *fields):
         end = self.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=30)[1]
@@ -60,7 +60,7 @@ class Client:
             m = self.consumer.poll(30)
             if m is None or m.error():
                 raise RuntimeError(f"at {at} of {end}: {m and m.error()}")
-            say(check, *fields, m.offset(), records.line(m.timestamp()[1], m.key(), m.value(), m.headers() or []))
+            report(check, *fields, m.offset(), records.line(m.timestamp()[1], m.key(), m.value(), m.headers() or []))
             at = m.offset() + 1
         self.consumer.unassign()
 
@@ -73,12 +73,12 @@ class Client:
             found, = self.consumer.offsets_for_times([TopicPartition(topic, 0, when)], timeout=30)
             if found.error:
                 raise RuntimeError(str(found.error))
-            say(check, when, found.offset, "-")
+            report(check, when, found.offset, "-")
             if found.offset >= 0:
                 self.read(check, topic, found.offset, when)
 
     def ends(self, check, topic):
-        say(check, *self.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=30))
+        report(check, *self.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=30))
 
     def run(self):
         guarded("create", self.create)
@@ -94,8 +94,8 @@ class Client:
         self.consumer.close()
 
 
-# Version 1.7 gives up a reference to None for every null header that it hands out: lend it enough of them, and don't
-# let the interpreter count at the end.
+# confluent-kafka 1.7 drops a reference to None for every null header that it returns. Hold enough spare references, and skip the
+# interpreter's cleanup at exit.
 spare = [None] * 1_000_000
 Client(sys.argv[1], sys.argv[2], sys.argv[3].split(","), sys.argv[4]).run()
 os._exit(0)

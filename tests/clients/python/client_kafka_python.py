@@ -1,4 +1,4 @@
-"""The client (tests/clients/records.py) on kafka-python, which is Python all through."""
+"""The client program that records.py specifies, on kafka-python, which is pure Python."""
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
@@ -8,7 +8,7 @@ from kafka.errors import KafkaError
 from clients import records
 
 
-def say(*fields):
+def report(*fields):
     print(*fields, sep="\t", flush=True)
 
 
@@ -16,7 +16,7 @@ def guarded(check, run, *args):
     try:
         run(check, *args)
     except (KafkaError, RuntimeError, AssertionError, ValueError, TypeError) as e:
-        say(check, "ERROR", repr(e).replace("\n", " "))
+        report(check, "ERROR", repr(e).replace("\n", " "))
 
 
 class Client:
@@ -31,20 +31,20 @@ class Client:
         admin.create_topics([NewTopic(t, 1, 1, topic_configs={"retention.ms": "-1"}) for t in topics])
         admin.close()
         for t in topics:
-            say(check, t)
+            report(check, t)
 
     def produce(self, check, codec, topic, idempotent):
         producer = KafkaProducer(bootstrap_servers=self.bootstrap, acks="all", linger_ms=1000,
                                  compression_type=None if codec == "none" else codec, enable_idempotence=idempotent)
         sent = []
         for i, (when, key, value, headers) in enumerate(self.records):
-            headers = [(n, v or b"") for n, v in headers]  # it refuses a null
+            headers = [(n, v or b"") for n, v in headers]  # kafka-python rejects null header values
             sent.append(producer.send(topic, value=value, key=key, partition=0, timestamp_ms=when, headers=headers))
             if i % records.GROUP == records.GROUP - 1:
                 producer.flush(30)
         producer.close()
         offsets = [f.get(30).offset for f in sent]
-        say(check, offsets[0], offsets[-1])
+        report(check, offsets[0], offsets[-1])
 
     def read(self, check, topic, offset, *fields):
         tp = TopicPartition(topic, 0)
@@ -57,7 +57,7 @@ class Client:
             if not got:
                 raise RuntimeError(f"stuck at {at} of {end}")
             for m in got:
-                say(check, *fields, m.offset, records.line(m.timestamp, m.key, m.value, m.headers))
+                report(check, *fields, m.offset, records.line(m.timestamp, m.key, m.value, m.headers))
                 at = m.offset + 1
 
     def offsets(self, check, topic):
@@ -69,14 +69,14 @@ class Client:
         for when in records.TIMES:
             found = self.consumer.offsets_for_times({tp: when})[tp]
             if found is None:
-                say(check, when, "none")
+                report(check, when, "none")
                 continue
-            say(check, when, found.offset, found.timestamp)
+            report(check, when, found.offset, found.timestamp)
             self.read(check, topic, found.offset, when)
 
     def ends(self, check, topic):
         tp = TopicPartition(topic, 0)
-        say(check, self.consumer.beginning_offsets([tp])[tp], self.consumer.end_offsets([tp])[tp])
+        report(check, self.consumer.beginning_offsets([tp])[tp], self.consumer.end_offsets([tp])[tp])
 
     def run(self):
         guarded("create", self.create)

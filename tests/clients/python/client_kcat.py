@@ -1,5 +1,5 @@
-"""The client (records.py) on kcat. It can't set a record's time, has one set of headers per run and creates topics by
-asking for them, so timestamps are printed as `now` (within ten minutes) and times are looked up relative to what was read."""
+"""The client program that records.py specifies, on kcat. kcat can't set timestamps, has one set of headers per run, and creates topics only
+by auto-creation. So timestamps within ten minutes print as `now`, and searches by time use the timestamps that were read."""
 import json
 import subprocess
 import sys
@@ -8,7 +8,7 @@ import time
 from clients import records
 
 
-def say(*fields):
+def report(*fields):
     print(*fields, sep="\t", flush=True)
 
 
@@ -24,7 +24,7 @@ def guarded(check, run, *args):
     try:
         run(check, *args)
     except (RuntimeError, subprocess.TimeoutExpired, ValueError) as e:
-        say(check, "ERROR", str(e).replace("\n", " "))
+        report(check, "ERROR", str(e).replace("\n", " "))
 
 
 class Client:
@@ -42,7 +42,7 @@ class Client:
                 time.sleep(0.1)
             else:
                 raise RuntimeError(f"{topic} isn't there")
-            say(check, topic)
+            report(check, topic)
 
     def produce(self, check, codec, topic, idempotent):
         args = [x for n, v in self.HEADERS for x in ("-H", f"{n}={v}")]
@@ -51,7 +51,7 @@ class Client:
                             for i in range(group, group + records.GROUP))
             kcat(self.bootstrap, "-P", "-t", topic, "-p", "0", "-z", codec, "-K", "|", "-Z", *args, "-X", "acks=all",
                  "-X", f"enable.idempotence={str(idempotent).lower()}", "-X", "linger.ms=50", stdin=lines.encode())
-        say(check, 0, 39)
+        report(check, 0, 39)
 
     def consume(self, topic, offset):
         out = kcat(self.bootstrap, "-C", "-t", topic, "-p", "0", "-o", str(offset), "-e", "-q", "-J",
@@ -61,7 +61,7 @@ class Client:
     def read(self, check, topic, offset, *fields):
         for m in self.consume(topic, offset):
             when = "now" if m["tstype"] == "create" and abs(time.time() * 1000 - m["ts"]) < 600_000 else m["ts"]
-            say(check, *fields, m["offset"], when, m["key"], m["payload"], *m["headers"])
+            report(check, *fields, m["offset"], when, m["key"], m["payload"], *m["headers"])
 
     def offsets(self, check, topic):
         for offset in (*records.OFFSETS, -3):  # negative: from the end
@@ -73,12 +73,12 @@ class Client:
             when = all_records[at]["ts"]
             first = next(m["offset"] for m in all_records if m["ts"] >= when)
             got = self.consume(topic, f"s@{when}")
-            say(check, at, "right" if [m["offset"] for m in got] == list(range(first, 40)) else f"{when} gave {got[:1]}")
-        say(check, kcat(self.bootstrap, "-Q", "-t", f"{topic}:0:{all_records[39]['ts'] + 10_000_000}").decode().strip())
+            report(check, at, "right" if [m["offset"] for m in got] == list(range(first, 40)) else f"{when} gave {got[:1]}")
+        report(check, kcat(self.bootstrap, "-Q", "-t", f"{topic}:0:{all_records[39]['ts'] + 10_000_000}").decode().strip())
 
     def ends(self, check, topic):
         for when in (-2, -1):
-            say(check, kcat(self.bootstrap, "-Q", "-t", f"{topic}:0:{when}").decode().strip())
+            report(check, kcat(self.bootstrap, "-Q", "-t", f"{topic}:0:{when}").decode().strip())
 
     def run(self):
         guarded("create", self.create)

@@ -16,7 +16,7 @@ class Token(AbstractTokenProvider):
 
 
 class FirstFailure(logging.Handler):
-    """The library connects again and again, and only its log says why. This ends it at the first failure."""
+    """kafka-python reconnects for ever, and only logs the reason. This handler stops it at the first failure."""
 
     def emit(self, record):
         if record.msg.startswith("Bootstrap connection"):

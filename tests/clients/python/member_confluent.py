@@ -6,7 +6,7 @@ import threading
 from confluent_kafka import Consumer
 
 
-def say(what, partitions):
+def report(what, partitions):
     print(what, *sorted(p.partition for p in partitions), flush=True)
 
 
@@ -15,8 +15,8 @@ def main(bootstrap, group, topic, *settings):
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
                          **dict(s.split("=", 1) for s in settings)})
-    consumer.subscribe([topic], on_assign=lambda _, v: say("assigned", v), on_revoke=lambda _, v: say("revoked", v),
-                       on_lost=lambda _, v: say("lost", v))
+    consumer.subscribe([topic], on_assign=lambda _, v: report("assigned", v), on_revoke=lambda _, v: report("revoked", v),
+                       on_lost=lambda _, v: report("lost", v))
     while not stopping.is_set():
         m = consumer.poll(0.05)
         if m and m.error():

@@ -10,16 +10,16 @@ from kafka import ConsumerRebalanceListener, KafkaConsumer
 POLL_MS = 1000
 
 
-def say(what, partitions):
+def report(what, partitions):
     print(what, *sorted(p.partition for p in partitions), flush=True)
 
 
 class Listener(ConsumerRebalanceListener):
     def on_partitions_assigned(self, assigned):
-        say("assigned", assigned)
+        report("assigned", assigned)
 
     def on_partitions_revoked(self, revoked):
-        say("revoked", revoked)
+        report("revoked", revoked)
 
 
 def main(bootstrap, group, topic):

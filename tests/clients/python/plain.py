@@ -1,4 +1,4 @@
-"""What the lists of calls in Python have in common."""
+"""Shared helpers of the calls_*.py programs."""
 import concurrent.futures
 import enum
 import json
@@ -6,15 +6,15 @@ import time
 
 
 def plain(x, own=None):
-    """A result in JSON's terms, whatever classes the client has made of it: lists sorted, tuples as they are, errors by
-    name. `own` says what classes of the client become."""
+    """Converts a result to JSON values, whatever classes the client uses. Lists are sorted, tuples keep their order, and errors become
+    their names. `own` converts the client's own classes."""
     def again(v):
         return plain(v, own)
 
     if isinstance(x, concurrent.futures.Future):
         try:
             return again(x.result(30))
-        except Exception as e:  # a refusal is a result
+        except Exception as e:  # an error is a result to record, too
             return again(e)
     for cls, convert in (own or {}).items():
         if isinstance(x, cls):
@@ -35,8 +35,8 @@ def plain(x, own=None):
 
 
 def run(calls, own=None):
-    """Makes each call and prints its result. A call with a third field is made until the result has that text: Kafka shows a
-    change a moment after it was answered."""
+    """Makes each call and prints its result. A call with a third field is repeated until the result contains that text, because Kafka makes
+    a change visible shortly after it has responded."""
     for name, call, *until in calls:
         end = time.monotonic() + 60
         while True:
